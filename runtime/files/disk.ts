@@ -70,7 +70,8 @@ export class FileDisk implements DiskReader {
   };
   /** Lanes and slices that are being performed. */
   #active = 0;
-  #closed: (() => void) | undefined;
+  #closed: Promise<void> | undefined;
+  #onIdle: (() => void) | undefined;
 
   constructor(directory: string, directoryFd: number, lock: Lock) {
     this.directory = directory;
@@ -106,17 +107,12 @@ export class FileDisk implements DiskReader {
     );
   }
 
-  /** Performs what was given, closes all files and gives the directory back. */
+  /**
+   * Performs what was given, closes all files and gives the directory back. Later calls only wait
+   * for the first: by then the descriptors' numbers and the directory may be somebody else's.
+   */
   close(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#closed = () => {
-        this.#pool.closeAll();
-        closeSync(this.#directoryFd);
-        this.#lock.release();
-        resolve();
-      };
-      this.#endIfIdle();
-    });
+    return (this.#closed ??= this.#close());
   }
 
   /** Closes some files that were not used for long. */
@@ -164,8 +160,15 @@ export class FileDisk implements DiskReader {
     });
   }
 
+  async #close(): Promise<void> {
+    if (this.#active > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+    this.#pool.closeAll();
+    closeSync(this.#directoryFd);
+    this.#lock.release();
+  }
+
   #endIfIdle(): void {
-    if (this.#active === 0) this.#closed?.();
+    if (this.#active === 0) this.#onIdle?.();
   }
 }
 

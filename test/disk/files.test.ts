@@ -217,6 +217,20 @@ test("a directory in use is refused by name and holder, in this process and in a
   rmSync(directory, { recursive: true });
 });
 
+test("a disk that is closed again leaves its successor's descriptor and claim alone", async () => {
+  const directory = scratch();
+  const disk = opened(directory);
+  await disk.close();
+  // The system gives it the lowest free number: the one that the other had.
+  const successor = opened(directory);
+  const held = (): unknown => [openFilesBelow(directory), readdirSync(directory)];
+  const before = held();
+  await disk.close();
+  assert.equal(held(), before);
+  await successor.close();
+  rmSync(directory, { recursive: true });
+});
+
 test("a claim of an earlier boot, or of a process whose id was reused, is stale", async () => {
   const directory = scratch();
   const disk = opened(directory);
