@@ -56,7 +56,7 @@ test("bugs are hunted in the order of the list, each once", async () => {
 test("what is kept is played, and what is measured is recorded, of all bugs or of some", async () => {
   const [all, some, again] = [
     await asked("--replay"),
-    await asked("S01 --record --jobs 3"),
+    await asked("S01 --table --jobs 3"),
     await asked("S01 --renew"),
   ];
   assert.equal([all.act, all.bugs], ["replay", BUGS]);
@@ -81,8 +81,8 @@ test("what is wrong with a command line is told in one line", async () => {
     ["--seeds 0", "'0' is invalid"],
     ["--strategy luck", "'luck' is invalid"],
     ["--replay --keep", "cannot be used with option '--keep'"],
-    ["--replay --record", "cannot be used with option '--record'"],
-    ["--record --strategy pct", "cannot be used with option '--strategy <name>'"],
+    ["--replay --table", "cannot be used with option '--table'"],
+    ["--table --strategy pct", "cannot be used with option '--strategy <name>'"],
   ];
   for (const [line, problem] of wrong) {
     const got = await asked(line);

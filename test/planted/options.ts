@@ -20,8 +20,8 @@ export interface Options {
   readonly keep?: true;
   /** The schedules that are kept are played. */
   readonly replay?: true;
-  /** All strategies hunt, and the record is written on. */
-  readonly record?: true;
+  /** All strategies hunt, and the tables are made of the record. */
+  readonly table?: true;
   /** Also for bugs that are done in the record. */
   readonly renew?: true;
 }
@@ -47,7 +47,7 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
     .addHelpText("after", `\nBugs: ${BUGS.map(({ id }) => id).join(" ")}`);
   declareFlags(program).action(async (named: readonly PlantedBug[], options: Options) => {
     const bugs = BUGS.filter((bug) => named.length === 0 || named.includes(bug));
-    const act = options.replay ? acts.replay : options.record ? acts.record : acts.hunt;
+    const act = options.replay ? acts.replay : options.table ? acts.record : acts.hunt;
     status = await act(bugs, options);
   });
   program
@@ -87,19 +87,19 @@ const declareFlags = (program: Command): Command =>
     .addOption(
       new Option("--replay", "play the schedules that are kept: each must still fail").conflicts([
         ...OF_HUNTS,
-        "record",
+        "table",
       ]),
     )
     .addOption(
       new Option(
-        "--record",
-        "hunt with every strategy for hours, and keep the results for the documentation; " +
+        "--table",
+        "hunt with every strategy for hours, and write the documentation's tables; " +
           "can be broken off, and goes on where it was",
       ).conflicts(OF_HUNTS),
     )
     .addOption(
       new Option("--renew", "make hunts of earlier builds again").implies({
-        record: true,
+        table: true,
       }),
     );
 

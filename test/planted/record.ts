@@ -1,6 +1,6 @@
 /**
  * The record of all hunts by which the simulator is judged: files with a line of JSON for each.
- * `npm run planted -- --record` adds to them, and the tables in the documentation are made of them.
+ * `npm run planted -- --table` adds to them, and the tables in the documentation are made of them.
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * `npm run planted -- --record`: the long run behind the track record and the comparison of
+ * `npm run planted -- --table`: the long run behind the track record and the comparison of
  * strategies. Every bug is hunted from several seeds by random ones, which is the track record, and
  * then raced for by all strategies (`racing.ts`). The quickest bugs come first, and each hunt is
  * kept when it ends, a long one bit by bit: the run may be broken off at any time, and goes on
