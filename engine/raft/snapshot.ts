@@ -110,7 +110,10 @@ export function onSnapshotSent(turn: Turn, from: PeerId, index: LogIndex, ok: bo
   const at = placeOf(turn, from);
   if (draft.role !== "leader" || at < 0 || draft.peers[at]!.state !== "snapshot") return;
   const peer = editPeer(turn, at);
-  progress.becomeProbe(peer, ok ? nextIndex(index) : nextIndex(peer.matched));
+  // A leader without data has no snapshot to offer, whose answer would tell it that the member has
+  // got some elsewhere, from a split or an earlier leader. It asks with its first entry instead.
+  const assumed = draft.lacking ? draft.log.base : peer.matched;
+  progress.becomeProbe(peer, nextIndex(ok ? index : assumed));
   // Not before the next heartbeat's answer: by then it has installed it, or can take another.
   peer.waiting = true;
 }

@@ -3,7 +3,16 @@ import { equal, is, ok } from "uvu/assert";
 import { LogIndex, PeerId, Term } from "../../engine/base/ids.ts";
 import { suite } from "../harness.ts";
 import { Cluster, id, votersOf } from "./cluster.ts";
-import { accepted, append, askVote, heartbeat, leaderWith, memberWith } from "./conversation.ts";
+import {
+  accepted,
+  append,
+  askVote,
+  echo,
+  heartbeat,
+  leaderWith,
+  memberWith,
+  rejected,
+} from "./conversation.ts";
 import type { Member } from "./conversation.ts";
 
 const test = suite("raft: lost data");
@@ -145,6 +154,27 @@ test("a leader without data hands over, first of all to who has the whole log", 
   leader.look();
   leader.input({ type: "request_snapshot" });
   equal(leader.sent("timeout_now")[0]?.to, 3);
+});
+
+test("a leader without data finds a member that has come by its own, and hands over", () => {
+  const leader = leaderWith({ log: [[1, "a"]] });
+  leader.receive(2, accepted(2, 2));
+  leader.finish();
+  leader.input({ type: "compact", index: LogIndex(1) });
+  leader.receive(2, { type: "snapshot_request", term: Term(2), index: LogIndex(1) });
+  leader.input({ type: "request_snapshot" });
+  leader.look();
+  leader.receive(3, rejected(2, 1, [0, 0]));
+  is(leader.took("send_snapshot")[0]?.to, 3);
+  leader.input({ type: "snapshot_sent", peer: PeerId(3), index: LogIndex(0), ok: false });
+  equal(leader.sent("append_request"), [], "not more often than heartbeats");
+  // Meanwhile its store has applied the split that makes it.
+  leader.receive(3, echo(2, 0));
+  const [probe] = leader.sent("append_request");
+  equal([probe?.to, probe?.previousIndex], [3, 1]);
+  leader.receive(3, accepted(2, 2));
+  leader.tick(leader.state.config.heartbeatMs);
+  is(leader.sent("timeout_now")[0]?.to, 3);
 });
 
 test("a leader without data hands over to a voter that is to go, where nobody else has any", () => {
