@@ -6,7 +6,6 @@
  */
 import { confVerOf } from "../../engine/placement/catalog/registry.ts";
 import type { Arrangement } from "../../engine/placement/operator.ts";
-import { inForce } from "../../engine/raft/configuration.ts";
 import type { Configuration } from "../../engine/raft/types.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
@@ -110,15 +109,23 @@ function onTheWayTo({ voters, learners }: Arrangement, placed: readonly Placed[]
   return { voters, learners: [...new Set([...learners, ...leaving])] };
 }
 
-/** Those that may be in force. */
-const configurationsOf = (placed: readonly Placed[]): readonly Configuration[] =>
-  latestOf(placed)
-    .filter(({ region }) => isInitialized(region))
-    .flatMap(({ configuration, raft }) => [configuration, inForce(raft.history).configuration]);
+/** Those that may be in force. A restart forgets what was applied, but not what is in the log. */
+function configurationsOf(placed: readonly Placed[]): readonly Configuration[] {
+  const latest = latestOf(placed);
+  const applied = Math.min(...latest.map((replica) => replica.applied));
+  const logged = placed.flatMap(({ replica }) => replica.raft.history);
+  const pending = logged.filter(({ index }) => index > applied);
+  return [...latest, ...pending].map(({ configuration }) => configuration);
+}
 
-/** The replicas that know of the latest change of members. */
+/**
+ * The replicas that have applied the latest change of members. One without data may have heard of a
+ * later epoch, but knows no members.
+ */
 function latestOf(placed: readonly Placed[]): readonly Replica[] {
-  const replicas = placed.map(({ replica }) => replica);
+  const replicas = placed
+    .map(({ replica }) => replica)
+    .filter(({ region }) => isInitialized(region));
   const latest = Math.max(...replicas.map(({ region }) => confVerOf(region)));
   return replicas.filter(({ region }) => confVerOf(region) === latest);
 }

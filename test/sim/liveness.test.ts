@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import type { LogIndex, PeerId, RegionId, StoreId, Term } from "../../engine/base/ids.ts";
 import { inForce } from "../../engine/raft/configuration.ts";
+import { type Replica, withReplica } from "../../engine/region/replica.ts";
 import { build } from "../../sim/build.ts";
 import { placedReplicas, replicasOf } from "../../sim/checkers/look.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
@@ -23,7 +24,7 @@ import { drawLatecomer } from "../../sim/liveness/latecomer.ts";
 import { heal } from "../../sim/liveness/phase.ts";
 import { giveStore } from "../../sim/machines/inbox.ts";
 import { crash, startLater } from "../../sim/machines/process.ts";
-import type { Machine, StoreMachine } from "../../sim/model.ts";
+import type { Machine, StoreMachine, World } from "../../sim/model.ts";
 import { isCut } from "../../sim/network/network.ts";
 import { runUntil } from "../../sim/world.ts";
 import { suite } from "../harness.ts";
@@ -115,6 +116,35 @@ test("who is on its way out of a region is not left out, as it may be made a vot
   for (const name of ["store 2", "store 3"]) {
     assert.not(keepsQuorums(world, new Set([called(world, name)])), name);
   }
+});
+
+/** A calm world in which store 3 is down, and was last seen with a replica that is `changed`. */
+async function lastSeen(changed: (replica: Replica) => Partial<Replica>): Promise<World> {
+  const world = await running(THREE, false);
+  const store = called(world, "store 3") as StoreMachine;
+  for (const replica of replicasOf(store)) {
+    store.seen.set(replica.region.id, withReplica(replica, changed(replica)));
+  }
+  store.state = undefined;
+  return world;
+}
+
+test("a replica without data does not hide the voters, whatever epoch it has heard of", async () => {
+  const regionEpoch = { version: 1, confVer: 99 };
+  const world = await lastSeen(({ region }) => ({ region: { ...region, regionEpoch, peers: [] } }));
+  assert.not(keepsQuorums(world, new Set([called(world, "store 1")])));
+});
+
+test("a change counts that is only in the log of who has applied less than the others", async () => {
+  const world = await lastSeen(({ region, raft, configuration, peer }) => {
+    const index = (raft.log.last + 1) as LogIndex;
+    const alone = { index, configuration: { ...configuration, voters: [peer.id as PeerId] } };
+    return {
+      region: { ...region, regionEpoch: { version: 1, confVer: 1 } },
+      raft: { ...raft, history: [...raft.history, alone] },
+    };
+  });
+  assert.not(keepsQuorums(world, new Set([called(world, "store 3")])));
 });
 
 test("who is left out is part of what is laid down, and nobody is where it is not", async () => {
