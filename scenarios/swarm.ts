@@ -98,6 +98,7 @@ export const swarm: Scenario = {
   livenessMs: 60_000,
   settings: "drawn",
   extreme: [],
+  buggify: true,
 };
 
 /** The same around transactions, whose isolation is judged. */

@@ -23,6 +23,7 @@ import { SimulatedDisk } from "./disk/disk.ts";
 import { diskLuckOf } from "./disk/luck.ts";
 import { emptyQueue } from "./event-queue.ts";
 import type { Recorder } from "./film/recorder.ts";
+import { drawSites } from "./faults/buggify.ts";
 import { drawKnobs, drawProfile } from "./knobs.ts";
 import { EVERYBODY } from "./liveness/core.ts";
 import { networkOf } from "./network/network.ts";
@@ -107,6 +108,7 @@ export function build(scenario: Scenario, seed: string, drain: Drain, options: O
   const world: World = {
     seed,
     knobs,
+    sites: drawSites(decisions, scenario),
     decisions,
     queue: emptyQueue(),
     due: { time: 0, sequence: 0, event: { type: "action", name: "none", run: () => undefined } },

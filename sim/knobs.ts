@@ -180,7 +180,7 @@ export function drawProfile(decisions: Decisions, scenario: Scenario): NetworkPr
 }
 
 /** What the schedule says of a setting; else what was drawn, if it is left to the seed. */
-function settle<T extends Setting>(
+export function settle<T extends Setting>(
   { schedule, drawn: names, takes }: Decisions,
   name: string,
   drawn: T,

@@ -29,6 +29,7 @@ import type { Track } from "./disk/tracks.ts";
 import type { Due, EventQueue } from "./event-queue.ts";
 import type { Loss } from "./excuses/gone.ts";
 import type { Moment } from "./faults/ambush.ts";
+import type { LiveSites } from "./faults/buggify.ts";
 import type { Trap } from "./faults/traps.ts";
 import type { Recorder } from "./film/recorder.ts";
 import type { Knobs } from "./knobs.ts";
@@ -42,6 +43,7 @@ import type { Trace } from "./trace/trace.ts";
 export interface World {
   readonly seed: string;
   readonly knobs: Knobs;
+  readonly sites: LiveSites;
   readonly decisions: Decisions;
   readonly queue: EventQueue<WorldEvent>;
   readonly due: Due<WorldEvent>;

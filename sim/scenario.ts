@@ -26,6 +26,8 @@ export interface Scenario {
   readonly settings: "usual" | "drawn" | "odd";
   /** Settings that are at one of their extremes in every seed. */
   readonly extreme: readonly (keyof Knobs)[];
+  /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
+  readonly buggify?: boolean;
 }
 
 /** A seed has one number of each list. */

@@ -27,9 +27,12 @@ export function wordsOfFate({ lane, number, held, delays }: PlannedFate): string
 }
 
 export function wordsOfSetting(name: string, setting: Setting): string {
+  const percent = (millionths: number): string => `${millionths / 10_000} %`;
+  if (typeof setting === "number" && name.startsWith("buggify/")) {
+    return `${name}: at ${percent(setting)} of its chances`;
+  }
   if (typeof setting !== "object") return `${name}: ${setting}`;
   const { latency, loss, duplication, ordered, bytesPerMs } = setting;
-  const percent = (millionths: number): string => `${millionths / 10_000} %`;
   const parts = [
     `messages take ${describeLatency(latency)}`,
     ...(loss > 0 ? [`${percent(loss)} are lost`] : []),

@@ -45,7 +45,7 @@ export function unleash(world: World, scenario: Scenario): readonly string[] {
     else if (fault.type === "detain") lieInWaitForHeirs(world, fault, name);
     else plan(world, fault, name, fault.steady === true ? 4 : pickWeighted(random, HASTE), 1);
   }
-  return chosen;
+  return [...chosen, ...world.sites.keys()];
 }
 
 /** Schedules the `nth` strike of one fault, which schedules the one after it. */

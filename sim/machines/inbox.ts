@@ -6,6 +6,7 @@ import type { PlacementInput } from "../../engine/placement/types.ts";
 import type { StoreInput } from "../../engine/store/types.ts";
 import type { Machine, PlacementMachine, StoreMachine, World } from "../model.ts";
 import { schedule } from "../event-queue.ts";
+import { buggify } from "../faults/buggify.ts";
 
 /** Gives a store an input; one for a process that is down is lost. */
 export function giveStore(world: World, machine: StoreMachine, input: StoreInput): void {
@@ -22,6 +23,16 @@ export function givePlacement(
   if (!isAlive(machine)) return;
   machine.inbox.push(input);
   wake(world, machine);
+}
+
+/** Takes the inputs of the step that begins now. */
+export function takeInputs<M extends Machine>(world: World, machine: M): M["inbox"] {
+  const { inbox } = machine;
+  machine.inbox =
+    inbox.length > 1 && buggify(world, machine, "single_input") ? inbox.splice(1) : [];
+  wake(world, machine);
+  if (buggify(world, machine, "early_tick")) inbox.push({ type: "tick" });
+  return inbox;
 }
 
 /** Whether there is a process, running or paused. */

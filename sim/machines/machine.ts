@@ -9,12 +9,16 @@ import { violated } from "../checkers/verdict.ts";
 import { trueDelay } from "../clock/clock.ts";
 import type { Track } from "../disk/tracks.ts";
 import { schedule } from "../event-queue.ts";
+import { buggify } from "../faults/buggify.ts";
 import { sendAnswer } from "../transport.ts";
 import { isAlive, wake } from "./inbox.ts";
 import { finishSlice } from "./jobs.ts";
 import { finishWrite } from "./process.ts";
 import * as placement from "./placement.ts";
 import * as store from "./store.ts";
+
+/** By how much a late step is put off: as by a pause of the garbage collector. */
+const LATE_US = 20_000;
 
 /** The process starts and reads its disk. */
 export function start(world: World, machine: Machine): void {
@@ -36,6 +40,11 @@ export function start(world: World, machine: Machine): void {
 export function turn(world: World, machine: Machine): void {
   machine.turnDue = false;
   if (machine.status !== "up" || machine.inbox.length === 0) return;
+  if (buggify(world, machine, "late_step")) {
+    machine.busyUntilUs = world.timeUs + LATE_US;
+    wake(world, machine);
+    return;
+  }
   machine.busyUntilUs = world.timeUs + world.knobs.turnUs;
   guarded(world, machine, () => {
     if (machine.kind === "store") store.turn(world, machine);

@@ -16,9 +16,10 @@ import { afterPlacementStep, lookAtPlacement } from "../checkers/look.ts";
 import { readClock } from "../clock/clock.ts";
 import { markPlacement, markRefusal } from "../search/placement-marks.ts";
 import { markStart } from "../search/store-marks.ts";
+import { buggify } from "../faults/buggify.ts";
 import { springs } from "../faults/traps.ts";
 import { sendMessage } from "../transport.ts";
-import { givePlacement } from "./inbox.ts";
+import { givePlacement, takeInputs } from "./inbox.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
 
 export function open(world: World, machine: PlacementMachine): void {
@@ -36,9 +37,9 @@ export function open(world: World, machine: PlacementMachine): void {
 }
 
 export function turn(world: World, machine: PlacementMachine): void {
-  const { state, inbox } = machine;
+  const { state } = machine;
   if (state === undefined) return;
-  machine.inbox = [];
+  const inbox = takeInputs(world, machine);
   const result = engine.step(state, readClock(machine.clock, world.timeUs), inbox);
   machine.state = result.state;
   afterPlacementStep(world, machine, result.effects);
@@ -112,6 +113,9 @@ function send(
   if (target === undefined) return;
   const payload = world.knobs.byReference ? message : codec.encodeMessage(message, world.wire);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message);
+  if (buggify(world, machine, "false_unreachable")) {
+    givePlacement(world, machine, { type: "unreachable", member: to });
+  }
 }
 
 const typeOf = (message: PlacementMessage): string =>

@@ -17,9 +17,10 @@ import { below } from "../random.ts";
 import { markReply } from "../search/reply-marks.ts";
 import { markJob, markStart, markStore } from "../search/store-marks.ts";
 import { narrate } from "../trace/trace.ts";
+import { buggify } from "../faults/buggify.ts";
 import { springs } from "../faults/traps.ts";
 import { askPlacement, sendMessage } from "../transport.ts";
-import { giveStore } from "./inbox.ts";
+import { giveStore, takeInputs } from "./inbox.ts";
 import { beginJob } from "./jobs.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
 
@@ -49,9 +50,12 @@ export function open(world: World, machine: StoreMachine): void {
 }
 
 export function turn(world: World, machine: StoreMachine): void {
-  const { state, inbox } = machine;
+  const { state } = machine;
   if (state === undefined) return;
-  machine.inbox = [];
+  const inbox = takeInputs(world, machine);
+  if (buggify(world, machine, "cold_cache")) {
+    machine.tables = new TableCache(machine.disk, state.config.cacheBytes);
+  }
   const result = engine.step(state, readClock(machine.clock, world.timeUs), machine.tables, inbox);
   machine.state = result.state;
   noteIdentity(machine);
@@ -96,7 +100,7 @@ export function placementAnswered(
   const { machine, incarnation, ticket } = origin;
   if (machine.incarnation !== incarnation) return;
   const answer =
-    outcome.type === "reply"
+    outcome.type === "reply" && !buggify(world, machine, "lost_answer")
       ? ({ ok: true, reply: outcome.reply as PdReply } as const)
       : ({ ok: false, reason: "unavailable" } as const);
   giveStore(world, machine, { type: "placement_answer", ticket, answer });
@@ -153,6 +157,9 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
     ? message
     : engine.encodeStoreMessage(message, world.wire);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message);
+  if (buggify(world, machine, "false_unreachable")) {
+    giveStore(world, machine, { type: "unreachable", store: to });
+  }
 }
 
 const typeOf = (message: StoreMessage): string =>

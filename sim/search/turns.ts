@@ -24,4 +24,5 @@ function turn(world: World, seed: number): void {
   world.decisions.seed = `${world.decisions.seed}/turn/${seed}`;
   reseedLanes(world.network.lanes);
   for (const { diskLuck } of world.servers) reseedDisk(diskLuck);
+  for (const { draws } of world.sites.values()) draws.clear();
 }
