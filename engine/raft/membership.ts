@@ -2,7 +2,7 @@
  * Changing who belongs (thesis, chapter 4): one change at a time, each in force from the moment it
  * is in the log; changes of more than one voter through a joint configuration.
  */
-import type { PeerId } from "../base/ids.ts";
+import type { LogIndex, PeerId } from "../base/ids.ts";
 import type { Draft } from "./state.ts";
 import type { Turn } from "./turn.ts";
 import type { Configuration, ConfigurationChange } from "./types.ts";
@@ -11,11 +11,14 @@ import { createWire } from "../base/wire.ts";
 import { encodeConfigurationEntry } from "./codec.ts";
 import { changed, inForce, isJoint, isVoter } from "./configuration.ts";
 import { sendStamp } from "./lease.ts";
-import { isLacking } from "./progress.ts";
+import { isLacking, type Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import { NOBODY, becomeFollower } from "./roles.ts";
 import { send } from "./turn.ts";
 import { appendOwn } from "./writing.ts";
+
+/** The change that ends a joint configuration. */
+const LEAVE: ConfigurationChange = { changes: [], context: EMPTY_BYTES };
 
 export function onProposeChange(turn: Turn, change: ConfigurationChange): void {
   const { draft, effects } = turn;
@@ -73,7 +76,7 @@ function isHeard({ draft, now }: Turn, next: Configuration): boolean {
 
 /**
  * Whether some voter of `next` has its data. Who lacks it is sent it by its leader; where all who
- * may lead do, what learners still have would reach nobody.
+ * may lead do, the group is out of service until a learner is promoted (`promoteHeir`).
  */
 function hasWhole({ draft, now }: Turn, next: Configuration): boolean {
   const { config, lacking, peers } = draft;
@@ -86,9 +89,46 @@ function hasWhole({ draft, now }: Turn, next: Configuration): boolean {
 }
 
 function propose(turn: Turn, change: ConfigurationChange, configuration: Configuration): void {
-  const data = encodeConfigurationEntry({ change, configuration }, createWire());
-  const first = appendOwn(turn, "configuration", [data]);
+  const first = appendChange(turn, change, configuration);
   turn.effects.push({ type: "proposed", first, term: turn.draft.term });
+}
+
+function appendChange(
+  turn: Turn,
+  change: ConfigurationChange,
+  configuration: Configuration,
+): LogIndex {
+  const data = encodeConfigurationEntry({ change, configuration }, createWire());
+  return appendOwn(turn, "configuration", [data]);
+}
+
+/** Whether the last change is committed, and this leader knows it by an entry of its own term. */
+const isSettled = ({ commit, history, termStart }: Draft): boolean =>
+  commit >= inForce(history).index && commit >= termStart;
+
+/**
+ * A leader without data and without a voter to hand over to makes a voter of a learner that has its
+ * data; a joint configuration is left first. No driver could ask for that: one that applies nothing
+ * does not know the members any more.
+ */
+export function promoteHeir(turn: Turn): void {
+  const { draft, now } = turn;
+  if (!draft.lacking || draft.transfer !== undefined || !isSettled(draft)) return;
+  const { electionMs } = draft.config;
+  const { configuration } = inForce(draft.history);
+  const isWhole = (peer: Progress): boolean =>
+    now - peer.heardMs < electionMs && !isLacking(peer, now, electionMs);
+  const whole = draft.peers.filter(isWhole);
+  if (whole.some(({ peer }) => isVoter(configuration, peer))) return;
+  const heir = whole.find(({ matched }) => matched >= draft.commit);
+  if (heir === undefined) return;
+  const change: ConfigurationChange = isJoint(configuration)
+    ? LEAVE
+    : { changes: [{ type: "add_voter", peer: heir.peer }], context: EMPTY_BYTES };
+  const next = changed(configuration, change);
+  if (next !== undefined && canCommit(draft, next) && isHeard(turn, next)) {
+    appendChange(turn, change, next);
+  }
 }
 
 /**
@@ -97,14 +137,11 @@ function propose(turn: Turn, change: ConfigurationChange, configuration: Configu
  */
 export function leaveJoint(turn: Turn): boolean {
   const { draft } = turn;
-  const { index, configuration } = inForce(draft.history);
-  if (!isJoint(configuration) || !configuration.autoLeave) return false;
-  if (draft.commit < index || draft.commit < draft.termStart) return false;
-  const change: ConfigurationChange = { changes: [], context: EMPTY_BYTES };
-  const next = changed(configuration, change);
+  const { configuration } = inForce(draft.history);
+  if (!isJoint(configuration) || !configuration.autoLeave || !isSettled(draft)) return false;
+  const next = changed(configuration, LEAVE);
   if (next === undefined || !hasWhole(turn, next)) return false;
-  const data = encodeConfigurationEntry({ change, configuration: next }, createWire());
-  appendOwn(turn, "configuration", [data]);
+  appendChange(turn, LEAVE, next);
   return true;
 }
 

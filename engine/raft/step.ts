@@ -19,7 +19,7 @@ import {
 } from "./election.ts";
 import { answerEarlierTerm, onAppendRequest, onHeartbeatRequest } from "./following.ts";
 import { quorumHeardMs } from "./lease.ts";
-import { leaveJoint, onProposeChange, resignIfRemoved } from "./membership.ts";
+import { leaveJoint, onProposeChange, promoteHeir, resignIfRemoved } from "./membership.ts";
 import {
   answerConfirmed,
   beginRound,
@@ -134,6 +134,7 @@ function onTick(turn: Turn): void {
     return;
   }
   continueTransfer(turn);
+  promoteHeir(turn);
   beginRound(turn, true);
   sendHeartbeats(turn);
 }

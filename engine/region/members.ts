@@ -58,7 +58,7 @@ export function applyMembers(turn: Turn, replica: Replica, entry: Entry): Replic
   const decoded = decodeConfigurationEntry(entry.data, turn.wire);
   assert(decoded !== undefined, "a configuration entry is well formed");
   const { change, configuration } = decoded;
-  // Leaving a joint configuration is proposed by Raft itself, and names nobody new.
+  // What Raft proposes itself, as leaving a joint configuration, names nobody new.
   const named =
     change.context.length === 0 ? [] : decodeMemberContext(change.context, turn.wire).peers;
   const known = [...replica.region.peers];

@@ -1,6 +1,8 @@
 /** A member that has lost the data of its state machine, though not its log. */
 import { equal, is, ok } from "uvu/assert";
 import { LogIndex, PeerId, Term } from "../../engine/base/ids.ts";
+import { inForce } from "../../engine/raft/configuration.ts";
+import type { Configuration } from "../../engine/raft/types.ts";
 import { suite } from "../harness.ts";
 import { Cluster, id, votersOf } from "./cluster.ts";
 import {
@@ -185,6 +187,42 @@ test("a leader without data hands over to a voter that is to go, where nobody el
   leader.finish();
   leader.input({ type: "request_snapshot" });
   is(leader.state.transfer?.to, 2);
+});
+
+/** A leader without data, after so many heartbeats that all members have answered. */
+function afterLoss(members: Configuration, lacking: readonly number[], beats: number): Member {
+  const leader = leaderWith({ configuration: members, log: [[1, "a"]] });
+  leader.input({ type: "request_snapshot" });
+  for (let beat = 0; beat < beats; beat++) {
+    const { term, peers, log, config } = leader.state;
+    for (const peer of lacking) {
+      leader.receive(peer, { type: "snapshot_request", term, index: LogIndex(1) });
+    }
+    for (const { peer } of peers) leader.receive(peer, accepted(term, log.last));
+    leader.finish();
+    leader.tick(config.heartbeatMs);
+  }
+  return leader;
+}
+
+const votersAt = ({ state }: Member): readonly number[] =>
+  inForce(state.history).configuration.voters;
+
+test("where no voter has its data, a learner that has is promoted and handed over to", () => {
+  const leader = afterLoss({ ...votersOf(1), learners: [2, 3].map(id) }, [2], 3);
+  equal(votersAt(leader), [1, 3]);
+  is(leader.state.transfer?.to, 3);
+});
+
+test("a joint configuration without data is left for that first", () => {
+  const joint = { ...votersOf(1), outgoing: [1, 2].map(id), learners: [id(3)], autoLeave: true };
+  equal(votersAt(afterLoss(joint, [2], 4)), [1, 3]);
+});
+
+test("no learner is promoted while a voter has its data, or none has", () => {
+  const members = { ...votersOf(1, 2), learners: [id(3)] };
+  equal(votersAt(afterLoss(members, [], 30)), [1, 2]);
+  equal(votersAt(afterLoss(members, [2, 3], 30)), [1, 2]);
 });
 
 test("a member without data is elected only where its log is the better one", () => {
