@@ -5,18 +5,19 @@
  * that are not sick, and would have were it arranged as an operator has wished, or left with the
  * fewest replicas that somebody may ask for.
  */
-import type { Replica } from "../../engine/region/replica.ts";
+import { quorumValue } from "../../engine/raft/quorum.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
-import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { Arrangement } from "../../engine/placement/operator.ts";
+import { configurationsOf } from "../liveness/configurations.ts";
 import { wishesOf } from "../liveness/wishes.ts";
 import type { StoreMachine, World } from "../model.ts";
-import { replicasOf } from "../checkers/look.ts";
+import { type Placed, placedReplicas, replicasOf } from "../checkers/look.ts";
 
 /** Stores that may be damaged now, or damaged further. */
 export function expendable(world: World): readonly StoreMachine[] {
   const sick = sickStores(world);
   const wishes = wishesOf(world);
+  const regions = placedReplicas(world);
   return world.stores.filter((machine) => {
     const struck = new Set(sick).add(machine);
     const replicas = replicasOf(machine).filter(({ region }) => isInitialized(region));
@@ -26,7 +27,7 @@ export function expendable(world: World): readonly StoreMachine[] {
       replicas.length > 0 &&
       replicas.every(
         (replica) =>
-          survives(world, replica, struck) &&
+          survives(regions.get(replica.region.id) ?? [], struck) &&
           (wishes.get(replica.region.id) ?? []).every((wish) => isMostlyWell(world, wish, struck)),
       )
     );
@@ -53,14 +54,13 @@ export function isSick(machine: StoreMachine): boolean {
   return replicasOf(machine).some(({ damaged }) => damaged !== undefined);
 }
 
-/** Whether this region keeps a majority of whole copies without the stores in `sick`. */
-function survives(world: World, { region }: Replica, sick: ReadonlySet<StoreMachine>): boolean {
-  const voters = region.peers.filter(({ role }) => role !== PeerRole.Learner);
-  const whole = voters.filter(({ id, storeId }) => {
-    const machine = world.stores.find((store) => store.id === storeId);
-    if (machine === undefined || sick.has(machine)) return false;
-    const copy = replicasOf(machine).find(({ peer }) => peer.id === id);
-    return copy !== undefined && isInitialized(copy.region) && copy.damaged === undefined;
-  });
-  return 2 * whole.length > voters.length;
+/** Whether a region keeps majorities of whole copies without the stores in `sick`. */
+function survives(placed: readonly Placed[], sick: ReadonlySet<StoreMachine>): boolean {
+  const whole = placed
+    .filter(({ machine }) => machine.state !== undefined && !sick.has(machine))
+    .filter(({ replica }) => isInitialized(replica.region))
+    .map(({ replica }) => replica.peer.id);
+  return configurationsOf(placed).every(
+    (configuration) => quorumValue(configuration, (voter) => Number(whole.includes(voter))) > 0,
+  );
 }

@@ -4,17 +4,15 @@
  * whole. Whoever is left out stays as the faults have left it, or is left worse, for good; the core
  * has to do without it, and it is no excuse for anything.
  */
-import { confVerOf } from "../../engine/placement/catalog/registry.ts";
 import type { Arrangement } from "../../engine/placement/operator.ts";
-import type { Configuration } from "../../engine/raft/types.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
-import type { Replica } from "../../engine/region/replica.ts";
 import { isUnconfirmed } from "../../engine/store/registration.ts";
 import { placedReplicas, type Placed } from "../checkers/look.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
 import { isSick } from "../faults/atlas.ts";
 import type { Machine, World } from "../model.ts";
 import { below, chance, pickWeighted, shuffled } from "../random.ts";
+import { configurationsOf, latestOf } from "./configurations.ts";
 import { wholeMembers } from "./members.ts";
 import { wishesOf } from "./wishes.ts";
 
@@ -107,27 +105,6 @@ function onTheWayTo({ voters, learners }: Arrangement, placed: readonly Placed[]
   const present = latestOf(placed).flatMap(({ region }) => region.peers);
   const leaving = present.map(({ storeId }) => storeId).filter((id) => !voters.includes(id));
   return { voters, learners: [...new Set([...learners, ...leaving])] };
-}
-
-/** Those that may be in force. A restart forgets what was applied, but not what is in the log. */
-function configurationsOf(placed: readonly Placed[]): readonly Configuration[] {
-  const latest = latestOf(placed);
-  const applied = Math.min(...latest.map((replica) => replica.applied));
-  const logged = placed.flatMap(({ replica }) => replica.raft.history);
-  const pending = logged.filter(({ index }) => index > applied);
-  return [...latest, ...pending].map(({ configuration }) => configuration);
-}
-
-/**
- * The replicas that have applied the latest change of members. One without data may have heard of a
- * later epoch, but knows no members.
- */
-function latestOf(placed: readonly Placed[]): readonly Replica[] {
-  const replicas = placed
-    .map(({ replica }) => replica)
-    .filter(({ region }) => isInitialized(region));
-  const latest = Math.max(...replicas.map(({ region }) => confVerOf(region)));
-  return replicas.filter(({ region }) => confVerOf(region) === latest);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** What may be damaged, and that damage which nobody did is told. */
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { inForce, isJoint } from "../../engine/raft/configuration.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build, type Built, DEFAULT_OPTIONS } from "../../sim/build.ts";
@@ -10,7 +11,7 @@ import { checkTables } from "../../sim/checkers/tables.ts";
 import { expendable, isSick } from "../../sim/faults/atlas.ts";
 import { rearrange } from "../../sim/faults/orders.ts";
 import { type Damage, damage, type DamageStrike, drawDamage } from "../../sim/faults/rot.ts";
-import { startLater } from "../../sim/machines/process.ts";
+import { crash, startLater } from "../../sim/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/model.ts";
 import { type Random, randomOf } from "../../sim/random.ts";
 import type { Scenario } from "../../sim/scenario.ts";
@@ -84,6 +85,22 @@ test("where regions may lose replicas, those that are left are whole", async () 
     for (let i = 0; i < 30; i++) damageTable(world, ["rot"], random);
     assert.is(world.stores.filter(isSick).length, most);
   }
+});
+
+test("who is to be the only voter by an entry that it has not got yet is not damaged", async () => {
+  const { world } = await running();
+  const region = world.stores.flatMap(replicasOf)[0]?.region.id ?? 0;
+  const raftsOn = (store: StoreMachine) =>
+    replicasOf(store).flatMap((replica) => (replica.region.id === region ? replica.raft : []));
+  const heir = world.stores.find((store) => raftsOn(store)[0]?.role === "follower")!;
+  rearrange(world, { type: "rearrange_region", region, voters: [heir.name], learners: [] });
+  const isLogged = (): boolean =>
+    world.stores.flatMap(raftsOn).some(({ history }) => isJoint(inForce(history).configuration));
+  for (let i = 0; i < 50_000 && !isLogged(); i++) await runUntil(world, world.timeUs + 100);
+  assert.ok(isLogged());
+  // The wish is forgotten with them.
+  for (const member of world.members) crash(world, member, "process");
+  assert.not(expendable(world).includes(heir));
 });
 
 test("a region is never to be mostly where data are damaged, whichever comes first", async () => {
