@@ -17,7 +17,9 @@ export const PATIENT = "--patient";
  * would take another 125 MB for a few percent. Every core has a worker of its own, so threads of
  * the collector would only wait for each other; and most functions run too seldom to be optimised,
  * but too often to be interpreted: together another seventh. V8 would forget what no run has needed
- * for a while, and compile it again: a twentieth. The worker calls the collector itself (`sim.ts`).
+ * for a while, and compile it again: a twentieth. It would also forget the shapes of objects that
+ * have died with their run, and all optimised code that knows them: with one thread that compiles
+ * in place of four, a twelfth. The worker calls the collector itself (`sim.ts`).
  */
 export const WORKER_FLAGS: readonly string[] = [
   "--max-old-space-size=1024",
@@ -25,6 +27,8 @@ export const WORKER_FLAGS: readonly string[] = [
   "--single-threaded-gc",
   "--always-sparkplug",
   "--no-flush-bytecode",
+  "--retain-maps-for-n-gc=1000000",
+  "--v8-pool-size=1",
   "--expose-gc",
 ];
 
