@@ -81,11 +81,11 @@ export async function runSeed(
   if (!over(world)) checkStores(world);
   if (!over(world)) undecided = checkHistories(world).undecided;
   world.phase = "over";
-  options.inspect?.(world);
   const { violation } = world.checks;
   const excuses = [...world.checks.excuses.values()];
   const { check = "nothing", text = "" } = violation ?? {};
   close(world.trace, [check, text, excuses, undecided], `verdict: ${check} is violated`);
+  options.inspect?.(world);
   return {
     scenario: scenario.name,
     seed,

@@ -46,9 +46,10 @@ async function unfilmed(name: string, seed: string): Promise<RunResult> {
 
 test("a run that is filmed is the same run", async () => {
   for (const name of ["partitions", "bank"]) {
-    const { result } = await filmed(name, "5");
+    const { film, result } = await filmed(name, "5");
     const plain = await unfilmed(name, "5");
     assert.is(result.trace, plain.trace);
+    assert.is(film.trace, plain.trace, "the picture names it as the terminal does");
     assert.is(result.events, plain.events);
   }
 });
