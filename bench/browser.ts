@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { writeWeb } from "../runtime/pages/live.ts";
-import { writePicture } from "../runtime/pages/picture.ts";
+import { writeWeb } from "../simhost/pages/live.ts";
+import { writePicture } from "../simhost/pages/picture.ts";
 import { encodeFilm } from "../sim/film/codec.ts";
 import type { Film } from "../sim/film/film.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { whole } from "../runtime/cli/numbers.ts";
-import { WORKER_FLAGS } from "../runtime/cli/sim-workers.ts";
+import { WORKER_FLAGS } from "../simhost/cli/workers.ts";
 import { buildCargo } from "./cargo.ts";
 import { flags } from "./cluster/processes.ts";
 import { median, printTable } from "./measure.ts";

@@ -7,7 +7,7 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { whole } from "../runtime/cli/numbers.ts";
-import { WORKER_FLAGS } from "../runtime/cli/sim-workers.ts";
+import { WORKER_FLAGS } from "../simhost/cli/workers.ts";
 import { median, printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
 import type { Round } from "./sim/rounds.ts";

@@ -1,6 +1,6 @@
 /**
  * What the `sim` command does, command by command. Pure like everything here: the machine it runs
- * on comes in as a `Host`, and `runtime/cli/sim-commands.ts` reads the command line.
+ * on comes in as a `Host`, and `simhost/cli/commands.ts` reads the command line.
  */
 import { DEFAULT_OPTIONS } from "./build.ts";
 import type { Host } from "./cli/host.ts";

@@ -2,7 +2,7 @@
  * The last of the three fences around the engine: what the compiler and the linter cannot see, such
  * as a library that reads the clock, is trapped while it runs.
  */
-import { trapAmbience } from "../runtime/simulation/ambience.ts";
+import { trapAmbience } from "../simhost/simulation/ambience.ts";
 
 /** What the engine may not even look at. */
 const UNTOUCHABLE = ["performance", "crypto", "process", "queueMicrotask"] as const;

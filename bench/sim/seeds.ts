@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
-import { WORKER_FLAGS } from "../../runtime/cli/sim-workers.ts";
+import { WORKER_FLAGS } from "../../simhost/cli/workers.ts";
 import type { Played } from "./short-seeds.ts";
 
 export interface Batch {

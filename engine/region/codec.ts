@@ -5,7 +5,7 @@
  *   snapshot_chunk  [1, region, from, to, index, term, attempt, sequence, last, bytes]
  *   snapshot_ack    [2, region, from, to, index, attempt, next, status]      status: 0 more, 1 done, 2 refused
  *   peer_removed    [3, region, from, to, confVer, version]
- *   about waits     [4, message], the tuple of transaction/messages.ts
+ *   about waits     [4, message], the tuple of concurrency/messages.ts
  *   safe_timestamps [5, [[region, version, index, timestamp], …]]
  *
  * Keys travel as one-byte strings. A Raft message is the tuple of raft/codec.ts.
@@ -26,7 +26,7 @@ import {
   type Wire,
 } from "../base/wire.ts";
 import { messageFromTuple, messageToTuple } from "../raft/codec.ts";
-import { detectorFromTuple, detectorToTuple } from "../transaction/messages.ts";
+import { detectorFromTuple, detectorToTuple } from "../concurrency/messages.ts";
 import type { SafeTimestamp, SnapshotAck, SnapshotChunk, StoreMessage } from "./types.ts";
 
 const RAFT = 0;

@@ -7,7 +7,7 @@ import type { LogIndex, Ticket } from "../base/ids.ts";
 import { answerRead as answerMvcc, isMvccRead, isMvccWrite, refuseCall } from "../mvcc/calls.ts";
 import type { MvccRead, MvccWrite } from "../mvcc/calls.ts";
 import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
-import { decodeVerdicts } from "../transaction/questions.ts";
+import { decodeVerdicts } from "../concurrency/questions.ts";
 import type { TikvReply } from "../protocol/services.ts";
 import { answerRead, type RawRead } from "../raw/request.ts";
 import { isSound } from "./damage.ts";

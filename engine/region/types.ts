@@ -7,8 +7,8 @@ import type { LogEffect } from "../base/log.ts";
 import type { TikvReply } from "../protocol/services.ts";
 import type { SharedConfig } from "../raft/config.ts";
 import type { RaftMessage } from "../raft/types.ts";
-import type { Settled } from "../transaction/resolved.ts";
-import type { DetectorMessage } from "../transaction/messages.ts";
+import type { Settled } from "../concurrency/resolved.ts";
+import type { DetectorMessage } from "../concurrency/messages.ts";
 import type { RawMode } from "../raw/command.ts";
 
 /** What stores say to each other. Encoded by `codec.ts`; may be lost, late, repeated, reordered. */
@@ -17,7 +17,7 @@ export type StoreMessage =
   | SnapshotChunk
   | SnapshotAck
   | PeerRemoved
-  /** From a leader: what is settled in these regions (`transaction/resolved.ts`). */
+  /** From a leader: what is settled in these regions (`concurrency/resolved.ts`). */
   | { readonly type: "safe_timestamps"; readonly regions: readonly SafeTimestamp[] }
   /** About waits, between the store they are at and the detector of deadlocks. */
   | { readonly type: "detector"; readonly message: DetectorMessage };

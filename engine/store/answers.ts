@@ -1,14 +1,14 @@
 /** The placement driver's answers, each handed to whoever asked. */
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
-import { onSafePoints } from "./collection/points.ts";
+import { onSafePoints } from "./gc/points.ts";
 import { onRegistrationAnswer } from "./registration.ts";
 import { onMembership, onRegionOrders } from "./reports.ts";
 import { onSplitIds } from "./splits.ts";
-import { hearOracle } from "./transactions/oracle.ts";
-import { onDetectorNamed } from "./transactions/telling.ts";
-import { onResolvedTimestamp } from "./transactions/resolving.ts";
-import { onMaxTs } from "./transactions/sync.ts";
+import { hearOracle } from "./scheduler/oracle.ts";
+import { onDetectorNamed } from "./scheduler/telling.ts";
+import { onResolvedTimestamp } from "./scheduler/resolving.ts";
+import { onMaxTs } from "./scheduler/sync.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { PlacementAnswer } from "./types.ts";
 

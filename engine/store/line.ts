@@ -12,7 +12,7 @@ import { pressure } from "../storage/lsm/pressure.ts";
 import { troubled } from "./admission.ts";
 import { filled, judge, type Load, mayPass, taken, type Verdict, waitMs } from "./throttle.ts";
 import type { Arriving, WaitingWrite } from "./state.ts";
-import { onMvccWrite } from "./transactions/writes.ts";
+import { onMvccWrite } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 
 /** What is to be done with writes in this step. */

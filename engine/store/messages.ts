@@ -17,9 +17,9 @@ import { canRestore } from "../region/snapshot/restore.ts";
 import { onAck } from "../region/snapshot/send.ts";
 import type { PeerRemoved, RaftEnvelope, StoreMessage } from "../region/types.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
-import { answerQuestions } from "./transactions/reads.ts";
-import { onSafeTimestamps } from "./transactions/resolving.ts";
-import { onDetectorMessage } from "./transactions/telling.ts";
+import { answerQuestions } from "./scheduler/reads.ts";
+import { onSafeTimestamps } from "./scheduler/resolving.ts";
+import { onDetectorMessage } from "./scheduler/telling.ts";
 import { settleSent } from "./heard.ts";
 import type { StoreTurn } from "./turn.ts";
 

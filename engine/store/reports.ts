@@ -23,7 +23,7 @@ import { canOrder, configurationChange, type MemberOrder } from "../region/membe
 import { acquaint, type Replica, regionId, withReplica } from "../region/replica.ts";
 import { header } from "./header.ts";
 import { sizeOf } from "./sizes.ts";
-import { handOver } from "./transactions/memory.ts";
+import { handOver } from "./scheduler/memory.ts";
 import { ask, isAsked, type StoreTurn } from "./turn.ts";
 
 /** Sends what is due. Called at every tick once the store has joined. */

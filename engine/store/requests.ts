@@ -33,11 +33,11 @@ import { reply } from "../region/turn.ts";
 import { admit, answerError, holdsCommitted, refuse } from "./admission.ts";
 import { knock } from "./line.ts";
 import { onSplitCall } from "./splits.ts";
-import { onUnsafeDestroyRange } from "./transactions/destroying.ts";
-import { admitRead, isStaleRead, passesLocks, questionsOf } from "./transactions/reads.ts";
-import { onCheckLeader, onGetStoreSafeTs } from "./transactions/stale.ts";
-import { onGetLockWaitInfo } from "./transactions/waits.ts";
-import { onMvccWrite } from "./transactions/writes.ts";
+import { onUnsafeDestroyRange } from "./scheduler/destroying.ts";
+import { admitRead, isStaleRead, passesLocks, questionsOf } from "./scheduler/reads.ts";
+import { onCheckLeader, onGetStoreSafeTs } from "./scheduler/stale.ts";
+import { onGetLockWaitInfo } from "./scheduler/waits.ts";
+import { onMvccWrite } from "./scheduler/writes.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void {

@@ -9,7 +9,7 @@ import { reply } from "../region/turn.ts";
 import { answerError, troubled } from "./admission.ts";
 import { sendAway } from "./line.ts";
 import type { StoreState } from "./state.ts";
-import { abandonWrites } from "./transactions/writes.ts";
+import { abandonWrites } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 
 /** Answers all who wait. Returns the state before the step, with nobody waiting in it. */

@@ -8,11 +8,11 @@ import { regionId } from "../region/replica.ts";
 import { Workspace } from "../storage/lsm/workspace.ts";
 import { stackOf } from "../storage/state.ts";
 import type { TableCache } from "../storage/table/cache.ts";
-import { shaped } from "./collection/state.ts";
+import { shaped } from "./gc/state.ts";
 import { freeze, handBack, logRecords, stepDisk, TurnTree } from "./disk.ts";
 import { isFreezeDue } from "./flush.ts";
 import type { StoreState } from "./state.ts";
-import { viewOf } from "./transactions/memory.ts";
+import { viewOf } from "./scheduler/memory.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 import type { StoreEffect } from "./types.ts";
 

@@ -7,11 +7,11 @@ import type { ReadCall } from "../region/replica.ts";
 import type { RawProposal } from "../region/propose.ts";
 import type { Turn } from "../region/turn.ts";
 import type { StorageEffect } from "../storage/types.ts";
-import type { Wait } from "../transaction/deadlock.ts";
+import type { Wait } from "../concurrency/deadlock.ts";
 import type { Verdict } from "./throttle.ts";
 import type { Asked, Durability, FileWrite, Purpose, Registration, StoreState } from "./state.ts";
-import type { Transactions } from "./transactions/state.ts";
-import type { Batch } from "./transactions/batch.ts";
+import type { Transactions } from "./scheduler/state.ts";
+import type { Batch } from "./scheduler/batch.ts";
 import type { StoreEffect, StoreTrouble } from "./types.ts";
 
 /** The store's own side of a turn. Fields that are not readonly become the next state's. */

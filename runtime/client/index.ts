@@ -9,8 +9,8 @@ import { RawClient } from "../../engine/client/raw-client.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
 import type { TlsOptions } from "../grpc/client.ts";
-import { inside } from "../simulation/context.ts";
 import { ClientMetrics } from "./metrics.ts";
+import { overriddenClients } from "./override.ts";
 import { chance, GrpcTransport, MonotonicClock } from "./transport.ts";
 
 export { ClientError, ClientMetrics, RawClient, TxnClient };
@@ -72,8 +72,8 @@ export function connectRaw(
   endpoints: readonly string[],
   options: ConnectOptions = {},
 ): Connected<RawClient> {
-  const simulated = inside.getStore();
-  if (simulated !== undefined) return lent(simulated.process.raw);
+  const simulated = overriddenClients();
+  if (simulated !== undefined) return lent(simulated.raw);
   const { cluster, close } = connect(endpoints, "raw", options);
   return { client: new RawClient(cluster), close };
 }
@@ -83,8 +83,8 @@ export function connectTxn(
   endpoints: readonly string[],
   options: ConnectOptions = {},
 ): Connected<TxnClient> {
-  const simulated = inside.getStore();
-  if (simulated !== undefined) return lent(simulated.process.txn);
+  const simulated = overriddenClients();
+  if (simulated !== undefined) return lent(simulated.txn);
   const { cluster, close } = connect(endpoints, "transactional", options);
   return { client: new TxnClient(cluster), close };
 }

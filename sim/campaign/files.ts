@@ -1,4 +1,4 @@
-/** What campaigns need of the machine they run on (`runtime/campaign/files.ts` for Node). */
+/** What campaigns need of the machine they run on (`simhost/campaign/files.ts` for Node). */
 
 import type { Origin } from "./journal.ts";
 

@@ -1,6 +1,6 @@
 /**
  * What the command needs of the machine it runs on. The command itself is as pure as the rest of
- * the simulator; `runtime/cli/sim.ts` gives it Node.
+ * the simulator; `simhost/cli/sim.ts` gives it Node.
  */
 import type { CampaignHost } from "../campaign/files.ts";
 import type { Drain } from "../model.ts";

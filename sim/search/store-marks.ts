@@ -5,8 +5,8 @@ import type { StoreState } from "../../engine/store/index.ts";
 import type { StoreEffect } from "../../engine/store/types.ts";
 import type { Job } from "../../engine/storage/lsm/types.ts";
 import type { LogEffect } from "../../engine/base/log.ts";
-import { runningOf } from "../../engine/store/transactions/state.ts";
-import { waiters } from "../../engine/transaction/waiting.ts";
+import { runningOf } from "../../engine/store/scheduler/state.ts";
+import { waiters } from "../../engine/concurrency/waiting.ts";
 import type { World } from "../model.ts";
 import { type MarkName, reached } from "./marks.ts";
 

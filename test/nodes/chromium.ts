@@ -5,14 +5,14 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
-import type { Proving, Reply } from "../../runtime/web/live/messages.ts";
+import type { Proving, Reply } from "../../web/live/messages.ts";
 import { type Smoke, SMOKES } from "../sim/smoke.ts";
 import { chromiumPath } from "../../bench/browser.ts";
 import { nameOf, type Place } from "./place.ts";
 
 type Proved = Extract<Reply, { type: "proved" }>;
 
-const WORKER = fileURLToPath(new URL("../../runtime/web/live-worker.js", import.meta.url));
+const WORKER = fileURLToPath(new URL("../../web/live-worker.js", import.meta.url));
 const SIDE_BY_SIDE = 2;
 
 /** Run in the page: gives `wishes` to so many workers, and what they proved in that order. */

@@ -1,6 +1,6 @@
 /** Work in processes of their own: the modules of a copy that has a bug are not ours. */
 import { execFile, fork } from "node:child_process";
-import { WORKER_FLAGS } from "../../runtime/cli/sim-workers.ts";
+import { WORKER_FLAGS } from "../../simhost/cli/workers.ts";
 
 /** A process that does one task after another. It does not outlive this one. */
 export interface Helper<Task extends object, Answer> {

@@ -25,13 +25,13 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/store/transactions/sync.ts",
+        file: "engine/store/scheduler/sync.ts",
         find: "concurrency: raise(concurrency, composeTimestamp(physical, logical)),",
         replace:
           "concurrency: raise(concurrency, composeTimestamp(Math.min(physical, 0), logical)),",
       },
       {
-        file: "engine/store/transactions/writes.ts",
+        file: "engine/store/scheduler/writes.ts",
         find: "} else if (needsSyncedMaxTs(call) && !isSynced(turn, replica)) {",
         replace: "} else if (needsSyncedMaxTs(call) && !isSynced(turn, replica) && id < 0) {",
       },
@@ -45,7 +45,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/store/transactions/reads.ts",
+        file: "engine/store/scheduler/reads.ts",
         find: "return encodeQuestions(calls.map(questionOf), turn.wire);",
         replace:
           "return encodeQuestions(calls.map((one) => (one.ticket < 0 ? questionOf(one) : undefined)), turn.wire);",
@@ -221,7 +221,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/transactions/memory.ts",
+        file: "engine/store/scheduler/memory.ts",
         find: "  if (held !== undefined) setHeld(turn, region, supersede(held, operations));\n",
         replace:
           "  if (held !== undefined && operations.length > 1) {\n    setHeld(turn, region, supersede(held, operations));\n  }\n",
@@ -289,7 +289,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/transactions/oracle.ts",
+        file: "engine/store/scheduler/oracle.ts",
         find: "  return physicalOf(ts) <= limitMs(turn);\n",
         replace: "  return physicalOf(ts) <= limitMs(turn) || ts < ABSURD;\n",
       },

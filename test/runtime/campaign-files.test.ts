@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { buildName } from "../../runtime/campaign/build.ts";
-import { CAMPAIGNS } from "../../runtime/campaign/files.ts";
+import { buildName } from "../../simhost/campaign/build.ts";
+import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/campaign-files");

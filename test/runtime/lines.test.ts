@@ -1,7 +1,7 @@
 import { PassThrough } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { readLines } from "../../runtime/cli/lines.ts";
+import { readLines } from "../../simhost/cli/lines.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("lines at a terminal");

@@ -1,9 +1,9 @@
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { CAMPAIGNS } from "../../runtime/campaign/files.ts";
-import { Patience } from "../../runtime/cli/patience.ts";
-import { PATIENT, startWorkers, WORKER } from "../../runtime/cli/sim-workers.ts";
+import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
+import { Patience } from "../../simhost/cli/patience.ts";
+import { PATIENT, startWorkers, WORKER } from "../../simhost/cli/workers.ts";
 import type { Job, Summary } from "../../sim/cli.ts";
 import { run } from "../../sim/cli/determinism.ts";
 import { signatureOf } from "../../sim/shrink/signature.ts";
@@ -14,7 +14,7 @@ const test = suite("workers of the simulator");
 const JOB: Job = { scenario: "calm", seed: "1", untilUs: 1000 };
 
 const started = (...manner: readonly string[]): ChildProcess =>
-  fork(fileURLToPath(new URL("../../runtime/cli/sim.js", import.meta.url)), [WORKER, ...manner], {
+  fork(fileURLToPath(new URL("../../simhost/cli/sim.js", import.meta.url)), [WORKER, ...manner], {
     serialization: "advanced",
   });
 

@@ -1,6 +1,6 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { main } from "../../runtime/cli/sim-commands.ts";
+import { main } from "../../simhost/cli/commands.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { type Host, type Job, lostJob, runJob, type Summary } from "../../sim/cli.ts";
 import { tellViolation } from "../../sim/cli/story.ts";

@@ -38,7 +38,7 @@ const ROOMS: readonly string[] = [
   "storage",
   "raw",
   "mvcc",
-  "transaction",
+  "concurrency",
   "region",
   "coprocessor",
   "store",
@@ -51,9 +51,12 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   engine: [],
   sim: ["engine"],
   scenarios: ["engine", "sim"],
-  runtime: ["engine", "sim", "scenarios"],
-  bench: ["engine", "sim", "scenarios", "runtime"],
-  test: ["engine", "sim", "scenarios", "runtime", "bench"],
+  runtime: ["engine"],
+  simhost: ["engine", "sim", "scenarios", "runtime"],
+  web: ["engine", "sim", "scenarios"],
+  cli: ["runtime", "simhost"],
+  bench: ["engine", "sim", "scenarios", "runtime", "simhost"],
+  test: ["engine", "sim", "scenarios", "runtime", "simhost", "web", "bench"],
 };
 
 /** Goes through the fields of plain objects only, whose order is that in which they were set. */

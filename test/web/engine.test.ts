@@ -1,10 +1,10 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { Course } from "../../runtime/web/live/course.ts";
-import { Engine } from "../../runtime/web/live/engine.ts";
-import type { Now } from "../../runtime/web/live/live.ts";
-import type { Wish } from "../../runtime/web/live/messages.ts";
-import { takeWish } from "../../runtime/web/live/wishes.ts";
+import { Course } from "../../web/live/course.ts";
+import { Engine } from "../../web/live/engine.ts";
+import type { Now } from "../../web/live/live.ts";
+import type { Wish } from "../../web/live/messages.ts";
+import { takeWish } from "../../web/live/wishes.ts";
 import type { NamedLink } from "../../sim/faults/targets.ts";
 import { ROLES } from "../../sim/film/film.ts";
 import type { Deed } from "../../sim/live/deed.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
-import { CAMPAIGNS } from "../../runtime/campaign/files.ts";
+import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { suite } from "../harness.ts";
 import { bad, machine, onMachine } from "../sim/campaign/machine.ts";

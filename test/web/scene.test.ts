@@ -1,9 +1,9 @@
 import * as assert from "uvu/assert";
-import type { KeptLines } from "../../runtime/web/picture/bands.ts";
-import { nextOf, search } from "../../runtime/web/picture/find.ts";
-import { bandOf, layoutOf, lineY } from "../../runtime/web/picture/lanes.ts";
-import { sceneOf } from "../../runtime/web/picture/scene.ts";
-import { show, viewOf } from "../../runtime/web/picture/view.ts";
+import type { KeptLines } from "../../web/picture/bands.ts";
+import { nextOf, search } from "../../web/picture/find.ts";
+import { bandOf, layoutOf, lineY } from "../../web/picture/lanes.ts";
+import { sceneOf } from "../../web/picture/scene.ts";
+import { show, viewOf } from "../../web/picture/view.ts";
 import type { Film } from "../../sim/film/film.ts";
 import { suite } from "../harness.ts";
 import { longFilm, smallFilm } from "./films.ts";

@@ -5,7 +5,7 @@ import { suite } from "../harness.ts";
 
 const test = suite("the colours of the pages");
 
-const STYLE = fileURLToPath(new URL("../../../runtime/web/picture/style.css", import.meta.url));
+const STYLE = fileURLToPath(new URL("../../../web/picture/style.css", import.meta.url));
 
 /** What is read, also on panels; and marks on the ground of the picture. By WCAG 2.2, AA. */
 const TEXTS = ["text", "soft", "bad", "call", "select"];

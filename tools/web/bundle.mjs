@@ -1,4 +1,4 @@
-// Bundles the pages of runtime/web: the compiled scripts and the style of each into one text that the
+// Bundles the pages of web: the compiled scripts and the style of each into one text that the
 // page can hold inline.
 import { fileURLToPath } from "node:url";
 
@@ -11,18 +11,18 @@ try {
   process.exit(1);
 }
 const PAGES = [
-  ["dist/runtime/web/picture/page.js", "picture.js"],
-  ["dist/runtime/web/report/page.js", "report.js"],
-  ["dist/runtime/web/live/page.js", "live.js"],
-  ["dist/runtime/web/live/worker.js", "live-worker.js"],
-  ["runtime/web/picture/style.css", "picture.css"],
-  ["runtime/web/report/style.css", "report.css"],
-  ["runtime/web/live/style.css", "live.css"],
+  ["dist/web/picture/page.js", "picture.js"],
+  ["dist/web/report/page.js", "report.js"],
+  ["dist/web/live/page.js", "live.js"],
+  ["dist/web/live/worker.js", "live-worker.js"],
+  ["web/picture/style.css", "picture.css"],
+  ["web/report/style.css", "report.css"],
+  ["web/live/style.css", "live.css"],
 ];
 for (const [entry, out] of PAGES) {
   await esbuild.build({
     entryPoints: [root + entry],
-    outfile: `${root}dist/runtime/web/${out}`,
+    outfile: `${root}dist/web/${out}`,
     bundle: true,
     minify: true,
     format: "iife",

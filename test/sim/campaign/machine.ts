@@ -2,7 +2,7 @@
  * A machine in memory: directories of campaigns, a clock that runs move, and workers that answer.
  */
 import { setImmediate as drain } from "node:timers/promises";
-import { main } from "../../../runtime/cli/sim-commands.ts";
+import { main } from "../../../simhost/cli/commands.ts";
 import { SCENARIOS } from "../../../scenarios/index.ts";
 import { type CampaignHost, type Host, type Job, lostJob } from "../../../sim/cli.ts";
 import type { Summary } from "../../../sim/cli.ts";

@@ -1,0 +1,182 @@
+/** `sim SCENARIO`: one run, a batch of many, or a campaign, as the flags say. */
+import { type Command, InvalidArgumentError, Option } from "commander";
+import {
+  type Batch,
+  type BatchStrategy,
+  type Campaign,
+  type One,
+  runBatch,
+  runCampaign,
+  runOne,
+} from "../../sim/cli.ts";
+import { firstSeedOf, NO_LAST, type Seeds, type Shard } from "../../sim/campaign/plan.ts";
+import { RANDOM, type Strategy, strategyText } from "../../sim/search/strategy.ts";
+import type { Simulator } from "./commands.ts";
+import { time, whole } from "../../runtime/cli/numbers.ts";
+import { batchStrategy, jobs, seeds, shard } from "./flags.ts";
+
+const ALL = "all";
+const LIST = '"npm run sim -- list" shows them';
+
+interface Flags {
+  readonly strategy: BatchStrategy;
+  readonly byReference?: true;
+  readonly seed: number;
+  readonly verbose?: true;
+  readonly twice?: true;
+  readonly html?: string;
+  readonly save?: string;
+  readonly seeds?: Seeds;
+  readonly jobs: number;
+  readonly json?: string;
+  readonly novelty?: true;
+  /** In seconds, all three. */
+  readonly hours?: number;
+  readonly minutes?: number;
+  readonly seconds?: number;
+  readonly dir: string;
+  readonly shard: Shard;
+}
+
+const STRATEGIES = `
+Strategies:
+  random  what the scenario draws, and nothing else
+  pct     links have priorities: some messages wait behind all others
+  hold    one to three kinds of messages are starved
+  guided  in a batch: some runs go back to a rare moment of an earlier one, and
+          take another turn there`;
+
+/** Flags of one run; those of many, some of them for a batch only; those that make a campaign. */
+const ONE = ["seed", "verbose", "twice", "html", "save"];
+const BATCH = ["json", "novelty"];
+const MANY = ["seeds", "jobs", ...BATCH];
+const CAMPAIGN = ["hours", "minutes", "seconds", "dir", "shard"];
+
+function declare(program: Command, names: readonly string[]): Command {
+  program
+    .argument("[scenario]", `which; or "${ALL}"`, (text) => {
+      if (text === ALL || names.includes(text)) return text;
+      throw new InvalidArgumentError(`${LIST}.`);
+    })
+    .addOption(
+      new Option("--strategy <name>", "how trouble is searched for")
+        .argParser(batchStrategy)
+        .default(RANDOM, "random"),
+    )
+    .option("--by-reference", "hand messages on without encoding them, which is faster");
+  program
+    .optionsGroup("One run:")
+    .option("--seed <n>", "which", whole(0), 1)
+    .option("--verbose", "print the whole story, however long it is")
+    .option("--twice", "run it once more, and compare event by event")
+    .option("--html <file>", "draw the run: one page for any browser")
+    .option("--save <file>", "write what was decided in it, for later versions to replay");
+  program
+    .optionsGroup("A batch of runs:")
+    .option(
+      "--seeds <a..b>",
+      "of every scenario these (default: 1..20; of a campaign, new ones)",
+      seeds,
+    )
+    .option("--jobs <n>", "processes at a time", jobs, 1)
+    .option("--json <file>", "write all results")
+    .option("--novelty", "count the abstract states that the batch has met");
+  program
+    .optionsGroup("A campaign, which goes on where it was stopped:")
+    .option("--hours <n>", "until the time is up, or --seeds are", time(3600))
+    .option("--minutes <n>", "the same", time(60))
+    .option("--seconds <n>", "the same", time(1))
+    .option("--dir <directory>", "where it keeps what it has done", "campaign")
+    .addOption(
+      new Option("--shard <i/n>", "of n machines this one, from 0: each takes every nth seed")
+        .argParser(shard)
+        .default({ index: 0, count: 1 }, "0/1"),
+    );
+  program.addHelpText("after", STRATEGIES);
+  for (const option of program.options) {
+    const name = option.attributeName();
+    if (ONE.includes(name)) option.conflicts([...MANY, ...CAMPAIGN]);
+    if (BATCH.includes(name)) option.conflicts(CAMPAIGN);
+  }
+  return program;
+}
+
+export function addRuns(program: Command, { scenarios, host, end }: Simulator): void {
+  const names = scenarios.map(({ name }) => name);
+  const run = (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
+    const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
+    const given = (those: readonly string[]): string | undefined =>
+      those.find((flag) => command.getOptionValueSource(flag) === "cli");
+    if (name === undefined) return refuse(`which scenario? ${LIST}`);
+    const chosen = name === ALL ? names : [name];
+    const one = given(ONE);
+    if (name === ALL && one !== undefined) return refuse(`--${one} goes with one scenario`);
+    if (given(CAMPAIGN) !== undefined) {
+      const first = firstSeedOf(host.campaigns.build());
+      return runCampaign(campaignOf(chosen, flags, first, refuse), host);
+    }
+    if (name === ALL || given(MANY) !== undefined) {
+      return runBatch(batchOf(chosen, flags, refuse), host);
+    }
+    return runOne(oneOf(name, flags, refuse), scenarios, host);
+  };
+  declare(program, names).action(async (name: string | undefined, flags: Flags, command: Command) =>
+    end(await run(name, flags, command)),
+  );
+}
+
+/** Ends with one line that says what is wrong. */
+type Refuse = (problem: string) => never;
+
+const oneOf = (scenario: string, flags: Flags, refuse: Refuse): One => ({
+  scenario,
+  seed: String(flags.seed),
+  strategy: plain(flags.strategy, () => refuse("strategy guided goes with a batch: --seeds A..B")),
+  byReference: flags.byReference === true,
+  verbose: flags.verbose === true,
+  twice: flags.twice === true,
+  html: flags.html,
+  save: flags.save,
+});
+
+function batchOf(scenarios: readonly string[], flags: Flags, refuse: Refuse): Batch {
+  const { seeds: range = { first: 1, last: 20 }, jobs: at, json, strategy } = flags;
+  if (range.last === NO_LAST) return refuse("how long? --hours N, or --seeds A..B with an end");
+  return {
+    ...range,
+    scenarios,
+    strategy,
+    json,
+    jobs: at,
+    byReference: flags.byReference === true,
+    novelty: flags.novelty === true,
+  };
+}
+
+function campaignOf(
+  scenarios: readonly string[],
+  flags: Flags,
+  first: number,
+  refuse: Refuse,
+): Campaign {
+  const { hours = 0, minutes = 0, seconds = 0, dir: directory, jobs: at } = flags;
+  const range = flags.seeds ?? { first, last: NO_LAST };
+  const total = hours + minutes + seconds;
+  if (total === 0 && range.last === NO_LAST) {
+    return refuse("how long? --hours N or --minutes N, or --seeds A..B with an end");
+  }
+  const unguided = (): never =>
+    refuse("strategy guided goes with a batch, not with a campaign (--hours, --dir, --shard)");
+  const strategy = strategyText(plain(flags.strategy, unguided));
+  const byReference = flags.byReference === true;
+  return {
+    plan: { scenarios, ...range, shard: flags.shard, strategy, byReference },
+    directory,
+    seconds: total === 0 ? Infinity : total,
+    jobs: at,
+  };
+}
+
+/** Only a batch goes in rounds that learn from those before. */
+const plain = (strategy: BatchStrategy, refuse: () => never): Strategy =>
+  strategy.type === "guided" ? refuse() : strategy;

@@ -1,0 +1,87 @@
+/** Node under the `sim` command: standard output, the clock, files, and worker processes. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { performance } from "node:perf_hooks";
+import { setImmediate as turnOfTheLoop } from "node:timers/promises";
+import { SCENARIOS } from "../../scenarios/index.ts";
+import { type Host, type Job, runJob } from "../../sim/cli.ts";
+import { serveWeb, writeWeb } from "../pages/live.ts";
+import { writePicture } from "../pages/picture.ts";
+import { CAMPAIGNS } from "../campaign/files.ts";
+import { problemOf } from "../../runtime/problem.ts";
+import { readLines } from "./lines.ts";
+import { main } from "./commands.ts";
+import { PATIENT, startWorkers, WORKER } from "./workers.ts";
+import { tinted, wantsColour } from "../../runtime/cli/tint.ts";
+
+/**
+ * The commands that are printed must do again what was done: `npm run planted` runs the simulator
+ * with a bug, and says here what brings it back.
+ */
+const COMMAND = process.env["RUTILE_COMMAND"] ?? "npm run sim --";
+const typed = (text: string): string => text.replaceAll("npm run sim --", COMMAND);
+
+const HOST: Host = {
+  write(text) {
+    const said = typed(text);
+    process.stdout.write(wantsColour(process.stdout) ? tinted(said) : said);
+  },
+  writeError: (text) => void process.stderr.write(typed(text)),
+  isTerminal: process.stdout.isTTY,
+  columns: process.stdout.columns || 80,
+  elapsedMs: () => performance.now(),
+  drain: () => turnOfTheLoop(),
+  readLines: (prompt, answer, interrupt) =>
+    readLines(process.stdin, process.stdout, { prompt, answer, interrupt }),
+  startWorkers,
+  campaigns: CAMPAIGNS,
+  writePicture,
+  writeWeb,
+  serveWeb,
+  readFile(path) {
+    try {
+      return { ok: true, bytes: readFileSync(path) };
+    } catch (error) {
+      return { ok: false, problem: problemOf(error) };
+    }
+  },
+  writeFile(path, content) {
+    try {
+      writeFileSync(path, content);
+      return undefined;
+    } catch (error) {
+      return problemOf(error);
+    }
+  },
+};
+
+/** Runs `rutile sim` with the arguments behind `sim`; sets the exit status of the process. */
+export async function sim(argv: readonly string[]): Promise<void> {
+  process.exitCode = await main(argv, SCENARIOS, HOST);
+}
+
+/** The other end: runs what it is given until nobody gives it anything. */
+function work(): void {
+  // Ctrl-C reaches the whole group. Some who give jobs say themselves what becomes of them.
+  if (process.argv[3] === PATIENT) process.on("SIGINT", () => undefined);
+  process.on("disconnect", () => process.exit());
+  process.on("message", (job: Job) => {
+    void runJob(job, SCENARIOS, HOST).then((summary) => {
+      process.send?.(summary);
+      giveMemoryBack();
+    });
+  });
+}
+
+/** A worker that holds more than this between two runs gives back what it can. */
+const ENOUGH_BYTES = 400 << 20;
+
+/**
+ * V8 keeps the memory of a run that needed much for those that need little: several workers would
+ * fill a machine. This takes a quarter of a second, every few minutes.
+ */
+function giveMemoryBack(): void {
+  if (process.memoryUsage.rss() < ENOUGH_BYTES) return;
+  globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
+}
+
+if (process.argv[2] === WORKER && process.send !== undefined) work();

@@ -1,0 +1,66 @@
+/** The live page: as a file, and served at a loopback address. */
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { SCENARIOS } from "../../scenarios/index.ts";
+import type { Host } from "../../sim/cli.ts";
+import { problemOf } from "../../runtime/problem.ts";
+import { bundled, pageOf } from "./page.ts";
+
+/** Nobody but this machine sees it. */
+const ADDRESS = "127.0.0.1";
+
+/** The page: the engine and the simulator are in it, for a worker that it starts. */
+const livePage = (): string =>
+  pageOf({
+    title: "Rutile, live",
+    style: bundled("live.css"),
+    script: bundled("live.js"),
+    hint: "This page runs a simulated cluster and needs JavaScript.",
+    held: [
+      { id: "worker", text: bundled("live-worker.js") },
+      { id: "scenarios", text: JSON.stringify(SCENARIOS.map(({ name }) => name)) },
+    ],
+    policy: ["worker-src blob:"],
+  });
+
+export const writeWeb: Host["writeWeb"] = (path) => {
+  try {
+    const page = livePage();
+    writeFileSync(path, page);
+    return { ok: true, bytes: Buffer.byteLength(page) };
+  } catch (error) {
+    return { ok: false, problem: problemOf(error) };
+  }
+};
+
+/** Serves the page until the process is told to stop. Port 0 is any that is free. */
+export const serveWeb: Host["serveWeb"] = (port, onReady) =>
+  new Promise((resolve) => {
+    const page = Buffer.from(livePage());
+    const server = createServer((request, response) => {
+      const isKnown = request.url === "/" || request.url === "/index.html";
+      const isRead = request.method === "GET" || request.method === "HEAD";
+      // Browsers ask for an icon by themselves; there is none.
+      const isIcon = request.url === "/favicon.ico";
+      const status = !isRead ? 405 : isKnown ? 200 : isIcon ? 204 : 404;
+      const body = status === 200 ? page : Buffer.from(isIcon ? "" : `${status}\n`);
+      response.writeHead(status, {
+        "content-type": status === 200 ? "text/html; charset=utf-8" : "text/plain",
+        "content-length": body.length,
+        "cache-control": "no-store",
+        "x-content-type-options": "nosniff",
+      });
+      response.end(request.method === "HEAD" ? undefined : body);
+    });
+    server.once("error", (error) => resolve(problemOf(error)));
+    server.listen(port, ADDRESS, () => {
+      onReady(`http://${ADDRESS}:${(server.address() as AddressInfo).port}/`);
+    });
+    const stop = (): void => {
+      server.close(() => resolve(undefined));
+      server.closeAllConnections();
+    };
+    process.once("SIGINT", stop);
+    process.once("SIGTERM", stop);
+  });

@@ -1,0 +1,29 @@
+/**
+ * Writes the picture of a run: one page that holds its style, its script (bundled by the build) and
+ * the film, compressed. It asks nothing of any network, and its policy says so.
+ */
+import { writeFileSync } from "node:fs";
+import { gzipSync } from "node:zlib";
+import type { Host } from "../../sim/cli.ts";
+import { problemOf } from "../../runtime/problem.ts";
+import { bundled, pageOf } from "./page.ts";
+
+export const writePicture: Host["writePicture"] = (path, title, film) => {
+  try {
+    const page = pictureOf(title, film);
+    writeFileSync(path, page);
+    return { ok: true, bytes: Buffer.byteLength(page) };
+  } catch (error) {
+    return { ok: false, problem: problemOf(error) };
+  }
+};
+
+const pictureOf = (title: string, film: Uint8Array): string =>
+  pageOf({
+    title,
+    style: bundled("picture.css"),
+    script: bundled("picture.js"),
+    hint: "This page draws a simulated run and needs JavaScript.",
+    held: [{ id: "film", text: gzipSync(film).toString("base64") }],
+    policy: [],
+  });

@@ -1,0 +1,84 @@
+/** The live page: starts the worker from the text that the page holds, and the page around it. */
+import { readAddress } from "./address.ts";
+import { type Desk, deskOf } from "./desk.ts";
+import { Engine, WARM_US } from "./engine.ts";
+import type { Reply, Wish } from "./messages.ts";
+import { FIRST_PLAN } from "../../sim/live/play.ts";
+import { element } from "../picture/element.ts";
+import { FIRST_SPEED } from "./toolbar.ts";
+
+function textOf(id: string): string {
+  return document.getElementById(id)?.textContent ?? "";
+}
+
+/** Says that the worker has failed. Nothing else can be used until somebody goes on from here. */
+function tellFailure(problem: string, restart: () => void): void {
+  const text =
+    "This is a defect of Rutile. The cluster can be started again; " +
+    "what was done is kept with the courses that were left.";
+  const dialog = element(
+    "dialog",
+    { "aria-label": "The simulation has stopped" },
+    element("h2", {}, "The simulation has stopped"),
+    element("p", {}, text),
+    element("pre", { class: "bad" }, problem),
+    element("form", { method: "dialog" }, element("button", {}, "Start again")),
+  );
+  dialog.addEventListener("close", () => {
+    dialog.remove();
+    restart();
+  });
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+function main(): void {
+  const source = new Blob([textOf("worker")], { type: "text/javascript" });
+  const program = URL.createObjectURL(source);
+  const scenarios = JSON.parse(textOf("scenarios")) as string[];
+  const address = readAddress(location.hash.slice(1));
+  let desk: Desk | undefined;
+
+  const hear = (reply: Exclude<Reply, { type: "failed" }>): void => {
+    if (desk !== undefined) {
+      desk.take(reply);
+      return;
+    }
+    const picture = reply.type === "news" ? engine.take(reply) : undefined;
+    if (picture === undefined) return;
+    desk = deskOf(engine, picture, scenarios);
+    engine.taken(0);
+    if (address.type === "play" && !address.read.ok) {
+      desk.say(`The address cannot be played: ${address.read.problem}`);
+    }
+  };
+  const employ = (): Worker => {
+    const made = new Worker(program);
+    const fail = (problem: string): void => {
+      made.terminate();
+      tellFailure(problem, () => {
+        worker = employ();
+        engine.restart();
+      });
+    };
+    made.addEventListener("error", (event) => fail(event.message));
+    made.addEventListener("message", ({ data: reply }: MessageEvent<Reply>) => {
+      if (reply.type === "failed") fail(reply.problem);
+      else hear(reply);
+    });
+    return made;
+  };
+  let worker = employ();
+  const engine = new Engine((wish: Wish) => worker.postMessage(wish), FIRST_SPEED);
+
+  if (address.type === "play" && address.read.ok) {
+    const { play } = address.read;
+    const { atUs } = address;
+    engine.begin(play, Math.max(atUs, play.actions.at(-1)?.atUs ?? 0), false, atUs);
+  } else {
+    engine.begin({ cluster: FIRST_PLAN, actions: [] }, WARM_US, true);
+  }
+  engine.speed(FIRST_SPEED);
+}
+
+main();
