@@ -1,0 +1,36 @@
+/**
+ * Feature levels: which log entries, messages, fields and file formats a cluster may use.
+ *
+ * The placement driver replicates the cluster's level and raises it when every member and every
+ * store supports the higher one. It never falls. A node always reads everything that its build
+ * knows, because it may learn of a new level later than its peers. It writes or sends something new
+ * only where `allows` says so for the level that it has recorded on its own disk.
+ */
+
+/** Also the version of the protocol between nodes. */
+export type FeatureLevel = number;
+
+/** The level of release 0.1.0, and of a node or a catalog that has recorded none. */
+export const BASE_LEVEL: FeatureLevel = 1;
+/** The highest level that this build supports. */
+export const LATEST_LEVEL: FeatureLevel = 2;
+
+/** The level that each feature needs. The features of a released level never change. */
+const FEATURES = {
+  catalog_sections: 2,
+  chunked_catalog_snapshots: 2,
+  placement_membership: 2,
+  replicated_config: 2,
+  placement_rules: 2,
+  scheduling: 2,
+  region_merge: 2,
+  hibernation: 2,
+  space_reclamation: 2,
+  clean_stop: 2,
+} as const;
+
+export type Feature = keyof typeof FEATURES;
+
+export function allows(level: FeatureLevel, feature: Feature): boolean {
+  return level >= FEATURES[feature];
+}
