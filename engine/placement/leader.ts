@@ -18,8 +18,8 @@ import type { Outcome } from "./catalog/command.ts";
 import { isUnrecorded, makeReady, win, withIds, withOracle } from "./leadership.ts";
 import type { Held, Leadership, Purpose } from "./leadership.ts";
 import { follow, nextWindow, withLimit, withoutProposal } from "./oracle.ts";
-import { byId, isHeard, loadOf, size } from "./catalog/registry.ts";
-import { amend, atDesk, deliver, keepHeld } from "./turn.ts";
+import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
+import { amend, withContext, deliver, keepHeld } from "./turn.ts";
 import type { Proposal, Turn } from "./turn.ts";
 
 /** What clients look for to know that they should ask another member. */
@@ -153,7 +153,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
         turn,
         ticket,
         call,
-        atDesk(turn, (d) => answerApplied(d, call, outcome)),
+        withContext(turn, (d) => answerApplied(d, call, outcome)),
       );
       assert(ended, "a call that was applied is answered");
       return undefined;
@@ -199,7 +199,7 @@ export function serve(turn: Turn): void {
     const given =
       blocked?.has(call.method) === true
         ? ({ type: "later" } as const)
-        : (checkCluster(catalog, call) ?? atDesk(turn, (desk) => answer(desk, call)));
+        : (checkCluster(catalog, call) ?? withContext(turn, (context) => answer(context, call)));
     if (deliver(turn, ticket, call, given)) continue;
     blocked ??= new Set();
     blocked.add(call.method);
@@ -238,7 +238,7 @@ export function buryDrained(turn: Turn): void {
   const drained = catalog.stores.find(
     ({ id, state }) => state === StoreState.Offline && loadOf(registry, id).peers === 0,
   );
-  if (drained === undefined || !isHeard(registry)) return;
+  if (drained === undefined || !allReported(registry)) return;
   if (waiters.some(({ purpose }) => purpose.type === "burial")) return;
   const state = StoreState.Tombstone;
   turn.proposals.push({

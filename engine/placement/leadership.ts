@@ -14,10 +14,10 @@ import type { Store } from "../protocol/gen/metapb.ts";
 import type { StoreStats } from "../protocol/gen/pdpb.ts";
 import type { PlacementCall } from "./types.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import type { StoreHealth, StoreView } from "./checker.ts";
-import { locationOf } from "./location.ts";
+import type { StoreHealth, StoreView } from "./schedule/checker.ts";
+import { locationOf } from "./schedule/location.ts";
 import type { PlacementConfig } from "./config.ts";
-import type { Operator } from "./operator.ts";
+import type { Operator } from "./schedule/operator.ts";
 import { begin } from "./oracle.ts";
 import type { Oracle } from "./oracle.ts";
 import { loadOf } from "./catalog/registry.ts";
@@ -34,7 +34,7 @@ export interface ReservedIds {
 }
 
 /** The last heartbeat of a store. */
-export interface Heard {
+export interface LastContact {
   /** The monotonic clock at that time. */
   readonly atMs: number;
   readonly stats: StoreStats;
@@ -81,7 +81,7 @@ export interface Leadership {
   /** By region. */
   readonly operators: Tree<Operator>;
   /** By store. */
-  readonly heard: Tree<Heard>;
+  readonly lastContact: Tree<LastContact>;
   /** By store: the timestamp up to which it has told that its data are settled. */
   readonly resolved: Tree<bigint>;
   /** Whether a cluster id is on its way through the log. */
@@ -106,7 +106,7 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     ids: { next: 0, end: 0, wanted: 0, asked: false },
     registry: catalog.regions,
     operators: tree.empty(),
-    heard: tree.empty(),
+    lastContact: tree.empty(),
     resolved: tree.empty(),
     drawing: false,
     unrecorded: new Set(),
@@ -140,7 +140,7 @@ export function withHeld(leadership: Leadership, held: readonly Held[]): Leaders
     ids: leadership.ids,
     registry: leadership.registry,
     operators: leadership.operators,
-    heard: leadership.heard,
+    lastContact: leadership.lastContact,
     resolved: leadership.resolved,
     drawing: leadership.drawing,
     unrecorded: leadership.unrecorded,
@@ -161,7 +161,7 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
     ids: leadership.ids,
     registry: leadership.registry,
     operators: leadership.operators,
-    heard: leadership.heard,
+    lastContact: leadership.lastContact,
     resolved: leadership.resolved,
     drawing: leadership.drawing,
     unrecorded: leadership.unrecorded,
@@ -194,8 +194,8 @@ export function healthOf(
 ): StoreHealth {
   if (store.state === StoreState.Tombstone) return "gone";
   if (store.state === StoreState.Offline) return "offline";
-  const heard = tree.get(leadership.heard, idKey(store.id))?.atMs ?? leadership.sinceMs;
-  const silentMs = nowMs - heard;
+  const contact = tree.get(leadership.lastContact, idKey(store.id))?.atMs ?? leadership.sinceMs;
+  const silentMs = nowMs - contact;
   if (silentMs >= config.storeDownMs) return "down";
   return silentMs >= config.storeDisconnectedMs ? "disconnected" : "up";
 }

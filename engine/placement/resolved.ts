@@ -6,7 +6,7 @@ import { idKey } from "../base/big-endian.ts";
 import * as tree from "../base/tree.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import { isHeard, loadOf } from "./catalog/registry.ts";
+import { allReported, loadOf } from "./catalog/registry.ts";
 import type { Leadership } from "./leadership.ts";
 
 export interface Resolved {
@@ -29,5 +29,5 @@ export function resolvedOf({ resolved, registry }: Leadership, catalog: Catalog)
     const { leaders } = loadOf(registry, id);
     if (leaders > 0 && (least === undefined || ts < least)) least = ts;
   }
-  return { least: isHeard(registry) ? (least ?? 0n) : 0n, stores };
+  return { least: allReported(registry) ? (least ?? 0n) : 0n, stores };
 }

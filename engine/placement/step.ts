@@ -20,10 +20,10 @@ import { continueJoining, onHello, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
 import { loadOf } from "./catalog/registry.ts";
 import { admit, promoteLearner, removeMember } from "./membership.ts";
-import { orderRearrangement } from "./rearrange.ts";
+import { orderRearrangement } from "./schedule/rearrange.ts";
 import { considerCheckpoint, pump, retryStalled, tellStorage } from "./replica.ts";
 import type { PlacementState } from "./state.ts";
-import { amend, atDesk, deliver, keepHeld, turnOf } from "./turn.ts";
+import { amend, withContext, deliver, keepHeld, turnOf } from "./turn.ts";
 import type { Turn } from "./turn.ts";
 import type {
   AdminOrder,
@@ -200,9 +200,13 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
       return undefined;
     }
     case "transfer_region_leader":
-      return done(atDesk(turn, (desk) => orderTransfer(desk, order.region, order.store)) ?? "");
+      return done(
+        withContext(turn, (context) => orderTransfer(context, order.region, order.store)) ?? "",
+      );
     case "rearrange_region":
-      return done(atDesk(turn, (desk) => orderRearrangement(desk, order.region, order)) ?? "");
+      return done(
+        withContext(turn, (context) => orderRearrangement(context, order.region, order)) ?? "",
+      );
     case "transfer_leadership": {
       const { id: to } = peerOfMember(turn.draft.catalog.peers, order.to);
       turn.raftInputs.push({ type: "transfer_leader", to });

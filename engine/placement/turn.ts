@@ -2,7 +2,7 @@
 import type { Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import type { RaftInput } from "../raft/types.ts";
-import type { Answer, Desk } from "./calls/answer.ts";
+import type { Answer, CallContext } from "./calls/answer.ts";
 import { assert, unreachable } from "../base/assert.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import type { Command } from "./catalog/command.ts";
@@ -70,14 +70,14 @@ function draftOf(state: PlacementState): Draft {
   };
 }
 
-/** Runs `ask` at the desk of the leadership, and keeps what it changes there. */
-export function atDesk<T>(turn: Turn, ask: (desk: Desk) => T): T {
+/** Runs `ask` in the context of the leadership, and keeps what it changes there. */
+export function withContext<T>(turn: Turn, ask: (context: CallContext) => T): T {
   const { draft, now } = turn;
   const { config, catalog, leadership } = draft;
-  assert(leadership !== undefined, "only a leader has a desk");
-  const desk: Desk = { config, now, catalog, leadership };
-  const result = ask(desk);
-  draft.leadership = desk.leadership;
+  assert(leadership !== undefined, "only a leader has a context");
+  const context: CallContext = { config, now, catalog, leadership };
+  const result = ask(context);
+  draft.leadership = context.leadership;
   return result;
 }
 

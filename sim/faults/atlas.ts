@@ -7,7 +7,7 @@
  */
 import { quorumValue } from "../../engine/raft/quorum.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
-import type { Arrangement } from "../../engine/placement/operator.ts";
+import type { Arrangement } from "../../engine/placement/schedule/operator.ts";
 import { configurationsOf } from "../liveness/configurations.ts";
 import { wishesOf } from "../liveness/wishes.ts";
 import type { StoreMachine, World } from "../model.ts";

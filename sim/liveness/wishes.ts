@@ -9,7 +9,11 @@ import { type Peer, PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { ChangePeer } from "../../engine/protocol/gen/pdpb.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { byId } from "../../engine/placement/catalog/registry.ts";
-import { type Arrangement, changeOf, type Order } from "../../engine/placement/operator.ts";
+import {
+  type Arrangement,
+  changeOf,
+  type Order,
+} from "../../engine/placement/schedule/operator.ts";
 import type { PlacementMachine, World } from "../model.ts";
 
 /** By region, on which stores its members may be, by their ids: one arrangement for each wish. */

@@ -1,14 +1,18 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { unreachable } from "../../engine/base/assert.ts";
-import { nextStep } from "../../engine/placement/checker.ts";
-import type { CheckerStep, StoreHealth, StoreView } from "../../engine/placement/checker.ts";
+import { nextStep } from "../../engine/placement/schedule/checker.ts";
+import type {
+  CheckerStep,
+  StoreHealth,
+  StoreView,
+} from "../../engine/placement/schedule/checker.ts";
 import { isLearner, isVoter } from "../../engine/placement/catalog/peer.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import { suite } from "../harness.ts";
-import { heardOf, learner, voter } from "./region-kit.ts";
+import { reportOf, learner, voter } from "./region-kit.ts";
 
 const test = suite("placement/checker");
 
@@ -17,7 +21,7 @@ const stores = (...healths: readonly StoreHealth[]): readonly StoreView[] =>
 /** Stores that are up, each on the host named, with as many peers as its place says. */
 const hosted = (...hosts: readonly string[]): readonly StoreView[] =>
   hosts.map((host, i) => ({ id: i + 1, health: "up", peers: i, location: host.split("/") }));
-const region = (...peers: readonly Peer[]): RegionInfo => heardOf({ id: 1, peers });
+const region = (...peers: readonly Peer[]): RegionInfo => reportOf({ id: 1, peers });
 
 test("a region with too few voters gets a learner on the least loaded store without one", () => {
   const views: readonly StoreView[] = [

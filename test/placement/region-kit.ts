@@ -1,7 +1,7 @@
 /** Regions and stores for the tests of this folder. */
 import type { Key } from "../../engine/base/bytes.ts";
 import { Peer, PeerRole, Region, Store } from "../../engine/protocol/gen/metapb.ts";
-import { unheard } from "../../engine/placement/catalog/registry.ts";
+import { unreported } from "../../engine/placement/catalog/registry.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
 
 export const key = (text: string): Key => text as Key;
@@ -31,8 +31,8 @@ export function regionOf(shape: RegionShape): Region {
 }
 
 /** `shape` as its first peer reports it. */
-export function heardOf(shape: RegionShape, changes: Partial<RegionInfo> = {}): RegionInfo {
-  const info = unheard(regionOf(shape));
+export function reportOf(shape: RegionShape, changes: Partial<RegionInfo> = {}): RegionInfo {
+  const info = unreported(regionOf(shape));
   return { ...info, leader: info.region.peers[0], term: 6, ...changes };
 }
 

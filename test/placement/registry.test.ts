@@ -16,14 +16,14 @@ import {
 } from "../../engine/placement/catalog/registry.ts";
 import type { Registry, RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { suite } from "../harness.ts";
-import { heardOf, key, voter } from "./region-kit.ts";
+import { reportOf, key, voter } from "./region-kit.ts";
 import type { RegionShape } from "./region-kit.ts";
 
 const test = suite("placement/registry");
 
 function filled(...shapes: readonly RegionShape[]): Registry {
   let registry = emptyRegistry();
-  for (const shape of shapes) registry = put(registry, heardOf(shape)) ?? registry;
+  for (const shape of shapes) registry = put(registry, reportOf(shape)) ?? registry;
   return registry;
 }
 
@@ -71,21 +71,21 @@ test("a scan begins with the region that holds its first key and ends before its
 
 test("an older epoch is refused, in either of its counts", () => {
   const registry = filled({ id: 1, version: 3, confVer: 3 });
-  assert.is(put(registry, heardOf({ id: 1, version: 2, confVer: 3 })), undefined);
-  assert.is(put(registry, heardOf({ id: 1, version: 3, confVer: 2 })), undefined);
+  assert.is(put(registry, reportOf({ id: 1, version: 2, confVer: 3 })), undefined);
+  assert.is(put(registry, reportOf({ id: 1, version: 3, confVer: 2 })), undefined);
 });
 
 test("a leader of an older term is refused where the epoch is the same", () => {
-  const registry = put(emptyRegistry(), heardOf({ id: 1 }, { term: 8 }));
+  const registry = put(emptyRegistry(), reportOf({ id: 1 }, { term: 8 }));
   assert.ok(registry !== undefined);
-  assert.is(put(registry, heardOf({ id: 1 }, { term: 7 })), undefined);
-  assert.ok(put(registry, heardOf({ id: 1, version: 2 }, { term: 7 })) !== undefined);
+  assert.is(put(registry, reportOf({ id: 1 }, { term: 7 })), undefined);
+  assert.ok(put(registry, reportOf({ id: 1, version: 2 }, { term: 7 })) !== undefined);
 });
 
 test("a region that overlaps a newer one is refused, and removes what is not newer", () => {
   const registry = filled({ id: 1, end: "m", version: 5 }, { id: 2, start: "m", version: 2 });
-  assert.is(put(registry, heardOf({ id: 3, version: 4 })), undefined);
-  const merged = put(registry, heardOf({ id: 3, version: 5 }));
+  assert.is(put(registry, reportOf({ id: 3, version: 4 })), undefined);
+  const merged = put(registry, reportOf({ id: 3, version: 5 }));
   assert.ok(merged !== undefined);
   assert.equal(ids(all(merged)), [3]);
 });
@@ -97,8 +97,8 @@ test("a region that shrinks leaves its former range", () => {
 });
 
 test("a region without a key in it is refused", () => {
-  assert.is(put(emptyRegistry(), heardOf({ id: 1, start: "m", end: "m" })), undefined);
-  assert.is(put(emptyRegistry(), heardOf({ id: 1, start: "m", end: "a" })), undefined);
+  assert.is(put(emptyRegistry(), reportOf({ id: 1, start: "m", end: "m" })), undefined);
+  assert.is(put(emptyRegistry(), reportOf({ id: 1, start: "m", end: "a" })), undefined);
 });
 
 test("the load of a store counts its peers and the leaders among them", () => {
@@ -142,7 +142,7 @@ const anyInfo = fc
     store: fc.integer({ min: 1, max: 3 }),
   })
   .map(({ id, from, length, version, confVer, term, store }) =>
-    heardOf(
+    reportOf(
       {
         id,
         start: LETTERS[from]!,

@@ -22,7 +22,7 @@ export type Answer =
  * What the handlers of calls work with during one step. They replace `leadership`; the rest they
  * read.
  */
-export interface Desk {
+export interface CallContext {
   readonly config: PlacementConfig;
   readonly now: Now;
   readonly catalog: Catalog;

@@ -6,7 +6,7 @@ import { BootstrapResponse, PutStoreResponse } from "../../protocol/gen/pdpb.ts"
 import type { PdMethods } from "../../protocol/gen/pdpb.ts";
 import { FAILED_PRECONDITION, UNIMPLEMENTED } from "../../protocol/status.ts";
 import { failure, header, refuse, reply } from "./answer.ts";
-import type { Answer, Desk } from "./answer.ts";
+import type { Answer, CallContext } from "./answer.ts";
 import * as cluster from "./cluster.ts";
 import * as etcd from "./etcd.ts";
 import * as keyspace from "./keyspace.ts";
@@ -20,10 +20,12 @@ import type { PlacementCall } from "../types.ts";
 
 type Method = PlacementCall["method"];
 type RequestOf<M extends Method> = Extract<PlacementCall, { readonly method: M }>["request"];
-type Handlers = { readonly [M in Method]?: (desk: Desk, request: RequestOf<M>) => Answer };
+type Handlers = {
+  readonly [M in Method]?: (context: CallContext, request: RequestOf<M>) => Answer;
+};
 type Moved = Extract<Outcome, { readonly type: "moved" }>;
 type MovedReplies = {
-  readonly [M in Method]?: (desk: Desk, outcome: Moved, request: RequestOf<M>) => Answer;
+  readonly [M in Method]?: (context: CallContext, outcome: Moved, request: RequestOf<M>) => Answer;
 };
 
 /**
@@ -70,9 +72,9 @@ const HANDLERS: Handlers = {
   UpdateServiceGCSafePoint: safePoint.updateServiceGcSafePoint,
   AdvanceGCSafePoint: (_, request) => safePoint.advanceGcSafePoint(request),
   AdvanceTxnSafePoint: safePoint.advanceTxnSafePoint,
-  SetGCBarrier: (desk, request) => safePoint.setGcBarrier(desk, request, false),
+  SetGCBarrier: (context, request) => safePoint.setGcBarrier(context, request, false),
   DeleteGCBarrier: (_, request) => safePoint.deleteGcBarrier(request, false),
-  SetGlobalGCBarrier: (desk, request) => safePoint.setGcBarrier(desk, request, true),
+  SetGlobalGCBarrier: (context, request) => safePoint.setGcBarrier(context, request, true),
   DeleteGlobalGCBarrier: (_, request) => safePoint.deleteGcBarrier(request, true),
   GetGCState: safePoint.getGcState,
   GetAllKeyspacesGCStates: safePoint.getAllGcStates,
@@ -118,15 +120,16 @@ export function checkCluster(catalog: Catalog, call: PlacementCall): Answer | un
 }
 
 /** The leader's answer to `call`, which is meant for this cluster. */
-export function answer(desk: Desk, call: PlacementCall): Answer {
+export function answer(context: CallContext, call: PlacementCall): Answer {
   const { method } = call;
-  const handler = HANDLERS[method] as ((desk: Desk, request: unknown) => Answer) | undefined;
+  const handler = HANDLERS[method] as
+    ((context: CallContext, request: unknown) => Answer) | undefined;
   if (handler === undefined) return refuse(UNIMPLEMENTED, `${method} is not served`);
-  if (!desk.catalog.bootstrapped && !BEFORE_BOOTSTRAP.has(method)) {
+  if (!context.catalog.bootstrapped && !BEFORE_BOOTSTRAP.has(method)) {
     const message = "cluster is not bootstrapped";
-    return failure(desk.catalog, method as keyof PdMethods, "not_bootstrapped", message);
+    return failure(context.catalog, method as keyof PdMethods, "not_bootstrapped", message);
   }
-  return handler(desk, call.request);
+  return handler(context, call.request);
 }
 
 /** The answers to calls that have moved a safe point or a barrier. */
@@ -135,10 +138,10 @@ const MOVED_REPLIES: MovedReplies = {
     reply("UpdateGCSafePoint", { header: header(catalog), newSafePoint: after }),
   UpdateGCSafePointV2: ({ catalog }, { after }) =>
     reply("UpdateGCSafePointV2", { header: header(catalog), newSafePoint: after }),
-  UpdateServiceGCSafePoint: (desk) =>
-    safePoint.serviceSafePointReply(desk, "UpdateServiceGCSafePoint"),
-  UpdateServiceSafePointV2: (desk) =>
-    safePoint.serviceSafePointReply(desk, "UpdateServiceSafePointV2"),
+  UpdateServiceGCSafePoint: (context) =>
+    safePoint.serviceSafePointReply(context, "UpdateServiceGCSafePoint"),
+  UpdateServiceSafePointV2: (context) =>
+    safePoint.serviceSafePointReply(context, "UpdateServiceSafePointV2"),
   AdvanceGCSafePoint: ({ catalog }, { before, after }) =>
     reply("AdvanceGCSafePoint", {
       header: header(catalog),
@@ -162,30 +165,30 @@ const MOVED_REPLIES: MovedReplies = {
       header: header(catalog),
       newBarrierInfo: { barrierId, barrierTs, ttlSeconds },
     }),
-  DeleteGCBarrier: (desk, { removed }) =>
+  DeleteGCBarrier: (context, { removed }) =>
     reply("DeleteGCBarrier", {
-      header: header(desk.catalog),
-      deletedBarrierInfo: safePoint.infoOf(desk, removed),
+      header: header(context.catalog),
+      deletedBarrierInfo: safePoint.infoOf(context, removed),
     }),
-  DeleteGlobalGCBarrier: (desk, { removed }) =>
+  DeleteGlobalGCBarrier: (context, { removed }) =>
     reply("DeleteGlobalGCBarrier", {
-      header: header(desk.catalog),
-      deletedBarrierInfo: safePoint.infoOf(desk, removed),
+      header: header(context.catalog),
+      deletedBarrierInfo: safePoint.infoOf(context, removed),
     }),
 };
 
 /** The answer to a call whose command has been applied with `outcome`. */
-export function answerApplied(desk: Desk, call: PlacementCall, outcome: Outcome): Answer {
-  const { catalog } = desk;
+export function answerApplied(context: CallContext, call: PlacementCall, outcome: Outcome): Answer {
+  const { catalog } = context;
   const { method } = call;
   if (outcome.type === "refused") {
     return failure(catalog, method as keyof PdMethods, outcome.reason, outcome.message);
   }
   if (outcome.type === "moved") {
-    type Reply = (desk: Desk, outcome: Moved, request: unknown) => Answer;
+    type Reply = (context: CallContext, outcome: Moved, request: unknown) => Answer;
     const movedReply = MOVED_REPLIES[method] as Reply | undefined;
     assert(movedReply !== undefined, () => `${method} moves no safe point`);
-    return movedReply(desk, outcome, call.request);
+    return movedReply(context, outcome, call.request);
   }
   if (method === "Bootstrap") {
     return reply(method, BootstrapResponse.make({ header: header(catalog) }));

@@ -22,7 +22,7 @@ import type {
 } from "../../protocol/gen/pdpb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { failure, header, LATER, propose, refuse, reply } from "./answer.ts";
-import type { Answer, Desk } from "./answer.ts";
+import type { Answer, CallContext } from "./answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { presentMembers } from "../catalog/peers.ts";
 import type { PlacementConfig } from "../config.ts";
@@ -67,20 +67,20 @@ export function getClusterInfo(catalog: Catalog): Answer {
   return reply("GetClusterInfo", { header: header(catalog), serviceModes, tsoUrls: [] });
 }
 
-export function allocId(desk: Desk, request: AllocIDRequest): Answer {
+export function allocId(context: CallContext, request: AllocIDRequest): Answer {
   const count = Math.max(request.count, 1);
   if (count > MOST_IDS) return refuse(INVALID_ARGUMENT, `${count} ids are too many for one call`);
-  const taken = takeIds(desk.leadership, count);
-  desk.leadership = taken.leadership;
+  const taken = takeIds(context.leadership, count);
+  context.leadership = taken.leadership;
   if (taken.first === undefined) return LATER;
-  return reply("AllocID", { header: header(desk.catalog), id: taken.first + count - 1, count });
+  return reply("AllocID", { header: header(context.catalog), id: taken.first + count - 1, count });
 }
 
-export function bootstrap(desk: Desk, request: BootstrapRequest): Answer {
+export function bootstrap(context: CallContext, request: BootstrapRequest): Answer {
   const { store, region } = request;
-  if (desk.catalog.bootstrapped) {
+  if (context.catalog.bootstrapped) {
     const message = "cluster is already bootstrapped";
-    return failure(desk.catalog, "Bootstrap", "already_bootstrapped", message);
+    return failure(context.catalog, "Bootstrap", "already_bootstrapped", message);
   }
   if (store === undefined || region === undefined) {
     return refuse(INVALID_ARGUMENT, "a cluster is bootstrapped with a store and a region");
@@ -105,9 +105,9 @@ function checkFirstRegion(store: Store, region: Region): string | undefined {
   return peer.id === 0 ? "invalid first region: the id of its peer is zero" : undefined;
 }
 
-export function isBootstrapped(desk: Desk): Answer {
-  const { bootstrapped } = desk.catalog;
-  return reply("IsBootstrapped", { header: header(desk.catalog), bootstrapped });
+export function isBootstrapped(context: CallContext): Answer {
+  const { bootstrapped } = context.catalog;
+  return reply("IsBootstrapped", { header: header(context.catalog), bootstrapped });
 }
 
 export function putStore(request: PutStoreRequest): Answer {
@@ -116,40 +116,40 @@ export function putStore(request: PutStoreRequest): Answer {
   return propose({ type: "put_store", store });
 }
 
-export function getStore(desk: Desk, request: GetStoreRequest): Answer {
-  const store = storeById(desk.catalog.stores, request.storeId);
+export function getStore(context: CallContext, request: GetStoreRequest): Answer {
+  const store = storeById(context.catalog.stores, request.storeId);
   if (store === undefined) {
     const message = `invalid store ID ${request.storeId}, not found`;
-    return failure(desk.catalog, "GetStore", "unknown", message);
+    return failure(context.catalog, "GetStore", "unknown", message);
   }
-  const stats = tree.get(desk.leadership.heard, idKey(store.id))?.stats;
+  const stats = tree.get(context.leadership.lastContact, idKey(store.id))?.stats;
   return reply("GetStore", {
-    header: header(desk.catalog),
-    store: withHeartbeat(desk, store),
+    header: header(context.catalog),
+    store: withHeartbeat(context, store),
     stats,
   });
 }
 
-export function getAllStores(desk: Desk, request: GetAllStoresRequest): Answer {
-  const stores = desk.catalog.stores
+export function getAllStores(context: CallContext, request: GetAllStoresRequest): Answer {
+  const stores = context.catalog.stores
     .filter(({ state }) => !request.excludeTombstoneStores || state !== StoreState.Tombstone)
-    .map((store) => withHeartbeat(desk, store));
-  return reply("GetAllStores", { header: header(desk.catalog), stores });
+    .map((store) => withHeartbeat(context, store));
+  return reply("GetAllStores", { header: header(context.catalog), stores });
 }
 
 /**
  * `store` with the wall-clock time of its last heartbeat, reckoned back from how long ago it was.
  */
-function withHeartbeat(desk: Desk, store: Store): Store {
-  const heard = tree.get(desk.leadership.heard, idKey(store.id));
-  if (heard === undefined) return store;
-  const agoMs = Math.max(desk.now.monotonicMs - heard.atMs, 0);
-  const atMs = BigInt(Math.max(Math.floor(desk.now.wallMs - agoMs), 0));
+function withHeartbeat(context: CallContext, store: Store): Store {
+  const contact = tree.get(context.leadership.lastContact, idKey(store.id));
+  if (contact === undefined) return store;
+  const agoMs = Math.max(context.now.monotonicMs - contact.atMs, 0);
+  const atMs = BigInt(Math.max(Math.floor(context.now.wallMs - agoMs), 0));
   return { ...store, lastHeartbeat: atMs * NANOS_PER_MS };
 }
 
-export function storeHeartbeat(desk: Desk, request: StoreHeartbeatRequest): Answer {
-  const { catalog, leadership } = desk;
+export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequest): Answer {
+  const { catalog, leadership } = context;
   const { stats } = request;
   if (stats === undefined) return refuse(INVALID_ARGUMENT, "a heartbeat carries statistics");
   const store = storeById(catalog.stores, stats.storeId);
@@ -160,8 +160,11 @@ export function storeHeartbeat(desk: Desk, request: StoreHeartbeatRequest): Answ
   if (store.state === StoreState.Tombstone) {
     return failure(catalog, "StoreHeartbeat", "store_tombstone", `store ${store.id} is tombstone`);
   }
-  const heard = { atMs: desk.now.monotonicMs, stats };
-  desk.leadership = { ...leadership, heard: tree.set(leadership.heard, idKey(store.id), heard) };
+  const contact = { atMs: context.now.monotonicMs, stats };
+  context.leadership = {
+    ...leadership,
+    lastContact: tree.set(leadership.lastContact, idKey(store.id), contact),
+  };
   return reply(
     "StoreHeartbeat",
     StoreHeartbeatResponse.make({
@@ -173,8 +176,11 @@ export function storeHeartbeat(desk: Desk, request: StoreHeartbeatRequest): Answ
 }
 
 /** A store tells up to when its data are settled; that never goes back. */
-export function reportMinResolvedTs(desk: Desk, request: ReportMinResolvedTsRequest): Answer {
-  const { catalog, leadership } = desk;
+export function reportMinResolvedTs(
+  context: CallContext,
+  request: ReportMinResolvedTsRequest,
+): Answer {
+  const { catalog, leadership } = context;
   const { storeId, minResolvedTs } = request;
   if (storeById(catalog.stores, storeId) === undefined) {
     const message = `invalid store ID ${storeId}, not found`;
@@ -183,16 +189,16 @@ export function reportMinResolvedTs(desk: Desk, request: ReportMinResolvedTsRequ
   const key = idKey(storeId);
   if (minResolvedTs > (tree.get(leadership.resolved, key) ?? 0n)) {
     const resolved = tree.set(leadership.resolved, key, minResolvedTs);
-    desk.leadership = { ...leadership, resolved };
+    context.leadership = { ...leadership, resolved };
   }
   const response = ReportMinResolvedTsResponse.make({ header: header(catalog) });
   return reply("ReportMinResolvedTS", response);
 }
 
-export function getClusterConfig(desk: Desk): Answer {
-  const { catalog } = desk;
+export function getClusterConfig(context: CallContext): Answer {
+  const { catalog } = context;
   const id = Number(catalog.clusterId ?? 0n);
-  const cluster = Cluster.make({ id, maxPeerCount: maxReplicas(desk) });
+  const cluster = Cluster.make({ id, maxPeerCount: maxReplicas(context) });
   return reply("GetClusterConfig", { header: header(catalog), cluster });
 }
 
@@ -202,5 +208,5 @@ export function putClusterConfig(request: PutClusterConfigRequest): Answer {
 }
 
 /** How many voters a region is to have. */
-export const maxReplicas = (desk: Desk): number =>
-  desk.catalog.maxPeerCount > 0 ? desk.catalog.maxPeerCount : desk.config.maxReplicas;
+export const maxReplicas = (context: CallContext): number =>
+  context.catalog.maxPeerCount > 0 ? context.catalog.maxPeerCount : context.config.maxReplicas;

@@ -10,7 +10,7 @@ import { KeyValue } from "../../protocol/gen/mvccpb.ts";
 import { utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
 import { OUT_OF_RANGE } from "../../protocol/status.ts";
 import { refuse, reply } from "./answer.ts";
-import type { Answer, Desk } from "./answer.ts";
+import type { Answer, CallContext } from "./answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { peerOfMember, presentMembers } from "../catalog/peers.ts";
 import type { PlacementConfig } from "../config.ts";
@@ -39,8 +39,8 @@ export function memberList(catalog: Catalog, config: PlacementConfig, term: numb
 }
 
 /** What the range holds now. Older revisions are not kept, and said to be compacted. */
-export function range(desk: Desk, request: RangeRequest): Answer {
-  const { catalog, config, leadership } = desk;
+export function range(context: CallContext, request: RangeRequest): Answer {
+  const { catalog, config, leadership } = context;
   const header = etcdHeader(catalog, config, leadership.term);
   if (request.revision > header.revision) {
     return refuse(OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision");

@@ -15,28 +15,28 @@ import type {
 import { Peer } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { failure, header, refuse, reply } from "./answer.ts";
-import type { Answer, Desk } from "./answer.ts";
+import type { Answer, CallContext } from "./answer.ts";
 import { beforeKey, byId, byKey, scan } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 
 /** The region that holds the key. Not found: an answer without a region, as clients expect. */
-export const getRegion = (desk: Desk, request: GetRegionRequest): Answer =>
-  found(desk, "GetRegion", byKey(desk.leadership.registry, request.regionKey));
+export const getRegion = (context: CallContext, request: GetRegionRequest): Answer =>
+  found(context, "GetRegion", byKey(context.leadership.registry, request.regionKey));
 
 /** The region before the one that holds the key. */
-export const getPrevRegion = (desk: Desk, request: GetRegionRequest): Answer =>
-  found(desk, "GetPrevRegion", beforeKey(desk.leadership.registry, request.regionKey));
+export const getPrevRegion = (context: CallContext, request: GetRegionRequest): Answer =>
+  found(context, "GetPrevRegion", beforeKey(context.leadership.registry, request.regionKey));
 
-export const getRegionById = (desk: Desk, request: GetRegionByIDRequest): Answer =>
-  found(desk, "GetRegionByID", byId(desk.leadership.registry, request.regionId));
+export const getRegionById = (context: CallContext, request: GetRegionByIDRequest): Answer =>
+  found(context, "GetRegionByID", byId(context.leadership.registry, request.regionId));
 
 function found(
-  desk: Desk,
+  context: CallContext,
   method: "GetRegion" | "GetPrevRegion" | "GetRegionByID",
   info: RegionInfo | undefined,
 ): Answer {
   const fields = info === undefined ? {} : fieldsOf(info);
-  return reply(method, GetRegionResponse.make({ header: header(desk.catalog), ...fields }));
+  return reply(method, GetRegionResponse.make({ header: header(context.catalog), ...fields }));
 }
 
 /** What every answer says of a region. */
@@ -47,12 +47,12 @@ const fieldsOf = (info: RegionInfo): Partial<RegionResponse> => ({
   pendingPeers: info.pendingPeers,
 });
 
-export function scanRegions(desk: Desk, request: ScanRegionsRequest): Answer {
+export function scanRegions(context: CallContext, request: ScanRegionsRequest): Answer {
   const { startKey, endKey, limit } = request;
   if (isEmptyRange(startKey, endKey)) return refuse(INVALID_ARGUMENT, "the range is empty");
-  const infos = scan(desk.leadership.registry, startKey, endKey, Math.max(limit, 0));
+  const infos = scan(context.leadership.registry, startKey, endKey, Math.max(limit, 0));
   return reply("ScanRegions", {
-    header: header(desk.catalog),
+    header: header(context.catalog),
     regionMetas: infos.map((info) => info.region),
     // The older form has no word for "unknown": a peer of zeros stands in its place.
     leaders: infos.map((info) => info.leader ?? Peer.make()),
@@ -60,7 +60,7 @@ export function scanRegions(desk: Desk, request: ScanRegionsRequest): Answer {
   });
 }
 
-export function batchScanRegions(desk: Desk, request: BatchScanRegionsRequest): Answer {
+export function batchScanRegions(context: CallContext, request: BatchScanRegionsRequest): Answer {
   const { ranges, limit, containAllKeyRange } = request;
   const problem = checkRanges(ranges);
   if (problem !== undefined) return refuse(INVALID_ARGUMENT, problem);
@@ -68,18 +68,18 @@ export function batchScanRegions(desk: Desk, request: BatchScanRegionsRequest): 
   for (const range of ranges) {
     const room = limit > 0 ? limit - infos.length : 0;
     if (limit > 0 && room === 0) break;
-    const inRange = scan(desk.leadership.registry, range.startKey, range.endKey, room);
+    const inRange = scan(context.leadership.registry, range.startKey, range.endKey, room);
     const full = room > 0 && inRange.length === room;
     if (containAllKeyRange && !covers(inRange, range.startKey, range.endKey, full)) {
       const message = "the regions do not contain all of the key ranges";
       const reason = "regions_not_contain_all_key_range";
-      return failure(desk.catalog, "BatchScanRegions", reason, message);
+      return failure(context.catalog, "BatchScanRegions", reason, message);
     }
     // Neighbouring ranges may meet in one region, which is answered once.
     for (const info of inRange) if (infos.at(-1) !== info) infos.push(info);
   }
   const regions = infos.map((info) => Region.make(fieldsOf(info)));
-  return reply("BatchScanRegions", { header: header(desk.catalog), regions });
+  return reply("BatchScanRegions", { header: header(context.catalog), regions });
 }
 
 function checkRanges(ranges: readonly { startKey: Key; endKey: Key }[]): string | undefined {
@@ -114,8 +114,8 @@ const isEmptyRange = (start: Key, end: Key): boolean => end !== EMPTY_KEY && sta
  * Several lookups at once: ids by position in the request, 0 for what is not found, and each region
  * once.
  */
-export function queryRegion(desk: Desk, request: QueryRegionRequest): Answer {
-  const { registry } = desk.leadership;
+export function queryRegion(context: CallContext, request: QueryRegionRequest): Answer {
+  const { registry } = context.leadership;
   const regionsById = new Map<number, RegionResponse>();
   const note = (info: RegionInfo | undefined): number => {
     if (info === undefined) return 0;
@@ -127,7 +127,7 @@ export function queryRegion(desk: Desk, request: QueryRegionRequest): Answer {
   const prevKeyIdMap = request.prevKeys.map((key) => note(beforeKey(registry, key)));
   for (const id of request.ids) note(byId(registry, id));
   return reply("QueryRegion", {
-    header: header(desk.catalog),
+    header: header(context.catalog),
     keyIdMap,
     prevKeyIdMap,
     regionsById,

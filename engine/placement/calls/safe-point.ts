@@ -22,7 +22,7 @@ import type {
 import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { header, propose, refuse, reply } from "./answer.ts";
-import type { Answer, Desk } from "./answer.ts";
+import type { Answer, CallContext } from "./answer.ts";
 import { expire, GC_WORKER, lowestService, NEVER } from "../catalog/safe-point.ts";
 import type { Barrier } from "../catalog/safe-point.ts";
 
@@ -34,31 +34,34 @@ const NO_KEYSPACE = 0xffff_ffff;
 /** Whole seconds of the leader's wall clock: times to live are dates. */
 export const secondsOf = (now: Now): number => Math.max(Math.floor(now.wallMs / 1_000), 0);
 
-export const getGcSafePoint = (desk: Desk): Answer =>
-  reply("GetGCSafePoint", { header: header(desk.catalog), safePoint: desk.catalog.safePoints.gc });
+export const getGcSafePoint = (context: CallContext): Answer =>
+  reply("GetGCSafePoint", {
+    header: header(context.catalog),
+    safePoint: context.catalog.safePoints.gc,
+  });
 
 /** The oldest manner of keyspaces, which share the safe point. */
-export const getGcSafePointV2 = (desk: Desk): Answer =>
+export const getGcSafePointV2 = (context: CallContext): Answer =>
   reply("GetGCSafePointV2", {
-    header: header(desk.catalog),
-    safePoint: desk.catalog.safePoints.gc,
+    header: header(context.catalog),
+    safePoint: context.catalog.safePoints.gc,
   });
 
 /** Of keyspaces with a safe point of their own, of which there are none. */
-export const getAllGcSafePointV2 = (desk: Desk): Answer =>
-  reply("GetAllGCSafePointV2", { header: header(desk.catalog), gcSafePoints: [], revision: 0 });
+export const getAllGcSafePointV2 = (context: CallContext): Answer =>
+  reply("GetAllGCSafePointV2", { header: header(context.catalog), gcSafePoints: [], revision: 0 });
 
 /**
  * PD refuses a target beyond the transaction safe point; but the `GC` of tagged releases of
  * client-go makes this call alone.
  */
 export const updateGcSafePoint = (
-  desk: Desk,
+  context: CallContext,
   request: UpdateGCSafePointRequest | UpdateGCSafePointV2Request,
 ): Answer =>
   propose({
     type: "safe_point",
-    command: { type: "advance_both", target: request.safePoint, now: secondsOf(desk.now) },
+    command: { type: "advance_both", target: request.safePoint, now: secondsOf(context.now) },
   });
 
 /**
@@ -66,11 +69,11 @@ export const updateGcSafePoint = (
  * live, removes a barrier.
  */
 export function updateServiceGcSafePoint(
-  desk: Desk,
+  context: CallContext,
   request: UpdateServiceGCSafePointRequest | UpdateServiceSafePointV2Request,
 ): Answer {
   const id = readUtf8(request.serviceId, 0, request.serviceId.length) ?? "";
-  const now = secondsOf(desk.now);
+  const now = secondsOf(context.now);
   if (id === "") return refuse(INVALID_ARGUMENT, "a service safe point has a service id in UTF-8");
   if (id === GC_WORKER) {
     if (request.ttl !== ENDLESS) {
@@ -90,15 +93,15 @@ export function updateServiceGcSafePoint(
 
 /** The service that holds the collection back most, once the call has been applied. */
 export function serviceSafePointReply(
-  desk: Desk,
+  context: CallContext,
   method: "UpdateServiceGCSafePoint" | "UpdateServiceSafePointV2",
 ): Answer {
-  const now = secondsOf(desk.now);
-  const lowest = lowestService(desk.catalog.safePoints, now);
+  const now = secondsOf(context.now);
+  const lowest = lowestService(context.catalog.safePoints, now);
   const serviceId = new Uint8Array(utf8Size(lowest.id));
   writeUtf8(lowest.id, serviceId, 0);
   return reply(method, {
-    header: header(desk.catalog),
+    header: header(context.catalog),
     serviceId,
     ttl: remaining(lowest, now),
     minSafePoint: lowest.timestamp,
@@ -111,19 +114,22 @@ export const advanceGcSafePoint = (request: AdvanceGCSafePointRequest): Answer =
     command: { type: "advance_gc", target: request.target },
   });
 
-export const advanceTxnSafePoint = (desk: Desk, request: AdvanceTxnSafePointRequest): Answer =>
+export const advanceTxnSafePoint = (
+  context: CallContext,
+  request: AdvanceTxnSafePointRequest,
+): Answer =>
   propose({
     type: "safe_point",
     command: {
       type: "advance_transaction",
       target: request.target,
       lenient: false,
-      now: secondsOf(desk.now),
+      now: secondsOf(context.now),
     },
   });
 
 export function setGcBarrier(
-  desk: Desk,
+  context: CallContext,
   request: SetGCBarrierRequest | SetGlobalGCBarrierRequest,
   global: boolean,
 ): Answer {
@@ -131,7 +137,7 @@ export function setGcBarrier(
   if (barrierId === "" || barrierId === GC_WORKER || ttlSeconds <= 0n) {
     return refuse(INVALID_ARGUMENT, "a barrier has a name of its own and a time to live");
   }
-  const expiresAt = expiry(ttlSeconds, secondsOf(desk.now));
+  const expiresAt = expiry(ttlSeconds, secondsOf(context.now));
   const barrier = { id: barrierId, timestamp: barrierTs, expiresAt, global };
   return propose({ type: "safe_point", command: { type: "set_barrier", barrier, lenient: false } });
 }
@@ -145,34 +151,34 @@ export const deleteGcBarrier = (
     command: { type: "delete_barrier", id: request.barrierId, global },
   });
 
-export const getGcState = (desk: Desk, request: GetGCStateRequest): Answer =>
+export const getGcState = (context: CallContext, request: GetGCStateRequest): Answer =>
   reply("GetGCState", {
-    header: header(desk.catalog),
-    gcState: stateOf(desk, request.excludeGcBarriers),
+    header: header(context.catalog),
+    gcState: stateOf(context, request.excludeGcBarriers),
     globalGcBarriers: request.includeGlobalGcBarriers
-      ? { barriers: globalBarriers(desk) }
+      ? { barriers: globalBarriers(context) }
       : undefined,
   });
 
 export const getAllGcStates = (
-  desk: Desk,
+  context: CallContext,
   request: { readonly excludeGcBarriers: boolean; readonly excludeGlobalGcBarriers: boolean },
 ): Answer =>
   reply("GetAllKeyspacesGCStates", {
-    header: header(desk.catalog),
-    gcStates: [stateOf(desk, request.excludeGcBarriers)],
-    globalGcBarriers: request.excludeGlobalGcBarriers ? [] : globalBarriers(desk),
+    header: header(context.catalog),
+    gcStates: [stateOf(context, request.excludeGcBarriers)],
+    globalGcBarriers: request.excludeGlobalGcBarriers ? [] : globalBarriers(context),
   });
 
-function globalBarriers(desk: Desk): GlobalGCBarrierInfo[] {
-  const now = secondsOf(desk.now);
-  const { barriers } = expire(desk.catalog.safePoints, now);
+function globalBarriers(context: CallContext): GlobalGCBarrierInfo[] {
+  const now = secondsOf(context.now);
+  const { barriers } = expire(context.catalog.safePoints, now);
   return barriers.filter(({ global }) => global).map((barrier) => barrierInfo(barrier, now));
 }
 
-function stateOf(desk: Desk, excludeBarriers: boolean): GCState {
-  const now = secondsOf(desk.now);
-  const { gc, transaction, barriers } = expire(desk.catalog.safePoints, now);
+function stateOf(context: CallContext, excludeBarriers: boolean): GCState {
+  const now = secondsOf(context.now);
+  const { gc, transaction, barriers } = expire(context.catalog.safePoints, now);
   return GCState.make({
     keyspaceScope: KeyspaceScope.make({ keyspace: { case: "keyspaceId", value: NO_KEYSPACE } }),
     isKeyspaceLevelGc: false,
@@ -194,10 +200,10 @@ export const barrierInfo = (barrier: Barrier, now: number): GCBarrierInfo & Glob
 
 /** The same of a barrier that there may not be. */
 export const infoOf = (
-  desk: Desk,
+  context: CallContext,
   barrier: Barrier | undefined,
 ): (GCBarrierInfo & GlobalGCBarrierInfo) | undefined =>
-  barrier === undefined ? undefined : barrierInfo(barrier, secondsOf(desk.now));
+  barrier === undefined ? undefined : barrierInfo(barrier, secondsOf(context.now));
 
 const expiry = (ttl: bigint, now: number): number =>
   ttl > BigInt(NEVER - now) ? NEVER : now + Number(ttl);

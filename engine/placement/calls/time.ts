@@ -4,51 +4,54 @@ import type { SetExternalTimestampRequest, TsoRequest } from "../../protocol/gen
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import { failure, header, LATER, propose, refuse, reply } from "./answer.ts";
-import type { Answer, Desk } from "./answer.ts";
+import type { Answer, CallContext } from "./answer.ts";
 import { withOracle } from "../leadership.ts";
 import { follow, grant, LOGICAL_END } from "../oracle.ts";
 
 /** Grants `request.count` timestamps; the answer names the largest. */
-export function tso(desk: Desk, request: TsoRequest): Answer {
+export function tso(context: CallContext, request: TsoRequest): Answer {
   const { count } = request;
   if (count === 0) return refuse(INVALID_ARGUMENT, "tso count should be positive");
   if (count >= LOGICAL_END) {
     return refuse(INVALID_ARGUMENT, `tso count ${count} is more than a millisecond has`);
   }
-  const timestamp = granted(desk, count);
+  const timestamp = granted(context, count);
   if (timestamp === undefined) return LATER;
-  return reply("Tso", TsoResponse.make({ header: header(desk.catalog), count, timestamp }));
+  return reply("Tso", TsoResponse.make({ header: header(context.catalog), count, timestamp }));
 }
 
 /** There is one oracle, so its next timestamp is the least of all. */
-export function getMinTs(desk: Desk): Answer {
-  const timestamp = granted(desk, 1);
+export function getMinTs(context: CallContext): Answer {
+  const timestamp = granted(context, 1);
   if (timestamp === undefined) return LATER;
-  return reply("GetMinTS", GetMinTSResponse.make({ header: header(desk.catalog), timestamp }));
+  return reply("GetMinTS", GetMinTSResponse.make({ header: header(context.catalog), timestamp }));
 }
 
-function granted(desk: Desk, count: number): Timestamp | undefined {
-  const { leadership } = desk;
-  const result = grant(follow(leadership.oracle, desk.now), count);
+function granted(context: CallContext, count: number): Timestamp | undefined {
+  const { leadership } = context;
+  const result = grant(follow(leadership.oracle, context.now), count);
   if (result === undefined) return undefined;
-  desk.leadership = withOracle(leadership, result.oracle);
+  context.leadership = withOracle(leadership, result.oracle);
   return Timestamp.make(result.granted);
 }
 
 /** What lies in the future is refused: the external timestamp never goes back. */
-export function setExternalTimestamp(desk: Desk, request: SetExternalTimestampRequest): Answer {
+export function setExternalTimestamp(
+  context: CallContext,
+  request: SetExternalTimestampRequest,
+): Answer {
   const { timestamp } = request;
-  const now = granted(desk, 1);
+  const now = granted(context, 1);
   if (now === undefined) return LATER;
   if (timestamp > composeTimestamp(now.physical, now.logical)) {
     const message = "the external timestamp should not be larger than global ts";
-    return failure(desk.catalog, "SetExternalTimestamp", "invalid_value", message);
+    return failure(context.catalog, "SetExternalTimestamp", "invalid_value", message);
   }
   return propose({ type: "set_external_timestamp", timestamp });
 }
 
-export const getExternalTimestamp = (desk: Desk): Answer =>
+export const getExternalTimestamp = (context: CallContext): Answer =>
   reply("GetExternalTimestamp", {
-    header: header(desk.catalog),
-    timestamp: desk.catalog.externalTimestamp,
+    header: header(context.catalog),
+    timestamp: context.catalog.externalTimestamp,
   });

@@ -7,7 +7,7 @@ import { assert, unreachable } from "../../base/assert.ts";
 import { StoreState } from "../../protocol/gen/metapb.ts";
 import type { Region, Store } from "../../protocol/gen/metapb.ts";
 import type { MemberPeer } from "./peers.ts";
-import { emptyRegistry, put, unheard } from "./registry.ts";
+import { emptyRegistry, put, unreported } from "./registry.ts";
 import type { Registry } from "./registry.ts";
 import { applySafePoint, NO_SAFE_POINTS } from "./safe-point.ts";
 import type { SafePointCommand, SafePoints } from "./safe-point.ts";
@@ -141,7 +141,7 @@ function bootstrap(catalog: Catalog, store: Store, region: Region): Applied {
   if (catalog.bootstrapped) {
     return refused(catalog, "already_bootstrapped", "cluster is already bootstrapped");
   }
-  const regions = put(catalog.regions, unheard(region));
+  const regions = put(catalog.regions, unreported(region));
   assert(regions !== undefined, "the first region meets no other");
   const stores = [store];
   return done({
@@ -195,7 +195,7 @@ function setStoreState(
 
 function recordRegions(registry: Registry, regions: readonly Region[]): Registry {
   let next = registry;
-  for (const region of regions) next = put(next, unheard(region)) ?? next;
+  for (const region of regions) next = put(next, unreported(region)) ?? next;
   return next;
 }
 

@@ -41,7 +41,7 @@ import { Region, Store } from "../../protocol/gen/metapb.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Command } from "./command.ts";
 import type { MemberPeer } from "./peers.ts";
-import { all, emptyRegistry, put, unheard } from "./registry.ts";
+import { all, emptyRegistry, put, unreported } from "./registry.ts";
 import type { Registry } from "./registry.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 
@@ -238,7 +238,7 @@ export const decodeCatalog = (
 function registryOf(regions: readonly Region[]): Registry {
   let registry = emptyRegistry();
   for (const region of regions) {
-    const next = put(registry, unheard(region));
+    const next = put(registry, unreported(region));
     registry = next ?? malformed(`region ${region.id} overlaps another`);
   }
   return registry;

@@ -53,7 +53,7 @@ export const emptyRegistry = (): Registry => ({
 });
 
 /** A region of which only the metadata is known. */
-export const unheard = (region: Region): RegionInfo => ({
+export const unreported = (region: Region): RegionInfo => ({
   region,
   leader: undefined,
   term: 0,
@@ -141,7 +141,7 @@ export function* all(registry: Registry): IterableIterator<RegionInfo> {
 export const size = (registry: Registry): number => registry.byStart.size;
 
 /** Whether the leader of every region has been heard of. */
-export function isHeard({ byStart, loads }: Registry): boolean {
+export function allReported({ byStart, loads }: Registry): boolean {
   let leaders = 0;
   for (const [, load] of tree.entries(loads)) leaders += load.leaders;
   return leaders === byStart.size;

@@ -7,9 +7,9 @@
  * voters that remain have a live majority. A missing voter is added before a bad one is removed.
  * Where all voters have lost their data, a learner that has it comes before everything else.
  */
-import type { Peer } from "../protocol/gen/metapb.ts";
-import { isJoint, isLearner, isVoter } from "./catalog/peer.ts";
-import type { RegionInfo } from "./catalog/registry.ts";
+import type { Peer } from "../../protocol/gen/metapb.ts";
+import { isJoint, isLearner, isVoter } from "../catalog/peer.ts";
+import type { RegionInfo } from "../catalog/registry.ts";
 import { isolation, type Location } from "./location.ts";
 
 /**

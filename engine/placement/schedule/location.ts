@@ -3,7 +3,7 @@
  * Counted as PD does: two stores in different zones are a hundred times further apart than two on
  * different hosts of one zone.
  */
-import type { Store } from "../protocol/gen/metapb.ts";
+import type { Store } from "../../protocol/gen/metapb.ts";
 
 /** What a store says of each location label, outermost first; empty where it says nothing. */
 export type Location = readonly string[];

@@ -3,17 +3,17 @@
  * leader forgets them and judges each region anew from its heartbeats. An operator is one step, so
  * nothing is half done when it is forgotten; a region leaves a joint configuration by itself.
  */
-import { unreachable } from "../base/assert.ts";
-import { ConfChangeType } from "../protocol/gen/eraftpb.ts";
-import type { Peer } from "../protocol/gen/metapb.ts";
+import { unreachable } from "../../base/assert.ts";
+import { ConfChangeType } from "../../protocol/gen/eraftpb.ts";
+import type { Peer } from "../../protocol/gen/metapb.ts";
 import {
   type ChangePeer,
   ChangePeerV2,
   type RegionHeartbeatResponse,
-} from "../protocol/gen/pdpb.ts";
-import { isJoint, isLearner, isVoter } from "./catalog/peer.ts";
-import { confVerOf, versionOf } from "./catalog/registry.ts";
-import type { RegionInfo } from "./catalog/registry.ts";
+} from "../../protocol/gen/pdpb.ts";
+import { isJoint, isLearner, isVoter } from "../catalog/peer.ts";
+import { confVerOf, versionOf } from "../catalog/registry.ts";
+import type { RegionInfo } from "../catalog/registry.ts";
 
 /** What a region is to do. */
 export type Order =
