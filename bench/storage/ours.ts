@@ -87,7 +87,7 @@ class Ours implements StorageEngine {
     const result = open(this.disk, config, createWire());
     if (!result.ok) throw new Error(`${result.file} at byte ${result.offset}: ${result.detail}`);
     this.state = result.state;
-    this.applied = result.recovered.marks[0]?.applied ?? LogIndex(0);
+    this.applied = result.recovered.applyStates[0]?.applied ?? LogIndex(0);
     this.index = this.applied;
     for (const { entries } of result.recovered.groups) this.replay(entries);
     this.perform(result.effects);
@@ -198,8 +198,8 @@ class Ours implements StorageEngine {
 
   private freeze(): void {
     const { applied } = this;
-    const mark = { region: REGION, applied, appliedTerm: TERM, meta: new Uint8Array(8) };
-    this.input({ type: "freeze", marks: [mark] });
+    const applyState = { region: REGION, applied, appliedTerm: TERM, meta: new Uint8Array(8) };
+    this.input({ type: "freeze", applyStates: [applyState] });
     this.input({ type: "turn_ended" });
   }
 
@@ -233,7 +233,7 @@ class Ours implements StorageEngine {
           this.durable(effect.ticket);
           break;
         case "flushed":
-          this.flushed(effect.marks[0]!.applied);
+          this.flushed(effect.applyStates[0]!.applied);
           break;
         case "removed":
           this.tables.forget(effect.number);

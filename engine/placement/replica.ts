@@ -10,7 +10,7 @@ import { step as stepRaft } from "../raft/step.ts";
 import type { Entry, RaftEffect } from "../raft/types.ts";
 import { complain } from "../storage/complaint.ts";
 import { pressure } from "../storage/lsm/pressure.ts";
-import type { GroupMark } from "../storage/lsm/types.ts";
+import type { ApplyState } from "../storage/lsm/types.ts";
 import { step as stepStorage } from "../storage/storage.ts";
 import type { LogRecord, StorageEffect, StorageInput } from "../storage/types.ts";
 import { apply, withPeers } from "./catalog/catalog.ts";
@@ -163,7 +163,7 @@ function carry(turn: Turn, effect: StorageEffect): void {
       onDurable(turn, effect.ticket);
       break;
     case "flushed":
-      onFlushed(turn, effect.marks[0]!);
+      onFlushed(turn, effect.applyStates[0]!);
       break;
     case "stalled":
       draft.complainedAt = complain(turn, draft.complainedAt, effect);
@@ -176,7 +176,7 @@ function carry(turn: Turn, effect: StorageEffect): void {
       break;
     }
     default:
-      fail(`a catalog is a mark and needs no tables: ${effect.type}`);
+      fail(`a catalog is a applyState and needs no tables: ${effect.type}`);
   }
 }
 
@@ -210,21 +210,21 @@ export function considerCheckpoint(turn: Turn): void {
   if (checkpointing || applied.index - checkpoint < config.checkpointEntries) return;
   draft.checkpointing = true;
   draft.checkpoint = applied.index;
-  const mark = {
+  const applyState = {
     region: GROUP,
     applied: applied.index,
     appliedTerm: applied.term,
     meta: encodeCatalog(draft.catalog, draft.wire),
   };
-  tellStorage(turn, { type: "freeze", marks: [mark] });
+  tellStorage(turn, { type: "freeze", applyStates: [applyState] });
 }
 
 /** Forgets the log up to the checkpoint before this one. */
-function onFlushed(turn: Turn, mark: GroupMark): void {
+function onFlushed(turn: Turn, applyState: ApplyState): void {
   const { draft } = turn;
   draft.checkpointing = false;
   const { kept } = draft;
-  draft.kept = { index: mark.applied, term: mark.appliedTerm };
+  draft.kept = { index: applyState.applied, term: applyState.appliedTerm };
   const restoring = draft.writes.some(({ restored }) => restored !== undefined);
   if (kept === undefined || restoring) return;
   const { index, term } = kept;

@@ -239,8 +239,8 @@ type HeldState =
   | { readonly ok: false; readonly file: FileName; readonly detail: string };
 
 /**
- * What the disk holds of the state machine: a snapshot newer than the last mark, that mark, or
- * nothing.
+ * What the disk holds of the state machine: a snapshot newer than the last apply state, that apply
+ * state, or nothing.
  */
 function heldState(
   recovered: Recovered,
@@ -255,14 +255,14 @@ function heldState(
     const applied = { index: metadata.index, term: metadata.term };
     return { ok: true, catalog: decoded.value, applied };
   }
-  const mark = recovered.marks.find(({ region }) => region === GROUP);
-  if (mark === undefined) {
+  const applyState = recovered.applyStates.find(({ region }) => region === GROUP);
+  if (applyState === undefined) {
     const applied = { index: LogIndex(0), term: Term(0) };
     return { ok: true, catalog: emptyCatalog(first), applied };
   }
-  const decoded = decodeCatalog(mark.meta, wire, first);
+  const decoded = decodeCatalog(applyState.meta, wire, first);
   if (!decoded.ok) return { ok: false, file: "manifest", detail: decoded.reason };
-  const applied = { index: mark.applied, term: mark.appliedTerm };
+  const applied = { index: applyState.applied, term: applyState.appliedTerm };
   return { ok: true, catalog: decoded.value, applied };
 }
 

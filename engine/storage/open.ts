@@ -60,7 +60,7 @@ export function open(
   if (mismatch !== undefined) return mismatch;
   const facts = manifest?.facts ?? noFacts();
   const applied: AppliedIndex = (region) =>
-    tree.get(facts.marks, idKey(region))?.applied ?? LogIndex(0);
+    tree.get(facts.applyStates, idKey(region))?.applied ?? LogIndex(0);
   const groups = [...replay.groups.values()];
   for (const group of groups) {
     const detail = checkGroup(group, applied(group.log.region));
@@ -91,7 +91,7 @@ export function open(
     recovered: {
       identity: replay.identity,
       stack: stackOf(state),
-      marks: [...tree.entries(facts.marks)].map(([, mark]) => mark),
+      applyStates: [...tree.entries(facts.applyStates)].map(([, applyState]) => applyState),
       quarantined: [...facts.quarantined].sort((a, b) => a - b),
       damage,
       groups: recovered,

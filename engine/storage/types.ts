@@ -9,7 +9,7 @@ import type { Key } from "../base/bytes.ts";
 import type { LogIndex, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
 import type { Entry, HardState, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskFailure, DiskInput, FileName, WriteEffect } from "./disk.ts";
-import type { GroupMark, LsmConfig, Stack, TreeEffect, TreeInput } from "./lsm/types.ts";
+import type { ApplyState, LsmConfig, Stack, TreeEffect, TreeInput } from "./lsm/types.ts";
 import type { TableDamage, TableMeta } from "./table/types.ts";
 
 /** One fact about one group, in the order in which facts became true. */
@@ -22,8 +22,8 @@ export type LogRecord =
       readonly entries: readonly Entry[];
     }
   /**
-   * Entries up to `index` may be forgotten, and a snapshot up to there: a mark that was `flushed`
-   * holds their effects.
+   * Entries up to `index` may be forgotten, and a snapshot up to there: an apply state that was
+   * `flushed` holds their effects.
    */
   | {
       readonly type: "compact";
@@ -78,7 +78,7 @@ export interface RecoveredGroup {
   readonly truncated: { readonly index: LogIndex; readonly term: Term };
   /** Contiguous from `truncated.index + 1`. */
   readonly entries: readonly Entry[];
-  /** A snapshot newer than the group's mark. */
+  /** A snapshot newer than the group's apply state. */
   readonly restored: Restored | undefined;
   /** Set where the replica was destroyed, and nothing but hard states of a next one came after. */
   readonly tombstone: Uint8Array | undefined;
@@ -90,7 +90,7 @@ export interface Recovered {
   /** All durable tables under an empty memtable. */
   readonly stack: Stack;
   /** How far they hold each group, ascending by region: the log goes on from there. */
-  readonly marks: readonly GroupMark[];
+  readonly applyStates: readonly ApplyState[];
   /** Replicas whose data is damaged, and was not replaced since. */
   readonly quarantined: readonly RegionId[];
   /** Tables that are missing or not as long as they were written. */

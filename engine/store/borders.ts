@@ -3,39 +3,39 @@ import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import { ceilMemcomparable } from "../base/memcomparable.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import { splitKeys } from "../region/split.ts";
-import { mayHaveAny, type Portion } from "../storage/lsm/portions.ts";
+import { mayHaveAny, type SizeEstimate } from "../storage/lsm/size-estimates.ts";
 import type { Stack } from "../storage/lsm/types.ts";
 import type { ColumnFamily } from "../storage/types.ts";
 import type { SizeLimit } from "./types.ts";
 
-/** What is added up of portions. */
-export type Measure = (portion: Portion) => number;
+/** What is added up of size estimates. */
+export type Measure = (estimate: SizeEstimate) => number;
 
-export const sumOf = (portions: readonly Portion[], measure: Measure): number =>
-  portions.reduce((sum, portion) => sum + measure(portion), 0);
+export const sumOf = (estimates: readonly SizeEstimate[], measure: Measure): number =>
+  estimates.reduce((sum, estimate) => sum + measure(estimate), 0);
 
 export const bytesOf: Measure = ({ bytes }) => bytes;
 
 /** Each version of a user's key has a record in `write`; raw keys are in `default` alone. */
-export function keysOf(portions: readonly Portion[]): Measure {
+export function keysOf(estimates: readonly SizeEstimate[]): Measure {
   const countedIn =
     (family: ColumnFamily): Measure =>
     ({ cf, entries }) =>
       cf === family ? entries : 0;
   const [raw, versions] = [countedIn("default"), countedIn("write")];
-  return sumOf(portions, raw) > sumOf(portions, versions) ? raw : versions;
+  return sumOf(estimates, raw) > sumOf(estimates, versions) ? raw : versions;
 }
 
 /**
- * Keys within `region` at which portions begin, ascending. Among transactional data they are made
- * encoded keys: clients decode borders, and all versions of a key stay together.
+ * Keys within `region` at which size estimates begin, ascending. Among transactional data they are
+ * made encoded keys: clients decode borders, and all versions of a key stay together.
  */
 export function candidatesOf(
   data: Stack,
   region: Region,
-  portions: readonly Portion[],
+  estimates: readonly SizeEstimate[],
 ): readonly Key[] {
-  const starts = portions.map(({ start }) => start);
+  const starts = estimates.map(({ start }) => start);
   const range = { start: region.startKey, end: region.endKey };
   // Each value of a transaction has a lock or a record in `write`.
   const isRaw = !mayHaveAny(data, "write", range) && !mayHaveAny(data, "lock", range);
@@ -50,22 +50,22 @@ export function candidatesOf(
  */
 export function bordersOf(
   candidates: readonly Key[],
-  portions: readonly Portion[],
+  estimates: readonly SizeEstimate[],
   measure: Measure,
   { max, part }: SizeLimit,
   most: number,
 ): readonly Key[] {
-  const byEnd = [...portions].sort((a, b) => compareEnds(a.end, b.end));
+  const byEnd = [...estimates].sort((a, b) => compareEnds(a.end, b.end));
   const borders: Key[] = [];
   let before = 0;
-  let behind = sumOf(portions, measure);
+  let behind = sumOf(estimates, measure);
   let passed = 0;
   for (const key of candidates) {
     for (; passed < byEnd.length; passed++) {
-      const portion = byEnd[passed]!;
-      if (portion.end === EMPTY_KEY || portion.end > key) break;
-      before += measure(portion);
-      behind -= measure(portion);
+      const estimate = byEnd[passed]!;
+      if (estimate.end === EMPTY_KEY || estimate.end > key) break;
+      before += measure(estimate);
+      behind -= measure(estimate);
     }
     if (before < part || behind < max - part) continue;
     borders.push(key);

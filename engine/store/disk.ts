@@ -6,13 +6,13 @@ import { RegionId, type Ticket } from "../base/ids.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { Persisting, TreePort } from "../region/turn.ts";
 import type { DiskOperation } from "../storage/disk.ts";
-import type { GroupMark } from "../storage/lsm/types.ts";
+import type { ApplyState } from "../storage/lsm/types.ts";
 import { Workspace } from "../storage/lsm/workspace.ts";
 import { reserve, stackOf, withMemtable } from "../storage/state.ts";
 import { step as stepStorage } from "../storage/storage.ts";
 import type { TableMeta } from "../storage/table/types.ts";
 import type { LogRecord, StorageInput } from "../storage/types.ts";
-import { marksOf } from "./flush.ts";
+import { applyStatesOf } from "./flush.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 import type { StoreInput } from "./types.ts";
 
@@ -93,7 +93,7 @@ export function handBack(turn: StoreTurn): void {
 /** Freezes what is applied. The memtable has been handed back, and what was logged with it. */
 export function freeze(turn: StoreTurn): void {
   turn.loggedBytes = 0;
-  stepDisk(turn, { type: "freeze", marks: marksOf(turn) });
+  stepDisk(turn, { type: "freeze", applyStates: applyStatesOf(turn) });
 }
 
 /** What replicas may ask of the storage in this turn. */
@@ -124,12 +124,12 @@ export class TurnTree implements TreePort {
     if (numbers.length > 0) stepDisk(this.turn!, { type: "discard", numbers });
   }
 
-  ingest(tables: readonly TableMeta[], mark: GroupMark): void {
+  ingest(tables: readonly TableMeta[], applyState: ApplyState): void {
     const turn = this.turn!;
     logRecords(turn);
     handBack(turn);
     freeze(turn);
-    stepDisk(turn, { type: "ingest", tables, mark });
+    stepDisk(turn, { type: "ingest", tables, applyState });
     reopenData(turn);
   }
 

@@ -1,6 +1,6 @@
 /**
- * When the applied state is frozen to be flushed, with which marks, and what may be forgotten once
- * it is durable.
+ * When the applied state is frozen to be flushed, with which apply states, and what may be
+ * forgotten once it is durable.
  */
 import { type LogIndex, previousIndex } from "../base/ids.ts";
 import * as tree from "../base/tree.ts";
@@ -9,33 +9,33 @@ import { isInitialized } from "../region/descriptor.ts";
 import { drive } from "../region/drive.ts";
 import { encodeTombstone } from "../region/meta.ts";
 import { type Replica, regionId, withReplica } from "../region/replica.ts";
-import { markOf } from "../region/snapshot/restore.ts";
-import type { GroupMark } from "../storage/lsm/types.ts";
+import { applyStateOf } from "../region/snapshot/restore.ts";
+import type { ApplyState } from "../storage/lsm/types.ts";
 import { stackOf } from "../storage/state.ts";
 import { isTight } from "./line.ts";
 import type { StoreTurn } from "./turn.ts";
 
 /**
- * How far everything applied goes at this moment: a mark for each replica with data, and one with
- * `applied` 0 for each tombstone.
+ * How far everything applied goes at this moment: an apply state for each replica with data, and
+ * one with `applied` 0 for each tombstone.
  */
-export function marksOf(turn: StoreTurn): readonly GroupMark[] {
-  const marks = turn.replicas
+export function applyStatesOf(turn: StoreTurn): readonly ApplyState[] {
+  const applyStates = turn.replicas
     .all()
     .filter(({ region }) => isInitialized(region))
-    .map((replica) => markOf(turn, replica));
-  const here = new Set(marks.map(({ region }) => region));
+    .map((replica) => applyStateOf(turn, replica));
+  const here = new Set(applyStates.map(({ region }) => region));
   for (const [, tombstone] of tree.entries(turn.replicas.done().tombstones)) {
     // A region that is here again needs no tombstone: its own peer id is the newer one.
     if (here.has(tombstone.region)) continue;
-    marks.push({
+    applyStates.push({
       region: tombstone.region,
       applied: 0 as LogIndex,
-      appliedTerm: 0 as GroupMark["appliedTerm"],
+      appliedTerm: 0 as ApplyState["appliedTerm"],
       meta: encodeTombstone(tombstone, turn.wire),
     });
   }
-  return marks.sort((a, b) => a.region - b.region);
+  return applyStates.sort((a, b) => a.region - b.region);
 }
 
 /**
@@ -50,9 +50,9 @@ export function isFreezeDue(turn: StoreTurn): boolean {
   return layers.length === 0 && (turn.wantsFreeze || turn.loggedBytes >= config.freezeLogBytes);
 }
 
-/** These marks are durable: each group forgets what they hold. */
-export function onFlushed(turn: StoreTurn, marks: readonly GroupMark[]): void {
-  for (const { region, applied } of marks) {
+/** These apply states are durable: each group forgets what they hold. */
+export function onFlushed(turn: StoreTurn, applyStates: readonly ApplyState[]): void {
+  for (const { region, applied } of applyStates) {
     const replica = turn.replicas.get(region);
     if (replica === undefined || applied === 0) continue;
     const splitAt = replica.splitAt <= applied ? (0 as LogIndex) : replica.splitAt;

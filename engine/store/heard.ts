@@ -25,13 +25,13 @@ export function onStorage(turn: StoreTurn, effect: StorageEffect): void {
       turn.opened = true;
       return;
     case "flushed":
-      onFlushed(turn, effect.marks);
+      onFlushed(turn, effect.applyStates);
       return;
     case "extracted": {
-      const replica = turn.replicas.get(effect.mark.region);
+      const replica = turn.replicas.get(effect.applyState.region);
       if (replica?.extraction?.ticket !== effect.ticket) turn.tree.release(effect.ticket);
       else {
-        const made = onExtracted(turn, replica, effect.mark, effect.tables);
+        const made = onExtracted(turn, replica, effect.applyState, effect.tables);
         settleSent(turn, pursueSending(turn, made));
       }
       return;

@@ -1,6 +1,6 @@
 /**
- * A store comes up on its directory: marks and tables give the applied state, the log gives each
- * group what it had beyond it, and the entries known committed are applied again.
+ * A store comes up on its directory: apply states and tables give the applied state, the log gives
+ * each group what it had beyond it, and the entries known committed are applied again.
  */
 import { assert } from "../base/assert.ts";
 import { idKey } from "../base/big-endian.ts";
@@ -21,9 +21,9 @@ import { decodeMeta } from "../region/meta.ts";
 import { raftConfig } from "../region/raft-config.ts";
 import { acquaint, newReplica, regionId, type Replica } from "../region/replica.ts";
 import { noReplicas, type Replicas } from "../region/registry.ts";
-import { markOf } from "../region/snapshot/restore.ts";
+import { applyStateOf } from "../region/snapshot/restore.ts";
 import { decodeHead } from "../region/snapshot/head.ts";
-import type { GroupMark } from "../storage/lsm/types.ts";
+import type { ApplyState } from "../storage/lsm/types.ts";
 import { open as openStorage } from "../storage/open.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import type { OpenResult, Recovered, RecoveredGroup, Restored } from "../storage/types.ts";
@@ -81,7 +81,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     trouble: undefined,
   };
   const repairs = opened.effects.filter((effect) => effect.type === "write");
-  const known = readMarks(fresh, recovered.marks);
+  const known = readApplyStates(fresh, recovered.applyStates);
   const turn = openTurn({ ...fresh, replicas: known.replicas }, now, tables, true);
   const begun = recoverGroups(turn, known.regions, recovered.groups);
   recoverQuarantine(turn, begun, recovered);
@@ -97,14 +97,14 @@ interface Known {
   readonly appliedTerm: Term;
 }
 
-function readMarks(
+function readApplyStates(
   { wire }: StoreState,
-  marks: readonly GroupMark[],
+  applyStates: readonly ApplyState[],
 ): { readonly replicas: Replicas; readonly regions: ReadonlyMap<number, Known> } {
   const regions = new Map<number, Known>();
   const none = noReplicas();
   let { tombstones } = none;
-  for (const { region: id, applied, appliedTerm, meta } of marks) {
+  for (const { region: id, applied, appliedTerm, meta } of applyStates) {
     const decoded = decodeMeta(meta, wire);
     if (decoded.type === "tombstone") {
       tombstones = tree.set(tombstones, idKey(id), decoded.tombstone);
@@ -235,7 +235,7 @@ function recoverSnapshot(
     configuration: metadata.configuration,
   });
   // The first region of a cluster begins without tables.
-  if (tables.length > 0) turn.tree.ingest(tables, markOf(turn, replica));
+  if (tables.length > 0) turn.tree.ingest(tables, applyStateOf(turn, replica));
   turn.replicas.put(replica);
 }
 

@@ -12,7 +12,7 @@ import { isLeader } from "../raft/query.ts";
 import { isSound } from "../region/damage.ts";
 import { epochOf, isInitialized } from "../region/descriptor.ts";
 import { type Replica, regionId } from "../region/replica.ts";
-import { type Portion, portionsOf } from "../storage/lsm/portions.ts";
+import { type SizeEstimate, estimateSizes } from "../storage/lsm/size-estimates.ts";
 import { stackOf } from "../storage/state.ts";
 import { bordersOf, bytesOf, candidatesOf, keysOf, sumOf } from "./borders.ts";
 import { askForIds, isSplitting } from "./splits.ts";
@@ -98,11 +98,11 @@ function isToMeasure(turn: StoreTurn, replica: Replica): boolean {
 }
 
 function measure(turn: StoreTurn, replica: Replica): void {
-  const portions = portionsIn(turn, replica, Number.POSITIVE_INFINITY);
-  if (portions === undefined) return;
+  const estimates = estimatesIn(turn, replica, Number.POSITIVE_INFINITY);
+  if (estimates === undefined) return;
   const size: RegionSize = {
-    bytes: Math.round(sumOf(portions, bytesOf)),
-    keys: Math.round(sumOf(portions, keysOf(portions))),
+    bytes: Math.round(sumOf(estimates, bytesOf)),
+    keys: Math.round(sumOf(estimates, keysOf(estimates))),
     applied: replica.applied,
     version: epochOf(replica.region).version,
     delays: 0,
@@ -140,9 +140,9 @@ type Excess = "bytes" | "keys";
 const excessOf = (split: SplitConfig, size: RegionSize): Excess | undefined =>
   size.bytes >= split.bytes.max ? "bytes" : size.keys >= split.keys.max ? "keys" : undefined;
 
-/** A part is looked at in so many portions, but a whole region in `MOST_PORTIONS` at most. */
-const PORTIONS_OF_PART = 16;
-const MOST_PORTIONS = 128;
+/** A part is looked at in so many size estimates, but a whole region in `MAX_ESTIMATES` at most. */
+const ESTIMATES_PER_PART = 16;
+const MAX_ESTIMATES = 128;
 
 function findBorders(
   turn: StoreTurn,
@@ -152,21 +152,21 @@ function findBorders(
 ): readonly Key[] {
   const { split } = turn.before.config;
   const limit = split[excess];
-  const parts = Math.min(size[excess] / limit.part, MOST_PORTIONS / PORTIONS_OF_PART);
-  const portions = portionsIn(turn, replica, size.bytes / parts / PORTIONS_OF_PART);
-  if (portions === undefined) return [];
-  const candidates = candidatesOf(stackOf(turn.storage), replica.region, portions);
-  const weigh = excess === "bytes" ? bytesOf : keysOf(portions);
-  return bordersOf(candidates, portions, weigh, limit, split.atOnce);
+  const parts = Math.min(size[excess] / limit.part, MAX_ESTIMATES / ESTIMATES_PER_PART);
+  const estimates = estimatesIn(turn, replica, size.bytes / parts / ESTIMATES_PER_PART);
+  if (estimates === undefined) return [];
+  const candidates = candidatesOf(stackOf(turn.storage), replica.region, estimates);
+  const weigh = excess === "bytes" ? bytesOf : keysOf(estimates);
+  return bordersOf(candidates, estimates, weigh, limit, split.atOnce);
 }
 
 /** What is known of the region's data; undefined where damage keeps it from being known. */
-function portionsIn(
+function estimatesIn(
   turn: StoreTurn,
   { region }: Replica,
   grain: number,
-): readonly Portion[] | undefined {
+): readonly SizeEstimate[] | undefined {
   const range = { start: region.startKey, end: region.endKey };
-  const portions = portionsOf(stackOf(turn.storage), turn.tables, range, grain);
-  return isSound(turn) ? portions : undefined;
+  const estimates = estimateSizes(stackOf(turn.storage), turn.tables, range, grain);
+  return isSound(turn) ? estimates : undefined;
 }

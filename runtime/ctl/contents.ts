@@ -24,7 +24,8 @@ export function batchContents(payload: Uint8Array): Decoded<Contents> {
 export function editContents(payload: Uint8Array): Decoded<Contents> {
   const edit = decodeEdit(payload, createWire());
   if (!edit.ok) return edit;
-  const { batch, nextNumber, added, removed, marks, forgotten, quarantined, healed } = edit.value;
+  const { batch, nextNumber, added, removed, applyStates, forgotten, quarantined, healed } =
+    edit.value;
   const regions = (name: string, list: readonly number[]): string[] =>
     list.length === 0 ? [] : [`${name} regions ${list.join(" ")}`];
   const lines = [
@@ -33,7 +34,7 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
       ({ level, table }) => `add to level ${level} ${table.number}: ${tableText(table)}`,
     ),
     ...removed.map(({ cf, level, number }) => `remove from level ${level} ${number} of ${cf}`),
-    ...marks.map(
+    ...applyStates.map(
       ({ region, applied, appliedTerm, meta }) =>
         `mark region=${region} applied=${applied} term=${appliedTerm} meta=${meta.length} bytes`,
     ),
@@ -46,7 +47,10 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
     nextNumber,
     added: added.map(({ level, table }) => ({ level, number: table.number, ...tableValue(table) })),
     removed,
-    marks: marks.map(({ meta, ...mark }) => ({ ...mark, metaBytes: meta.length })),
+    marks: applyStates.map(({ meta, ...applyState }) => ({
+      ...applyState,
+      metaBytes: meta.length,
+    })),
     forgotten,
     quarantined,
     healed,
@@ -60,7 +64,7 @@ export function tableText(meta: TableMeta): string {
   const largest = meta.largestExclusive ? `before ${bound(meta.largest)}` : escaped(meta.largest);
   return (
     `table of ${meta.cf}, ${sizeText(meta.size)}, ${entries} (${tombstones}), ` +
-    `${plural(meta.clears.length, "clear")}, keys ${escaped(meta.smallest)} to ${largest}`
+    `${plural(meta.rangeTombstones.length, "clear")}, keys ${escaped(meta.smallest)} to ${largest}`
   );
 }
 
@@ -79,5 +83,8 @@ export const tableValue = (meta: TableMeta): object => ({
   smallest: keyHex(meta.smallest),
   largest: keyHex(meta.largest),
   largestExclusive: meta.largestExclusive,
-  clears: meta.clears.map(({ start, end }) => ({ start: keyHex(start), end: keyHex(end) })),
+  clears: meta.rangeTombstones.map(({ start, end }) => ({
+    start: keyHex(start),
+    end: keyHex(end),
+  })),
 });

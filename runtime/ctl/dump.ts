@@ -111,7 +111,7 @@ function* dumpTable(file: OneFile, options: DumpOptions): Generator<Line> {
   const meta = read.value;
   yield sound(options, tableText(meta), { table: tableValue(meta) });
   if (!options.json) {
-    for (const { start, end } of meta.clears) {
+    for (const { start, end } of meta.rangeTombstones) {
       yield { text: `  clears ${escaped(start)} to ${bound(end)}`, isDamage: false };
     }
   }

@@ -90,9 +90,9 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
     edits: [
       {
         file: "engine/storage/lsm/manifest/next-edit.ts",
-        find: "  marks: [],\n",
+        find: "  applyStates: [],\n",
         replace:
-          '  marks: now.layers.flatMap((layer) => (layer.type === "memtable" ? layer.marks : [])),\n',
+          '  applyStates: now.layers.flatMap((layer) => (layer.type === "memtable" ? layer.applyStates : [])),\n',
       },
     ],
     scenarios: ["power-loss", "crash-storm"],
@@ -106,7 +106,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
       {
         file: "engine/storage/lsm/manifest/manifest.ts",
         find: "encodeEdit(editOf(after), wire)",
-        replace: "encodeEdit({ ...editOf(after), marks: editOf(facts).marks }, wire)",
+        replace: "encodeEdit({ ...editOf(after), applyStates: editOf(facts).applyStates }, wire)",
       },
     ],
     scenarios: ["power-loss", "crash-storm"],

@@ -45,10 +45,10 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/storage/lsm/hidden.ts",
-        find: "  let clears = NO_CLEARS;\n  const look",
-        replace: `  let clears = NO_CLEARS;
+        find: "  let rangeTombstones = NO_RANGE_TOMBSTONES;\n  const look",
+        replace: `  let rangeTombstones = NO_RANGE_TOMBSTONES;
   if (cf === "lock") {
-    for (const table of version.levels[cf].flat()) clears = unite(clears, table.clears);
+    for (const table of version.levels[cf].flat()) rangeTombstones = unite(rangeTombstones, table.rangeTombstones);
   }
   const look`,
       },

@@ -106,7 +106,7 @@ function flushTable(rig: Rig): void {
   }
   rig.state = withMemtable(rig.state, workspace.done());
   const applied = { applied: LogIndex(12), appliedTerm: Term(1), meta: bytes("meta") };
-  rig.input({ type: "freeze", marks: [{ region: RegionId(2), ...applied }] });
+  rig.input({ type: "freeze", applyStates: [{ region: RegionId(2), ...applied }] });
   rig.turn();
   for (const effect of rig.seen) {
     if (effect.type !== "job") continue;
@@ -342,7 +342,11 @@ test("a dump prints a table whatever its file is called, and what damage leaves 
       const key = Key(`key-${String(i).padStart(3, "0")}`);
       return [key, i === 5 ? TOMBSTONE : bytes(`value ${i}`)] as const;
     });
-    build(memory, 7, { cf: "default", entries, clears: [{ start: Key("x"), end: Key("y") }] });
+    build(memory, 7, {
+      cf: "default",
+      entries,
+      rangeTombstones: [{ start: Key("x"), end: Key("y") }],
+    });
     writeFileSync(path, memory.files.get(tableFile(7))!);
     const whole = dumped(path);
     assert.not(whole.bad);
@@ -369,7 +373,7 @@ test("a dump of a table whose last block is damaged ends, and one of another fil
     const entries = Array.from({ length: 100 }, (_, i) => {
       return [Key(`key-${String(i).padStart(3, "0")}`), bytes(`value ${i}`)] as const;
     });
-    build(memory, 7, { cf: "default", entries, clears: [] });
+    build(memory, 7, { cf: "default", entries, rangeTombstones: [] });
     const table = memory.files.get(tableFile(7))!;
     writeFileSync(path, table);
     flip(path, Buffer.from(table).indexOf("value 99"));

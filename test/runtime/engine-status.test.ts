@@ -27,7 +27,7 @@ const table = (number: number, size: number): TableMeta => ({
   size,
   entries: 1,
   tombstones: 0,
-  clears: [],
+  rangeTombstones: [],
   smallest: Key("a"),
   largest: Key("b"),
   largestExclusive: false,

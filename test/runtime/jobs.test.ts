@@ -87,7 +87,11 @@ function compaction(...numbers: Parameters<typeof common>): CompactionJob {
 
 function flush(...numbers: Parameters<typeof common>): FlushJob {
   const entries = { default: tree.empty(), lock: tree.empty(), write: tree.empty() } as const;
-  const memtable = { entries, clears: entries, bytes: 0 } as unknown as FlushJob["memtable"];
+  const memtable = {
+    entries,
+    rangeTombstones: entries,
+    bytes: 0,
+  } as unknown as FlushJob["memtable"];
   return { ...common(...numbers), type: "flush", memtable };
 }
 

@@ -6,7 +6,7 @@ import { HEADER_BYTES } from "../../engine/storage/frame.ts";
 import { suite } from "../harness.ts";
 import { flipped, imageOf, readerOf, withFile } from "./image.ts";
 import type { Image } from "./image.ts";
-import { append, destroy, entriesFrom, entry, hardState, marks } from "./records.ts";
+import { append, destroy, entriesFrom, entry, hardState, applyStates } from "./records.ts";
 import { Rig } from "./rig.ts";
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
 
@@ -28,7 +28,7 @@ function store(cluster = 77n): { image: Image; last: string; lastBatch: number }
     rig.log(append(2, entriesFrom(3 * i - 2, 3 * i), hardState(1, 1, i)), append(3, [entry(i)]));
     if (i === 4) rig.log(destroy(3));
     rig.turn();
-    if (i === 4) rig.freeze(marks({ 2: 9, 3: 0 }));
+    if (i === 4) rig.freeze(applyStates({ 2: 9, 3: 0 }));
     rig.turn();
     if (i === 4) rig.log(append(3, entriesFrom(1, 4)));
     rig.turn();

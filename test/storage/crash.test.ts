@@ -17,7 +17,7 @@ import {
   entriesFrom,
   entry,
   hardState,
-  marks,
+  applyStates,
   restore,
 } from "./records.ts";
 import { CONFIG, Rig } from "./rig.ts";
@@ -131,7 +131,7 @@ test("nothing is written behind a torn tail before the cut is synced", () => {
 });
 
 /**
- * The work of a small store: rotation, marks, removal of segments, and all kinds of records.
+ * The work of a small store: rotation, apply states, removal of segments, and all kinds of records.
  */
 const SCRIPT: readonly (readonly LogRecord[] | "freeze")[] = [
   [append(2, entriesFrom(1, 3), hardState(1, 1, 0)), append(3, [entry(1)])],
@@ -150,19 +150,19 @@ const SCRIPT: readonly (readonly LogRecord[] | "freeze")[] = [
   [compact(2, 32, 2), compact(3, 44, 2)],
   [append(2, entriesFrom(33, 34, 3))],
 ];
-const MARKS = [
-  marks({ 2: 7, 3: 1, 4: 0 }),
-  marks({ 2: 12, 3: 41, 4: 0 }),
-  marks({ 2: 32, 3: 44, 4: 0, 5: 0 }),
+const APPLY_STATES = [
+  applyStates({ 2: 7, 3: 1, 4: 0 }),
+  applyStates({ 2: 12, 3: 41, 4: 0 }),
+  applyStates({ 2: 32, 3: 44, 4: 0, 5: 0 }),
 ];
 
 test("a crash at any point of any write leaves everything acknowledged and no half of a batch", () => {
   const config = { segmentBytes: 500, sliceBytes: 200, lsm: DEFAULT_LSM };
   const rig = new Rig(config).start();
   const logged: Logged[] = [];
-  let durableMarks = marks({});
+  let durableStates = applyStates({});
   let crashes = 0;
-  const crashHere = (draft = durableMarks): void => {
+  const crashHere = (draft = durableStates): void => {
     for (let seed = 1; seed <= 24; seed++) {
       const kind: Crash = seed % 4 === 0 ? "process" : "power";
       const random = generator(seed);
@@ -173,9 +173,9 @@ test("a crash at any point of any write leaves everything acknowledged and no ha
       // it.
       for (let again = 0; again <= seed % 3; again++) {
         const survivor = new Rig(config, random, disk);
-        const { groups, marks: read } = survivor.open();
-        const known = [durableMarks, draft].find((all) => isDeepStrictEqual(all, read));
-        assert.ok(known !== undefined, "the marks are the old ones or the new ones");
+        const { groups, applyStates: read } = survivor.open();
+        const known = [durableStates, draft].find((all) => isDeepStrictEqual(all, read));
+        assert.ok(known !== undefined, "the apply states are the old ones or the new ones");
         const least = logged.filter(({ ticket }) => ticket <= rig.durable).length;
         const prefixes = logged.map((_, i) => logged.slice(0, i + 1)).slice(Math.max(0, least - 1));
         if (least === 0) prefixes.push([]);
@@ -186,19 +186,19 @@ test("a crash at any point of any write leaves everything acknowledged and no ha
       }
     }
   };
-  const settle = (draft?: typeof durableMarks): void => {
+  const settle = (draft?: typeof durableStates): void => {
     do crashHere(draft);
     while (rig.write());
   };
   let next = 0;
   for (const action of SCRIPT) {
     if (action === "freeze") {
-      const draft = MARKS[next]!;
+      const draft = APPLY_STATES[next]!;
       next += 1;
       rig.freeze(draft);
       rig.input({ type: "turn_ended" });
       settle(draft);
-      durableMarks = draft;
+      durableStates = draft;
     } else {
       logged.push({ ticket: rig.log(...action), records: action });
       rig.input({ type: "turn_ended" });

@@ -10,7 +10,7 @@ import {
   destroy,
   entry,
   hardState,
-  marks,
+  applyStates,
   meta,
   restore,
 } from "./records.ts";
@@ -50,7 +50,7 @@ const SEGMENT: readonly string[] = [
 
 const TABLE = meta(9, "a", "d", {
   cf: "write",
-  clears: [{ start: Key("b"), end: Key("d") }],
+  rangeTombstones: [{ start: Key("b"), end: Key("d") }],
   largestExclusive: true,
 });
 
@@ -60,7 +60,7 @@ test("a segment of the log has this shape", () => {
   const rig = new Rig().start();
   rig.log(append(2, [entry(1, 1, "one")], hardState(1, 3, 0)), destroy(9, "gone"), begin(4, 5, 5));
   rig.turn();
-  rig.freeze(marks({ 2: 1, 9: 0 }));
+  rig.freeze(applyStates({ 2: 1, 9: 0 }));
   rig.turn();
   rig.log(compact(2, 1), restore(5, 300, 2, "chunk", [TABLE]), append(2, [], undefined));
   rig.turn();

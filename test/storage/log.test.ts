@@ -12,7 +12,7 @@ import {
   entriesFrom,
   entry,
   hardState,
-  marks,
+  applyStates,
   restore,
 } from "./records.ts";
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
@@ -54,11 +54,11 @@ test("what is durable comes back: entries, newest hard state, truncation", () =>
   rig.turn();
   rig.log(append(2, [entry(4, 2)], hardState(2, 3, 3)));
   rig.turn();
-  rig.freeze(marks({ 2: 3 }));
+  rig.freeze(applyStates({ 2: 3 }));
   rig.turn();
   rig.log(compact(2, 2));
   rig.turn();
-  const { groups, identity, marks: read } = rig.crash();
+  const { groups, identity, applyStates: read } = rig.crash();
   assert.equal(identity, { cluster: 77n, store: 3 });
   assert.is(groups.length, 1);
   assert.equal(groups[0], {
@@ -69,10 +69,10 @@ test("what is durable comes back: entries, newest hard state, truncation", () =>
     restored: undefined,
     tombstone: undefined,
   });
-  assert.equal(read, marks({ 2: 3 }));
+  assert.equal(read, applyStates({ 2: 3 }));
 });
 
-test("a snapshot comes back until a mark holds it, a tombstone for ever", () => {
+test("a snapshot comes back until an apply state holds it, a tombstone for ever", () => {
   const rig = new Rig().start();
   rig.log(append(2, entriesFrom(1, 5)), restore(3, 20), append(3, entriesFrom(21, 22)));
   rig.log(restore(2, 30), append(4, entriesFrom(1, 2), hardState(1, 1)), destroy(4));
@@ -87,7 +87,7 @@ test("a snapshot comes back until a mark holds it, a tombstone for ever", () => 
   assert.equal(groups[2]!.truncated, { index: 30, term: 1 });
   assert.ok(groups[0]!.tombstone !== undefined);
   rig.settle();
-  rig.freeze(marks({ 2: 30, 3: 21 }));
+  rig.freeze(applyStates({ 2: 30, 3: 21 }));
   rig.turn();
   assert.ok(rig.crash().groups.every((group) => group.restored === undefined));
 });
@@ -111,7 +111,7 @@ test("an idle group holds no segment: its facts are said again in a newer one", 
   const rig = new Rig({ segmentBytes: 400, sliceBytes: 1 << 16, lsm: DEFAULT_LSM }).start();
   rig.log(append(7, [entry(1)], hardState(3, 2, 1)), append(8, [], hardState(5, 1)), destroy(9));
   rig.turn();
-  rig.freeze(marks({ 7: 1, 9: 0 }));
+  rig.freeze(applyStates({ 7: 1, 9: 0 }));
   rig.turn();
   rig.log(compact(7, 1));
   rig.turn();
@@ -119,7 +119,7 @@ test("an idle group holds no segment: its facts are said again in a newer one", 
     rig.log(append(2, [entry(i, 1, "x".repeat(50))]));
     rig.turn();
     if (i % 5 !== 0) continue;
-    rig.freeze(marks({ 2: i, 7: 1, 9: 0 }));
+    rig.freeze(applyStates({ 2: i, 7: 1, 9: 0 }));
     rig.turn();
     rig.log(compact(2, i));
     rig.turn();
@@ -142,7 +142,7 @@ test("a segment stays as long as one group has entries in it", () => {
     rig.log(append(2, [entry(i, 1, "x".repeat(50))]));
     rig.turn();
   }
-  rig.freeze(marks({ 2: 20, 7: 1 }));
+  rig.freeze(applyStates({ 2: 20, 7: 1 }));
   rig.turn();
   rig.log(compact(2, 20));
   rig.turn();
@@ -276,7 +276,7 @@ test("a wrong record is a wrong program: gaps, truncated places, compaction befo
     const rig = new Rig().start();
     rig.log(append(2, entriesFrom(1, 5)));
     rig.turn();
-    rig.freeze(marks({ 2: 4 }));
+    rig.freeze(applyStates({ 2: 4 }));
     rig.turn();
     rig.log(compact(2, 4));
     rig.turn();

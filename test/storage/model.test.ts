@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { isDeepStrictEqual } from "node:util";
 import { LogIndex, RegionId } from "../../engine/base/ids.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
-import type { GroupMark } from "../../engine/storage/lsm/types.ts";
+import type { ApplyState } from "../../engine/storage/lsm/types.ts";
 import type { LogRecord } from "../../engine/storage/types.ts";
 import { generator } from "../disk/random.ts";
 import { suite } from "../harness.ts";
@@ -16,7 +16,7 @@ import {
   destroy,
   entriesFrom,
   hardState,
-  marks,
+  applyStates,
   restore,
 } from "./records.ts";
 import { Rig } from "./rig.ts";
@@ -72,11 +72,11 @@ const CHILD_BEGINS = 5;
 class Program {
   readonly rig: Rig;
   logged: Logged[] = [];
-  /** The newest marks known to be durable, and those under way. */
-  durable: readonly GroupMark[] = [];
-  draft: readonly GroupMark[] | undefined;
+  /** The newest apply states known to be durable, and those under way. */
+  durable: readonly ApplyState[] = [];
+  draft: readonly ApplyState[] | undefined;
   /** Those that no loss of power can take back: `durable` once the store is open. */
-  sure: readonly GroupMark[] = [];
+  sure: readonly ApplyState[] = [];
   /** Highest index that a region may have applied, over all its replicas. */
   readonly floor = new Map<number, number>();
   crashes = 0;
@@ -100,7 +100,7 @@ class Program {
         if (region === CHILD && last === 0) return;
         return this.log(append(region, entriesFrom(last + 1, last + size), hardState(size)));
       case "begin": {
-        // The split is replayed, and says this again, until a mark holds it.
+        // The split is replayed, and says this again, until an apply state holds it.
         const child = replayed(this.logged).get(RegionId(CHILD));
         const isReplica = child?.tombstone === undefined && child?.restored === undefined;
         if (!isReplica || this.floor.has(CHILD)) return;
@@ -161,7 +161,7 @@ class Program {
       if (group.tombstone !== undefined) applied[region] = 0;
       else if ((applied[region] ?? 0) > lastIndex(group)) return;
     }
-    this.draft = marks(applied);
+    this.draft = applyStates(applied);
     this.rig.freeze(this.draft);
   }
 
@@ -169,7 +169,7 @@ class Program {
     for (const effect of this.rig.seen) {
       if (effect.type === "opened") this.sure = this.durable;
       if (effect.type !== "flushed") continue;
-      assert.is(effect.marks, this.draft);
+      assert.is(effect.applyStates, this.draft);
       this.durable = this.draft ?? this.durable;
       this.sure = this.durable;
       this.draft = undefined;
@@ -181,8 +181,8 @@ class Program {
     this.crashes += 1;
     this.look();
     const acknowledged = this.rig.durable;
-    const { groups, marks: read } = this.rig.crash(kind);
-    this.durable = this.matchingMarks(read);
+    const { groups, applyStates: read } = this.rig.crash(kind);
+    this.durable = this.matchingStates(read);
     this.draft = undefined;
     this.logged = this.matchingPrefix(groups, acknowledged);
     for (const [region, group] of replayed(this.logged)) {
@@ -190,11 +190,11 @@ class Program {
     }
   }
 
-  matchingMarks(read: readonly GroupMark[]): readonly GroupMark[] {
+  matchingStates(read: readonly ApplyState[]): readonly ApplyState[] {
     for (const candidate of [this.durable, this.sure, this.draft]) {
       if (candidate !== undefined && isDeepStrictEqual(candidate, read)) return candidate;
     }
-    throw new Error("the marks are neither the old ones nor the new ones");
+    throw new Error("the apply states are neither the old ones nor the new ones");
   }
 
   /**

@@ -3,7 +3,7 @@
  * whenever somebody asks. Slow, and obviously right.
  */
 import type { LogIndex, RegionId, Ticket } from "../../engine/base/ids.ts";
-import type { GroupMark } from "../../engine/storage/lsm/types.ts";
+import type { ApplyState } from "../../engine/storage/lsm/types.ts";
 import type { HardState } from "../../engine/raft/types.ts";
 import type { LogRecord, RecoveredGroup } from "../../engine/storage/types.ts";
 
@@ -80,13 +80,16 @@ export function replayed(logged: readonly Logged[]): Map<RegionId, ModelGroup> {
   return groups;
 }
 
-/** What `open` should give for these records beside these marks. */
-export function expected(logged: readonly Logged[], marks: readonly GroupMark[]): RecoveredGroup[] {
+/** What `open` should give for these records beside these apply states. */
+export function expected(
+  logged: readonly Logged[],
+  applyStates: readonly ApplyState[],
+): RecoveredGroup[] {
   const plain: RecoveredGroup[] = [];
   const restored: (readonly [number, RecoveredGroup])[] = [];
   const groups = [...replayed(logged)].sort(([a], [b]) => a - b);
   for (const [region, group] of groups) {
-    const applied = marks.find((known) => known.region === region)?.applied ?? 0;
+    const applied = applyStates.find((known) => known.region === region)?.applied ?? 0;
     const snapshot = group.restored;
     const isNewer = snapshot !== undefined && snapshot.metadata.index > applied;
     const result: RecoveredGroup = {
@@ -104,6 +107,6 @@ export function expected(logged: readonly Logged[], marks: readonly GroupMark[])
   return [...plain, ...restored.map(([, group]) => group)];
 }
 
-/** The applied index of a region in these marks. */
-export const appliedIn = (marks: readonly GroupMark[], region: number): LogIndex =>
-  marks.find((mark) => mark.region === region)?.applied ?? (0 as LogIndex);
+/** The applied index of a region in these apply states. */
+export const appliedIn = (applyStates: readonly ApplyState[], region: number): LogIndex =>
+  applyStates.find((applyState) => applyState.region === region)?.applied ?? (0 as LogIndex);

@@ -1,9 +1,9 @@
-/** Short spellings of records, entries and marks for the tests of this room. */
+/** Short spellings of records, entries and apply states for the tests of this room. */
 import { Key } from "../../engine/base/bytes.ts";
 import { LogIndex, PeerId, RegionId, Term } from "../../engine/base/ids.ts";
 import type { Entry, HardState } from "../../engine/raft/types.ts";
 import type { TableMeta } from "../../engine/storage/table/types.ts";
-import type { GroupMark } from "../../engine/storage/lsm/types.ts";
+import type { ApplyState } from "../../engine/storage/lsm/types.ts";
 import type { LogRecord } from "../../engine/storage/types.ts";
 
 export const bytes = (text: string): Uint8Array => Uint8Array.from(text, (c) => c.charCodeAt(0));
@@ -76,8 +76,8 @@ export const destroy = (region: number, meta = "gone"): LogRecord => ({
   meta: bytes(meta),
 });
 
-/** Marks with these applied indexes by region. */
-export const marks = (applied: Readonly<Record<number, number>>): readonly GroupMark[] =>
+/** Apply states with these applied indexes by region. */
+export const applyStates = (applied: Readonly<Record<number, number>>): readonly ApplyState[] =>
   Object.entries(applied)
     .map(([region, index]) => ({
       region: RegionId(Number(region)),
@@ -99,7 +99,7 @@ export const meta = (
   size: 1000,
   entries: 10,
   tombstones: 0,
-  clears: [],
+  rangeTombstones: [],
   smallest: Key(smallest),
   largest: Key(largest),
   largestExclusive: false,

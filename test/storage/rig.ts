@@ -4,7 +4,7 @@
  */
 import { Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
-import type { GroupMark } from "../../engine/storage/lsm/types.ts";
+import type { ApplyState } from "../../engine/storage/lsm/types.ts";
 import type { StorageState } from "../../engine/storage/state.ts";
 import { open } from "../../engine/storage/open.ts";
 import { step } from "../../engine/storage/storage.ts";
@@ -91,9 +91,9 @@ export class Rig {
     return ticket;
   }
 
-  /** Nothing is in the memtable: the marks alone are to become durable. */
-  freeze(marks: readonly GroupMark[]): void {
-    this.input({ type: "freeze", marks });
+  /** Nothing is in the memtable: the apply states alone are to become durable. */
+  freeze(applyStates: readonly ApplyState[]): void {
+    this.input({ type: "freeze", applyStates });
   }
 
   /** Ends the turn and performs everything that follows. */

@@ -2,14 +2,14 @@ import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
 import { splitKeys } from "../../engine/region/split.ts";
-import type { Portion } from "../../engine/storage/lsm/portions.ts";
+import type { SizeEstimate } from "../../engine/storage/lsm/size-estimates.ts";
 import { bordersOf } from "../../engine/store/borders.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("borders of parts");
 
 const REGION = Region.make({ id: 1, startKey: "b" as Key, endKey: "y" as Key });
-const portion = (start: string, end: string, bytes: number): Portion => ({
+const estimate = (start: string, end: string, bytes: number): SizeEstimate => ({
   cf: "default",
   start: start as Key,
   end: end as Key,
@@ -17,16 +17,16 @@ const portion = (start: string, end: string, bytes: number): Portion => ({
   entries: 1,
 });
 /** From each letter to the next, `bytes` each. */
-const letters = (text: string, bytes: number): Portion[] =>
+const letters = (text: string, bytes: number): SizeEstimate[] =>
   Array.from(text, (letter) =>
-    portion(letter, String.fromCharCode(letter.charCodeAt(0) + 1), bytes),
+    estimate(letter, String.fromCharCode(letter.charCodeAt(0) + 1), bytes),
   );
-const borders = (portions: readonly Portion[], most: number = 10): string => {
+const borders = (estimates: readonly SizeEstimate[], most: number = 10): string => {
   const starts = splitKeys(
     REGION,
-    portions.map(({ start }) => start),
+    estimates.map(({ start }) => start),
   );
-  return bordersOf(starts, portions, ({ bytes }) => bytes, { max: 6, part: 4 }, most).join("");
+  return bordersOf(starts, estimates, ({ bytes }) => bytes, { max: 6, part: 4 }, most).join("");
 };
 
 test("parts have their size, and the last one what is left, but not too little", () => {
@@ -42,11 +42,11 @@ test("there are no more borders than are wanted", () => {
 });
 
 test("a part ends behind what cannot be divided, not within", () => {
-  const large = portion("d", "p", 20);
+  const large = estimate("d", "p", 20);
   assert.is(borders([...letters("bcdefghijklmnopqrs", 0.1), large]), "");
   assert.is(borders([...letters("bcdefghijklmnopqrs", 1), large]), "fjnp");
   assert.is(borders([large, ...letters("pqr", 1)]), "p");
-  assert.is(borders([portion("b", "", 50)]), "", "its end is not known");
+  assert.is(borders([estimate("b", "", 50)]), "", "its end is not known");
 });
 
 test.run();

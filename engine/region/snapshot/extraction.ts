@@ -10,7 +10,7 @@ import type { LogIndex, Ticket } from "../../base/ids.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { firstIndex } from "../../raft/query.ts";
 import type { RaftInput } from "../../raft/types.ts";
-import type { GroupMark, JobFailure } from "../../storage/lsm/types.ts";
+import type { ApplyState, JobFailure } from "../../storage/lsm/types.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import { configurationOf, epochOf, peerById } from "../descriptor.ts";
 import { decodeMeta } from "../meta.ts";
@@ -93,20 +93,20 @@ export function ordered(replica: Replica, ticket: Ticket): Replica {
   return withExtraction(replica, { ...extraction, ticket, index: replica.applied });
 }
 
-/** The tables are there, as of `mark`. */
+/** The tables are there, as of `applyState`. */
 export function onExtracted(
   turn: Turn,
   replica: Replica,
-  mark: GroupMark,
+  applyState: ApplyState,
   tables: readonly TableMeta[],
 ): Replica {
   const { extraction } = replica;
   assert(extraction?.ticket !== undefined, "what was made had been ordered");
-  const meta = decodeMeta(mark.meta, turn.wire);
+  const meta = decodeMeta(applyState.meta, turn.wire);
   assert(meta.type === "replica", "tables are made of a region");
   const { region } = meta;
   const configuration = configurationOf(region);
-  const metadata = { index: mark.applied, term: mark.appliedTerm, configuration };
+  const metadata = { index: applyState.applied, term: applyState.appliedTerm, configuration };
   const made = { region, metadata, tables, safePoint: turn.safePoint };
   const usedAt = turn.now.monotonicMs;
   return withExtraction(replica, { ...extraction, made, usedAt });

@@ -5,7 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import type { LogIndex, PeerId } from "../../base/ids.ts";
 import type { RaftEffect, RaftInput, SnapshotMetadata } from "../../raft/types.ts";
-import type { GroupMark } from "../../storage/lsm/types.ts";
+import type { ApplyState } from "../../storage/lsm/types.ts";
 import { isInitialized, peerById } from "../descriptor.ts";
 import { canLeave, clearRange } from "../destroy.ts";
 import { staleCommand, undetermined } from "../errors.ts";
@@ -71,7 +71,7 @@ export function install(
     damaged: undefined,
     flushed: 0 as LogIndex,
   });
-  turn.tree.ingest(tables, markOf(turn, restored));
+  turn.tree.ingest(tables, applyStateOf(turn, restored));
   learnSafePoint(turn, incoming.head.safePoint);
   inputs.push({ type: "applied", index: metadata.index });
   noteNews(turn, region);
@@ -79,7 +79,7 @@ export function install(
 }
 
 /** How far the replica's data goes, and what it is, as a flush remembers it. */
-export const markOf = (turn: Pick<Turn, "wire">, replica: Replica): GroupMark => ({
+export const applyStateOf = (turn: Pick<Turn, "wire">, replica: Replica): ApplyState => ({
   region: regionId(replica),
   applied: replica.applied,
   appliedTerm: replica.appliedTerm,

@@ -64,8 +64,8 @@ export function nextBatch(state: StorageState): BatchWrite {
 const NOTHING: LogState["pending"] = [];
 
 /** How far the group's data is durable without the log. */
-const durableIndex = ({ tree: { marks } }: StorageState, region: RegionId): LogIndex =>
-  tree.get(marks, idKey(region))?.applied ?? LogIndex(0);
+const durableIndex = ({ tree: { applyStates } }: StorageState, region: RegionId): LogIndex =>
+  tree.get(applyStates, idKey(region))?.applied ?? LogIndex(0);
 
 function needsSegment({ log, config }: StorageState): boolean {
   const current = log.segments[log.segments.length - 1];

@@ -6,9 +6,9 @@ import type { Job, TreeEffect, TreeInput } from "./types.ts";
 export function describeTreeInput(input: TreeInput): string {
   switch (input.type) {
     case "freeze":
-      return `freeze ${input.marks.length} groups`;
+      return `freeze ${input.applyStates.length} groups`;
     case "ingest":
-      return `ingest region=${input.mark.region} index=${input.mark.applied} ${list(input.tables)}`;
+      return `ingest region=${input.applyState.region} index=${input.applyState.applied} ${list(input.tables)}`;
     case "extract":
       return `extract region=${input.region} ticket=${input.ticket}`;
     case "files":
@@ -41,9 +41,9 @@ export function describeTreeEffect(effect: TreeEffect): string {
     case "job":
       return `job ticket=${effect.ticket}: ${describeJob(effect.job)}`;
     case "flushed":
-      return `flushed ${effect.marks.length} groups`;
+      return `flushed ${effect.applyStates.length} groups`;
     case "extracted":
-      return `extracted ticket=${effect.ticket} index=${effect.mark.applied} ${list(effect.tables)}`;
+      return `extracted ticket=${effect.ticket} index=${effect.applyState.applied} ${list(effect.tables)}`;
     case "extract_failed":
       return `extract_failed ticket=${effect.ticket} ${effect.failure.reason}`;
     case "damaged":

@@ -14,7 +14,7 @@ import type { StorageEffect } from "../types.ts";
 import { onJobDone, onJobFailed } from "./results.ts";
 import { emptyMemtable, isEmpty } from "./memtable/memtable.ts";
 import { type Extraction, type FilesRequest, readAgain, type TreeState } from "./state.ts";
-import type { GroupMark, TreeInput } from "./types.ts";
+import type { ApplyState, TreeInput } from "./types.ts";
 
 /** The state after `input`. Adds what is to be said to `effects`. */
 export function enterTreeInput(
@@ -25,9 +25,9 @@ export function enterTreeInput(
   const { tree } = state;
   switch (input.type) {
     case "freeze":
-      return freeze(state, input.marks);
+      return freeze(state, input.applyStates);
     case "ingest":
-      return ingest(state, input.tables, input.mark);
+      return ingest(state, input.tables, input.applyState);
     case "extract":
       return withTree(state, { ...tree, extractions: [...tree.extractions, begun(tree, input)] });
     case "release":
@@ -55,15 +55,17 @@ export function enterTreeInput(
   }
 }
 
-function freeze(state: StorageState, marks: readonly GroupMark[]): StorageState {
+function freeze(state: StorageState, applyStates: readonly ApplyState[]): StorageState {
   const { tree, memtable, log } = state;
   assert(state.identity !== undefined, "a tree belongs to someone");
-  for (let i = 1; i < marks.length; i++) {
-    assert(marks[i - 1]!.region < marks[i]!.region, "marks ascend");
+  for (let i = 1; i < applyStates.length; i++) {
+    assert(applyStates[i - 1]!.region < applyStates[i]!.region, "apply states ascend");
   }
-  const alive = new Set(marks.flatMap(({ region, applied }) => (applied === 0 ? [] : [region])));
+  const alive = new Set(
+    applyStates.flatMap(({ region, applied }) => (applied === 0 ? [] : [region])),
+  );
   const sequence = sequenceOfNow(log);
-  const layer = { type: "memtable", memtable, marks, sequence } as const;
+  const layer = { type: "memtable", memtable, applyStates, sequence } as const;
   return withTree(withMemtable(state, emptyMemtable()), {
     ...tree,
     layers: [layer, ...tree.layers],
@@ -75,16 +77,20 @@ function freeze(state: StorageState, marks: readonly GroupMark[]): StorageState 
   });
 }
 
-function ingest(state: StorageState, tables: readonly TableMeta[], mark: GroupMark): StorageState {
+function ingest(
+  state: StorageState,
+  tables: readonly TableMeta[],
+  applyState: ApplyState,
+): StorageState {
   const { tree, memtable, log } = state;
   assert(isEmpty(memtable), "tables go on top of a memtable that has just been frozen");
   assert(
     tables.every(({ number }) => number < tree.nextNumber),
     "numbers of received tables have been reserved",
   );
-  const layer = { type: "ingested", tables, mark, sequence: sequenceOfNow(log) } as const;
+  const layer = { type: "ingested", tables, applyState, sequence: sequenceOfNow(log) } as const;
   const condemned = new Map(tree.condemned);
-  condemned.delete(mark.region);
+  condemned.delete(applyState.region);
   const layers = [layer, ...tree.layers];
   return withTree(state, { ...tree, layers, condemned, resting: false });
 }

@@ -8,7 +8,7 @@ import type { StorageState } from "../state.ts";
 import { withTree } from "../state.ts";
 import { debtOf } from "./compaction/debt.ts";
 import { applyEdit } from "./manifest/edit.ts";
-import { hasClears } from "./memtable/memtable.ts";
+import { hasRangeTombstones } from "./memtable/memtable.ts";
 import { readAgain, type TreeState, type TreeWriting } from "./state.ts";
 
 type EditWriting = Extract<TreeWriting, { readonly type: "edit" }>;
@@ -121,10 +121,10 @@ function afterEdit(
 function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
   const layer = now.layers[now.layers.length - 1];
   assert(layer !== undefined, "the edit was of a layer");
-  const marks = layer.type === "memtable" ? layer.marks : [layer.mark];
-  effects.push({ type: "flushed", marks });
+  const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
+  effects.push({ type: "flushed", applyStates });
   // What could not be read may be hidden now.
-  const clears = layer.type === "ingested" || hasClears(layer.memtable);
+  const rangeTombstones = layer.type === "ingested" || hasRangeTombstones(layer.memtable);
   const next: TreeState = {
     ...now,
     layers: now.layers.slice(0, -1),
@@ -135,5 +135,5 @@ function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
         : { ...extraction, layersBefore: extraction.layersBefore - 1 },
     ),
   };
-  return clears ? readAgain(next) : next;
+  return rangeTombstones ? readAgain(next) : next;
 }

@@ -33,7 +33,7 @@ export function onJobDone(
   effects.push({
     type: "extracted",
     ticket: extraction.ticket,
-    mark: job.mark,
+    applyState: job.applyState,
     tables: result.tables,
   });
   const done = { ...extraction, job: { ...job, made } };

@@ -8,7 +8,7 @@ import type { TableMeta } from "../table/types.ts";
 
 export type Run = readonly TableMeta[];
 
-/** Whether everything in the table, clears too, lies before `key`. */
+/** Whether everything in the table, range tombstones too, lies before `key`. */
 export const endsBefore = (table: TableMeta, key: Key): boolean =>
   table.largestExclusive
     ? table.largest !== EMPTY_KEY && table.largest <= key

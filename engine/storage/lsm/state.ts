@@ -13,7 +13,7 @@ import { noFacts } from "./manifest/edit.ts";
 import type { Facts, ManifestEdit } from "./manifest/edit.ts";
 import type { ManifestFile } from "./manifest/manifest.ts";
 import type { Merge } from "./compaction/picking.ts";
-import type { CompactionFilter, GroupMark, JobResult, Layer } from "./types.ts";
+import type { CompactionFilter, ApplyState, JobResult, Layer } from "./types.ts";
 
 /** The facts are those that the manifest durably says, but for `nextNumber`, which is ahead. */
 export interface TreeState extends Facts {
@@ -73,7 +73,7 @@ export interface RunningCompaction {
   readonly numbers: number;
   /** Set when the job is done. */
   readonly result: JobResult | undefined;
-  /** Whether ranges were cleared or given up since: the next one may leap what this cannot read. */
+  /** Whether ranges were deleted or given up since: the next one may leap what this cannot read. */
   readonly overtaken: boolean;
 }
 
@@ -92,7 +92,7 @@ export interface Extraction {
 
 export interface ExtractionJob {
   readonly ticket: Ticket;
-  readonly mark: GroupMark;
+  readonly applyState: ApplyState;
   /** Numbers of the tables it reads. */
   readonly inputs: readonly number[];
   readonly firstNumber: number;
@@ -135,7 +135,7 @@ const IDLE: Flush = Object.freeze({ type: "idle" });
 /** The same state in the one shape of all (`docs/design/001-base-and-tree.md`). */
 export const shaped = (tree: TreeState): TreeState => ({
   version: tree.version,
-  marks: tree.marks,
+  applyStates: tree.applyStates,
   quarantined: tree.quarantined,
   pointers: tree.pointers,
   nextNumber: tree.nextNumber,

@@ -3,14 +3,15 @@
  * another thread.
  */
 import type { Key } from "../../base/bytes.ts";
-import type { Clear, TableDamage, TableMeta, TableOptions } from "../table/types.ts";
+import type { TableDamage, TableMeta, TableOptions } from "../table/types.ts";
 import type { ColumnFamily } from "../types.ts";
 import type { DiskFailure, DiskOperation, FileName } from "../disk.ts";
 import type { LogIndex, RegionId, Term, Ticket } from "../../base/ids.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { Arena, Slot } from "./memtable/arena.ts";
 import type { Newest } from "./memtable/newest.ts";
-import type { Sieve } from "./memtable/sieve.ts";
+import type { BloomFilter } from "./memtable/bloom-filter.ts";
 
 type OfFamily<T> = { readonly [F in ColumnFamily]: T };
 
@@ -19,19 +20,19 @@ export interface Memtable {
   /** Where its values lie in `arena`. */
   readonly entries: OfFamily<Tree<Slot>>;
   /** Disjoint and not adjacent: the end of each range at its start; an empty end is no bound. */
-  readonly clears: OfFamily<Tree<Key>>;
+  readonly rangeTombstones: OfFamily<Tree<Key>>;
   /** About what it occupies in memory. */
   readonly bytes: number;
   readonly arena: Arena;
   /** Asked before `entries` are. */
-  readonly sieves: { readonly [F in Exclude<ColumnFamily, "write">]: Sieve };
+  readonly bloomFilters: { readonly [F in Exclude<ColumnFamily, "write">]: BloomFilter };
   /** Asked instead of the entries of `write`, where its moment is this memtable's. */
   readonly newest: Newest;
   readonly moment: number;
 }
 
-/** How far a region's data goes in what was frozen or flushed. `meta` is opaque here. */
-export interface GroupMark {
+/** A region's applied index at a freeze, made durable by the flush. `meta` is opaque here. */
+export interface ApplyState {
   readonly region: RegionId;
   readonly applied: LogIndex;
   readonly appliedTerm: Term;
@@ -44,14 +45,14 @@ export type Layer =
       readonly type: "memtable";
       readonly memtable: Memtable;
       /** Of every group, as of the freeze. */
-      readonly marks: readonly GroupMark[];
-      /** The log batch that must be durable before the marks may be. */
+      readonly applyStates: readonly ApplyState[];
+      /** The log batch that must be durable before the apply states may be. */
       readonly sequence: number;
     }
   | {
       readonly type: "ingested";
       readonly tables: readonly TableMeta[];
-      readonly mark: GroupMark;
+      readonly applyState: ApplyState;
       readonly sequence: number;
     };
 
@@ -62,8 +63,8 @@ export type Levels = OfFamily<readonly (readonly TableMeta[])[]>;
 export interface LevelSum {
   /** Of all its tables. */
   readonly bytes: number;
-  /** Those of its tables that have clears. */
-  readonly clearing: readonly TableMeta[];
+  /** Those of its tables that have range tombstones. */
+  readonly withRangeTombstones: readonly TableMeta[];
 }
 
 /** The durable tables at one instant. Made by `versionOf` and `withTables`. */
@@ -110,7 +111,9 @@ export interface CompactionJob extends JobCommon {
   readonly runs: readonly (readonly TableMeta[])[];
   readonly fromLevel: number;
   readonly toLevel: number;
-  /** No table below holds any of these keys: tombstones and clears have done their work. */
+  /**
+   * No table below holds any of these keys: tombstones and range tombstones have done their work.
+   */
   readonly bottom: boolean;
   /** Ascending: no table reaches over one of these. */
   readonly cuts: readonly Key[];
@@ -118,9 +121,9 @@ export interface CompactionJob extends JobCommon {
    * Ascending and disjoint: here tables above hide everything, so nothing is read or kept. That is
    * how damage goes whose region has been replaced.
    */
-  readonly covered: readonly Clear[];
+  readonly covered: readonly KeyRange[];
   /** Ascending and disjoint: nobody reads here, so what cannot be read is left out. */
-  readonly forsaken: readonly Clear[];
+  readonly forsaken: readonly KeyRange[];
   readonly filter: CompactionFilter;
 }
 
@@ -132,7 +135,7 @@ export type CompactionFilter =
 
 /**
  * Copies [start, end) as the tables have it into new ones. There is one of each family at least,
- * and those of a family together clear the range.
+ * and those of a family together range-delete the range.
  */
 export interface ExtractJob extends JobCommon {
   readonly type: "extract";
@@ -170,16 +173,20 @@ export type JobOutcome =
 /** What the owner says of its tree. Part of `StorageInput`. */
 export type TreeInput =
   /**
-   * The memtable becomes a layer with these marks: of all groups there are, ascending by region,
-   * those of destroyed ones that must be remembered with `applied` 0. A mark that is not among them
-   * is forgotten. Marks alone are fine where the memtable is empty.
+   * The memtable becomes a layer with these apply states: of all groups there are, ascending by
+   * region, those of destroyed ones that must be remembered with `applied` 0. An apply state that
+   * is not among them is forgotten. Apply states alone are fine where the memtable is empty.
    */
-  | { readonly type: "freeze"; readonly marks: readonly GroupMark[] }
+  | { readonly type: "freeze"; readonly applyStates: readonly ApplyState[] }
   /**
    * These tables, whose files are durable and named by a `restore` record that has been logged, go
    * on top. The memtable has just been frozen.
    */
-  | { readonly type: "ingest"; readonly tables: readonly TableMeta[]; readonly mark: GroupMark }
+  | {
+      readonly type: "ingest";
+      readonly tables: readonly TableMeta[];
+      readonly applyState: ApplyState;
+    }
   /**
    * Make tables of [start, end) (an empty end is no bound) as it is when all that is frozen now has
    * been flushed. Answered by `extracted` or `extract_failed`. The ticket is the owner's.
@@ -227,13 +234,13 @@ export type TreeInput =
 export type TreeEffect =
   /** Run it; then input `job_done` or `job_failed`. */
   | { readonly type: "job"; readonly ticket: Ticket; readonly job: Job }
-  /** These marks are durable: the log may be compacted up to them. */
-  | { readonly type: "flushed"; readonly marks: readonly GroupMark[] }
-  /** One table a family at least. `mark` says of which index of the region they are. */
+  /** These apply states are durable: the log may be compacted up to them. */
+  | { readonly type: "flushed"; readonly applyStates: readonly ApplyState[] }
+  /** One table a family at least. `applyState` says of which index of the region they are. */
   | {
       readonly type: "extracted";
       readonly ticket: Ticket;
-      readonly mark: GroupMark;
+      readonly applyState: ApplyState;
       readonly tables: readonly TableMeta[];
     }
   | { readonly type: "extract_failed"; readonly ticket: Ticket; readonly failure: JobFailure }

@@ -1,8 +1,9 @@
 /** The durable tables at one instant, and what follows from an edit. */
 import { EMPTY_KEY, keyAfter } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
-import type { Clear, TableMeta } from "../table/types.ts";
+import type { TableMeta } from "../table/types.ts";
 import type { ColumnFamily } from "../types.ts";
 import { endsBefore, firstFrom } from "./run.ts";
 import type { Run } from "./run.ts";
@@ -45,7 +46,7 @@ export const endOf = ({ largest, largestExclusive }: TableMeta): Key =>
   largestExclusive ? largest : keyAfter(largest);
 
 /** The range that holds all of these tables, of which there is one at least. */
-export function hullOf(tables: readonly TableMeta[]): Clear {
+export function hullOf(tables: readonly TableMeta[]): KeyRange {
   let { smallest: start } = tables[0]!;
   let end = endOf(tables[0]!);
   for (const table of tables) {
@@ -57,11 +58,11 @@ export function hullOf(tables: readonly TableMeta[]): Clear {
 }
 
 /** Whether two ranges have a key in common. */
-export const rangesMeet = (a: Clear, b: Clear): boolean =>
+export const rangesMeet = (a: KeyRange, b: KeyRange): boolean =>
   (a.end === EMPTY_KEY || b.start < a.end) && (b.end === EMPTY_KEY || a.start < b.end);
 
 /** Whether the table lies wholly in the range. */
-export const liesWithin = (table: TableMeta, { start, end }: Clear): boolean =>
+export const liesWithin = (table: TableMeta, { start, end }: KeyRange): boolean =>
   table.smallest >= start && (end === EMPTY_KEY || endsWithin(table, end));
 
 const endsWithin = (table: TableMeta, end: Key): boolean =>
@@ -69,21 +70,21 @@ const endsWithin = (table: TableMeta, end: Key): boolean =>
     ? table.largest !== EMPTY_KEY && table.largest <= end
     : endsBefore(table, end);
 
-const NO_SUM: LevelSum = Object.freeze({ bytes: 0, clearing: Object.freeze([]) });
+const NO_SUM: LevelSum = Object.freeze({ bytes: 0, withRangeTombstones: Object.freeze([]) });
 
 const sumOf = (tables: readonly TableMeta[]): LevelSum => withSum(NO_SUM, [], tables);
 
 /** Of a level that `left` has left and `fresh` has entered. */
 function withSum(
-  { bytes, clearing }: LevelSum,
+  { bytes, withRangeTombstones }: LevelSum,
   left: readonly TableMeta[],
   fresh: readonly TableMeta[],
 ): LevelSum {
-  const comes = fresh.filter(({ clears }) => clears.length > 0);
-  const stays = clearing.filter((table) => !left.includes(table));
+  const comes = fresh.filter(({ rangeTombstones }) => rangeTombstones.length > 0);
+  const stays = withRangeTombstones.filter((table) => !left.includes(table));
   return {
     bytes: bytes - totalBytes(left) + totalBytes(fresh),
-    clearing: [...comes, ...stays],
+    withRangeTombstones: [...comes, ...stays],
   };
 }
 

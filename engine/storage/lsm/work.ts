@@ -13,7 +13,7 @@ import { tableFile } from "../table/file.ts";
 import type { TableMeta, TableOptions } from "../table/types.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { StorageEffect } from "../types.ts";
-import { NO_CLEARS, unite } from "./clears.ts";
+import { NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
 import { paceOf } from "./compaction/debt.ts";
 import { appendEdit, isOvergrown, rewriteManifest } from "./manifest/manifest.ts";
 import { isEmpty } from "./memtable/memtable.ts";
@@ -62,8 +62,8 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
   if (extractions.some(({ job }) => job !== undefined && job.made === undefined)) return state;
   const next = extractions.find(({ job, layersBefore }) => job === undefined && layersBefore === 0);
   if (next === undefined) return state;
-  const mark = tree.get(state.tree.marks, idKey(next.region));
-  if (mark === undefined || mark.applied === 0) {
+  const applyState = tree.get(state.tree.applyStates, idKey(next.region));
+  if (applyState === undefined || applyState.applied === 0) {
     const failure = unknownRegion(next);
     effects.push({ type: "extract_failed", ticket: next.ticket, failure });
     const left = extractions.filter((other) => other !== next);
@@ -85,7 +85,10 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
   const inputs = families.flatMap(({ runs }) => runs.flat().map(({ number }) => number));
   const { firstNumber } = job;
   const ticket = state.nextTicket;
-  const running = { ...next, job: { ticket, mark, inputs, firstNumber, numbers, made: undefined } };
+  const running = {
+    ...next,
+    job: { ticket, applyState, inputs, firstNumber, numbers, made: undefined },
+  };
   return beginJob(state, job, effects, {
     extractions: extractions.map((other) => (other === next ? running : other)),
   });
@@ -164,7 +167,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
  * in a crash must find what there was.
  */
 function forsaken({ condemned, quarantined }: TreeState, hull: KeyRange): readonly KeyRange[] {
-  let ranges = NO_CLEARS;
+  let ranges = NO_RANGE_TOMBSTONES;
   for (const [region, range] of condemned) {
     if (range === undefined || !quarantined.has(region) || !rangesMeet(range, hull)) continue;
     ranges = unite(ranges, [range]);

@@ -4,8 +4,9 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import { unreachable } from "../../base/assert.ts";
+import type { KeyRange } from "../../base/range.ts";
 import { TOMBSTONE } from "../table/types.ts";
-import type { Clear, TableDamage } from "../table/types.ts";
+import type { TableDamage } from "../table/types.ts";
 import type { ColumnFamily, KvOperation } from "../types.ts";
 import type { KvView } from "../view.ts";
 import { isExposed } from "./exposure.ts";
@@ -57,7 +58,7 @@ export class Workspace {
   }
 
   /** Whether a part of what `damage` has made unknown may be seen (`exposure.ts`). */
-  isExposed(damage: TableDamage, part: Clear): boolean {
+  isExposed(damage: TableDamage, part: KeyRange): boolean {
     this.close();
     return isExposed(this.stack, damage, part);
   }

@@ -55,8 +55,8 @@ export class TableCache {
   }
 
   /**
-   * The table's entry for `key`: the caller may keep it. Clears are not looked at. Undefined too
-   * where damage keeps it from being known, which is noted.
+   * The table's entry for `key`: the caller may keep it. Range tombstones are not looked at.
+   * Undefined too where damage keeps it from being known, which is noted.
    */
   get(meta: TableMeta, key: Key): Entry | undefined {
     const table = this.table(meta);

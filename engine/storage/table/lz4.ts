@@ -34,7 +34,8 @@ export const lz4MostFrom = (size: number): number => 255 * size;
 export class Lz4Compressor {
   /**
    * The place behind which each hash was last seen, counted on through all blocks: up to `before`
-   * it was in an earlier one. To clear them for each would cost more than a small block does.
+   * it was in an earlier one. To range tombstone them for each would cost more than a small block
+   * does.
    */
   private readonly places: Int32Array = new Int32Array(1 << HASH_BITS);
   private before = 0;

@@ -10,7 +10,7 @@
  *         smallest key
  *  1      1 where the largest is exclusive, else 0
  *         largest key
- *  4      clears
+ *  4      range tombstones
  *         start and end (keys) of each
  * ```
  *
@@ -19,19 +19,20 @@
 import { readSafeU64, readU32, writeSafeU64, writeU32 } from "../../base/big-endian.ts";
 import { keyFromRange, writeKey } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import { familyNumber, familyOf } from "../family.ts";
-import type { Clear, TableMeta } from "./types.ts";
+import type { TableMeta } from "./types.ts";
 
 /** What a table says of itself. */
 export type Properties = Pick<
   TableMeta,
-  "cf" | "entries" | "tombstones" | "clears" | "smallest" | "largest" | "largestExclusive"
+  "cf" | "entries" | "tombstones" | "rangeTombstones" | "smallest" | "largest" | "largestExclusive"
 >;
 
 export function encodeProperties(properties: Properties): Uint8Array {
-  const { clears, smallest, largest } = properties;
+  const { rangeTombstones, smallest, largest } = properties;
   let size = 1 + 8 + 8 + keySize(smallest) + 1 + keySize(largest) + 4;
-  for (const { start, end } of clears) size += keySize(start) + keySize(end);
+  for (const { start, end } of rangeTombstones) size += keySize(start) + keySize(end);
   const bytes = new Uint8Array(size);
   bytes[0] = familyNumber(properties.cf);
   let at = writeSafeU64(properties.entries, bytes, 1);
@@ -39,8 +40,8 @@ export function encodeProperties(properties: Properties): Uint8Array {
   at = writeSizedKey(smallest, bytes, at);
   bytes[at++] = properties.largestExclusive ? 1 : 0;
   at = writeSizedKey(largest, bytes, at);
-  at = writeU32(clears.length, bytes, at);
-  for (const { start, end } of clears)
+  at = writeU32(rangeTombstones.length, bytes, at);
+  for (const { start, end } of rangeTombstones)
     at = writeSizedKey(end, bytes, writeSizedKey(start, bytes, at));
   return bytes;
 }
@@ -54,16 +55,16 @@ export function decodeProperties(bytes: Uint8Array, size: number): Properties | 
   const smallest = reader.key();
   const exclusive = reader.byte();
   const largest = reader.key();
-  const clears: Clear[] = [];
+  const rangeTombstones: KeyRange[] = [];
   for (let left = reader.u32(); left > 0 && !reader.failed; left--) {
-    clears.push({ start: reader.key(), end: reader.key() });
+    rangeTombstones.push({ start: reader.key(), end: reader.key() });
   }
   if (!reader.isDone || cf === undefined || exclusive > 1) return undefined;
   return {
     cf,
     entries,
     tombstones,
-    clears,
+    rangeTombstones,
     smallest,
     largest,
     largestExclusive: exclusive === 1,
@@ -79,10 +80,10 @@ export function areOf(properties: Properties, meta: TableMeta): boolean {
     properties.smallest === meta.smallest &&
     properties.largest === meta.largest &&
     properties.largestExclusive === meta.largestExclusive &&
-    properties.clears.length === meta.clears.length &&
-    properties.clears.every((clear, i) => {
-      const other = meta.clears[i]!;
-      return clear.start === other.start && clear.end === other.end;
+    properties.rangeTombstones.length === meta.rangeTombstones.length &&
+    properties.rangeTombstones.every((tombstone, i) => {
+      const other = meta.rangeTombstones[i]!;
+      return tombstone.start === other.start && tombstone.end === other.end;
     })
   );
 }

@@ -1,5 +1,6 @@
 /** What a sorted table is to those who keep, read and merge it. */
 import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { FileName } from "../disk.ts";
 import type { ColumnFamily } from "../types.ts";
 
@@ -7,12 +8,6 @@ import type { ColumnFamily } from "../types.ts";
 export type Entry = Uint8Array | Tombstone;
 export type Tombstone = 0;
 export const TOMBSTONE: Tombstone = 0;
-
-/** [start, end) in which everything of older sources is gone; an empty end is no bound. */
-export interface Clear {
-  readonly start: Key;
-  readonly end: Key;
-}
 
 /** One immutable file, as the manifest names it. */
 export interface TableMeta {
@@ -28,12 +23,12 @@ export interface TableMeta {
   readonly entries: number;
   readonly tombstones: number;
   /** Ascending and disjoint. */
-  readonly clears: readonly Clear[];
-  /** The least of all keys and starts of clears. */
+  readonly rangeTombstones: readonly KeyRange[];
+  /** The least of all keys and starts of range tombstones. */
   readonly smallest: Key;
   /**
-   * The greatest of all keys and ends of clears; `largestExclusive` where it is such an end, and
-   * an empty one then is no bound.
+   * The greatest of all keys and ends of range tombstones; `largestExclusive` where it is such an
+   * end, and an empty one then is no bound.
    */
   readonly largest: Key;
   readonly largestExclusive: boolean;

@@ -9,6 +9,7 @@ import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { ColumnFamily } from "../types.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { BlockBuilder } from "./block.ts";
@@ -18,7 +19,7 @@ import { IndexBuilder, blockStart } from "./index-block.ts";
 import { encodeProperties } from "./properties.ts";
 import { SEAL_BYTES, Sealer } from "./seal.ts";
 import { TOMBSTONE } from "./types.ts";
-import type { Clear, Entry, TableMeta, TableOptions } from "./types.ts";
+import type { Entry, TableMeta, TableOptions } from "./types.ts";
 
 /** Bytes that are handed over as one array: at first, and at most. */
 const FIRST_CHUNK = 4 << 10;
@@ -44,7 +45,7 @@ export class TableWriter {
   private readonly filter: FilterBuilder | undefined;
   /** Of the data blocks. */
   private readonly sealer: Sealer;
-  private readonly clears: Clear[] = [];
+  private readonly rangeTombstones: KeyRange[] = [];
   private parts: Uint8Array[] = [];
   /** Where the newest bytes of the file are; those from `taken` on are in no part yet. */
   private chunk: Uint8Array = EMPTY_BYTES;
@@ -110,13 +111,13 @@ export class TableWriter {
   }
 
   /** A range whose start is not below the end of the one before. */
-  clear(range: Clear): void {
+  addRangeTombstone(range: KeyRange): void {
     assert(!this.isFinished, "nothing is added to a finished table");
-    const last = this.clears.at(-1);
+    const last = this.rangeTombstones.at(-1);
     const isAbove = last === undefined || (last.end !== EMPTY_KEY && last.end <= range.start);
-    assert(isAbove, "the clears of a table ascend and are disjoint");
-    assert(range.end === EMPTY_KEY || range.start < range.end, "a clear holds keys");
-    this.clears.push(range);
+    assert(isAbove, "the range tombstones of a table ascend and are disjoint");
+    assert(range.end === EMPTY_KEY || range.start < range.end, "a range tombstone holds keys");
+    this.rangeTombstones.push(range);
   }
 
   /** Finished parts of the file that were not taken yet, to be appended in this order. */
@@ -130,7 +131,10 @@ export class TableWriter {
   /** Ends the table. It holds something. */
   finish(): FinishedTable {
     assert(!this.isFinished, "a table is finished once");
-    assert(this.entries + this.clears.length > 0, "a table holds an entry or a clear");
+    assert(
+      this.entries + this.rangeTombstones.length > 0,
+      "a table holds an entry or a range tombstone",
+    );
     this.isFinished = true;
     if (!this.block.isEmpty) this.finishBlock();
     const seed = tableSeed(this.number);
@@ -139,8 +143,8 @@ export class TableWriter {
     const dataSize = this.end;
     const filterSize = this.filter === undefined ? 0 : this.seal(tail, this.filter.finish());
     const indexSize = this.seal(tail, this.index.finish());
-    const { cf, entries, tombstones, clears } = this;
-    const properties = { cf, entries, tombstones, clears, ...bounds };
+    const { cf, entries, tombstones, rangeTombstones } = this;
+    const properties = { cf, entries, tombstones, rangeTombstones, ...bounds };
     const propertiesSize = this.seal(tail, encodeProperties(properties));
     const { number } = this;
     this.append(encodeFooter({ number, dataSize, filterSize, indexSize, propertiesSize }));
@@ -192,15 +196,15 @@ export class TableWriter {
   }
 
   private bounds(): Pick<TableMeta, "smallest" | "largest" | "largestExclusive"> {
-    const first = this.clears[0];
-    const last = this.clears.at(-1);
+    const first = this.rangeTombstones[0];
+    const last = this.rangeTombstones.at(-1);
     let { smallest } = this;
     if (first !== undefined && (this.entries === 0 || first.start < smallest))
       smallest = first.start;
-    const clearsReachOn =
+    const endsInRangeTombstone =
       last !== undefined &&
       (this.entries === 0 || last.end === EMPTY_KEY || last.end > this.lastKey);
-    return clearsReachOn
+    return endsInRangeTombstone
       ? { smallest, largest: last.end, largestExclusive: true }
       : { smallest, largest: this.lastKey, largestExclusive: false };
   }

@@ -43,7 +43,7 @@ const metaOf = (cf: TableMeta["cf"], bytes: Uint8Array): TableMeta => ({
   size: bytes.length,
   entries: 1,
   tombstones: 0,
-  clears: [],
+  rangeTombstones: [],
   smallest: EMPTY_KEY,
   largest: EMPTY_KEY,
   largestExclusive: true,

@@ -10,7 +10,7 @@ import {
   type Sent,
 } from "../../../engine/region/snapshot/extraction.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
-import { markOf } from "../../../engine/region/snapshot/restore.ts";
+import { applyStateOf } from "../../../engine/region/snapshot/restore.ts";
 import {
   onAck,
   pursueSending,
@@ -95,11 +95,11 @@ class Sender {
       this.disk.perform({ type: "create", file }, () => 0.5);
       this.disk.perform({ type: "append", file, bytes }, () => 0.5);
       const bounds = { smallest: EMPTY_KEY, largest: EMPTY_KEY, largestExclusive: true };
-      const counts = { entries: 0, tombstones: 0, clears: [], crc32: 0 };
+      const counts = { entries: 0, tombstones: 0, rangeTombstones: [], crc32: 0 };
       return { number: i + 1, cf: "default", size, ...bounds, ...counts };
     });
-    const mark = markOf(this.turn, this.replica);
-    const made = onExtracted(this.turn, this.replica, mark, tables);
+    const applyState = applyStateOf(this.turn, this.replica);
+    const made = onExtracted(this.turn, this.replica, applyState, tables);
     this.hear(pursueSending(this.turn, made));
   }
 

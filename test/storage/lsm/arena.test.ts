@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { Key } from "../../../engine/base/bytes.ts";
 import { entryAt, keep, keptBytes, newArena } from "../../../engine/storage/lsm/memtable/arena.ts";
 import { MemtableEdit, emptyMemtable } from "../../../engine/storage/lsm/memtable/memtable.ts";
-import { SIEVE_BYTES } from "../../../engine/storage/lsm/memtable/sieve.ts";
+import { BLOOM_FILTER_BYTES } from "../../../engine/storage/lsm/memtable/bloom-filter.ts";
 import { stackOfMemtable } from "../../../engine/storage/lsm/reading/stack.ts";
 import { TOMBSTONE } from "../../../engine/storage/table/types.ts";
 import { suite } from "../../harness.ts";
@@ -53,14 +53,14 @@ test("a memtable that is written over again and again grows in its account too",
   assert.ok(memtable.bytes > 100_000 && memtable.bytes < 101_000, `${memtable.bytes} bytes`);
 });
 
-test("of what is deleted without a trace only the value and the sieve's part stay in the account", () => {
+test("of what is deleted without a trace only the value and the Bloom filter's part stay in the account", () => {
   const memtable = emptyMemtable();
   const edit = new MemtableEdit(memtable, stackOfMemtable(memtable));
   for (let i = 0; i < 10; i++) edit.put("lock", Key(`key ${i}`), new Uint8Array(10));
   edit.delete("lock", Key("key 3"));
   edit.delete("lock", Key("key 3"));
   for (const i of [0, 1, 2, 4, 5, 6, 7, 8, 9]) edit.delete("lock", Key(`key ${i}`));
-  assert.is(edit.done().bytes, 10 * (keptBytes(10) + SIEVE_BYTES));
+  assert.is(edit.done().bytes, 10 * (keptBytes(10) + BLOOM_FILTER_BYTES));
 });
 
 test.run();

@@ -1,22 +1,23 @@
-/** Damage that something newer clears: it is neither met nor held against anybody. */
+/** Damage that something newer range-deletes: it is neither met nor held against anybody. */
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import { isExposed } from "../../../engine/storage/lsm/exposure.ts";
 import { emptyMemtable } from "../../../engine/storage/lsm/memtable/memtable.ts";
 import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
 import type { Layer, Stack } from "../../../engine/storage/lsm/types.ts";
 import { versionOf } from "../../../engine/storage/lsm/version.ts";
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
-import type { Clear, TableDamage, TableMeta } from "../../../engine/storage/table/types.ts";
+import type { TableDamage, TableMeta } from "../../../engine/storage/table/types.ts";
 import { suite } from "../../harness.ts";
 import { bytes, meta } from "../records.ts";
 import { MemoryTables } from "./memory-tables.ts";
 
 const test = suite("exposure of damage");
 
-const range = (start: string, end: string): Clear => ({ start: Key(start), end: Key(end) });
-const clearing = (number: number, ...clears: readonly Clear[]): TableMeta =>
-  meta(number, clears[0]!.start, clears.at(-1)!.end, { clears });
+const range = (start: string, end: string): KeyRange => ({ start: Key(start), end: Key(end) });
+const clearing = (number: number, ...rangeTombstones: readonly KeyRange[]): TableMeta =>
+  meta(number, rangeTombstones[0]!.start, rangeTombstones.at(-1)!.end, { rangeTombstones });
 
 /** Table 7, of which nothing can be known any more. */
 const rotten = meta(7, "a", "x");
@@ -42,7 +43,7 @@ function stackOf(
 const shows = (stack: Stack): readonly boolean[] =>
   [range("a", "m"), range("m", "x")].map((part) => isExposed(stack, damage, part));
 
-test("what newer tables clear is not exposed, in their level or above", () => {
+test("what newer tables range-delete is not exposed, in their level or above", () => {
   const half = clearing(9, range("a", "m"));
   assert.equal(shows(stackOf([[rotten]])), [true, true]);
   assert.equal(shows(stackOf([[half, rotten]])), [false, true]);
@@ -50,13 +51,13 @@ test("what newer tables clear is not exposed, in their level or above", () => {
   assert.equal(shows(stackOf([[], [half], [rotten]])), [false, true]);
 });
 
-test("what older tables clear hides nothing", () => {
+test("what older tables range-delete hides nothing", () => {
   const all = clearing(3, range("a", "z"));
   assert.equal(shows(stackOf([[rotten, all]])), [true, true]);
   assert.equal(shows(stackOf([[rotten], [all]])), [true, true]);
 });
 
-test("clears of several sources hide together what none of them hides alone", () => {
+test("range tombstones of several sources hide together what none of them hides alone", () => {
   const stack = stackOf([[clearing(9, range("a", "f")), clearing(8, range("f", "m")), rotten]]);
   assert.equal(shows(stack), [false, true]);
   const gap = stackOf([[clearing(9, range("a", "f")), clearing(8, range("g", "m")), rotten]]);
@@ -68,14 +69,14 @@ test("the memtable and what waits to be flushed hide what is under them", () => 
   workspace.perform({ type: "delete_range", cf: "default", ...range("m", "x") });
   const memtable = workspace.done();
   assert.equal(shows(stackOf([[rotten]], [], memtable)), [true, false]);
-  const frozen: Layer = { type: "memtable", memtable, marks: [], sequence: 1 };
+  const frozen: Layer = { type: "memtable", memtable, applyStates: [], sequence: 1 };
   assert.equal(shows(stackOf([[rotten]], [frozen])), [true, false]);
 });
 
 test("a table that has just been received hides what is under it, and not itself", () => {
   const received = (tables: readonly TableMeta[]): Layer => {
-    const mark = { region: 1, applied: 1, appliedTerm: 1, meta: bytes("") } as never;
-    return { type: "ingested", tables, mark, sequence: 1 };
+    const applyState = { region: 1, applied: 1, appliedTerm: 1, meta: bytes("") } as never;
+    return { type: "ingested", tables, applyState, sequence: 1 };
   };
   const half = clearing(9, range("a", "m"));
   assert.equal(shows(stackOf([[rotten]], [received([half])])), [false, true]);
@@ -86,12 +87,12 @@ test("of a table that is in no source nothing is hidden", () => {
   assert.equal(shows(stackOf([[clearing(9, range("a", "z"))]])), [true, true]);
 });
 
-test("a scan does not look at what a clear hides, from either end", () => {
+test("a scan does not look at what a range tombstone hides, from either end", () => {
   for (const end of ["d", ""]) {
     const tables = new MemoryTables();
     const old = tables.add("default", [[Key("b"), bytes("old")]], []);
-    const clears = [{ start: EMPTY_KEY, end: end === "" ? EMPTY_KEY : Key(end) }];
-    const newer = tables.add("default", [[Key("c"), bytes("new")]], clears);
+    const rangeTombstones = [{ start: EMPTY_KEY, end: end === "" ? EMPTY_KEY : Key(end) }];
+    const newer = tables.add("default", [[Key("c"), bytes("new")]], rangeTombstones);
     const view = stackView(stackOf([[newer, old]]), tables);
     const bounds = { lower: EMPTY_KEY, upper: end === "" ? EMPTY_KEY : Key(end) };
     const cursor = view.cursor("default", bounds);

@@ -1,4 +1,6 @@
-/** Damage on the way of a job: what a newer clear hides does not matter, wherever it lies. */
+/**
+ * Damage on the way of a job: what a newer range tombstone hides does not matter, wherever it lies.
+ */
 import * as assert from "uvu/assert";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
@@ -21,7 +23,7 @@ function damagedAt(offset: number): { disk: MemoryDisk; run: readonly TableMeta[
       { length: 40 },
       (_, i) => [key(from + i), new Uint8Array(30)] as const,
     );
-    return build(disk, number, { cf: "default", entries, clears: [] });
+    return build(disk, number, { cf: "default", entries, rangeTombstones: [] });
   };
   const run = [table(1, 0), table(2, 40)];
   const bytes = disk.files.get(tableFile(1))!;

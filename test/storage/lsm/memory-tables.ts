@@ -4,8 +4,9 @@
  */
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import type { TableReader } from "../../../engine/storage/lsm/reading/stack.ts";
-import type { Clear, Entry, EntryCursor, TableMeta } from "../../../engine/storage/table/types.ts";
+import type { Entry, EntryCursor, TableMeta } from "../../../engine/storage/table/types.ts";
 import type { ColumnFamily } from "../../../engine/storage/types.ts";
 import { filterKey } from "../../../engine/storage/table/filter-key.ts";
 
@@ -16,25 +17,28 @@ export class MemoryTables implements TableReader {
   /** Tables a cursor has been made for, in order. */
   readonly opened: number[] = [];
 
-  /** A table with these entries and clears, both ascending and at least one of them not empty. */
-  add(cf: ColumnFamily, pairs: readonly Pair[], clears: readonly Clear[]): TableMeta {
+  /**
+   * A table with these entries and range tombstones, both ascending and at least one of them not
+   * empty.
+   */
+  add(cf: ColumnFamily, pairs: readonly Pair[], rangeTombstones: readonly KeyRange[]): TableMeta {
     const number = this.pairs.size + 1;
     this.pairs.set(number, pairs);
     const lastKey = pairs.at(-1)?.[0];
-    const lastClear = clears.at(-1);
+    const lastTombstone = rangeTombstones.at(-1);
     const isExclusive =
-      lastClear !== undefined &&
-      (lastClear.end === EMPTY_KEY || lastKey === undefined || lastClear.end > lastKey);
-    const starts = [pairs[0]?.[0], clears[0]?.start].filter((key) => key !== undefined);
+      lastTombstone !== undefined &&
+      (lastTombstone.end === EMPTY_KEY || lastKey === undefined || lastTombstone.end > lastKey);
+    const starts = [pairs[0]?.[0], rangeTombstones[0]?.start].filter((key) => key !== undefined);
     return {
       number,
       cf,
       size: 1,
       entries: pairs.length,
       tombstones: pairs.filter(([, entry]) => entry === 0).length,
-      clears,
+      rangeTombstones,
       smallest: starts.reduce((a, b) => (a < b ? a : b)),
-      largest: isExclusive ? lastClear.end : (lastKey ?? EMPTY_KEY),
+      largest: isExclusive ? lastTombstone.end : (lastKey ?? EMPTY_KEY),
       largestExclusive: isExclusive,
       crc32: 0,
     };

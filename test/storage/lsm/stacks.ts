@@ -5,22 +5,23 @@
 import fc from "fast-check";
 import { EMPTY_KEY, inRange } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import { emptyMemtable } from "../../../engine/storage/lsm/memtable/memtable.ts";
 import { stackOfMemtable } from "../../../engine/storage/lsm/reading/stack.ts";
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import type { Layer, Memtable, Stack } from "../../../engine/storage/lsm/types.ts";
 import { versionOf } from "../../../engine/storage/lsm/version.ts";
 import { TOMBSTONE } from "../../../engine/storage/table/types.ts";
-import type { Clear, Entry, TableMeta } from "../../../engine/storage/table/types.ts";
+import type { Entry, TableMeta } from "../../../engine/storage/table/types.ts";
 import type { ColumnFamily, KvOperation } from "../../../engine/storage/types.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import type { Pair } from "./memory-tables.ts";
 
-/** What one source says: entries over its own clears. */
+/** What one source says: entries over its own range tombstones. */
 export interface SourceSpec {
   /** A value by number, or -1 for a tombstone. */
   readonly entries: readonly { readonly key: Key; readonly value: number }[];
-  readonly clears: readonly Clear[];
+  readonly rangeTombstones: readonly KeyRange[];
 }
 
 export type OperationSpec =
@@ -94,12 +95,12 @@ export class Built {
       return {
         type: "ingested",
         tables: this.run(spec.run),
-        mark: undefined as never,
+        applyState: undefined as never,
         sequence: 0,
       };
     }
     const memtable = this.filled(spec.operations);
-    return { type: "memtable", memtable, marks: [], sequence: 0 };
+    return { type: "memtable", memtable, applyStates: [], sequence: 0 };
   }
 
   private filled(operations: readonly OperationSpec[]): Memtable {
@@ -110,7 +111,7 @@ export class Built {
 
   private run({ source, cuts }: RunSpec): TableMeta[] {
     const next = new Map(this.model);
-    for (const range of source.clears) clear(next, range);
+    for (const range of source.rangeTombstones) clear(next, range);
     const entries = new Map(source.entries.map(({ key, value }) => [key, value]));
     for (const [key, value] of entries) {
       if (value < 0) next.delete(key);
@@ -120,28 +121,34 @@ export class Built {
     const pairs = [...entries]
       .map(([key, value]): Pair => [key, entryOf(value)])
       .sort(([a], [b]) => (a < b ? -1 : 1));
-    return this.cut(pairs, source.clears, cuts);
+    return this.cut(pairs, source.rangeTombstones, cuts);
   }
 
-  private cut(pairs: readonly Pair[], clears: readonly Clear[], cuts: readonly Key[]): TableMeta[] {
+  private cut(
+    pairs: readonly Pair[],
+    rangeTombstones: readonly KeyRange[],
+    cuts: readonly Key[],
+  ): TableMeta[] {
     const starts = [...new Set([EMPTY_KEY, ...cuts])].sort();
     return starts.flatMap((start, i) => {
       const end = starts[i + 1] ?? EMPTY_KEY;
       const own = pairs.filter(([key]) => inRange(key, start, end));
-      const ownClears = disjoint(clears.flatMap((range) => clipped(range, start, end)));
-      if (own.length + ownClears.length === 0) return [];
-      return [this.tables.add(this.cf, own, ownClears)];
+      const ownTombstones = disjoint(
+        rangeTombstones.flatMap((range) => clipped(range, start, end)),
+      );
+      if (own.length + ownTombstones.length === 0) return [];
+      return [this.tables.add(this.cf, own, ownTombstones)];
     });
   }
 }
 
 const entryOf = (value: number): Entry => (value < 0 ? TOMBSTONE : valueOf(value));
 
-function clear(model: Map<Key, number>, { start, end }: Clear): void {
+function clear(model: Map<Key, number>, { start, end }: KeyRange): void {
   for (const key of model.keys()) if (inRange(key, start, end)) model.delete(key);
 }
 
-function clipped(range: Clear, start: Key, end: Key): Clear[] {
+function clipped(range: KeyRange, start: Key, end: Key): KeyRange[] {
   const from = range.start > start ? range.start : start;
   let to = range.end === EMPTY_KEY || (end !== EMPTY_KEY && end < range.end) ? end : range.end;
   if (end === EMPTY_KEY) to = range.end;
@@ -149,9 +156,9 @@ function clipped(range: Clear, start: Key, end: Key): Clear[] {
 }
 
 /** Ascending, and those that overlap as one. */
-function disjoint(clears: readonly Clear[]): Clear[] {
-  const result: Clear[] = [];
-  for (const next of clears.toSorted((a, b) => (a.start < b.start ? -1 : 1))) {
+function disjoint(rangeTombstones: readonly KeyRange[]): KeyRange[] {
+  const result: KeyRange[] = [];
+  for (const next of rangeTombstones.toSorted((a, b) => (a.start < b.start ? -1 : 1))) {
     const last = result.at(-1);
     if (last === undefined || (last.end !== EMPTY_KEY && last.end < next.start)) {
       result.push(next);
@@ -167,7 +174,7 @@ export const anyKey: fc.Arbitrary<Key> = fc
   .string({ unit: fc.constantFrom("a", "b", "c", "\xff"), maxLength: 3 })
   .map((text) => text as Key);
 
-const anyRange: fc.Arbitrary<Clear> = fc
+const anyRange: fc.Arbitrary<KeyRange> = fc
   .tuple(anyKey, anyKey)
   .map(([a, b]) => (a < b || b === EMPTY_KEY ? { start: a, end: b } : { start: b, end: a }))
   .filter(({ start, end }) => start !== end || end === EMPTY_KEY);
@@ -176,7 +183,7 @@ const anyValue = fc.integer({ min: -60, max: 200 }).map((value) => Math.max(valu
 
 const anySource: fc.Arbitrary<SourceSpec> = fc.record({
   entries: fc.array(fc.record({ key: anyKey, value: anyValue }), { maxLength: 12 }),
-  clears: fc.oneof(
+  rangeTombstones: fc.oneof(
     { weight: 2, arbitrary: fc.constant([]) },
     { weight: 1, arbitrary: fc.array(anyRange, { maxLength: 3 }) },
   ),

@@ -293,7 +293,7 @@ test("a filter key keeps tables that do not have it closed", () => {
   assert.equal(tables.opened, []);
 });
 
-test("what a clear hides is leapt over both ways", () => {
+test("what a range tombstone hides is leapt over both ways", () => {
   const tables = new MemoryTables();
   const pairs = Array.from({ length: 1000 }, (_, i): Pair => [
     Key(String(i).padStart(3, "0")),
@@ -339,10 +339,10 @@ test("what nothing older can have is deleted without a trace", () => {
   for (const key of ["a", "b", "c"]) edit.delete("default", Key(key));
   edit.deleteRange("default", Key("c"), Key("d"));
   edit.deleteRange("lock", EMPTY_KEY, EMPTY_KEY);
-  const { entries, clears } = edit.done();
+  const { entries, rangeTombstones } = edit.done();
   assert.is(entries.default.size, 1);
-  assert.equal([clears.default.size, clears.lock.size], [0, 0]);
-  const again = new MemtableEdit({ ...emptyMemtable(), entries, clears }, stack);
+  assert.equal([rangeTombstones.default.size, rangeTombstones.lock.size], [0, 0]);
+  const again = new MemtableEdit({ ...emptyMemtable(), entries, rangeTombstones }, stack);
   assert.is(again.get("default", Key("b")), TOMBSTONE);
   again.deleteRange("default", Key("a"), Key("c"));
   again.delete("default", Key("b"));
@@ -357,14 +357,14 @@ test("what a frozen memtable has deleted is deleted without a trace", () => {
   const edit = new MemtableEdit(emptyMemtable(), older);
   edit.delete("default", Key("b"));
   const memtable = edit.done();
-  const layers = [{ type: "memtable", memtable, marks: [], sequence: 0 } as const];
+  const layers = [{ type: "memtable", memtable, applyStates: [], sequence: 0 } as const];
   const next = new MemtableEdit(emptyMemtable(), { layers, version });
   next.delete("default", Key("b"));
   assert.ok(isEmpty(next.done()));
   assert.not(isEmpty(memtable));
 });
 
-test("ranges deleted side by side are one clear", () => {
+test("ranges deleted side by side are one range tombstone", () => {
   const tables = new MemoryTables();
   const table = tables.add(
     "default",
@@ -376,8 +376,8 @@ test("ranges deleted side by side are one clear", () => {
   for (const [start, end] of ["cd", "de", "ab", "bc", "xy"]) {
     edit.deleteRange("default", Key(start!), Key(end!));
   }
-  const clears = [...tree.entries(edit.done().clears.default)];
-  assert.equal(clears, [
+  const rangeTombstones = [...tree.entries(edit.done().rangeTombstones.default)];
+  assert.equal(rangeTombstones, [
     ["a", "e"],
     ["x", "y"],
   ]);
@@ -388,7 +388,12 @@ test("an ingested layer has tables of several families", () => {
   const made = (["write", "default", "lock"] as const).map((cf, i) =>
     tables.add(cf, [[Key("a"), valueOf(i)]], [{ start: EMPTY_KEY, end: EMPTY_KEY }]),
   );
-  const layer = { type: "ingested", tables: made, mark: undefined as never, sequence: 0 } as const;
+  const layer = {
+    type: "ingested",
+    tables: made,
+    applyState: undefined as never,
+    sequence: 0,
+  } as const;
   const view = stackView({ ...empty(), layers: [layer] }, tables);
   assert.equal(
     COLUMN_FAMILIES.map((cf) => numberOf(view.get(cf, Key("a"))!)),

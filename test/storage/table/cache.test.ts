@@ -19,7 +19,7 @@ function twoTables(): { disk: MemoryDisk; metas: readonly TableMeta[] } {
     build(disk, number, {
       cf: "default",
       entries: Array.from({ length: COUNT }, (_, i) => [idKey(i), new Uint8Array(50).fill(number)]),
-      clears: [],
+      rangeTombstones: [],
     }),
   );
   return { disk, metas };

@@ -16,14 +16,14 @@ const test = suite("table damage");
 const NUMBER = 7;
 const FILE = tableFile(NUMBER);
 
-/** Several blocks, one of them compressed, a tombstone, a clear. */
+/** Several blocks, one of them compressed, a tombstone, a range tombstone. */
 const CONTENT: Content = {
   cf: "write",
   entries: Array.from({ length: 24 }, (_, i): [Key, Entry] => [
     Key(`key ${String(i).padStart(3, "0")} version`),
     i === 5 ? TOMBSTONE : new Uint8Array(i % 3 === 0 ? 40 : 9).fill(i),
   ]),
-  clears: [{ start: Key("key"), end: Key("key 9") }],
+  rangeTombstones: [{ start: Key("key"), end: Key("key 9") }],
 };
 const SMALL = { ...OPTIONS, blockBytes: 128, compression: "lz4" } as const;
 
@@ -131,7 +131,7 @@ test("a version that is unknown is refused by its number", () => {
 test("a whole table in the place of another is not taken for it", () => {
   const { disk, meta } = intact();
   const other = { ...CONTENT, entries: CONTENT.entries.slice(1) };
-  const changed = { ...CONTENT, clears: [{ start: Key("key"), end: Key("key 8") }] };
+  const changed = { ...CONTENT, rangeTombstones: [{ start: Key("key"), end: Key("key 8") }] };
   for (const content of [other, changed, { ...CONTENT, cf: "lock" as const }]) {
     build(disk, NUMBER, content, SMALL);
     disk.files.set(
@@ -149,7 +149,7 @@ test("a table is proved against all that the manifest says of it", () => {
     { cf: "default" },
     { entries: meta.entries + 1 },
     { tombstones: 0 },
-    { clears: [] },
+    { rangeTombstones: [] },
     { smallest: Key("k") },
     { largest: Key("l") },
     { largestExclusive: false },
@@ -164,7 +164,7 @@ test("a block written to another place, or for another table, is not taken for o
     Key(`k${String.fromCharCode(65 + i)}`),
     new Uint8Array(20),
   ]);
-  const content: Content = { cf: "default", entries, clears: [] };
+  const content: Content = { cf: "default", entries, rangeTombstones: [] };
   const options = { ...OPTIONS, blockBytes: 1 };
   const meta = build(disk, NUMBER, content, options);
   build(disk, 8, content, options);
@@ -229,7 +229,7 @@ test("garbage is never a table", () => {
 
 test("the span of a table without an exclusive end goes just beyond its largest key", () => {
   const disk = new MemoryDisk();
-  const meta = build(disk, NUMBER, { ...CONTENT, clears: [] });
+  const meta = build(disk, NUMBER, { ...CONTENT, rangeTombstones: [] });
   disk.files.set(FILE, new Uint8Array(0));
   assert.is(verifyTable(disk, meta)[0]!.end, keyAfter(CONTENT.entries.at(-1)![0]));
 });

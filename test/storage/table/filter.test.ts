@@ -54,12 +54,16 @@ test("all versions of a key in the write family are one entry of the filter", ()
   const disk = new MemoryDisk();
   const versions = (cf: "write" | "default"): readonly (readonly [Key, Uint8Array])[] =>
     Array.from({ length: 2000 }, (_, i) => [`${cf}${idKey(i)}` as Key, new Uint8Array(1)] as const);
-  const write = build(disk, 1, { cf: "write", entries: versions("write"), clears: [] });
-  const other = build(disk, 2, { cf: "default", entries: versions("default"), clears: [] });
+  const write = build(disk, 1, { cf: "write", entries: versions("write"), rangeTombstones: [] });
+  const other = build(disk, 2, {
+    cf: "default",
+    entries: versions("default"),
+    rangeTombstones: [],
+  });
   const without = build(
     disk,
     3,
-    { cf: "write", entries: versions("write"), clears: [] },
+    { cf: "write", entries: versions("write"), rangeTombstones: [] },
     {
       ...OPTIONS,
       filterBits: 0,

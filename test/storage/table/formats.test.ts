@@ -42,7 +42,7 @@ const GOLDEN: readonly string[] = [
   "0000000161", // smallest
   "01", // the largest is exclusive
   "00000000", // and no bound
-  "00000001", // clears
+  "00000001", // range tombstones
   "0000000161", // from a
   "00000000", // on
   "00", // stored
@@ -69,7 +69,7 @@ test("a table has this shape", () => {
   const meta = build(
     disk,
     300,
-    { cf: "lock", entries: ENTRIES, clears: [{ start: Key("a"), end: Key("") }] },
+    { cf: "lock", entries: ENTRIES, rangeTombstones: [{ start: Key("a"), end: Key("") }] },
     { blockBytes: 30, restartInterval: 2, compression: "lz4", filterBits: 10 },
   );
   const bytes = disk.files.get(tableFile(300))!;

@@ -32,7 +32,7 @@ const PROPERTIES = {
   cf: "default",
   entries: KEYS.length,
   tombstones: 0,
-  clears: [],
+  rangeTombstones: [],
   smallest: KEYS[0]!,
   largest: KEYS.at(-1)!,
   largestExclusive: false,

@@ -49,7 +49,7 @@ test("a key that ends like a later one, and begins like an earlier, is not found
   const disk = new MemoryDisk();
   // A reader that does not stop at `ab` compares only the end of `abb`.
   const entries = ["aa", "ab", "abb"].map((text) => [Key(text), new Uint8Array(1)] as const);
-  const content = { cf: "default", entries, clears: [] } as const;
+  const content = { cf: "default", entries, rangeTombstones: [] } as const;
   const meta = build(disk, 7, content, { ...OPTIONS, filterBits: 0 });
   assert.is(new TableCache(disk, 0).get(meta, Key("aab")), undefined);
 });
@@ -128,20 +128,20 @@ test("a table is walked whole from either end", () => {
   );
 });
 
-test("a table's description holds its counts, bounds and clears", () => {
+test("a table's description holds its counts, bounds and range tombstones", () => {
   fc.assert(
     fc.property(anyContent, anyOptions, (content, options) => {
       const disk = new MemoryDisk();
       const meta = build(disk, 7, content, options);
       const keys = content.entries.map(([key]) => key);
-      const ends = content.clears.map(({ end }) => end);
-      const least = [...keys, ...content.clears.map(({ start }) => start)].reduce((a, b) =>
-        a < b ? a : b,
+      const ends = content.rangeTombstones.map(({ end }) => end);
+      const least = [...keys, ...content.rangeTombstones.map(({ start }) => start)].reduce(
+        (a, b) => (a < b ? a : b),
       );
       assert.is(meta.smallest, least);
       assert.is(meta.entries, keys.length);
       assert.is(meta.tombstones, content.entries.filter(([, entry]) => entry === TOMBSTONE).length);
-      assert.equal(meta.clears, content.clears);
+      assert.equal(meta.rangeTombstones, content.rangeTombstones);
       assert.is(meta.size, disk.size("table-0000000000000007"));
       const isOpen = ends.includes(EMPTY_KEY);
       const greatest = [...keys, ...ends].reduce((a, b) => (a > b ? a : b), EMPTY_KEY);

@@ -3,10 +3,11 @@ import fc from "fast-check";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { concatBytes } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName } from "../../../engine/storage/disk.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import { TOMBSTONE } from "../../../engine/storage/table/types.ts";
-import type { Clear, Entry, TableMeta, TableOptions } from "../../../engine/storage/table/types.ts";
+import type { Entry, TableMeta, TableOptions } from "../../../engine/storage/table/types.ts";
 import { TableWriter } from "../../../engine/storage/table/writer.ts";
 import type { ColumnFamily } from "../../../engine/storage/types.ts";
 
@@ -51,7 +52,7 @@ export interface Content {
   readonly cf: ColumnFamily;
   /** Ascending. */
   readonly entries: readonly (readonly [Key, Entry])[];
-  readonly clears: readonly Clear[];
+  readonly rangeTombstones: readonly KeyRange[];
 }
 
 export const OPTIONS: TableOptions = {
@@ -74,7 +75,7 @@ export function build(
     writer.add(key, entry);
     if (parts.length % 3 === 0) parts.push(...writer.take());
   }
-  for (const clear of content.clears) writer.clear(clear);
+  for (const clear of content.rangeTombstones) writer.addRangeTombstone(clear);
   const finished = writer.finish();
   disk.files.set(tableFile(number), concatBytes([...parts, ...finished.parts]));
   return finished.meta;
@@ -109,12 +110,12 @@ export const anyContent: fc.Arbitrary<Content> = fc
     entries: Object.entries(entries)
       .map(([key, entry]) => [key as Key, entry] as const)
       .sort(([a], [b]) => (a < b ? -1 : 1)),
-    clears: clearsBetween(
+    rangeTombstones: rangeTombstonesBetween(
       bounds.sort((a, b) => (a < b ? -1 : 1)),
       isOpen,
     ),
   }))
-  .filter(({ entries, clears }) => entries.length + clears.length > 0);
+  .filter(({ entries, rangeTombstones }) => entries.length + rangeTombstones.length > 0);
 
 export const anyOptions: fc.Arbitrary<TableOptions> = fc.record({
   blockBytes: fc.constantFrom(1, 64, 256, 4096),
@@ -123,11 +124,12 @@ export const anyOptions: fc.Arbitrary<TableOptions> = fc.record({
   filterBits: fc.constantFrom(0, 1, 10),
 });
 
-function clearsBetween(bounds: readonly Key[], isOpen: boolean): Clear[] {
-  const clears: Clear[] = [];
+function rangeTombstonesBetween(bounds: readonly Key[], isOpen: boolean): KeyRange[] {
+  const rangeTombstones: KeyRange[] = [];
   for (let i = 0; i + 1 < bounds.length; i += 2) {
-    clears.push({ start: bounds[i]!, end: bounds[i + 1]! });
+    rangeTombstones.push({ start: bounds[i]!, end: bounds[i + 1]! });
   }
-  if (isOpen && bounds.length % 2 === 1) clears.push({ start: bounds.at(-1)!, end: EMPTY_KEY });
-  return clears;
+  if (isOpen && bounds.length % 2 === 1)
+    rangeTombstones.push({ start: bounds.at(-1)!, end: EMPTY_KEY });
+  return rangeTombstones;
 }

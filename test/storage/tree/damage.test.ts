@@ -12,14 +12,17 @@ import type { Recovered } from "../../../engine/storage/types.ts";
 import type { Track } from "../../../sim/disk/tracks.ts";
 import { generator } from "../../disk/random.ts";
 import { suite } from "../../harness.ts";
-import { effects, frozen, get, keysFrom, mark } from "./freezing.ts";
+import { effects, frozen, get, keysFrom, applyState } from "./freezing.ts";
 import { SMALL_STORE, TreeRig } from "./rig.ts";
 
 const test = suite("damaged tables of the store");
 
 test("a damaged replica is remembered until it is replaced or gone", () => {
   const rig = new TreeRig().start();
-  rig.input({ type: "freeze", marks: [mark(1, 3), mark(2, 4), mark(3, 5)] });
+  rig.input({
+    type: "freeze",
+    applyStates: [applyState(1, 3), applyState(2, 4), applyState(3, 5)],
+  });
   for (const region of [1, 2, 3])
     rig.input({ type: "quarantine", region: RegionId(region), ...EVERYWHERE });
   rig.settle();
@@ -27,11 +30,11 @@ test("a damaged replica is remembered until it is replaced or gone", () => {
   assert.equal(quarantined(rig.crash()), [1, 2, 3]);
   rig.settle();
   // Region 1 is replaced, and damaged again at once; region 2 is replaced; region 3 is gone.
-  rig.input({ type: "freeze", marks: [mark(1, 3), mark(2, 4)] });
-  rig.input({ type: "ingest", tables: [], mark: mark(1, 9) });
+  rig.input({ type: "freeze", applyStates: [applyState(1, 3), applyState(2, 4)] });
+  rig.input({ type: "ingest", tables: [], applyState: applyState(1, 9) });
   rig.input({ type: "quarantine", region: RegionId(1), ...EVERYWHERE });
-  rig.input({ type: "freeze", marks: [mark(1, 9), mark(2, 4)] });
-  rig.input({ type: "ingest", tables: [], mark: mark(2, 9) });
+  rig.input({ type: "freeze", applyStates: [applyState(1, 9), applyState(2, 4)] });
+  rig.input({ type: "ingest", tables: [], applyState: applyState(2, 9) });
   rig.settle();
   assert.equal(quarantined(rig.crash()), [1]);
 });
@@ -46,7 +49,7 @@ function withTable(): { rig: TreeRig; keys: readonly string[]; victim: TableMeta
   return { rig, keys, victim };
 }
 
-test("a compaction that meets damage leaves the table alone until a newer clear hides it", () => {
+test("a compaction that meets damage leaves the table alone until a newer range tombstone hides it", () => {
   const { rig, keys, victim } = withTable();
   rig.disk.flip(tableFile(victim.number), 30, 0x10);
   rig.tables.forget(victim.number);
@@ -59,13 +62,13 @@ test("a compaction that meets damage leaves the table alone until a newer clear 
   rig.input({ type: "retry" });
   rig.settle();
   assert.is(rig.jobs.length, tried, "it is not tried in vain again and again");
-  // A snapshot replaces the range: its clear is all that this test needs of it.
+  // A snapshot replaces the range: its range tombstone is all that this test needs of it.
   const reserved = reserve(rig.state);
   rig.state = reserved.state;
   const workspace = new Workspace(stackOf(rig.state), rig.tables);
   workspace.perform({ type: "delete_range", cf: "default", start: Key("a"), end: Key("b") });
   rig.state = withMemtable(rig.state, workspace.done());
-  rig.input({ type: "freeze", marks: [mark(1, 3)] });
+  rig.input({ type: "freeze", applyStates: [applyState(1, 3)] });
   rig.settle();
   assert.not(rig.state.tree.version.levels.default.flat().some((t) => t.number === victim.number));
 });
@@ -110,7 +113,7 @@ test("a compaction that meets damage when its replica is out of service already 
   assert.not(rig.state.tree.version.levels.default.flat().some((t) => t.number === victim.number));
 });
 
-test("a compaction that meets damage after a newer clear has come holds nothing against the table", () => {
+test("a compaction that meets damage after a newer range tombstone has come holds nothing against the table", () => {
   const { rig, keys, victim } = withTable();
   frozen(rig, 2, ...keys);
   const advanceUntil = (isReached: () => boolean, isWanted: (track: Track) => boolean): void => {
@@ -125,8 +128,8 @@ test("a compaction that meets damage after a newer clear has come holds nothing 
   const workspace = new Workspace(stackOf(rig.state), rig.tables);
   workspace.perform({ type: "delete_range", cf: "default", start: Key("a"), end: Key("b") });
   rig.state = withMemtable(rig.state, workspace.done());
-  rig.input({ type: "freeze", marks: [mark(1, 3)] });
-  // The clear is in the version before the job goes on.
+  rig.input({ type: "freeze", applyStates: [applyState(1, 3)] });
+  // The range tombstone is in the version before the job goes on.
   advanceUntil(
     () => rig.state.tree.layers.length === 0,
     (track) => !others.includes(track),

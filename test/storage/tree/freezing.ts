@@ -1,14 +1,14 @@
 /** What tests put into a store's tree, freeze, and look for. */
 import { Key } from "../../../engine/base/bytes.ts";
 import { LogIndex, RegionId, Term } from "../../../engine/base/ids.ts";
-import type { GroupMark } from "../../../engine/storage/lsm/types.ts";
+import type { ApplyState } from "../../../engine/storage/lsm/types.ts";
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import { stackOf, withMemtable } from "../../../engine/storage/state.ts";
 import type { StorageEffect } from "../../../engine/storage/types.ts";
 import { bytes } from "../records.ts";
 import type { TreeRig } from "./rig.ts";
 
-export const mark = (region: number, applied: number): GroupMark => ({
+export const applyState = (region: number, applied: number): ApplyState => ({
   region: RegionId(region),
   applied: LogIndex(applied),
   appliedTerm: Term(1),
@@ -38,5 +38,5 @@ export const effects = <T extends StorageEffect["type"]>(
 
 export function frozen(rig: TreeRig, applied: number, ...keys: readonly string[]): void {
   put(rig, ...keys);
-  rig.input({ type: "freeze", marks: [mark(1, applied)] });
+  rig.input({ type: "freeze", applyStates: [applyState(1, applied)] });
 }

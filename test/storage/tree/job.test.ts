@@ -2,6 +2,7 @@ import * as assert from "uvu/assert";
 import fc from "fast-check";
 import { EMPTY_KEY, Key, keyAfter } from "../../../engine/base/bytes.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import type { EntryFilter, GarbageFilter } from "../../../engine/storage/lsm/compaction/filter.ts";
 import { runJob } from "../../../engine/storage/lsm/jobs/job.ts";
 import { emptyMemtable } from "../../../engine/storage/lsm/memtable/memtable.ts";
@@ -10,7 +11,7 @@ import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { verifyTable } from "../../../engine/storage/table/verify.ts";
 import { TableWriter } from "../../../engine/storage/table/writer.ts";
 import { TOMBSTONE } from "../../../engine/storage/table/types.ts";
-import type { Clear, Entry, TableMeta } from "../../../engine/storage/table/types.ts";
+import type { Entry, TableMeta } from "../../../engine/storage/table/types.ts";
 import type { CompactionJob, Job, JobOutcome } from "../../../engine/storage/lsm/types.ts";
 import { endOf } from "../../../engine/storage/lsm/version.ts";
 import { SimulatedDisk } from "../../../sim/disk/disk.ts";
@@ -23,10 +24,10 @@ const test = suite("jobs of the tree");
 const half = (): number => 0.5;
 const keyOf = (place: number): Key => Key(`k${String(place).padStart(3, "0")}`);
 
-/** One source: entries by place, and a clear from place to place. */
+/** One source: entries by place, and a range tombstone from place to place. */
 interface Source {
   readonly entries: ReadonlyMap<number, Entry>;
-  readonly clears: readonly (readonly [number, number])[];
+  readonly rangeTombstones: readonly (readonly [number, number])[];
 }
 
 const anySource: fc.Arbitrary<Source> = fc
@@ -36,23 +37,24 @@ const anySource: fc.Arbitrary<Source> = fc
   })
   .map(({ puts, cuts }) => {
     const ends = [...cuts].sort((a, b) => a - b);
-    const clears = ends.length < 2 ? [] : [[ends[0]!, ends[1]!] as const];
-    if (ends.length === 4) clears.push([ends[2]!, ends[3]!]);
+    const rangeTombstones = ends.length < 2 ? [] : [[ends[0]!, ends[1]!] as const];
+    if (ends.length === 4) rangeTombstones.push([ends[2]!, ends[3]!]);
     const entries = new Map<number, Entry>();
     for (const [place, alive] of puts) {
       entries.set(place, alive ? bytes(`${place} ${"v".repeat(place % 40)}`) : TOMBSTONE);
     }
-    return { entries, clears };
+    return { entries, rangeTombstones };
   });
 
 /** Writes a source as one table. */
 function tableOf(disk: SimulatedDisk, number: number, source: Source): TableMeta | undefined {
-  if (source.entries.size + source.clears.length === 0) return undefined;
+  if (source.entries.size + source.rangeTombstones.length === 0) return undefined;
   const writer = new TableWriter(number, "default", SMALL.table);
   for (const [place, entry] of [...source.entries].sort(([a], [b]) => a - b)) {
     writer.add(keyOf(place), entry);
   }
-  for (const [start, end] of source.clears) writer.clear({ start: keyOf(start), end: keyOf(end) });
+  for (const [start, end] of source.rangeTombstones)
+    writer.addRangeTombstone({ start: keyOf(start), end: keyOf(end) });
   const { parts, meta } = writer.finish();
   const file = tableFile(number);
   disk.perform({ type: "create", file }, half);
@@ -114,9 +116,11 @@ function said(disk: SimulatedDisk, tables: readonly TableMeta[]): Map<number, st
     const key = keyOf(place);
     for (const table of tables) {
       const entry = cache.get(table, key);
-      const isCleared = table.clears.some(({ start, end }) => start <= key && key < end);
+      const isRangeDeleted = table.rangeTombstones.some(
+        ({ start, end }) => start <= key && key < end,
+      );
       if (entry !== undefined && entry !== TOMBSTONE) all.set(place, String(entry));
-      else if (entry === TOMBSTONE || isCleared) all.set(place, "gone");
+      else if (entry === TOMBSTONE || isRangeDeleted) all.set(place, "gone");
     }
   }
   assert.equal(cache.takeDamage(), []);
@@ -124,15 +128,15 @@ function said(disk: SimulatedDisk, tables: readonly TableMeta[]): Map<number, st
 }
 
 /** The same of sources, newest first. */
-function meant(sources: readonly Source[], covered: readonly Clear[]): Map<number, string> {
+function meant(sources: readonly Source[], covered: readonly KeyRange[]): Map<number, string> {
   const all = new Map<number, string>();
   for (let place = 0; place <= 61; place++) {
     const key = keyOf(place);
     if (covered.some(({ start, end }) => start <= key && key < end)) continue;
-    for (const { entries, clears } of sources) {
+    for (const { entries, rangeTombstones } of sources) {
       const entry = entries.get(place);
-      const isCleared = clears.some(([start, end]) => start <= place && place < end);
-      if (entry === undefined && !isCleared) continue;
+      const isRangeDeleted = rangeTombstones.some(([start, end]) => start <= place && place < end);
+      if (entry === undefined && !isRangeDeleted) continue;
       all.set(place, entry === undefined || entry === TOMBSTONE ? "gone" : String(entry));
       break;
     }
@@ -164,7 +168,7 @@ test("a compaction says what its sources say together, in disjoint tables", () =
           else assert.is(found.get(place), what, `place ${place}`);
         }
         for (const [place, what] of found) {
-          // Clears stay in what is covered, where they do no harm; entries do not.
+          // Range tombstones stay in what is covered, where they do no harm; entries do not.
           if (!expected.has(place)) assert.is(what, "gone");
         }
         for (let i = 1; i < tables.length; i++) {
@@ -173,7 +177,7 @@ test("a compaction says what its sources say together, in disjoint tables", () =
         }
         if (tables.length > 1) many += 1;
         assert.ok(tables.length <= job.numbers);
-        if (bottom) assert.ok(tables.every((t) => t.tombstones + t.clears.length === 0));
+        if (bottom) assert.ok(tables.every((t) => t.tombstones + t.rangeTombstones.length === 0));
       },
     ),
     { includeErrorInReport: true, numRuns: 150 },
@@ -181,10 +185,10 @@ test("a compaction says what its sources say together, in disjoint tables", () =
   assert.ok(many > 10, `${many} with several tables`);
 });
 
-test("no table of a compaction reaches over a cut, nor do its clears, while there are numbers", () => {
+test("no table of a compaction reaches over a cut, nor do its range tombstones, while there are numbers", () => {
   const disk = new SimulatedDisk();
   const entries = new Map(Array.from({ length: 40 }, (_, i) => [i, bytes(`${i}`)] as const));
-  const table = tableOf(disk, 1, { entries, clears: [[8, 33]] })!;
+  const table = tableOf(disk, 1, { entries, rangeTombstones: [[8, 33]] })!;
   const cuts = [10, 11, 12, 20, 50].map(keyOf);
   const changes = { cuts, tableBytes: 1 << 20 };
   const tables = done(perform(compaction([[table]], changes), disk));
@@ -210,7 +214,7 @@ test("the last number takes what is left", () => {
   const entries = new Map(
     Array.from({ length: 60 }, (_, i) => [i, bytes("v".repeat(30))] as const),
   );
-  const table = tableOf(disk, 1, { entries, clears: [] })!;
+  const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
   const tables = done(perform(compaction([[table]], { numbers: 2 }), disk));
   assert.equal(
     tables.map(({ number }) => number),
@@ -222,7 +226,7 @@ test("the last number takes what is left", () => {
 test("only a table that will travel has a checksum of its whole file, and both can be proved", () => {
   const disk = new SimulatedDisk();
   const entries = new Map(Array.from({ length: 20 }, (_, i) => [i, bytes(`${i}`)] as const));
-  const table = tableOf(disk, 1, { entries, clears: [] })!;
+  const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
   const [stays] = done(perform(compaction([[table]]), disk));
   const { cf: _, runs, ...common } = compaction([[table]], { firstNumber: 200 });
   const families = [{ cf: "default" as const, runs }];
@@ -241,12 +245,15 @@ test("only a table that will travel has a checksum of its whole file, and both c
   for (const meta of [stays!, travels!]) assert.equal(verifyTable(disk, meta), []);
 });
 
-test("an extraction has a table of each family, with a clear of the range and nothing outside it", () => {
+test("an extraction has a table of each family, with a range tombstone of the range and nothing outside it", () => {
   const disk = new SimulatedDisk();
-  const newer = { entries: new Map([[5, TOMBSTONE as Entry]]), clears: [[10, 12] as const] };
+  const newer = {
+    entries: new Map([[5, TOMBSTONE as Entry]]),
+    rangeTombstones: [[10, 12] as const],
+  };
   const older = {
     entries: new Map(Array.from({ length: 20 }, (_, i) => [i, bytes(`${i}`)] as const)),
-    clears: [],
+    rangeTombstones: [],
   };
   const runs = [[tableOf(disk, 1, newer)!], [tableOf(disk, 2, older)!]];
   const families = [
@@ -266,7 +273,7 @@ test("an extraction has a table of each family, with a clear of the range and no
       ["write", 0, 0],
     ],
   );
-  for (const { clears } of tables) assert.equal(clears, [{ start, end }]);
+  for (const { rangeTombstones } of tables) assert.equal(rangeTombstones, [{ start, end }]);
   const found = said(disk, tables.slice(0, 1));
   const alive = [...found].flatMap(([place, what]) => (what === "gone" ? [] : [place]));
   assert.equal(alive, [4, 6, 7, 8, 9, 12]);
@@ -277,7 +284,7 @@ test("damage ends a job with its place, unless something newer hides it", () => 
   const entries = new Map(
     Array.from({ length: 60 }, (_, i) => [i, bytes("v".repeat(30))] as const),
   );
-  const table = tableOf(disk, 1, { entries, clears: [] })!;
+  const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
   const cache = new TableCache(disk, 1 << 20);
   disk.flip(tableFile(1), 400, 0x20);
   for (const place of entries.keys()) cache.get(table, keyOf(place));
@@ -302,10 +309,10 @@ test("damage ends a job with its place, unless something newer hides it", () => 
   assert.ok(left.length > 0 && left.length < 60);
 });
 
-test("damage is hidden by two clears of one run that meet inside it", () => {
+test("damage is hidden by two range tombstones of one run that meet inside it", () => {
   const disk = new SimulatedDisk();
   const values = Array.from({ length: 60 }, (_, i) => [i, bytes("v".repeat(30))] as const);
-  const old = tableOf(disk, 1, { entries: new Map(values), clears: [] })!;
+  const old = tableOf(disk, 1, { entries: new Map(values), rangeTombstones: [] })!;
   disk.flip(tableFile(1), 400, 0x20);
   const failed = perform(compaction([[old]]), disk);
   if (failed.ok || failed.failure.damage === undefined) throw new Error("the damage is met");
@@ -313,8 +320,8 @@ test("damage is hidden by two clears of one run that meet inside it", () => {
   const inside = [...values.keys()].find((place) => keyOf(place) > start)!;
   assert.ok(keyOf(inside) < end);
   const run = [
-    tableOf(disk, 2, { entries: new Map(), clears: [[0, inside]] })!,
-    tableOf(disk, 3, { entries: new Map(), clears: [[inside, 50]] })!,
+    tableOf(disk, 2, { entries: new Map(), rangeTombstones: [[0, inside]] })!,
+    tableOf(disk, 3, { entries: new Map(), rangeTombstones: [[inside, 50]] })!,
   ];
   const tables = done(perform(compaction([run, [old]], { bottom: true }), disk));
   assert.is(
@@ -326,7 +333,7 @@ test("damage is hidden by two clears of one run that meet inside it", () => {
 test("what a filter leaves out goes, and hides what is older until the bottom", () => {
   const disk = new SimulatedDisk();
   const entries = new Map([1, 2, 3, 4].map((place) => [place, bytes(`${place}`)] as const));
-  const table = tableOf(disk, 1, { entries, clears: [] })!;
+  const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
   const filter = { type: "garbage", safePoint: 2n } as const;
   const garbage = (safePoint: bigint): EntryFilter => ({
     leavesOut: (_, value) => String(value) === String(bytes(`${safePoint}`)),

@@ -10,7 +10,7 @@ import { HEALTHY_DISK } from "../../../sim/disk/model.ts";
 import { generator } from "../../disk/random.ts";
 import { suite } from "../../harness.ts";
 import { append, compact, entriesFrom, entry, meta } from "../records.ts";
-import { effects, frozen, get, keysFrom, mark, put } from "./freezing.ts";
+import { effects, frozen, get, keysFrom, applyState, put } from "./freezing.ts";
 import { SMALL_STORE, TreeRig } from "./rig.ts";
 
 const test = suite("lanes of the store");
@@ -28,10 +28,10 @@ test("an edit waits for the batch of the log that waited at its freeze, and tabl
   rig.advance("log");
   assert.equal(rig.tracks(), ["table"]);
   rig.advance("table");
-  assert.equal(effects(rig, "flushed")[0]?.marks, [mark(1, 1)]);
+  assert.equal(effects(rig, "flushed")[0]?.applyStates, [applyState(1, 1)]);
 });
 
-test("the log goes on while tables are written, and is compacted up to durable marks only", () => {
+test("the log goes on while tables are written, and is compacted up to durable apply states only", () => {
   const rig = new TreeRig().start();
   rig.input({ type: "log", ticket: rig.ticket(), records: [append(1, entriesFrom(1, 5))] });
   rig.input({ type: "turn_ended" });
@@ -52,19 +52,19 @@ test("the log goes on while tables are written, and is compacted up to durable m
   rig.input({ type: "log", ticket: rig.ticket(), records: [compact(1, 5)] });
   rig.input({ type: "turn_ended" });
   rig.settle();
-  const { groups, marks } = rig.crash();
-  assert.equal(marks, [mark(1, 5)]);
+  const { groups, applyStates } = rig.crash();
+  assert.equal(applyStates, [applyState(1, 5)]);
   assert.equal(groups[0]?.truncated, { index: 5, term: 1 });
 });
 
-test("marks alone become durable without a table", () => {
+test("apply states alone become durable without a table", () => {
   const rig = new TreeRig().start();
-  rig.input({ type: "freeze", marks: [mark(1, 3), mark(2, 4)] });
+  rig.input({ type: "freeze", applyStates: [applyState(1, 3), applyState(2, 4)] });
   rig.settle();
   assert.is(rig.jobs.length, 0);
-  rig.input({ type: "freeze", marks: [mark(2, 4)] });
+  rig.input({ type: "freeze", applyStates: [applyState(2, 4)] });
   rig.settle();
-  assert.equal(rig.crash().marks, [mark(2, 4)]);
+  assert.equal(rig.crash().applyStates, [applyState(2, 4)]);
 });
 
 test("a full disk loses nothing: the flush stalls, reads go on, and it is done when there is room", () => {
@@ -86,7 +86,7 @@ test("a full disk loses nothing: the flush stalls, reads go on, and it is done w
   rig.disk.become(HEALTHY_DISK);
   rig.input({ type: "retry" });
   rig.settle();
-  assert.equal(effects(rig, "flushed")[0]?.marks, [mark(1, 1)]);
+  assert.equal(effects(rig, "flushed")[0]?.applyStates, [applyState(1, 1)]);
   assert.not(pressure(rig.state).stalled);
   rig.crash();
   assert.ok(keys.every((key) => get(rig, key) !== undefined));
@@ -110,35 +110,38 @@ test("no space at any write of the table lane is survived, with a crash before i
       rig.input({ type: "retry" });
       rig.settle();
     }
-    const durable = rig.state.tree.marks.size === 0 ? 0 : effects(rig, "flushed").length;
-    const { marks } = rig.crash();
-    const applied = marks[0]?.applied ?? 0;
+    const durable = rig.state.tree.applyStates.size === 0 ? 0 : effects(rig, "flushed").length;
+    const { applyStates } = rig.crash();
+    const applied = applyStates[0]?.applied ?? 0;
     // All of a refused edit may have been written before the disk said no.
     assert.ok(applied === durable || applied === durable + 1, `seed ${seed}`);
     for (const key of keys.slice(0, applied * 14)) assert.ok(get(rig, key) !== undefined);
     rig.settle();
     frozen(rig, 9, "z");
     rig.settle();
-    assert.is(rig.crash().marks[0]?.applied, 9);
+    assert.is(rig.crash().applyStates[0]?.applied, 9);
   }
 });
 
 test("what a refused edit has left is cut off before another one is written", () => {
   for (let seed = 1; seed <= 40; seed++) {
     const rig = new TreeRig(SMALL_STORE, generator(seed)).start();
-    rig.input({ type: "freeze", marks: [mark(1, 1)] });
+    rig.input({ type: "freeze", applyStates: [applyState(1, 1)] });
     rig.settle();
-    rig.input({ type: "freeze", marks: [mark(1, 2), mark(2, 2), mark(3, 2)] });
+    rig.input({
+      type: "freeze",
+      applyStates: [applyState(1, 2), applyState(2, 2), applyState(3, 2)],
+    });
     rig.disk.become({ ...HEALTHY_DISK, spaceFailure: 1 });
     rig.advance("table");
     assert.ok(pressure(rig.state).stalled && rig.state.tree.manifest!.torn);
     rig.disk.become(HEALTHY_DISK);
-    rig.input({ type: "freeze", marks: [mark(1, 3)] });
+    rig.input({ type: "freeze", applyStates: [applyState(1, 3)] });
     // The second edit is cut off by a crash at times: it leaves the first one alone.
     if (seed % 4 === 0) rig.advance("table");
     else rig.settle();
     const flushed = effects(rig, "flushed").length;
-    const applied = rig.crash().marks[0]?.applied ?? 0;
+    const applied = rig.crash().applyStates[0]?.applied ?? 0;
     assert.ok(applied === flushed || (seed % 4 === 0 && applied === flushed + 1), `seed ${seed}`);
   }
 });
@@ -165,7 +168,7 @@ test("a failed sync of a job's file costs the job, one of the manifest closes th
   rig.advance("table");
   assert.ok(rig.failed && rig.state.closed);
   rig.disk.become(HEALTHY_DISK);
-  rig.input({ type: "freeze", marks: [mark(1, 2)] });
+  rig.input({ type: "freeze", applyStates: [applyState(1, 2)] });
   assert.is(rig.tracks().length, 0);
 });
 
@@ -182,14 +185,14 @@ test("a file goes after the edit that forgets it, and not while a job reads it",
   const workspace = new Workspace(stackOf(rig.state), rig.tables);
   workspace.perform({ type: "delete_range", cf: "default", ...range });
   rig.state = withMemtable(rig.state, workspace.done());
-  rig.input({ type: "freeze", marks: [mark(1, 2)] });
+  rig.input({ type: "freeze", applyStates: [applyState(1, 2)] });
   const others = (): typeof extraction => rig.tracks().find((track) => track !== extraction);
   for (let track = others(); track !== undefined; track = others()) rig.advance(track);
-  // The new table clears all that the old one has: it left the version with the same edit.
+  // The new table range-deletes all that the old one has: it left the version with the same edit.
   assert.not(rig.state.tree.version.levels.default.flat().some((table) => table.number === number));
   assert.ok(rig.disk.list().includes(tableFile(number)));
   rig.settle();
-  assert.is(effects(rig, "extracted")[0]?.mark.applied, 1);
+  assert.is(effects(rig, "extracted")[0]?.applyState.applied, 1);
   assert.ok(!rig.disk.list().includes(tableFile(number)));
   assert.ok(effects(rig, "removed").some((effect) => effect.number === number));
   const made = effects(rig, "extracted")[0]!.tables.map((table) => tableFile(table.number));
@@ -199,7 +202,7 @@ test("a file goes after the edit that forgets it, and not while a job reads it",
   assert.not(made.some((file) => rig.disk.list().includes(file)));
 });
 
-test("a large region is extracted into tables of the usual size, which clear its range together", () => {
+test("a large region is extracted into tables of the usual size, which range-delete its range together", () => {
   const rig = new TreeRig().start();
   frozen(rig, 1, ...keysFrom("a", 100));
   rig.settle();
@@ -214,12 +217,12 @@ test("a large region is extracted into tables of the usual size, which clear its
     tables.reduce((sum, { entries }) => sum + entries, 0),
     100,
   );
-  const clears = tables.flatMap((table) => table.clears);
+  const rangeTombstones = tables.flatMap((table) => table.rangeTombstones);
   assert.equal(
-    clears.map((clear) => clear.end),
-    [...clears.slice(1).map((clear) => clear.start), end],
+    rangeTombstones.map((clear) => clear.end),
+    [...rangeTombstones.slice(1).map((clear) => clear.start), end],
   );
-  assert.is(clears[0]!.start, start);
+  assert.is(rangeTombstones[0]!.start, start);
 });
 
 test("an extraction of a region of which nothing is durable fails", () => {
@@ -279,7 +282,7 @@ test("what waits to be written of tables that are given up is left undone", () =
 test("tables are ingested onto a frozen memtable, under numbers that were reserved", () => {
   const rig = new TreeRig().start();
   put(rig, "a");
-  const ingest = { type: "ingest", tables: [], mark: mark(1, 5) } as const;
+  const ingest = { type: "ingest", tables: [], applyState: applyState(1, 5) } as const;
   assert.throws(() => rig.input(ingest), /memtable that has just been frozen/);
   const other = new TreeRig().start();
   const tables = [meta(3, "a", "b", { tombstones: TOMBSTONE })];

@@ -32,7 +32,7 @@ const NOTHING: ManifestEdit = {
   nextNumber: 1,
   added: [],
   removed: [],
-  marks: [],
+  applyStates: [],
   forgotten: [],
   quarantined: [],
   healed: [],
@@ -44,7 +44,7 @@ const FIRST: ManifestEdit = {
   batch: 3,
   nextNumber: 5,
   added: [{ level: 0, table: meta(4, "a", "c") }],
-  marks: [
+  applyStates: [
     { region: RegionId(2), applied: LogIndex(7), appliedTerm: Term(1), meta: bytes("two") },
     { region: RegionId(3), applied: LogIndex(1), appliedTerm: Term(1), meta: bytes("") },
   ],
@@ -97,14 +97,14 @@ const FIRST_PAYLOAD =
   "990305" + // batch, next number
   "9192009a0400cd03e80a0090c40161c40163c207" + // added
   "90" + // removed
-  "9294020701c40374776f94030101c400" + // marks
+  "9294020701c40374776f94030101c400" + // apply states
   "90910290" + // forgotten, quarantined, healed
   "90"; // pointers
 const SECOND_PAYLOAD =
   "990409" + // batch, next number
   "9192019a0602cd03e80a0090c40161c40163c207" + // added
   "9193000004" + // removed
-  "90" + // marks
+  "90" + // apply states
   "9103" + // forgotten
   "90" + // quarantined
   "9102" + // healed
@@ -129,7 +129,7 @@ test("what was written is read, and edits do what they say", () => {
   assert.equal(editOf(facts), {
     ...SECOND,
     removed: [],
-    marks: FIRST.marks.slice(0, 1),
+    applyStates: FIRST.applyStates.slice(0, 1),
     forgotten: [],
     healed: [],
   });

@@ -7,7 +7,7 @@ import { Key } from "../../../engine/base/bytes.ts";
 import { LogIndex, RegionId, Term } from "../../../engine/base/ids.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { DiskOperation } from "../../../engine/storage/disk.ts";
-import type { GroupMark } from "../../../engine/storage/lsm/types.ts";
+import type { ApplyState } from "../../../engine/storage/lsm/types.ts";
 import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import { reserve, stackOf, withMemtable } from "../../../engine/storage/state.ts";
@@ -75,7 +75,7 @@ export class Owner {
 
   /** The memtable becomes a layer. */
   freeze(): void {
-    this.rig.input({ type: "freeze", marks: this.marks() });
+    this.rig.input({ type: "freeze", applyStates: this.applyStates() });
   }
 
   turn(): void {
@@ -135,10 +135,10 @@ export class Owner {
           this.apply(effect.ticket);
           break;
         case "flushed":
-          for (const mark of effect.marks) this.onFlushed(mark);
+          for (const applyState of effect.applyStates) this.onFlushed(applyState);
           break;
         case "extracted":
-          this.pack(effect.ticket, effect.mark, effect.tables);
+          this.pack(effect.ticket, effect.applyState, effect.tables);
           break;
         case "extract_failed":
           this.extracting.delete(effect.ticket);
@@ -182,17 +182,19 @@ export class Owner {
     assert.ok(last >= acknowledged, `ticket ${acknowledged} was acknowledged, ${last} came back`);
     this.logged = this.logged.filter(({ ticket }) => ticket <= last);
     this.regions = new Map();
-    const marks = new Map(recovered.marks.map((mark) => [Number(mark.region), mark]));
+    const applyStates = new Map(
+      recovered.applyStates.map((applyState) => [Number(applyState.region), applyState]),
+    );
     for (const [region, index] of this.flushed) {
-      const applied = marks.get(region)?.applied ?? 0;
+      const applied = applyStates.get(region)?.applied ?? 0;
       const gone = this.isGone(region) || this.restoredAt(region) > index;
       assert.ok(applied >= index || gone, `region ${region} was flushed at ${index}: ${applied}`);
     }
-    for (const mark of marks.values()) {
-      const state = this.region(mark.region);
-      state.applied = mark.applied;
-      state.last = mark.applied;
-      state.alive = mark.applied > 0;
+    for (const applyState of applyStates.values()) {
+      const state = this.region(applyState.region);
+      state.applied = applyState.applied;
+      state.last = applyState.applied;
+      state.alive = applyState.applied > 0;
     }
     const plain = recovered.groups.filter(({ restored }) => restored === undefined);
     const restored = recovered.groups.filter((group) => group.restored !== undefined);
@@ -221,10 +223,10 @@ export class Owner {
     return fresh;
   }
 
-  marks(): readonly GroupMark[] {
+  applyStates(): readonly ApplyState[] {
     return [...this.regions]
       .filter(([, { applied, alive }]) => applied > 0 || !alive)
-      .map(([region, { applied }]) => markOf(region, applied))
+      .map(([region, { applied }]) => applyStateOf(region, applied))
       .sort((a, b) => a.region - b.region);
   }
 
@@ -280,7 +282,7 @@ export class Owner {
     return index;
   }
 
-  private onFlushed({ region, applied }: GroupMark): void {
+  private onFlushed({ region, applied }: ApplyState): void {
     const known = this.flushed.get(region) ?? 0;
     assert.ok(applied === 0 || applied >= known, `region ${region} went back to ${applied}`);
     this.flushed.set(region, applied);
@@ -289,18 +291,21 @@ export class Owner {
     this.send(this.rig.ticket(), compact(region, applied));
   }
 
-  private pack(ticket: Ticket, mark: GroupMark, tables: readonly TableMeta[]): void {
+  private pack(ticket: Ticket, applyState: ApplyState, tables: readonly TableMeta[]): void {
     const asked = this.extracting.get(ticket);
-    assert.ok(asked !== undefined && asked.region === mark.region);
+    assert.ok(asked !== undefined && asked.region === applyState.region);
     this.extracting.delete(ticket);
-    const content = contentOf(this.logged, new Map([[mark.region, { applied: mark.applied }]]));
+    const content = contentOf(
+      this.logged,
+      new Map([[applyState.region, { applied: applyState.applied }]]),
+    );
     const files = tables.map((meta) => {
       const read = this.rig.disk.read(tableFile(meta.number), 0, meta.size);
       if (!read.ok) throw new Error(read.reason);
       return { meta, bytes: read.bytes };
     });
     assert.equal([...new Set(tables.map(({ cf }) => cf))], COLUMN_FAMILIES);
-    this.parcels.set(mark.region, { content, files });
+    this.parcels.set(applyState.region, { content, files });
     this.rig.input({ type: "release", ticket });
   }
 
@@ -322,11 +327,11 @@ export class Owner {
 
   private ingest(region: number, index: number, tables: readonly TableMeta[]): void {
     this.freeze();
-    this.rig.input({ type: "ingest", tables, mark: markOf(region, index) });
+    this.rig.input({ type: "ingest", tables, applyState: applyStateOf(region, index) });
     Object.assign(this.region(region), { applied: index, last: index, alive: true });
   }
 
-  /** Applies what the log has beyond the mark. */
+  /** Applies what the log has beyond the apply state. */
   private revive(group: RecoveredGroup): void {
     const state = this.region(group.region);
     if (group.tombstone !== undefined) {
@@ -346,7 +351,7 @@ export class Owner {
   }
 }
 
-const markOf = (region: number, applied: number): GroupMark => ({
+const applyStateOf = (region: number, applied: number): ApplyState => ({
   region: RegionId(region),
   applied: LogIndex(applied),
   appliedTerm: Term(applied === 0 ? 0 : 1),

@@ -282,22 +282,22 @@ test("an entry of a hundred memtables is written half a dozen times", () => {
   assert.ok(all < 1.5 * total, "and what is overwritten takes no more than a third beside it");
 });
 
-test("what lies inside a newer clear is dropped, and nothing else", () => {
-  const clears = [{ start: Key("c"), end: Key("f") }];
-  const clear = meta(5, "c", "f", { clears, largestExclusive: true });
+test("what lies inside a newer range tombstone is dropped, and nothing else", () => {
+  const rangeTombstones = [{ start: Key("c"), end: Key("f") }];
+  const clear = meta(5, "c", "f", { rangeTombstones, largestExclusive: true });
   const tables = [meta(1, "b", "d"), meta(2, "d1", "e"), meta(3, "f", "g")];
   const choice = nextCompaction(picking(ofLevels([clear, meta(4, "c", "c")], tables)));
   assert.ok(choice?.type === "drop");
   assert.equal(choice?.type === "drop" ? choice.leaving.map(({ number }) => number) : [], [4, 2]);
-  // A clear does not hide what is newer than itself, nor its own table.
+  // A range tombstone does not hide what is newer than itself, nor its own table.
   const older = ofLevels([meta(4, "c", "c"), clear]);
   assert.is(nextCompaction(picking(older))?.type, "merge");
 });
 
-test("a merge passes over what tables beside it clear, down to the lowest that it reads", () => {
+test("a merge passes over what tables beside it range-delete, down to the lowest that it reads", () => {
   const clearing = (number: number, start: string, end: string): TableMeta =>
     meta(number, start, end, {
-      clears: [{ start: Key(start), end: Key(end) }],
+      rangeTombstones: [{ start: Key(start), end: Key(end) }],
       largestExclusive: true,
     });
   const waiting = [[clearing(4, "c", "m")], [meta(3, "b", "d"), clearing(2, "m", "x")]];
@@ -360,7 +360,7 @@ test("the same version picks the same, and what is picked can be entered as an e
           number -= 1;
           const range = { start: Key(name(from)), end: Key(name(from + length + 1)) };
           return meta(number, range.start, range.end, {
-            clears: isClear ? [range] : [],
+            rangeTombstones: isClear ? [range] : [],
             largestExclusive: true,
           });
         });

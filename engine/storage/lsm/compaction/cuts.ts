@@ -4,7 +4,7 @@
  * a neighbour. What lies between two cuts is large enough that a piece is no mere scrap.
  */
 import type { Key } from "../../../base/bytes.ts";
-import type { Clear } from "../../table/types.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { LAST, isFree, meeting } from "./descent.ts";
 import { tableOf } from "../run.ts";
@@ -22,7 +22,7 @@ export function cutsFor(
   version: Version,
   cf: ColumnFamily,
   level: number,
-  hull: Clear,
+  hull: KeyRange,
   bytes: number,
   tableBytes: number,
   leaving: ReadonlySet<number>,

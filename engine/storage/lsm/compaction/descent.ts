@@ -11,7 +11,8 @@
  */
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
-import type { Clear, TableMeta } from "../../table/types.ts";
+import type { KeyRange } from "../../../base/range.ts";
+import type { TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { endsBefore, firstReaching } from "../run.ts";
 import type { Run } from "../run.ts";
@@ -30,16 +31,16 @@ export interface Gathered {
   readonly runs: readonly Run[];
   /** The level of each run. */
   readonly levels: readonly number[];
-  readonly hull: Clear;
+  readonly hull: KeyRange;
 }
 
-export const rangeOf = (table: TableMeta): Clear => ({
+export const rangeOf = (table: TableMeta): KeyRange => ({
   start: table.smallest,
   end: endOf(table),
 });
 
 /** The tables of a level below 0 that meet the range. */
-export function meeting(run: Run, { start, end }: Clear): Run {
+export function meeting(run: Run, { start, end }: KeyRange): Run {
   const first = firstReaching(run, start);
   let behind = first;
   while (behind < run.length && begins(run[behind]!, end)) behind += 1;
@@ -47,7 +48,7 @@ export function meeting(run: Run, { start, end }: Clear): Run {
 }
 
 /** Whether no table of a level below 0 meets the range. */
-export function isFree(run: Run, { start, end }: Clear): boolean {
+export function isFree(run: Run, { start, end }: KeyRange): boolean {
   const first = run[firstReaching(run, start)];
   return first === undefined || !begins(first, end);
 }
@@ -61,7 +62,12 @@ export function liesOver(table: TableMeta, run: Run): boolean {
 const begins = (table: TableMeta, end: Key): boolean => end === EMPTY_KEY || table.smallest < end;
 
 /** The level down to which nothing under `level` meets the range. */
-export function deepest(version: Version, cf: ColumnFamily, level: number, range: Clear): number {
+export function deepest(
+  version: Version,
+  cf: ColumnFamily,
+  level: number,
+  range: KeyRange,
+): number {
   let down = level;
   while (down < LAST && isFree(tablesAt(version, cf, down + 1), range)) down += 1;
   return down;
@@ -72,7 +78,7 @@ export const isBottom = (
   version: Version,
   cf: ColumnFamily,
   level: number,
-  range: Clear,
+  range: KeyRange,
 ): boolean => deepest(version, cf, level, range) === LAST;
 
 /** With all that lies under it, level by level down to the last. */

@@ -2,17 +2,18 @@
  * What to compact next. A function of the version, of what runs, and of the pointers: the same
  * version picks the same work.
  *
- * What lies wholly inside a clear of something newer goes without being read. Tables that lie over
- * nothing go down, which only the manifest hears of. Then comes what is due, the furthest first:
- * level 0 by the number of its tables over one key or by its bytes, from which goes a table with
- * all that it overlaps there and in level 1; level 1 by whatever stands in it (`descent.ts`), in
- * turn around the keys; and all levels together when they weigh too much beside the last. At rest
- * two tables are enough in level 0, and runs that wait become one.
+ * What lies wholly inside a range tombstone of something newer goes without being read. Tables that
+ * lie over nothing go down, which only the manifest hears of. Then comes what is due, the furthest
+ * first: level 0 by the number of its tables over one key or by its bytes, from which goes a table
+ * with all that it overlaps there and in level 1; level 1 by whatever stands in it (`descent.ts`),
+ * in turn around the keys; and all levels together when they weigh too much beside the last. At
+ * rest two tables are enough in level 0, and runs that wait become one.
  */
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
-import type { Clear, TableMeta } from "../../table/types.ts";
+import type { TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { cutsFor } from "./cuts.ts";
 import { depthOf } from "./debt.ts";
@@ -45,9 +46,9 @@ export interface Merge {
   readonly runs: readonly (readonly TableMeta[])[];
   /** The same tables and their levels. */
   readonly leaving: readonly Leaving[];
-  readonly hull: Clear;
+  readonly hull: KeyRange;
   readonly bottom: boolean;
-  readonly covered: readonly Clear[];
+  readonly covered: readonly KeyRange[];
   /** Where tables of the new run end in any case. */
   readonly cuts: readonly Key[];
   readonly pointers: readonly Pointer[];
@@ -306,7 +307,7 @@ const cutsOf = (
   { version, config }: Picking,
   cf: ColumnFamily,
   level: number,
-  hull: Clear,
+  hull: KeyRange,
   inputs: readonly TableMeta[],
 ): readonly Key[] => {
   const leaving = new Set(inputs.map(({ number }) => number));
@@ -319,7 +320,7 @@ const isBlocked = (
   cf: ColumnFamily,
   fromLevel: number,
   toLevel: number,
-  range: Clear,
+  range: KeyRange,
   tables: readonly TableMeta[],
 ): boolean =>
   tables.some(({ number }) => damaged.has(number)) ||
@@ -332,4 +333,5 @@ const isBlocked = (
   );
 
 /** Whether it holds what is of no use at the bottom. */
-const isSpent = ({ tombstones, clears }: TableMeta): boolean => tombstones > 0 || clears.length > 0;
+const isSpent = ({ tombstones, rangeTombstones }: TableMeta): boolean =>
+  tombstones > 0 || rangeTombstones.length > 0;

@@ -4,10 +4,11 @@
 import { assert, fail } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import type { TableCache } from "../../table/cache.ts";
 import { ReadAhead } from "../../table/stream.ts";
-import type { Clear, Entry, EntryCursor, TableDamage } from "../../table/types.ts";
-import { coverAll } from "../clears.ts";
+import type { Entry, EntryCursor, TableDamage } from "../../table/types.ts";
+import { coverAll } from "../range-tombstones.ts";
 import { endsBefore, firstReaching } from "../run.ts";
 import type { Run } from "../run.ts";
 
@@ -20,14 +21,14 @@ export class JobInput implements EntryCursor {
   damage: TableDamage | undefined;
   private readonly run: Run;
   private readonly tables: TableCache;
-  private readonly unseen: readonly Clear[];
+  private readonly unseen: readonly KeyRange[];
   private readonly ahead: ReadAhead = new ReadAhead();
   private at = -1;
   /** Of the table at `at`, standing at an entry. */
   private here: EntryCursor | undefined;
 
-  /** `unseen` is what newer sources clear, and what belongs to nobody who is in service. */
-  constructor(run: Run, tables: TableCache, unseen: readonly Clear[]) {
+  /** `unseen` is what newer sources range-delete, and what belongs to nobody who is in service. */
+  constructor(run: Run, tables: TableCache, unseen: readonly KeyRange[]) {
     this.run = run;
     this.tables = tables;
     this.unseen = unseen;

@@ -4,18 +4,25 @@
  * its last slice and the directory at the end, so that whoever hears of a table may rely on it.
  *
  * All jobs are one thing: sources in order of age are merged into new tables. The merged source
- * keeps the newest entry of each key, unless a newer source clears it, and the union of all clears.
+ * keeps the newest entry of each key, unless a newer source range-deletes it, and the union of all
+ * range tombstones.
  */
 import { unreachable } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import type { DiskOperation, DiskReader } from "../../disk.ts";
 import { TableCache } from "../../table/cache.ts";
 import { TOMBSTONE } from "../../table/types.ts";
-import type { Clear, EntryCursor, TableDamage, TableMeta } from "../../table/types.ts";
+import type { EntryCursor, TableDamage, TableMeta } from "../../table/types.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { ClearFinder, NO_CLEARS, clearsWithin, unite } from "../clears.ts";
+import {
+  RangeTombstoneFinder,
+  NO_RANGE_TOMBSTONES,
+  rangeTombstonesWithin,
+  unite,
+} from "../range-tombstones.ts";
 import { filterOf, filtered, KEEP_VERSIONS } from "../compaction/filter.ts";
 import type { EntryFilter, GarbageFilter } from "../compaction/filter.ts";
 import { JobInput } from "./input.ts";
@@ -40,7 +47,7 @@ interface Part {
   readonly inputs: readonly JobInput[];
   readonly from: Key;
   /** Of the tables to be made. */
-  readonly clears: readonly Clear[];
+  readonly rangeTombstones: readonly KeyRange[];
   /** Nothing is under these tables that a tombstone could hide. */
   readonly bottom: boolean;
   readonly filter: EntryFilter;
@@ -57,7 +64,7 @@ export function* runJob(
   const parts = partsOf(job, new TableCache(disk, CACHE_BYTES), garbage);
   const output = new JobOutput(job, job.type === "compaction" ? job.cuts : []);
   for (const [i, part] of parts.entries()) {
-    output.begin(part.cf, part.clears, parts.length - 1 - i);
+    output.begin(part.cf, part.rangeTombstones, parts.length - 1 - i);
     yield* writePart(part, output, job.sliceBytes);
     const damage = damageIn(part);
     if (damage !== undefined) return { ok: false, failure: failureOf(damage) };
@@ -85,11 +92,11 @@ function partsOf(job: Job, tables: TableCache, garbage: GarbageFilter): readonly
 function flushParts({ memtable }: FlushJob): readonly Part[] {
   const parts: Part[] = [];
   for (const cf of COLUMN_FAMILIES) {
-    const clears = clearsWithin(memtable.clears[cf], ALL);
-    if (memtable.entries[cf].size + clears.length === 0) continue;
+    const rangeTombstones = rangeTombstonesWithin(memtable.rangeTombstones[cf], ALL);
+    if (memtable.entries[cf].size + rangeTombstones.length === 0) continue;
     const cursor = new MemtableEntries(memtable, cf);
     const from = EMPTY_KEY;
-    parts.push({ cf, cursor, inputs: [], from, clears, bottom: false, filter: NO_FILTER });
+    parts.push({ cf, cursor, inputs: [], from, rangeTombstones, bottom: false, filter: NO_FILTER });
   }
   return parts;
 }
@@ -97,21 +104,25 @@ function flushParts({ memtable }: FlushJob): readonly Part[] {
 function compactionPart(job: CompactionJob, tables: TableCache, garbage: GarbageFilter): Part {
   const { cf, bottom } = job;
   const filter = filterOf(job.filter, garbage);
-  const { cursor, inputs, clears: own } = mergeOf(job.runs, job.covered, job.forsaken, tables);
-  const clears = bottom ? NO_CLEARS : own;
-  return { cf, cursor, inputs, from: EMPTY_KEY, clears, bottom, filter };
+  const {
+    cursor,
+    inputs,
+    rangeTombstones: own,
+  } = mergeOf(job.runs, job.covered, job.forsaken, tables);
+  const rangeTombstones = bottom ? NO_RANGE_TOMBSTONES : own;
+  return { cf, cursor, inputs, from: EMPTY_KEY, rangeTombstones, bottom, filter };
 }
 
 function extractParts(job: ExtractJob, tables: TableCache): readonly Part[] {
   const { start, end } = job;
-  const outside: Clear[] = [];
+  const outside: KeyRange[] = [];
   if (start !== EMPTY_KEY) outside.push({ start: EMPTY_KEY, end: start });
   if (end !== EMPTY_KEY) outside.push({ start: end, end: EMPTY_KEY });
   // Whoever takes these tables on top has nothing of the range but what is in them.
-  const clears = [{ start, end }];
+  const rangeTombstones = [{ start, end }];
   return job.families.map(({ cf, runs }) => {
-    const { cursor, inputs } = mergeOf(runs, outside, NO_CLEARS, tables);
-    return { cf, cursor, inputs, from: start, clears, bottom: true, filter: NO_FILTER };
+    const { cursor, inputs } = mergeOf(runs, outside, NO_RANGE_TOMBSTONES, tables);
+    return { cf, cursor, inputs, from: start, rangeTombstones, bottom: true, filter: NO_FILTER };
   });
 }
 
@@ -121,32 +132,33 @@ function extractParts(job: ExtractJob, tables: TableCache): readonly Part[] {
  */
 function mergeOf(
   runs: readonly (readonly TableMeta[])[],
-  covered: readonly Clear[],
-  forsaken: readonly Clear[],
+  covered: readonly KeyRange[],
+  forsaken: readonly KeyRange[],
   tables: TableCache,
-): Pick<Part, "cursor" | "inputs" | "clears"> {
+): Pick<Part, "cursor" | "inputs" | "rangeTombstones"> {
   const inputs: JobInput[] = [];
   const sources: MergeInput[] = [];
   let hidden = covered;
-  let clears = NO_CLEARS;
+  let rangeTombstones = NO_RANGE_TOMBSTONES;
   for (const run of runs) {
     const cursor = new JobInput(run, tables, unite(hidden, forsaken));
     inputs.push(cursor);
     sources.push({ cursor, hidden });
-    const own = run.flatMap((table) => table.clears);
+    const own = run.flatMap((table) => table.rangeTombstones);
     hidden = unite(hidden, own);
-    clears = unite(clears, own);
+    rangeTombstones = unite(rangeTombstones, own);
   }
-  return { cursor: new MergeCursor(sources), inputs, clears };
+  return { cursor: new MergeCursor(sources), inputs, rangeTombstones };
 }
 
 /** Writes the entries of a part; ends early where it meets damage. */
 function* writePart(
-  { cursor, inputs, from, clears, bottom, filter }: Part,
+  { cursor, inputs, from, rangeTombstones, bottom, filter }: Part,
   output: JobOutput,
   sliceBytes: number,
 ): Generator<readonly DiskOperation[], void, void> {
-  const cleared = clears.length === 0 ? undefined : new ClearFinder(clears);
+  const deleted =
+    rangeTombstones.length === 0 ? undefined : new RangeTombstoneFinder(rangeTombstones);
   let work = 0;
   for (cursor.seek(from); cursor.valid; cursor.next()) {
     const { key } = cursor;
@@ -154,8 +166,8 @@ function* writePart(
     if (entry !== TOMBSTONE) {
       output.add(key, entry);
       work += entry.length;
-    } else if (!bottom && cleared?.covering(key) === undefined) {
-      // Where the same table clears the key, a tombstone says nothing more.
+    } else if (!bottom && deleted?.covering(key) === undefined) {
+      // Where the same table range-deletes the key, a tombstone says nothing more.
       output.add(key, entry);
     }
     work += ENTRY_BYTES + key.length;

@@ -1,16 +1,17 @@
 /**
  * The tables that a job makes, as operations on their files. A table is closed when it has grown
- * enough, and clears that reach over its end are cut there, so that the tables of a family are
- * disjoint.
+ * enough, and range tombstones that reach over its end are cut there, so that the tables of a
+ * family are disjoint.
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import type { DiskOperation } from "../../disk.ts";
 import { tableFile } from "../../table/file.ts";
 import type { FilterBuilder } from "../../table/filter.ts";
 import { TableWriter, filterBuilder } from "../../table/writer.ts";
-import type { Clear, Entry, TableMeta } from "../../table/types.ts";
+import type { Entry, TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import type { Job } from "../types.ts";
 
@@ -31,8 +32,8 @@ export class JobOutput {
   private cf: ColumnFamily = "default";
   /** Numbers that later families need. */
   private spared = 0;
-  /** Clears, or what is left of them, that no table of this family has yet. */
-  private clears: readonly Clear[] = [];
+  /** Range tombstones, or what is left of them, that no table of this family has yet. */
+  private rangeTombstones: readonly KeyRange[] = [];
   private writer: TableWriter | undefined;
   private number = 0;
 
@@ -44,10 +45,10 @@ export class JobOutput {
   }
 
   /** Begins a family; `later` families come after it. */
-  begin(cf: ColumnFamily, clears: readonly Clear[], later: number): void {
+  begin(cf: ColumnFamily, rangeTombstones: readonly KeyRange[], later: number): void {
     assert(this.writer === undefined, "a family is ended before the next");
     this.cf = cf;
-    this.clears = clears;
+    this.rangeTombstones = rangeTombstones;
     this.spared = later;
   }
 
@@ -61,9 +62,9 @@ export class JobOutput {
     (this.writer ??= this.opened()).add(key, entry);
   }
 
-  /** Ends the family: clears that are left go into its last table. */
+  /** Ends the family: range tombstones that are left go into its last table. */
   end(): void {
-    if (this.clears.length > 0) this.writer ??= this.opened();
+    if (this.rangeTombstones.length > 0) this.writer ??= this.opened();
     if (this.writer !== undefined) this.close(EMPTY_KEY);
   }
 
@@ -94,18 +95,18 @@ export class JobOutput {
     const { writer } = this;
     assert(writer !== undefined, "a table is open");
     this.writer = undefined;
-    const left: Clear[] = [];
-    for (const { start, end } of this.clears) {
+    const left: KeyRange[] = [];
+    for (const { start, end } of this.rangeTombstones) {
       if (key === EMPTY_KEY || (end !== EMPTY_KEY && end <= key)) {
-        writer.clear({ start, end });
+        writer.addRangeTombstone({ start, end });
       } else if (start < key) {
-        writer.clear({ start, end: key });
+        writer.addRangeTombstone({ start, end: key });
         left.push({ start: key, end });
       } else {
         left.push({ start, end });
       }
     }
-    this.clears = left;
+    this.rangeTombstones = left;
     const { parts, meta } = writer.finish();
     this.append(parts);
     this.operations.push({ type: "sync", file: tableFile(meta.number) });

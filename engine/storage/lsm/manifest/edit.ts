@@ -5,10 +5,10 @@
  *
  * ```
  * edit     [batch, next number, [[level, table], …], [[family, level, number], …],
- *           [mark, …], [region, …], [region, …], [region, …], [[family, level, key], …]]
+ *           [apply state, …], [region, …], [region, …], [region, …], [[family, level, key], …]]
  *          batch: of the log, that must be durable. Then: tables added (of level 0 newest first)
- *          and removed; marks set and forgotten; regions quarantined and healed; pointers.
- * mark     [region, applied, term of it, meta]
+ *          and removed; apply states set and forgotten; regions quarantined and healed; pointers.
+ * apply state     [region, applied, term of it, meta]
  * ```
  *
  * Tables are tuples of `table-codec.ts`.
@@ -32,7 +32,7 @@ import { familyNumber } from "../../family.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { readFamily, readTable, tableToTuple } from "./table-codec.ts";
-import type { GroupMark, Version } from "../types.ts";
+import type { ApplyState, Version } from "../types.ts";
 import { LEVELS, allTables, versionOf, withTables } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
 
@@ -40,7 +40,7 @@ import type { Leaving, Placed } from "../version.ts";
 export interface Facts {
   readonly version: Version;
   /** By `idKey` of the region. */
-  readonly marks: Tree<GroupMark>;
+  readonly applyStates: Tree<ApplyState>;
   readonly quarantined: ReadonlySet<RegionId>;
   /** For each family and level, where its next compaction begins to look. */
   readonly pointers: Pointers;
@@ -65,7 +65,7 @@ export interface ManifestEdit {
   readonly nextNumber: number;
   readonly added: readonly Placed[];
   readonly removed: readonly Leaving[];
-  readonly marks: readonly GroupMark[];
+  readonly applyStates: readonly ApplyState[];
   readonly forgotten: readonly RegionId[];
   readonly quarantined: readonly RegionId[];
   readonly healed: readonly RegionId[];
@@ -76,7 +76,7 @@ export function noFacts(): Facts {
   const none: readonly Key[] = Array.from({ length: LEVELS }, () => "" as Key);
   return {
     version: versionOf({}),
-    marks: tree.empty(),
+    applyStates: tree.empty(),
     quarantined: new Set(),
     pointers: { default: none, lock: none, write: none },
     nextNumber: 1,
@@ -88,9 +88,9 @@ export function noFacts(): Facts {
 export function applyEdit(facts: Facts, edit: ManifestEdit): Facts | string {
   const version = withTables(facts.version, edit.removed, edit.added);
   if (typeof version === "string") return version;
-  const marks = tree.edit(facts.marks);
-  for (const mark of edit.marks) marks.set(idKey(mark.region), mark);
-  for (const region of edit.forgotten) marks.remove(idKey(region));
+  const applyStates = tree.edit(facts.applyStates);
+  for (const applyState of edit.applyStates) applyStates.set(idKey(applyState.region), applyState);
+  for (const region of edit.forgotten) applyStates.remove(idKey(region));
   const quarantined = new Set([...facts.quarantined, ...edit.quarantined]);
   for (const region of edit.healed) quarantined.delete(region);
   let { pointers } = facts;
@@ -99,7 +99,7 @@ export function applyEdit(facts: Facts, edit: ManifestEdit): Facts | string {
   }
   return {
     version,
-    marks: marks.done(),
+    applyStates: applyStates.done(),
     quarantined,
     pointers,
     nextNumber: Math.max(facts.nextNumber, edit.nextNumber),
@@ -114,7 +114,7 @@ export function editOf(facts: Facts): ManifestEdit {
     nextNumber: facts.nextNumber,
     added: [...allTables(facts.version)],
     removed: [],
-    marks: [...tree.entries(facts.marks)].map(([, mark]) => mark),
+    applyStates: [...tree.entries(facts.applyStates)].map(([, applyState]) => applyState),
     forgotten: [],
     quarantined: [...facts.quarantined].sort((a, b) => a - b),
     healed: [],
@@ -130,7 +130,12 @@ export function encodeEdit(edit: ManifestEdit, wire: Wire): Uint8Array {
     edit.nextNumber,
     edit.added.map(({ level, table }) => [level, tableToTuple(table)]),
     edit.removed.map(({ cf, level, number }) => [familyNumber(cf), level, number]),
-    edit.marks.map((mark) => [mark.region, mark.applied, mark.appliedTerm, mark.meta]),
+    edit.applyStates.map((applyState) => [
+      applyState.region,
+      applyState.applied,
+      applyState.appliedTerm,
+      applyState.meta,
+    ]),
     edit.forgotten,
     edit.quarantined,
     edit.healed,
@@ -149,7 +154,7 @@ function readEdit(value: unknown): ManifestEdit {
     nextNumber: expectCount(tuple[1], "next number"),
     added: expectList(tuple[2], readPlaced, "added"),
     removed: expectList(tuple[3], readLeaving, "removed"),
-    marks: expectList(tuple[4], readMark, "marks"),
+    applyStates: expectList(tuple[4], readApplyState, "marks"),
     forgotten: expectList(tuple[5], readRegion, "forgotten"),
     quarantined: expectList(tuple[6], readRegion, "quarantined"),
     healed: expectList(tuple[7], readRegion, "healed"),
@@ -167,7 +172,7 @@ function readLeaving(value: unknown): Leaving {
   return { cf: readFamily(cf), level: readLevel(level), number: expectCount(number, "number") };
 }
 
-function readMark(value: unknown): GroupMark {
+function readApplyState(value: unknown): ApplyState {
   const [region, applied, term, meta] = expectTuple(value, 4, "mark");
   return {
     region: readRegion(region),

@@ -1,6 +1,7 @@
 /**
- * Which edit of the manifest is due. One thing an edit: a layer with its marks, a compaction, a
- * table that changes its level. Replicas to be remembered as damaged ride along with any.
+ * Which edit of the manifest is due. One thing an edit: a layer with its apply states, a
+ * compaction, a table that changes its level. Replicas to be remembered as damaged ride along with
+ * any.
  */
 import { idKey } from "../../../base/big-endian.ts";
 import { equalBytes } from "../../../base/bytes.ts";
@@ -10,14 +11,14 @@ import { durableSequence } from "../../log/state.ts";
 import type { StorageState } from "../../state.ts";
 import type { TableMeta } from "../../table/types.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
-import { unite, NO_CLEARS } from "../clears.ts";
+import { unite, NO_RANGE_TOMBSTONES } from "../range-tombstones.ts";
 import type { ManifestEdit } from "./edit.ts";
 import { isEmpty } from "../memtable/memtable.ts";
 import { tablesWithin } from "../hidden.ts";
 import { busyTables } from "../compaction/picking.ts";
 import type { Choice } from "../compaction/picking.ts";
 import type { EditPurpose, RunningCompaction, TreeState } from "../state.ts";
-import type { GroupMark, Layer } from "../types.ts";
+import type { ApplyState, Layer } from "../types.ts";
 
 export interface NextEdit {
   readonly edit: ManifestEdit;
@@ -62,45 +63,46 @@ function readyTables({ flush }: TreeState, layer: Layer): readonly TableMeta[] |
 }
 
 function layerEdit(now: TreeState, layer: Layer, tables: readonly TableMeta[]): ManifestEdit {
-  const marks = layer.type === "memtable" ? layer.marks : [layer.mark];
+  const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
   const busy = busyTables(now.compactions.map(({ merge }) => merge));
   const hidden = COLUMN_FAMILIES.flatMap((cf) => {
-    const clears = tables
+    const rangeTombstones = tables
       .filter((table) => table.cf === cf)
-      .reduce((all, table) => unite(all, table.clears), NO_CLEARS);
-    return tablesWithin(now.version, cf, clears, busy);
+      .reduce((all, table) => unite(all, table.rangeTombstones), NO_RANGE_TOMBSTONES);
+    return tablesWithin(now.version, cf, rangeTombstones, busy);
   });
   return {
     ...plainEdit(now),
     batch: layer.sequence,
     added: tables.map((table) => ({ level: 0, table })),
     removed: hidden,
-    marks: marks.filter((mark) => !isKnown(now, mark)),
-    forgotten: layer.type === "memtable" ? forgotten(now, marks) : [],
+    applyStates: applyStates.filter((applyState) => !isKnown(now, applyState)),
+    forgotten: layer.type === "memtable" ? forgotten(now, applyStates) : [],
     healed: [...now.quarantined].filter(
-      (region) => !now.condemned.has(region) && isHealed(region, layer, marks),
+      (region) => !now.condemned.has(region) && isHealed(region, layer, applyStates),
     ),
   };
 }
 
-function isKnown(now: TreeState, { region, applied, appliedTerm, meta }: GroupMark): boolean {
-  const known = tree.get(now.marks, idKey(region));
+function isKnown(now: TreeState, { region, applied, appliedTerm, meta }: ApplyState): boolean {
+  const known = tree.get(now.applyStates, idKey(region));
   if (known === undefined || known.applied !== applied) return false;
   return known.appliedTerm === appliedTerm && equalBytes(known.meta, meta);
 }
 
-/** Regions that the manifest knows and `marks`, which are all there are, do not. */
-function forgotten(now: TreeState, marks: readonly GroupMark[]): readonly RegionId[] {
-  const named = new Set(marks.map(({ region }) => region));
+/** Regions that the manifest knows and `applyStates`, which are all there are, do not. */
+function forgotten(now: TreeState, applyStates: readonly ApplyState[]): readonly RegionId[] {
+  const named = new Set(applyStates.map(({ region }) => region));
   const gone: RegionId[] = [];
-  for (const [, { region }] of tree.entries(now.marks)) if (!named.has(region)) gone.push(region);
+  for (const [, { region }] of tree.entries(now.applyStates))
+    if (!named.has(region)) gone.push(region);
   return gone;
 }
 
 /** Whether a damaged replica has been replaced, or is gone. */
-function isHealed(region: RegionId, layer: Layer, marks: readonly GroupMark[]): boolean {
-  const mark = marks.find((other) => other.region === region);
-  return layer.type === "ingested" ? mark !== undefined : (mark?.applied ?? 0) === 0;
+function isHealed(region: RegionId, layer: Layer, applyStates: readonly ApplyState[]): boolean {
+  const applyState = applyStates.find((other) => other.region === region);
+  return layer.type === "ingested" ? applyState !== undefined : (applyState?.applied ?? 0) === 0;
 }
 
 function compactionEdit(
@@ -119,7 +121,7 @@ const plainEdit = (now: TreeState): ManifestEdit => ({
   nextNumber: now.nextNumber,
   added: [],
   removed: [],
-  marks: [],
+  applyStates: [],
   forgotten: [],
   quarantined: [...now.condemned.keys()].filter((region) => !now.quarantined.has(region)),
   healed: [],

@@ -8,6 +8,7 @@
  * ```
  */
 import { keyToBytes } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import {
   expectBoolean,
   expectCount,
@@ -16,7 +17,7 @@ import {
   expectTuple,
   malformed,
 } from "../../../base/wire.ts";
-import type { Clear, TableMeta } from "../../table/types.ts";
+import type { TableMeta } from "../../table/types.ts";
 import { familyNumber, familyOf } from "../../family.ts";
 import type { ColumnFamily } from "../../types.ts";
 
@@ -27,7 +28,7 @@ export function tableToTuple(meta: TableMeta): readonly unknown[] {
     meta.size,
     meta.entries,
     meta.tombstones,
-    meta.clears.map(({ start, end }) => [keyToBytes(start), keyToBytes(end)]),
+    meta.rangeTombstones.map(({ start, end }) => [keyToBytes(start), keyToBytes(end)]),
     keyToBytes(meta.smallest),
     keyToBytes(meta.largest),
     meta.largestExclusive,
@@ -44,7 +45,7 @@ export function readTable(value: unknown): TableMeta {
     size: expectCount(tuple[2], "table size"),
     entries: expectCount(tuple[3], "table entries"),
     tombstones: expectCount(tuple[4], "table tombstones"),
-    clears: expectList(tuple[5], readClear, "table clears"),
+    rangeTombstones: expectList(tuple[5], readRangeTombstone, "range tombstones"),
     smallest: expectKey(tuple[6], "smallest key"),
     largest: expectKey(tuple[7], "largest key"),
     largestExclusive: expectBoolean(tuple[8], "largest is exclusive"),
@@ -57,7 +58,10 @@ export function readFamily(value: unknown): ColumnFamily {
   return familyOf(expectCount(value, "family")) ?? malformed("family: unknown");
 }
 
-function readClear(value: unknown): Clear {
-  const [start, end] = expectTuple(value, 2, "clear");
-  return { start: expectKey(start, "start of a clear"), end: expectKey(end, "end of a clear") };
+function readRangeTombstone(value: unknown): KeyRange {
+  const [start, end] = expectTuple(value, 2, "range tombstone");
+  return {
+    start: expectKey(start, "start of a range tombstone"),
+    end: expectKey(end, "end of a range tombstone"),
+  };
 }

@@ -22,9 +22,9 @@ import {
   newArena,
 } from "./arena.ts";
 import type { Slot } from "./arena.ts";
-import { isCleared, withClear } from "../clears.ts";
+import { isRangeDeleted, withRangeTombstone } from "../range-tombstones.ts";
 import { NEWEST_BYTES, Newest } from "./newest.ts";
-import { SIEVE_BYTES, Sieve } from "./sieve.ts";
+import { BLOOM_FILTER_BYTES, BloomFilter } from "./bloom-filter.ts";
 import { mayHold, mayMeet } from "../reading/stack.ts";
 import type { Older } from "../reading/stack.ts";
 import type { Memtable } from "../types.ts";
@@ -44,10 +44,10 @@ export function emptyMemtable(): Memtable {
   const arena = newArena();
   return {
     entries: { default: tree.empty(), lock: tree.empty(), write: tree.empty() },
-    clears: { default: tree.empty(), lock: tree.empty(), write: tree.empty() },
+    rangeTombstones: { default: tree.empty(), lock: tree.empty(), write: tree.empty() },
     bytes: 0,
     arena,
-    sieves: { default: new Sieve(), lock: new Sieve() },
+    bloomFilters: { default: new BloomFilter(), lock: new BloomFilter() },
     newest: new Newest(arena),
     moment: 0,
   };
@@ -55,12 +55,13 @@ export function emptyMemtable(): Memtable {
 
 /** Whether there is nothing in it to be written anywhere. */
 export const isEmpty = (memtable: Memtable): boolean =>
-  sizeOf(memtable.entries) === 0 && !hasClears(memtable);
+  sizeOf(memtable.entries) === 0 && !hasRangeTombstones(memtable);
 
 /** Whether it hides ranges of what is under it. */
-export const hasClears = ({ clears }: Memtable): boolean => sizeOf(clears) > 0;
+export const hasRangeTombstones = ({ rangeTombstones }: Memtable): boolean =>
+  sizeOf(rangeTombstones) > 0;
 
-const sizeOf = (trees: Memtable["entries"] | Memtable["clears"]): number =>
+const sizeOf = (trees: Memtable["entries"] | Memtable["rangeTombstones"]): number =>
   trees.default.size + trees.lock.size + trees.write.size;
 
 type Edits = { [F in ColumnFamily]: tree.Edit<Slot> | undefined };
@@ -70,7 +71,7 @@ export class MemtableEdit {
   private readonly base: Memtable;
   private readonly older: Older;
   private readonly edits: Edits = { default: undefined, lock: undefined, write: undefined };
-  private clears: Memtable["clears"];
+  private rangeTombstones: Memtable["rangeTombstones"];
   private bytes: number;
   private moment: number;
 
@@ -78,17 +79,17 @@ export class MemtableEdit {
   constructor(base: Memtable, older: Older) {
     this.base = base;
     this.older = older;
-    this.clears = base.clears;
+    this.rangeTombstones = base.rangeTombstones;
     this.bytes = base.bytes;
     this.moment = base.moment;
   }
 
-  /** What is in the memtable itself; a tombstone also where it clears the key. */
+  /** What is in the memtable itself; a tombstone also where it range-deletes the key. */
   get(cf: ColumnFamily, key: Key): Entry | undefined {
     const edit = this.edits[cf];
     const slot = edit === undefined ? tree.get(this.base.entries[cf], key) : edit.get(key);
     if (slot !== undefined) return entryAt(this.base.arena, slot);
-    return isCleared(this.clears[cf], key) ? TOMBSTONE : undefined;
+    return isRangeDeleted(this.rangeTombstones[cf], key) ? TOMBSTONE : undefined;
   }
 
   /** Copies the value. */
@@ -100,7 +101,7 @@ export class MemtableEdit {
 
   delete(cf: ColumnFamily, key: Key): void {
     const edit = this.edit(cf);
-    if (!isCleared(this.clears[cf], key) && mayHold(this.older, cf, key)) {
+    if (!isRangeDeleted(this.rangeTombstones[cf], key) && mayHold(this.older, cf, key)) {
       if (edit.set(key, TOMBSTONE) === undefined) this.added(cf, key);
     } else if (edit.remove(key) !== undefined) {
       this.bytes -= heapBytes(key);
@@ -115,13 +116,13 @@ export class MemtableEdit {
     this.bytes -= removed * heapBytes(EMPTY_KEY);
     if (cf === "write" && removed > 0) this.moment = NO_MOMENT;
     if (!mayMeet(this.older, cf, start, end)) return;
-    const clears = withClear(this.clears[cf], start, end);
-    if (clears === this.clears[cf]) return;
-    const { default: values, lock, write } = this.clears;
-    this.clears = {
-      default: cf === "default" ? clears : values,
-      lock: cf === "lock" ? clears : lock,
-      write: cf === "write" ? clears : write,
+    const rangeTombstones = withRangeTombstone(this.rangeTombstones[cf], start, end);
+    if (rangeTombstones === this.rangeTombstones[cf]) return;
+    const { default: values, lock, write } = this.rangeTombstones;
+    this.rangeTombstones = {
+      default: cf === "default" ? rangeTombstones : values,
+      lock: cf === "lock" ? rangeTombstones : lock,
+      write: cf === "write" ? rangeTombstones : write,
     };
     this.bytes += heapBytes(start) + heapBytes(end);
   }
@@ -135,10 +136,10 @@ export class MemtableEdit {
         lock: edits.lock?.done() ?? base.entries.lock,
         write: edits.write?.done() ?? base.entries.write,
       },
-      clears: this.clears,
+      rangeTombstones: this.rangeTombstones,
       bytes: this.bytes,
       arena: base.arena,
-      sieves: base.sieves,
+      bloomFilters: base.bloomFilters,
       newest: base.newest,
       moment: this.moment,
     };
@@ -147,8 +148,8 @@ export class MemtableEdit {
   private added(cf: ColumnFamily, key: Key): void {
     this.bytes += heapBytes(key);
     if (cf === "write") return;
-    this.base.sieves[cf].add(key);
-    this.bytes += SIEVE_BYTES;
+    this.base.bloomFilters[cf].add(key);
+    this.bytes += BLOOM_FILTER_BYTES;
   }
 
   private kept(cf: ColumnFamily, key: Key, value: Uint8Array): Slot {

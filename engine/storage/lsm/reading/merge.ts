@@ -1,6 +1,6 @@
 /**
  * One sequence of many: for each key the entry of the newest source that has one, in order, both
- * ways. What a clear of a newer source hides is leapt over, not stepped through.
+ * ways. What a range tombstone of a newer source hides is leapt over, not stepped through.
  *
  * The source that is ahead stays outside the heap of the others: as long as it stays ahead, a step
  * is a step of that source and one comparison.
@@ -8,13 +8,14 @@
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
-import type { Clear, Entry, EntryCursor } from "../../table/types.ts";
-import { ClearFinder } from "../clears.ts";
+import type { KeyRange } from "../../../base/range.ts";
+import type { Entry, EntryCursor } from "../../table/types.ts";
+import { RangeTombstoneFinder } from "../range-tombstones.ts";
 
-/** One source of a merge, and the union of the clears of all that are newer. */
+/** One source of a merge, and the union of the range tombstones of all that are newer. */
 export interface MergeInput {
   readonly cursor: EntryCursor;
-  readonly hidden: readonly Clear[];
+  readonly hidden: readonly KeyRange[];
 }
 
 export class MergeCursor implements EntryCursor {
@@ -152,35 +153,35 @@ export class MergeCursor implements EntryCursor {
   }
 }
 
-/** A cursor that shows what newer clears have left of a source, and remembers its key. */
+/** A cursor that shows what newer range tombstones have left of a source, and remembers its key. */
 class Source {
   readonly cursor: EntryCursor;
   /** Sources that are newer have less. */
   readonly age: number;
   valid = false;
   key: Key = EMPTY_KEY;
-  private readonly hidden: ClearFinder | undefined;
+  private readonly hidden: RangeTombstoneFinder | undefined;
 
   constructor({ cursor, hidden }: MergeInput, age: number) {
     this.cursor = cursor;
     this.age = age;
-    this.hidden = hidden.length === 0 ? undefined : new ClearFinder(hidden);
+    this.hidden = hidden.length === 0 ? undefined : new RangeTombstoneFinder(hidden);
   }
 
-  /** What a clear hides is not even looked at: it may be damaged. */
+  /** What a range tombstone hides is not even looked at: it may be damaged. */
   seek(key: Key): void {
-    const clear = this.hidden?.covering(key);
+    const tombstone = this.hidden?.covering(key);
     this.valid = false;
-    if (clear?.end === EMPTY_KEY) return;
-    this.cursor.seek(clear?.end ?? key);
+    if (tombstone?.end === EMPTY_KEY) return;
+    this.cursor.seek(tombstone?.end ?? key);
     this.settleForward();
   }
 
   seekBefore(key: Key): void {
-    const clear = this.hidden?.coveringBefore(key);
+    const tombstone = this.hidden?.coveringBefore(key);
     this.valid = false;
-    if (clear?.start === EMPTY_KEY) return;
-    this.cursor.seekBefore(clear?.start ?? key);
+    if (tombstone?.start === EMPTY_KEY) return;
+    this.cursor.seekBefore(tombstone?.start ?? key);
     this.settleBackward();
   }
 
@@ -215,13 +216,13 @@ class Source {
     const { cursor, hidden } = this;
     while (cursor.valid) {
       this.key = cursor.key;
-      const clear = hidden?.covering(this.key);
-      if (clear === undefined) {
+      const tombstone = hidden?.covering(this.key);
+      if (tombstone === undefined) {
         this.valid = true;
         return;
       }
-      if (clear.end === EMPTY_KEY) break;
-      cursor.seek(clear.end);
+      if (tombstone.end === EMPTY_KEY) break;
+      cursor.seek(tombstone.end);
     }
     this.valid = false;
   }
@@ -230,13 +231,13 @@ class Source {
     const { cursor, hidden } = this;
     while (cursor.valid) {
       this.key = cursor.key;
-      const clear = hidden?.covering(this.key);
-      if (clear === undefined) {
+      const tombstone = hidden?.covering(this.key);
+      if (tombstone === undefined) {
         this.valid = true;
         return;
       }
-      if (clear.start === EMPTY_KEY) break;
-      cursor.seekBefore(clear.start);
+      if (tombstone.start === EMPTY_KEY) break;
+      cursor.seekBefore(tombstone.start);
     }
     this.valid = false;
   }

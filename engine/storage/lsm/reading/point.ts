@@ -3,16 +3,17 @@
  * that is old enough. A cursor over all sources is made for walking; one answer needs none of that.
  */
 import type { Key } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import * as tree from "../../../base/tree.ts";
 import type { Tree } from "../../../base/tree.ts";
 import { TOMBSTONE } from "../../table/types.ts";
-import type { Clear, Entry, TableMeta } from "../../table/types.ts";
+import type { Entry, TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import type { KvVersion } from "../../view.ts";
 import { entryAt, keptRest } from "../memtable/arena.ts";
 import type { Arena, Slot } from "../memtable/arena.ts";
 import { NONE, UNSURE } from "../memtable/newest.ts";
-import { isCleared, isClearedIn } from "../clears.ts";
+import { isRangeDeleted, isRangeDeletedIn } from "../range-tombstones.ts";
 import { endsBefore, firstReaching } from "../run.ts";
 import type { TableReader } from "./stack.ts";
 import type { Memtable, Stack } from "../types.ts";
@@ -27,13 +28,13 @@ class Finder {
   /** What the key of `entry` has behind the prefix. */
   rest: Key | undefined;
   entry: Entry | undefined;
-  /** Whether an entry was met that a newer source clears: what is behind it may count. */
+  /** Whether an entry was met that a newer source range-deletes: what is behind it may count. */
   isHidden = false;
   /** Whether what was found first makes everything older irrelevant. */
   isSettled = false;
   /** Of the sources so far, where they have some: they hide entries of those to come. */
   #trees: Tree<Key>[] | undefined;
-  #lists: (readonly Clear[])[] | undefined;
+  #lists: (readonly KeyRange[])[] | undefined;
   /** The prefix and where to begin behind it, joined when a source is in the order of keys. */
   #from: Key | undefined;
   readonly #tables: TableReader;
@@ -57,14 +58,14 @@ class Finder {
   }
 
   memtable(memtable: Memtable): void {
-    const { newest, moment, arena, clears } = memtable;
+    const { newest, moment, arena, rangeTombstones } = memtable;
     const { length } = this.#prefix;
     const isIndexed = this.#cf === "write" && newest.moment === moment;
     const slot = isIndexed ? newest.find(this.#prefix, length) : UNSURE;
     const rest = slot > NONE ? keptRest(arena, slot, length) : undefined;
     if (rest !== undefined && rest >= this.#lowest) this.#met(arena, rest, slot);
     else if (slot !== NONE) this.#descend(memtable);
-    if (clears[this.#cf].size > 0) (this.#trees ??= []).push(clears[this.#cf]);
+    if (rangeTombstones[this.#cf].size > 0) (this.#trees ??= []).push(rangeTombstones[this.#cf]);
   }
 
   /** Tables that may overlap, newest first. */
@@ -117,7 +118,7 @@ class Finder {
         }
       }
     }
-    if (table.clears.length > 0) (this.#lists ??= []).push(table.clears);
+    if (table.rangeTombstones.length > 0) (this.#lists ??= []).push(table.rangeTombstones);
   }
 
   /** Only the first find can be: what newer sources have counts as well. */
@@ -132,8 +133,8 @@ class Finder {
     if (this.#trees !== undefined || this.#lists !== undefined) {
       const key = (this.#prefix + rest) as Key;
       this.isHidden ||=
-        this.#trees?.some((clears) => isCleared(clears, key)) === true ||
-        this.#lists?.some((clears) => isClearedIn(clears, key)) === true;
+        this.#trees?.some((rangeTombstones) => isRangeDeleted(rangeTombstones, key)) === true ||
+        this.#lists?.some((rangeTombstones) => isRangeDeletedIn(rangeTombstones, key)) === true;
     }
     return true;
   }

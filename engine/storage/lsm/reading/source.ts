@@ -2,14 +2,15 @@
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import * as tree from "../../../base/tree.ts";
 import type { Tree } from "../../../base/tree.ts";
-import type { Clear, Entry, EntryCursor } from "../../table/types.ts";
+import type { Entry, EntryCursor } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import type { Bounds } from "../../view.ts";
 import { entryAt } from "../memtable/arena.ts";
 import type { Arena, Slot } from "../memtable/arena.ts";
-import { NO_CLEARS } from "../clears.ts";
+import { NO_RANGE_TOMBSTONES } from "../range-tombstones.ts";
 import { firstFrom, firstReaching } from "../run.ts";
 import type { Run } from "../run.ts";
 import type { TableReader } from "./stack.ts";
@@ -85,14 +86,15 @@ export class RunEntries implements EntryCursor {
     return this.from >= this.to;
   }
 
-  /** The clears of these tables, ascending. */
-  clears(): readonly Clear[] {
-    let clears = NO_CLEARS;
+  /** The range tombstones of these tables, ascending. */
+  rangeTombstones(): readonly KeyRange[] {
+    let rangeTombstones = NO_RANGE_TOMBSTONES;
     for (let i = this.from; i < this.to; i++) {
-      const own = this.run[i]!.clears;
-      if (own.length > 0) clears = clears.length === 0 ? own : [...clears, ...own];
+      const own = this.run[i]!.rangeTombstones;
+      if (own.length > 0)
+        rangeTombstones = rangeTombstones.length === 0 ? own : [...rangeTombstones, ...own];
     }
-    return clears;
+    return rangeTombstones;
   }
 
   get valid(): boolean {

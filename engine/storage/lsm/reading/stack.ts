@@ -1,6 +1,6 @@
 /**
  * All sources at one instant, and looking up one key in them: newest first, until an entry or a
- * clear answers.
+ * range tombstone answers.
  */
 import { fail } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
@@ -12,14 +12,14 @@ import type { ColumnFamily } from "../../types.ts";
 import { filterKeyLength } from "../../table/filter-key.ts";
 import { entryAt } from "../memtable/arena.ts";
 import { NONE } from "../memtable/newest.ts";
-import { isCleared, isClearedIn } from "../clears.ts";
+import { isRangeDeleted, isRangeDeletedIn } from "../range-tombstones.ts";
 import { meets, spans, tableOf } from "../run.ts";
 import type { Memtable, Stack } from "../types.ts";
 import { versionOf } from "../version.ts";
 
 /** Reading tables; what a `TableCache` does. */
 export interface TableReader {
-  /** What the table has at `key`. Clears are not looked at. */
+  /** What the table has at `key`. Range tombstones are not looked at. */
   get(table: TableMeta, key: Key): Entry | undefined;
   /** A cursor over all entries that stands nowhere yet. */
   cursor(table: TableMeta): EntryCursor;
@@ -118,19 +118,19 @@ export function mayMeet(
   return version.levels[cf].some((run) => run.some((table) => meets(table, start, end)));
 }
 
-/** The entry of a memtable; a tombstone where the memtable clears the key. */
+/** The entry of a memtable; a tombstone where the memtable range-deletes the key. */
 function inMemtable(memtable: Memtable, cf: ColumnFamily, key: Key): Entry | undefined {
   const entries = memtable.entries[cf];
   if (entries.size > 0 && mayContain(memtable, cf, key)) {
     const slot = tree.get(entries, key);
     if (slot !== undefined) return entryAt(memtable.arena, slot);
   }
-  return isCleared(memtable.clears[cf], key) ? TOMBSTONE : undefined;
+  return isRangeDeleted(memtable.rangeTombstones[cf], key) ? TOMBSTONE : undefined;
 }
 
 /** False only where the memtable has no entry for `key`. */
 function mayContain(memtable: Memtable, cf: ColumnFamily, key: Key): boolean {
-  if (cf !== "write") return memtable.sieves[cf].mayContain(key);
+  if (cf !== "write") return memtable.bloomFilters[cf].mayContain(key);
   const { newest, moment } = memtable;
   return newest.moment !== moment || newest.find(key, filterKeyLength(cf, key)) !== NONE;
 }
@@ -154,5 +154,5 @@ function inTables(
 function inTable(table: TableMeta, tables: TableReader, key: Key): Entry | undefined {
   const entry = tables.get(table, key);
   if (entry !== undefined) return entry;
-  return isClearedIn(table.clears, key) ? TOMBSTONE : undefined;
+  return isRangeDeletedIn(table.rangeTombstones, key) ? TOMBSTONE : undefined;
 }

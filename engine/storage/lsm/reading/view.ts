@@ -2,8 +2,9 @@
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES, EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
+import type { KeyRange } from "../../../base/range.ts";
 import { afterFilterKey } from "../../table/filter-key.ts";
-import type { Clear, EntryCursor, TableMeta } from "../../table/types.ts";
+import type { EntryCursor, TableMeta } from "../../table/types.ts";
 import { TOMBSTONE } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import {
@@ -13,7 +14,7 @@ import {
   type KvVersion,
   type KvView,
 } from "../../view.ts";
-import { NO_CLEARS, clearsWithin, unite } from "../clears.ts";
+import { NO_RANGE_TOMBSTONES, rangeTombstonesWithin, unite } from "../range-tombstones.ts";
 import { MergeCursor } from "./merge.ts";
 import type { MergeInput } from "./merge.ts";
 import { firstEntry, HIDDEN } from "./point.ts";
@@ -76,7 +77,7 @@ class Sources {
   private readonly bounds: Bounds;
   private readonly tables: TableReader;
   /** Where everything older is gone. */
-  private hidden: readonly Clear[] = NO_CLEARS;
+  private hidden: readonly KeyRange[] = NO_RANGE_TOMBSTONES;
 
   constructor(cf: ColumnFamily, bounds: Bounds, tables: TableReader) {
     this.cf = cf;
@@ -87,8 +88,8 @@ class Sources {
   addMemtable(memtable: Memtable): void {
     const { cf } = this;
     const isEmpty = memtable.entries[cf].size === 0;
-    const clears = clearsWithin(memtable.clears[cf], this.bounds);
-    this.add(isEmpty ? undefined : new MemtableEntries(memtable, cf), clears);
+    const rangeTombstones = rangeTombstonesWithin(memtable.rangeTombstones[cf], this.bounds);
+    this.add(isEmpty ? undefined : new MemtableEntries(memtable, cf), rangeTombstones);
   }
 
   /** Tables that may overlap, newest first. */
@@ -98,12 +99,12 @@ class Sources {
 
   addRun(run: readonly TableMeta[]): void {
     const entries = new RunEntries(run, this.tables, this.bounds);
-    if (!entries.isEmpty) this.add(entries, entries.clears());
+    if (!entries.isEmpty) this.add(entries, entries.rangeTombstones());
   }
 
-  private add(cursor: EntryCursor | undefined, clears: readonly Clear[]): void {
+  private add(cursor: EntryCursor | undefined, rangeTombstones: readonly KeyRange[]): void {
     if (cursor !== undefined) this.inputs.push({ cursor, hidden: this.hidden });
-    this.hidden = unite(this.hidden, clears);
+    this.hidden = unite(this.hidden, rangeTombstones);
   }
 }
 

@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import * as tree from "../../engine/base/tree.ts";
-import { treePortions, type TreePortion } from "../../engine/base/tree-portions.ts";
+import { estimateCounts, type CountEstimate } from "../../engine/base/tree-estimates.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("tree portions");
@@ -24,8 +24,8 @@ const TREES = ORDERS.map((order) => {
   return edit.done();
 });
 
-const total = (portions: readonly TreePortion[]): number =>
-  portions.reduce((sum, { count }) => sum + count, 0);
+const total = (estimates: readonly CountEstimate[]): number =>
+  estimates.reduce((sum, { count }) => sum + count, 0);
 
 test("portions of a range say about how many entries it has, and where", () => {
   const anyBound = fc.nat(KEYS);
@@ -34,13 +34,13 @@ test("portions of a range say about how many entries it has, and where", () => {
     fc.property(fc.constantFrom(...TREES), anyBound, anyBound, anyMost, (own, a, b, most) => {
       const [from, to] = a < b ? [a, b] : [b, a];
       const end = to === KEYS ? EMPTY_KEY : keyOf(to);
-      const portions = treePortions(own, keyOf(from), end, most);
-      const error = Math.abs(total(portions) - (to - from));
-      assert.ok(error <= 64 + 0.2 * (to - from), `${total(portions)} for ${to - from}`);
-      for (const [i, { key, count }] of portions.entries()) {
-        assert.ok(count <= most, `a portion of ${count}`);
+      const estimates = estimateCounts(own, keyOf(from), end, most);
+      const error = Math.abs(total(estimates) - (to - from));
+      assert.ok(error <= 64 + 0.2 * (to - from), `${total(estimates)} for ${to - from}`);
+      for (const [i, { key, count }] of estimates.entries()) {
+        assert.ok(count <= most, `a estimate of ${count}`);
         assert.ok(key >= keyOf(from) && (end === EMPTY_KEY || key < end));
-        assert.ok(i === 0 || key > portions[i - 1]!.key, "portions ascend");
+        assert.ok(i === 0 || key > estimates[i - 1]!.key, "portions ascend");
       }
     }),
     { includeErrorInReport: true, numRuns: 300 },
@@ -49,10 +49,10 @@ test("portions of a range say about how many entries it has, and where", () => {
 
 test("a small tree is known exactly, and an empty one has no portions", () => {
   const edit = tree.edit(tree.empty<number>());
-  assert.equal(treePortions(edit.done(), EMPTY_KEY, EMPTY_KEY, 1), []);
+  assert.equal(estimateCounts(edit.done(), EMPTY_KEY, EMPTY_KEY, 1), []);
   const small = tree.edit(tree.empty<number>());
   for (let i = 0; i < 5; i++) small.set(keyOf(i), i);
-  assert.equal(treePortions(small.done(), keyOf(1), keyOf(4), 2), [
+  assert.equal(estimateCounts(small.done(), keyOf(1), keyOf(4), 2), [
     { key: keyOf(1), count: 2 },
     { key: keyOf(3), count: 1 },
   ]);

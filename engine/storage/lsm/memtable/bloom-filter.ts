@@ -1,10 +1,9 @@
 /**
- * Says of most keys that a memtable lacks that it lacks them, at the price of one line of the
- * processor's cache. A descent through the tree touches a dozen of them, for its nodes and keys lie
- * anywhere; it would be in vain for every key that has reached the tables.
+ * Bloom filter over the memtable's keys. A lookup touches one cache line, where a descent through
+ * the tree touches about a dozen.
  *
- * Shared by all memtables that come of one another, as their arena is: bits are only ever set. So
- * an older one hears "maybe" of a key that came later, and none hears "no" of a key that it has.
+ * All versions of a memtable share one filter, as they share the arena. Bits are only ever set, so
+ * an older version may see a false positive but never a false negative.
  */
 import type { Key } from "../../../base/bytes.ts";
 import { KeyHash, LINE_BYTES, filterAdd, lineHas, lineOf } from "../../table/filter.ts";
@@ -13,18 +12,20 @@ const BITS_PER_KEY = 12;
 const PROBES = 6;
 const FIRST_KEYS = 32;
 
-/** About what a key takes: its hash, and its bits where the sieve has just been doubled. */
-export const SIEVE_BYTES = 12;
+/** Approximate memory per key: its hash, and its bits just after the filter has doubled. */
+export const BLOOM_FILTER_BYTES = 12;
 
-export class Sieve {
+export class BloomFilter {
   private readonly hash: KeyHash = new KeyHash();
-  /** Of every key, two halves each: a sieve that has become too small is made anew of these. */
+  /**
+   * Of every key, two halves each: a Bloom filter that has become too small is made anew of these.
+   */
   private hashes: Int32Array = new Int32Array(2 * FIRST_KEYS);
   private count = 0;
   private lines = linesFor(FIRST_KEYS);
   private filter: Uint8Array = new Uint8Array(LINE_BYTES * linesFor(FIRST_KEYS));
 
-  /** From now on the key may be there. Costs memory also for one that is known already. */
+  /** Adding a key twice costs memory twice. */
   add(key: Key): void {
     const { hash } = this;
     if (2 * this.count === this.hashes.length) this.grow();

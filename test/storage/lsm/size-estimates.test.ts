@@ -1,20 +1,21 @@
 import * as assert from "uvu/assert";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import { emptyMemtable } from "../../../engine/storage/lsm/memtable/memtable.ts";
-import { portionsOf, type Portion } from "../../../engine/storage/lsm/portions.ts";
+import { estimateSizes, type SizeEstimate } from "../../../engine/storage/lsm/size-estimates.ts";
 import type { Stack } from "../../../engine/storage/lsm/types.ts";
 import { versionOf } from "../../../engine/storage/lsm/version.ts";
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
-import type { Clear, TableMeta } from "../../../engine/storage/table/types.ts";
+import type { TableMeta } from "../../../engine/storage/table/types.ts";
 import { suite } from "../../harness.ts";
 import { build, MemoryDisk } from "../table/tables.ts";
 
-const test = suite("portions of a range");
+const test = suite("size estimates of a range");
 
 const keyOf = (n: number): Key => `k${String(n).padStart(4, "0")}` as Key;
-const ALL: Clear = { start: EMPTY_KEY, end: EMPTY_KEY };
+const ALL: KeyRange = { start: EMPTY_KEY, end: EMPTY_KEY };
 const VALUE = new Uint8Array(100).fill(7);
 
 /** Tables of `default` in levels 0 and 1, and a memtable above them, all over the same keys. */
@@ -27,7 +28,7 @@ function layered(): { readonly stack: Stack; readonly tables: TableCache } {
         keyOf(from + i * step),
         VALUE,
       ]),
-      clears: [],
+      rangeTombstones: [],
     });
   const version = versionOf({
     default: [[table(4, 0, 1000, 10)], [table(1, 0, 400, 1), table(2, 400, 1000, 1)]],
@@ -40,29 +41,29 @@ function layered(): { readonly stack: Stack; readonly tables: TableCache } {
   return { stack: { memtable: workspace.done(), layers: [], version }, tables };
 }
 
-const bytesOf = (portions: readonly Portion[]): number =>
-  portions.reduce((sum, { bytes }) => sum + bytes, 0);
+const bytesOf = (estimates: readonly SizeEstimate[]): number =>
+  estimates.reduce((sum, { bytes }) => sum + bytes, 0);
 
 test("adjacent ranges have together what both have as one", () => {
   const { stack, tables } = layered();
-  const whole = bytesOf(portionsOf(stack, tables, ALL, Number.POSITIVE_INFINITY));
+  const whole = bytesOf(estimateSizes(stack, tables, ALL, Number.POSITIVE_INFINITY));
   // 1,300 values of about 110 bytes, with their keys.
   assert.ok(whole > 130_000 && whole < 180_000, `${whole} bytes`);
   const bounds = [EMPTY_KEY, keyOf(3), keyOf(4), keyOf(250), keyOf(700), EMPTY_KEY];
   let sum = 0;
   for (const [i, start] of bounds.slice(0, -1).entries()) {
     const range = { start, end: bounds[i + 1]! };
-    sum += bytesOf(portionsOf(stack, tables, range, Number.POSITIVE_INFINITY));
+    sum += bytesOf(estimateSizes(stack, tables, range, Number.POSITIVE_INFINITY));
   }
   assert.ok(Math.abs(sum - whole) < whole / 20, `${sum} for ${whole}`);
 });
 
-test("portions are as small as is wanted, and say where they begin", () => {
+test("size estimates are as small as is wanted, and say where they begin", () => {
   const { stack, tables } = layered();
-  const portions = portionsOf(stack, tables, { start: keyOf(100), end: keyOf(600) }, 2000);
-  for (const { bytes } of portions) assert.ok(bytes <= 2000, `a portion of ${bytes} bytes`);
-  const half = portions.filter(({ start }) => start < keyOf(350));
-  const share = bytesOf(half) / bytesOf(portions);
+  const estimates = estimateSizes(stack, tables, { start: keyOf(100), end: keyOf(600) }, 2000);
+  for (const { bytes } of estimates) assert.ok(bytes <= 2000, `a estimate of ${bytes} bytes`);
+  const half = estimates.filter(({ start }) => start < keyOf(350));
+  const share = bytesOf(half) / bytesOf(estimates);
   assert.ok(share > 0.45 && share < 0.55, `${share} of the data lies in one half`);
 });
 
@@ -77,17 +78,17 @@ test("what is cleared whole by something newer does not count", () => {
   });
   const cleared = { ...stack, memtable: workspace.done() };
   const within = { start: keyOf(120), end: keyOf(180) };
-  assert.equal(portionsOf(cleared, tables, within, 1000), []);
-  assert.ok(portionsOf(cleared, tables, { ...within, end: keyOf(300) }, 1000).length > 0);
+  assert.equal(estimateSizes(cleared, tables, within, 1000), []);
+  assert.ok(estimateSizes(cleared, tables, { ...within, end: keyOf(300) }, 1000).length > 0);
 });
 
 test("a damaged table is left out, and its damage noted", () => {
   const { stack, tables } = layered();
   (tables.disk as MemoryDisk).isBroken = true;
   const range = { start: keyOf(10), end: keyOf(20) };
-  const portions = portionsOf(stack, tables, range, Number.POSITIVE_INFINITY);
+  const estimates = estimateSizes(stack, tables, range, Number.POSITIVE_INFINITY);
   assert.is(
-    portions.reduce((sum, { entries }) => sum + entries, 0),
+    estimates.reduce((sum, { entries }) => sum + entries, 0),
     2,
     "the memtable is known still",
   );

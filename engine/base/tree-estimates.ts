@@ -9,25 +9,25 @@ import type { Node } from "./tree-node.ts";
 import type { Tree } from "./tree.ts";
 
 /** About `count` entries from `key` on, which is one of them or was. */
-export interface TreePortion {
+export interface CountEstimate {
   readonly key: Key;
   readonly count: number;
 }
 
 /**
- * The entries of [start, end) (an empty end is no bound) in ascending portions of about `most` at
- * most.
+ * The entries of [start, end) (an empty end is no bound) in ascending size estimates of about
+ * `most` at most.
  */
-export function treePortions<V>(
+export function estimateCounts<V>(
   tree: Tree<V>,
   start: Key,
   end: Key,
   most: number,
-): readonly TreePortion[] {
-  const portions: TreePortion[] = [];
+): readonly CountEstimate[] {
+  const estimates: CountEstimate[] = [];
   const upper = end === EMPTY_KEY ? undefined : end;
-  if (tree.size > 0) divide(tree.root, tree.size, EMPTY_KEY, start, upper, most, portions);
-  return portions;
+  if (tree.size > 0) divide(tree.root, tree.size, EMPTY_KEY, start, upper, most, estimates);
+  return estimates;
 }
 
 /**
@@ -41,18 +41,18 @@ function divide<V>(
   start: Key | undefined,
   end: Key | undefined,
   most: number,
-  portions: TreePortion[],
+  estimates: CountEstimate[],
 ): void {
   if (node.isLeaf) {
     const to = end === undefined ? countOf(node) : lowerBound(node, end);
     const step = Math.max(1, Math.floor(most));
     for (let at = start === undefined ? 0 : lowerBound(node, start); at < to; at += step) {
-      portions.push({ key: keyAt(node, at), count: Math.min(step, to - at) });
+      estimates.push({ key: keyAt(node, at), count: Math.min(step, to - at) });
     }
     return;
   }
   if (start === undefined && end === undefined && count <= most) {
-    portions.push({ key: first, count });
+    estimates.push({ key: first, count });
     return;
   }
   const from = start === undefined ? 0 : childIndex(node, start);
@@ -69,7 +69,7 @@ function divide<V>(
       i === from ? start : undefined,
       i === to ? end : undefined,
       most,
-      portions,
+      estimates,
     );
   }
 }

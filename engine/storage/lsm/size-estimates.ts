@@ -1,22 +1,23 @@
 /**
- * How much data lies where, as far as memtables and tables say it of themselves: no entry is read,
- * and of a table at most its index. An estimate: what was overwritten counts until it is compacted.
+ * Size estimates of key ranges, from memtable statistics and table indexes. No entry is read.
+ * Overwritten entries count until they are compacted.
  */
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
-import { treePortions } from "../../base/tree-portions.ts";
+import type { KeyRange } from "../../base/range.ts";
+import { estimateCounts } from "../../base/tree-estimates.ts";
 import type { TableCache } from "../table/cache.ts";
-import type { Clear, TableMeta } from "../table/types.ts";
+import type { TableMeta } from "../table/types.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { ColumnFamily } from "../types.ts";
-import { clearsWithin, coverAll } from "./clears.ts";
+import { rangeTombstonesWithin, coverAll } from "./range-tombstones.ts";
 import { firstFrom, firstReaching, meets } from "./run.ts";
 import type { Run } from "./run.ts";
 import type { Memtable, Stack } from "./types.ts";
 import { endOf, liesWithin } from "./version.ts";
 
-/** Entries of one source that lie side by side, all in [start, end); an empty end is no bound. */
-export interface Portion {
+/** The size of adjacent entries of one source, all in [start, end); an empty end is no bound. */
+export interface SizeEstimate {
   readonly cf: ColumnFamily;
   /** A key, or only the beginning of one. */
   readonly start: Key;
@@ -30,34 +31,35 @@ export interface Portion {
 const MEMORY_BYTES = 100;
 
 /**
- * What lies in `range`, in portions of about `grain` bytes at most. Adjacent ranges have together
- * what both have as one. Tables that reach out of the range, or are larger than `grain`, are
- * opened; what is damaged there is noted in `tables`, and left out.
+ * What lies in `range`, in size estimates of about `grain` bytes at most. Adjacent ranges have
+ * together what both have as one. Tables that reach out of the range, or are larger than `grain`,
+ * are opened; what is damaged there is noted in `tables`, and left out.
  */
-export function portionsOf(
+export function estimateSizes(
   stack: Stack,
   tables: TableCache,
-  range: Clear,
+  range: KeyRange,
   grain: number,
-): readonly Portion[] {
+): readonly SizeEstimate[] {
   return COLUMN_FAMILIES.flatMap((cf) => {
-    const portions: Portion[] = [];
+    const estimates: SizeEstimate[] = [];
     for (const source of sourcesOf(stack, cf, range)) {
       if ("arena" in source) {
-        portions.push(...ofMemtable(source, cf, range, grain));
+        estimates.push(...ofMemtable(source, cf, range, grain));
         const { start: lower, end: upper } = range;
-        if (coverAll(clearsWithin(source.clears[cf], { lower, upper }), range)) break;
+        if (coverAll(rangeTombstonesWithin(source.rangeTombstones[cf], { lower, upper }), range))
+          break;
       } else {
-        portions.push(...source.flatMap((table) => ofTable(table, tables, range, grain)));
-        if (source.some(({ clears }) => coverAll(clears, range))) break;
+        estimates.push(...source.flatMap((table) => ofTable(table, tables, range, grain)));
+        if (source.some(({ rangeTombstones }) => coverAll(rangeTombstones, range))) break;
       }
     }
-    return portions;
+    return estimates;
   });
 }
 
 /** Whether entries of the family may lie in `range`. Reads no table. */
-export const mayHaveAny = (stack: Stack, cf: ColumnFamily, range: Clear): boolean =>
+export const mayHaveAny = (stack: Stack, cf: ColumnFamily, range: KeyRange): boolean =>
   [...sourcesOf(stack, cf, range)].some((source) =>
     "arena" in source
       ? ofMemtable(source, cf, range, Number.POSITIVE_INFINITY).length > 0
@@ -68,7 +70,7 @@ export const mayHaveAny = (stack: Stack, cf: ColumnFamily, range: Clear): boolea
 function* sourcesOf(
   { memtable, layers, version }: Stack,
   cf: ColumnFamily,
-  { start, end }: Clear,
+  { start, end }: KeyRange,
 ): IterableIterator<Memtable | Run> {
   yield memtable;
   for (const layer of layers) {
@@ -88,12 +90,12 @@ function* sourcesOf(
 function ofMemtable(
   { entries, bytes }: Memtable,
   cf: ColumnFamily,
-  { start, end }: Clear,
+  { start, end }: KeyRange,
   grain: number,
-): readonly Portion[] {
+): readonly SizeEstimate[] {
   const all = entries.default.size + entries.lock.size + entries.write.size;
   const each = Math.max(1, bytes / all - MEMORY_BYTES);
-  return treePortions(entries[cf], start, end, grain / each).map(({ key, count }, i, found) => ({
+  return estimateCounts(entries[cf], start, end, grain / each).map(({ key, count }, i, found) => ({
     cf,
     start: key,
     end: found[i + 1]?.key ?? end,
@@ -105,9 +107,9 @@ function ofMemtable(
 function ofTable(
   table: TableMeta,
   tables: TableCache,
-  range: Clear,
+  range: KeyRange,
   grain: number,
-): readonly Portion[] {
+): readonly SizeEstimate[] {
   const { cf, size, entries, smallest } = table;
   const isWhole = liesWithin(table, range);
   if (isWhole && size <= grain)
@@ -119,12 +121,12 @@ function ofTable(
   const to = isWhole || range.end === EMPTY_KEY ? index.count : Math.max(0, index.find(range.end));
   const { offsets } = index;
   const each = size / offsets[index.count]!;
-  const portions: Portion[] = [];
+  const estimates: SizeEstimate[] = [];
   for (let at = from, next = at; at < to; at = next) {
     do next += 1;
     while (next < to && (offsets[next + 1]! - offsets[at]!) * each <= grain);
     const share = (offsets[next]! - offsets[at]!) * each;
-    portions.push({
+    estimates.push({
       cf,
       start: index.start(at)!,
       end: index.start(next) ?? endOf(table),
@@ -132,5 +134,5 @@ function ofTable(
       entries: (entries * share) / size,
     });
   }
-  return portions;
+  return estimates;
 }

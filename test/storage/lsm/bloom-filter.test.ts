@@ -1,42 +1,42 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { Key } from "../../../engine/base/bytes.ts";
-import { Sieve } from "../../../engine/storage/lsm/memtable/sieve.ts";
+import { BloomFilter } from "../../../engine/storage/lsm/memtable/bloom-filter.ts";
 import { emptyMemtable, MemtableEdit } from "../../../engine/storage/lsm/memtable/memtable.ts";
 import { lookUp, NO_TABLES } from "../../../engine/storage/lsm/reading/stack.ts";
 import { versionOf } from "../../../engine/storage/lsm/version.ts";
 import { suite } from "../../harness.ts";
 
-const test = suite("sieve of a memtable");
+const test = suite("Bloom filter of a memtable");
 
 const NOTHING_OLDER = { layers: [], version: versionOf({}) };
 const anyKey = fc.string({ unit: "binary-ascii", maxLength: 20 }).map((text) => text as Key);
 const numbered = (prefix: string, count: number): Key[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}` as Key);
 
-test("a sieve lets every key pass that was added, however often it has grown", () => {
+test("a Bloom filter lets every key pass that was added, however often it has grown", () => {
   fc.assert(
     fc.property(fc.array(anyKey, { maxLength: 400 }), (keys) => {
-      const sieve = new Sieve();
+      const bloomFilter = new BloomFilter();
       for (const [i, key] of keys.entries()) {
-        sieve.add(key);
-        assert.ok(keys.slice(0, i + 1).every((known) => sieve.mayContain(known)));
+        bloomFilter.add(key);
+        assert.ok(keys.slice(0, i + 1).every((known) => bloomFilter.mayContain(known)));
       }
     }),
     { includeErrorInReport: true, numRuns: 20 },
   );
 });
 
-test("a sieve keeps out all but one in fifty of the keys that were never added", () => {
+test("a Bloom filter keeps out all but one in fifty of the keys that were never added", () => {
   for (const count of [1, 32, 33, 1000, 20_000]) {
-    const sieve = new Sieve();
-    for (const key of numbered("here/", count)) sieve.add(key);
-    const passed = numbered("elsewhere/", 10_000).filter((key) => sieve.mayContain(key));
-    assert.ok(passed.length <= 200, `${passed.length} of 10000 pass the sieve of ${count}`);
+    const bloomFilter = new BloomFilter();
+    for (const key of numbered("here/", count)) bloomFilter.add(key);
+    const passed = numbered("elsewhere/", 10_000).filter((key) => bloomFilter.mayContain(key));
+    assert.ok(passed.length <= 200, `${passed.length} of 10000 pass the bloomFilter of ${count}`);
   }
 });
 
-test("an older memtable finds its keys behind the sieve that younger ones have filled", () => {
+test("an older memtable finds its keys behind the Bloom filter that younger ones have filled", () => {
   const first = new MemtableEdit(emptyMemtable(), NOTHING_OLDER);
   const old = numbered("old/", 20);
   for (const key of old) first.put("write", key, new Uint8Array([1]));
