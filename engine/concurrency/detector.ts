@@ -48,7 +48,7 @@ export type Finding =
   /** Tell `wait.store` that the wait never ends. */
   | { readonly type: "deadlock"; readonly wait: Wait; readonly chain: readonly Wait[] };
 
-export interface Heard {
+export interface DetectorStep {
   readonly detector: Detector;
   readonly findings: readonly Finding[];
 }
@@ -65,12 +65,12 @@ export const isIdle = ({ graph, suspicions }: Detector): boolean =>
   graph.size === 0 && suspicions.length === 0;
 
 /** These wait, which holds for `ttlMs` from now on unless it is told again or taken back. */
-export function hear(
+export function addWaits(
   detector: Detector,
   waits: readonly Wait[],
   nowMs: number,
   ttlMs: number,
-): Heard {
+): DetectorStep {
   let { graph, suspicions, round } = detector;
   const findings: Finding[] = [];
   for (const wait of waits) {
@@ -120,14 +120,14 @@ export function confirm(
   lasting: readonly Ticket[],
   nowMs: number,
   ttlMs: number,
-): Heard {
+): DetectorStep {
   const suspicion = detector.suspicions.find((other) => other.round === round);
   if (suspicion === undefined) return { detector, findings: [] };
   const asked = suspicion.open.filter((wait) => wait.store === store);
   const ended = asked.filter(({ number }) => !lasting.includes(number));
   if (ended.length > 0) {
     // That was no circle; there may be another.
-    return hear(forget(detector, [...ended, suspicion.wait]), [suspicion.wait], nowMs, ttlMs);
+    return addWaits(forget(detector, [...ended, suspicion.wait]), [suspicion.wait], nowMs, ttlMs);
   }
   const open = suspicion.open.filter((wait) => wait.store !== store);
   const others = detector.suspicions.filter((other) => other !== suspicion);
@@ -141,7 +141,7 @@ export function confirm(
 }
 
 /** Drops what has faded. */
-export function fade(detector: Detector, nowMs: number): Detector {
+export function expireWaits(detector: Detector, nowMs: number): Detector {
   if (isIdle(detector)) return detector;
   return {
     graph: expire(detector.graph, nowMs),

@@ -46,7 +46,7 @@ import {
   type MvccWriteMethod,
   REFUSE,
 } from "./command/refuse.ts";
-import { fatesOf, partOfResolveLock, resolveLock } from "./command/resolve-lock.ts";
+import { txnStatusesOf, partOfResolveLock, resolveLock } from "./command/resolve-lock.ts";
 import { batchRollback, cleanup, keysOfCleanup, keysOfRollback } from "./command/rollback.ts";
 import { rangeOfScan, scanData, scanLock } from "./command/scan.ts";
 import type { Evaluation } from "./evaluation.ts";
@@ -152,7 +152,7 @@ export function maxTsOf(call: MvccCall): Timestamp {
     case "KvBatchRollback":
       return greatest([call.request.startVersion]);
     case "KvResolveLock": {
-      const rolledBack = [...fatesOf(call.request)].filter(([, commitTs]) => commitTs === 0n);
+      const rolledBack = [...txnStatusesOf(call.request)].filter(([, commitTs]) => commitTs === 0n);
       return greatest(rolledBack.map(([startTs]) => startTs));
     }
     case "KvPrepareFlashbackToVersion":

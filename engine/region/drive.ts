@@ -13,7 +13,7 @@ import { dropReads, noteReadIndex, serveReads } from "./reads.ts";
 import { type Replica, regionId, withRaft } from "./replica.ts";
 import { install } from "./snapshot/restore.ts";
 import { startSending } from "./snapshot/send.ts";
-import { noteNews, type Turn } from "./turn.ts";
+import { markChanged, type Turn } from "./turn.ts";
 
 /**
  * Steps the group with `input` and with everything that follows from it at once. `proposals` are
@@ -116,7 +116,7 @@ function persist(
 }
 
 function noteStatus(turn: Turn, replica: Replica, role: string, term: Term): void {
-  noteNews(turn, regionId(replica));
+  markChanged(turn, regionId(replica));
   turn.effects.push({
     type: "log",
     level: "info",

@@ -14,7 +14,7 @@ import { epochOf } from "./descriptor.ts";
 import { flashbackInProgress, type RegionError } from "./errors.ts";
 import type { Outcome } from "./propose.ts";
 import { type Replica, regionId, withReplica } from "./replica.ts";
-import { noteNews, type Turn } from "./turn.ts";
+import { markChanged, type Turn } from "./turn.ts";
 
 export function applyFlashback(
   turn: Turn,
@@ -36,7 +36,7 @@ export function applyFlashback(
     }),
   });
   turn.replicas.put(changed);
-  noteNews(turn, regionId(changed));
+  markChanged(turn, regionId(changed));
   return { replica: changed, outcome: { type: "write" } };
 }
 

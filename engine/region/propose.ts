@@ -215,7 +215,7 @@ export function settle(
 function answer(turn: Turn, waiting: Pending, outcome: Outcome): void {
   let next = 0;
   for (const part of waiting.parts) {
-    if (outcome.type === "write") turn.settled.push({ ticket: part.ticket, error: undefined });
+    if (outcome.type === "write") turn.applyResults.push({ ticket: part.ticket, error: undefined });
     else if (outcome.type === "void") fail(turn, part, epochNotMatch(outcome.currentRegions));
     else reply(turn, part.ticket, answerPart(part, outcome, next));
     next += part.commands;
@@ -252,6 +252,6 @@ export function fail(
   error: RegionError,
 ): void {
   const { ticket, method } = part;
-  if (isMvccWrite(method)) turn.settled.push({ ticket, error });
+  if (isMvccWrite(method)) turn.applyResults.push({ ticket, error });
   else reply(turn, ticket, regionErrorReply(method, error));
 }

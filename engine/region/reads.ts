@@ -35,7 +35,7 @@ import { reply, type Turn } from "./turn.ts";
  */
 export function answerNow(turn: Turn, replica: Replica, { ticket, call }: ReadCall): void {
   if (isWrite(call)) {
-    turn.confirmed.push(ticket);
+    turn.readyWrites.push(ticket);
     return;
   }
   if (call.method === "RawChecksum" || call.method === "MvccGetByStartTs") {
@@ -162,7 +162,7 @@ function refuseWhere(
 
 export function refuseReads(turn: Turn, waiting: WaitingReads, error: RegionError): void {
   for (const { ticket, call } of waiting.calls) {
-    if (isMvccWrite(call.method)) turn.settled.push({ ticket, error });
+    if (isMvccWrite(call.method)) turn.applyResults.push({ ticket, error });
     else reply(turn, ticket, regionErrorReply(call.method, error));
   }
 }

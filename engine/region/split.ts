@@ -17,7 +17,7 @@ import type { Outcome } from "./propose.ts";
 import { raftConfig } from "./raft-config.ts";
 import { logCommit } from "./records.ts";
 import { newReplica, type Replica, regionId, withReplica } from "./replica.ts";
-import { noteNews, type Turn } from "./turn.ts";
+import { markChanged, type Turn } from "./turn.ts";
 
 /**
  * A region that was not grown from index 1 begins behind this one (TiKV's initial log position).
@@ -61,7 +61,7 @@ export function applySplit(
   // The new regions' logs rest on this entry, so it has to be known committed wherever they are.
   logCommit(turn, changed);
   for (const region of regions) grow(turn, changed, region);
-  noteNews(turn, regionId(changed));
+  markChanged(turn, regionId(changed));
   return { replica: changed, outcome: { type: "split", regions: [...regions, derived] } };
 }
 
@@ -103,7 +103,7 @@ function grow(turn: Turn, parent: Replica, region: Region): void {
     }),
   );
   turn.replicas.awake(id);
-  noteNews(turn, id);
+  markChanged(turn, id);
   turn.started.push({ region: id, campaign: isLeader(parent.raft) });
 }
 

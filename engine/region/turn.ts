@@ -49,7 +49,7 @@ export interface Turn {
   readonly tree: TreePort;
   readonly replicas: Registry;
   /** Out: regions of which the placement driver should hear at once; most steps have no news. */
-  news: Set<RegionId> | undefined;
+  changedRegions: Set<RegionId> | undefined;
   /** Out: whether something waits for what is applied now to be flushed. */
   wantsFreeze: boolean;
   /** Out: what reading has met; every replica it concerns is taken out of service. */
@@ -58,17 +58,17 @@ export interface Turn {
    * Out: transactional writes that may be evaluated now, as the data hold all that was committed
    * when they asked.
    */
-  readonly confirmed: Ticket[];
+  readonly readyWrites: Ticket[];
   /** Out: reads that may begin now, but are too long for one step. */
   readonly fullScans: FullScanCall[];
   /** Out: what became of transactional writes. */
-  readonly settled: Settled[];
+  readonly applyResults: ApplyResult[];
   /** Out: replicas that a split has made, to be started at the end of the step. */
   readonly started: { readonly region: RegionId; readonly campaign: boolean }[];
 }
 
 /** The fate of a transactional write: applied, or (`error`) not done. */
-export interface Settled {
+export interface ApplyResult {
   readonly ticket: Ticket;
   readonly error: RegionError | undefined;
 }
@@ -104,9 +104,9 @@ export interface Persisting {
 }
 
 /** The placement driver should hear of `region` at once. */
-export function noteNews(turn: Turn, region: RegionId): void {
-  turn.news ??= new Set();
-  turn.news.add(region);
+export function markChanged(turn: Turn, region: RegionId): void {
+  turn.changedRegions ??= new Set();
+  turn.changedRegions.add(region);
 }
 
 export function reply(turn: Turn, ticket: Ticket, answer: TikvReply): void {

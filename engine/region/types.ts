@@ -7,7 +7,7 @@ import type { LogEffect } from "../base/log.ts";
 import type { TikvReply } from "../protocol/services.ts";
 import type { SharedConfig } from "../raft/config.ts";
 import type { RaftMessage } from "../raft/types.ts";
-import type { Settled } from "../concurrency/resolved.ts";
+import type { ResolvedTs } from "../concurrency/resolved-ts.ts";
 import type { DetectorMessage } from "../concurrency/messages.ts";
 import type { RawMode } from "../raw/command.ts";
 
@@ -23,7 +23,7 @@ export type StoreMessage =
   | { readonly type: "detector"; readonly message: DetectorMessage };
 
 /** A replica of the region at this version may be read at `ts` once it has applied `index`. */
-export interface SafeTimestamp extends Settled {
+export interface SafeTimestamp extends ResolvedTs {
   readonly region: RegionId;
 }
 

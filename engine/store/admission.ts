@@ -38,7 +38,7 @@ export function admit(
   byLeader: boolean,
 ): Replica | undefined {
   const { identity } = turn;
-  if (identity === undefined || !turn.opened) {
+  if (identity === undefined || !turn.disk.opened) {
     refuse(turn, ticket, UNAVAILABLE, "the store is starting");
     return undefined;
   }
@@ -58,22 +58,22 @@ export function admit(
   }
   const replica = turn.replicas.get(context.regionId as RegionId);
   const closed = replica === undefined ? undefined : closedFor(replica, call);
-  const error = misdirected(turn, replica, context, byLeader) ?? closed;
+  const error = checkContext(turn, replica, context, byLeader) ?? closed;
   if (error === undefined) return replica;
   answerError(turn, ticket, call, error);
   return undefined;
 }
 
 /** Why `replica` can't serve a call with this context, if it can't. */
-export function misdirected(
+export function checkContext(
   turn: StoreTurn,
   replica: Replica | undefined,
   context: Context,
   byLeader: boolean,
 ): RegionError | undefined {
-  const asked = context.peer?.storeId ?? 0;
-  if (asked !== 0 && asked !== turn.store) return storeNotMatch(asked, turn.store);
-  if (turn.trouble !== undefined) return troubled(turn);
+  const requested = context.peer?.storeId ?? 0;
+  if (requested !== 0 && requested !== turn.store) return storeNotMatch(requested, turn.store);
+  if (turn.disk.failure !== undefined) return diskFailureError(turn);
   // Whoever holds it whole may serve it: the client asks the placement driver again.
   if (replica === undefined || replica.damaged !== undefined) {
     return regionNotFound(context.regionId);
@@ -91,10 +91,10 @@ export function misdirected(
 }
 
 /** What the disk's refusal means for clients. */
-export function troubled(turn: StoreTurn): RegionError {
-  return turn.trouble?.reason === "no_space"
-    ? diskFull(turn.store, `no space for ${turn.trouble.file}`)
-    : serverIsBusy(`the disk has failed at ${turn.trouble?.file ?? "start"}`, 1000);
+export function diskFailureError(turn: StoreTurn): RegionError {
+  return turn.disk.failure?.reason === "no_space"
+    ? diskFull(turn.store, `no space for ${turn.disk.failure.file}`)
+    : serverIsBusy(`the disk has failed at ${turn.disk.failure?.file ?? "start"}`, 1000);
 }
 
 function leaderOf(replica: Replica): ReturnType<typeof peerById> {

@@ -8,7 +8,7 @@ import type { StoreTurn } from "./turn.ts";
  * Takes every replica out of service whose data has been found damaged in this step. True where
  * there was one: writes that waited for it are to be answered, and others go on in their place.
  */
-export function settleDamage(turn: StoreTurn): boolean {
+export function quarantineDamaged(turn: StoreTurn): boolean {
   isSound(turn);
   let found = false;
   for (let damage = turn.damage.pop(); damage !== undefined; damage = turn.damage.pop()) {

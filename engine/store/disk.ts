@@ -17,12 +17,12 @@ import { type StoreTurn, takeTicket } from "./turn.ts";
 import type { StoreInput } from "./types.ts";
 
 /** What the disk and the jobs say. */
-export type DiskNews = Extract<
+export type Completion = Extract<
   StoreInput,
   { readonly type: "written" | "write_failed" | "job_done" | "job_failed" }
 >;
 
-export function isDiskNews(input: StoreInput): input is DiskNews {
+export function isCompletion(input: StoreInput): input is Completion {
   // Inputs have many shapes: their type is looked up once.
   const { type } = input;
   return (
@@ -43,10 +43,10 @@ export function stepDisk(turn: StoreTurn, input: StorageInput): void {
         turn.effects.push(effect);
         break;
       case "removed":
-        turn.removed.push(effect.number);
+        turn.staged.removedTables.push(effect.number);
         break;
       default:
-        turn.heard.push(effect);
+        turn.disk.events = [...turn.disk.events, effect];
     }
   }
 }
@@ -65,8 +65,8 @@ export function logRecords(turn: StoreTurn): Ticket | undefined {
   const ticket = takeTicket(turn);
   const records: readonly LogRecord[] = turn.records.splice(0);
   const persisting: readonly Persisting[] = turn.persisting.splice(0);
-  turn.loggedBytes += bytesOf(records);
-  turn.durability = [...turn.durability, { ticket, persisting }];
+  turn.disk.loggedBytes += bytesOf(records);
+  turn.disk.unsynced = [...turn.disk.unsynced, { ticket, persisting }];
   stepDisk(turn, { type: "log", ticket, records });
   return ticket;
 }
@@ -92,7 +92,7 @@ export function handBack(turn: StoreTurn): void {
 
 /** Freezes what is applied. The memtable has been handed back, and what was logged with it. */
 export function freeze(turn: StoreTurn): void {
-  turn.loggedBytes = 0;
+  turn.disk.loggedBytes = 0;
   stepDisk(turn, { type: "freeze", applyStates: applyStatesOf(turn) });
 }
 
@@ -115,7 +115,7 @@ export class TurnTree implements TreePort {
   files(region: RegionId, operations: readonly DiskOperation[]): Ticket {
     const turn = this.turn!;
     const ticket = takeTicket(turn);
-    turn.fileWrites = [...turn.fileWrites, { ticket, region }];
+    turn.disk.fileWrites = [...turn.disk.fileWrites, { ticket, region }];
     stepDisk(turn, { type: "files", ticket, operations });
     return ticket;
   }

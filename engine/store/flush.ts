@@ -12,7 +12,7 @@ import { type Replica, regionId, withReplica } from "../region/replica.ts";
 import { applyStateOf } from "../region/snapshot/restore.ts";
 import type { ApplyState } from "../storage/lsm/types.ts";
 import { stackOf } from "../storage/state.ts";
-import { isTight } from "./line.ts";
+import { isMemoryLow } from "./flow-control.ts";
 import type { StoreTurn } from "./turn.ts";
 
 /**
@@ -47,7 +47,9 @@ export function isFreezeDue(turn: StoreTurn): boolean {
   const { config } = turn.before;
   const { memtable, layers } = stackOf(turn.storage);
   if (memtable.bytes >= config.memtableBytes) return true;
-  return layers.length === 0 && (turn.wantsFreeze || turn.loggedBytes >= config.freezeLogBytes);
+  return (
+    layers.length === 0 && (turn.wantsFreeze || turn.disk.loggedBytes >= config.freezeLogBytes)
+  );
 }
 
 /** These apply states are durable: each group forgets what they hold. */
@@ -90,7 +92,7 @@ function forget(turn: StoreTurn, replica: Replica, index: LogIndex | undefined):
 function forgettable(turn: StoreTurn, replica: Replica, applied: LogIndex): LogIndex | undefined {
   const { raft, flushed, extraction } = replica;
   const isIdle = flushed === applied && replica.applied === applied;
-  const isShort = isTight(turn);
+  const isShort = isMemoryLow(turn);
   const kept = isIdle || isShort ? neededElsewhere(turn, replica) : turn.config.retainedEntries;
   const tail = Math.min(applied, replica.applied) - kept;
   const offered = isShort ? undefined : extraction?.index;

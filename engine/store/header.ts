@@ -4,7 +4,8 @@ import type { StoreTurn } from "./turn.ts";
 
 /** The cluster id is 0 until it is known, as all clients do. */
 export function header(turn: StoreTurn): RequestHeader {
-  const { registration, identity } = turn;
-  const heard = registration.type === "get_store_id" ? registration.cluster : 0n;
-  return RequestHeader.make({ clusterId: identity?.cluster ?? heard });
+  const { identity } = turn;
+  const { registration } = turn.pd;
+  const discovered = registration.type === "get_store_id" ? registration.cluster : 0n;
+  return RequestHeader.make({ clusterId: identity?.cluster ?? discovered });
 }

@@ -18,9 +18,9 @@ import { onAck } from "../region/snapshot/send.ts";
 import type { PeerRemoved, RaftEnvelope, StoreMessage } from "../region/types.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { answerQuestions } from "./scheduler/reads.ts";
-import { onSafeTimestamps } from "./scheduler/resolving.ts";
-import { onDetectorMessage } from "./scheduler/telling.ts";
-import { settleSent } from "./heard.ts";
+import { onSafeTimestamps } from "./scheduler/resolver.ts";
+import { onDetectorMessage } from "./scheduler/deadlock-reporting.ts";
+import { applySendResult } from "./storage-events.ts";
 import type { StoreTurn } from "./turn.ts";
 
 export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage): void {
@@ -45,7 +45,7 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
       turn.replicas.put(onChunk(turn, replica, message, from));
       return;
     case "snapshot_ack":
-      settleSent(turn, onAck(turn, replica, message));
+      applySendResult(turn, onAck(turn, replica, message));
       return;
     case "peer_removed":
       onRemoved(turn, replica, message);
@@ -70,7 +70,7 @@ function onEnvelope(
     tellRemoved(turn, from, replica, envelope);
     return;
   }
-  const acquainted = withAcquaintance(withHearsay(replica, envelope), envelope.from, from);
+  const acquainted = withAcquaintance(withMessageEpoch(replica, envelope), envelope.from, from);
   const { message } = envelope;
   // Raft may take a snapshot only once its data is here; the leader will offer it again.
   if (message.type === "snapshot" && !canRestore(turn, acquainted, message.metadata)) return;
@@ -195,7 +195,7 @@ function create(turn: StoreTurn, from: StoreId, envelope: RaftEnvelope): Replica
  * After a restart a region that was only heard of has lost its epoch; the next message brings it
  * back.
  */
-function withHearsay(replica: Replica, envelope: RaftEnvelope): Replica {
+function withMessageEpoch(replica: Replica, envelope: RaftEnvelope): Replica {
   const { region } = replica;
   if (isInitialized(region) || epochOf(region).confVer > 0) return replica;
   return withReplica(replica, { region: withEpoch(region, envelope) });

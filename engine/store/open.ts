@@ -28,7 +28,7 @@ import { open as openStorage } from "../storage/open.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import type { OpenResult, Recovered, RecoveredGroup, Restored } from "../storage/types.ts";
 import { emptyBucket } from "./throttle.ts";
-import { settleDamage } from "./damage.ts";
+import { quarantineDamaged } from "./damage.ts";
 import { noCollection } from "./gc/state.ts";
 import { noSizes } from "./sizes.ts";
 import type { StoreState } from "./state.ts";
@@ -53,32 +53,33 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     config,
     wire,
     identity: recovered.identity,
-    registration: { type: "find_cluster" },
     storage: opened.state,
-    heard: [],
     replicas: noReplicas(),
+    disk: {
+      opened: opened.effects.some(({ type }) => type === "opened"),
+      failure: undefined,
+      events: [],
+      unsynced: [],
+      fileWrites: [],
+      loggedBytes: 0,
+      freeBytes: tables.disk.free(),
+      retryAt: 0,
+      warnedAt: Number.NEGATIVE_INFINITY,
+      idle: { loggedBytes: 0, since: now.monotonicMs, notified: false },
+    },
+    flow: { queue: [], queuedBytes: 0, bucket: emptyBucket(now.monotonicMs), raftBytes: 0 },
+    pd: {
+      registration: { type: "find_cluster" },
+      calls: [],
+      heartbeatAt: Number.NEGATIVE_INFINITY,
+    },
     transactions: noTransactions(),
     safePoint: undefined,
     collection: noCollection(),
     sizes: noSizes(),
-    nextTicket: Ticket(1),
-    durability: [],
-    fileWrites: [],
-    line: [],
-    lineBytes: 0,
-    bucket: emptyBucket(now.monotonicMs),
     scans: [],
-    raftBytes: 0,
-    freeBytes: tables.disk.free(),
-    retryAt: 0,
-    complainedAt: Number.NEGATIVE_INFINITY,
-    asked: [],
-    loggedBytes: 0,
-    rest: { loggedBytes: 0, since: now.monotonicMs, told: false },
-    opened: opened.effects.some(({ type }) => type === "opened"),
-    heartbeatAt: Number.NEGATIVE_INFINITY,
+    nextTicket: Ticket(1),
     startedSeconds: Math.floor(now.wallMs / 1000),
-    trouble: undefined,
   };
   const repairs = opened.effects.filter((effect) => effect.type === "write");
   const known = readApplyStates(fresh, recovered.applyStates);
@@ -165,7 +166,7 @@ function recoverQuarantine(
     }
   }
   turn.damage.push(...damage);
-  settleDamage(turn);
+  quarantineDamaged(turn);
 }
 
 /**

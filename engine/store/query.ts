@@ -8,7 +8,7 @@ import { stackOf } from "../storage/state.ts";
 import type { Identity } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
 import type { StoreState } from "./state.ts";
-import type { StoreTrouble } from "./types.ts";
+import type { StoreDiskFailure } from "./types.ts";
 
 /** All replicas, in ascending order of region. */
 export const replicas = (state: StoreState): readonly Replica[] =>
@@ -31,7 +31,7 @@ export const identity = (state: StoreState): Identity | undefined => state.ident
 export const storeId = (state: StoreState): StoreId | undefined => state.identity?.store;
 
 /** Whether the placement driver knows this store. */
-export const isJoined = (state: StoreState): boolean => state.registration.type === "joined";
+export const isJoined = (state: StoreState): boolean => state.pd.registration.type === "joined";
 
 /** Why the store takes part in nothing any more, if it does not. */
-export const trouble = (state: StoreState): StoreTrouble | undefined => state.trouble;
+export const diskFailure = (state: StoreState): StoreDiskFailure | undefined => state.disk.failure;

@@ -34,15 +34,16 @@ import { header } from "./header.ts";
 import type { Registration } from "./state.ts";
 import type { PlacementAnswer } from "./types.ts";
 import { logRecords, stepDisk } from "./disk.ts";
-import { askOnce, type StoreTurn, takeTicket } from "./turn.ts";
+import { callPdOnce } from "./pd-calls.ts";
+import { type StoreTurn, takeTicket } from "./turn.ts";
 
 /**
  * Asks the stage's question, unless it is asked already. Called at every tick until the store has
  * joined.
  */
 export function pursueRegistration(turn: StoreTurn): void {
-  const call = question(turn, turn.registration);
-  if (call !== undefined) askOnce(turn, { type: "registration" }, call);
+  const call = question(turn, turn.pd.registration);
+  if (call !== undefined) callPdOnce(turn, { type: "registration" }, call);
 }
 
 function question(turn: StoreTurn, stage: Registration): PdCall | undefined {
@@ -102,10 +103,10 @@ function describeStore({ before: { config, startedSeconds }, store }: StoreTurn)
 
 export function onRegistrationAnswer(turn: StoreTurn, answer: PlacementAnswer): void {
   if (!answer.ok) return;
-  const stage = turn.registration;
+  const stage = turn.pd.registration;
   const next = afterAnswer(turn, stage, answer.reply);
   if (next === undefined) return;
-  turn.registration = next;
+  turn.pd.registration = next;
   pursueRegistration(turn);
 }
 
@@ -235,12 +236,12 @@ function prepare(turn: StoreTurn, regionNumber: number, peerNumber: number): Reg
 
 /** A write that a stage may wait for is durable. */
 export function onRegistrationDurable(turn: StoreTurn, ticket: Ticket): void {
-  const stage = turn.registration;
+  const stage = turn.pd.registration;
   if (stage.type === "identify" && stage.ticket <= ticket) {
     // The next tick asks on, with the new id in hand.
-    turn.registration = { type: "check_bootstrap" };
+    turn.pd.registration = { type: "check_bootstrap" };
   } else if (stage.type === "prepare" && stage.ticket <= ticket) {
-    turn.registration = { type: "bootstrap", region: stage.region };
+    turn.pd.registration = { type: "bootstrap", region: stage.region };
     pursueRegistration(turn);
   }
 }

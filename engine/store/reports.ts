@@ -23,22 +23,23 @@ import { canOrder, configurationChange, type MemberOrder } from "../region/membe
 import { acquaint, type Replica, regionId, withReplica } from "../region/replica.ts";
 import { header } from "./header.ts";
 import { sizeOf } from "./sizes.ts";
-import { handOver } from "./scheduler/memory.ts";
-import { ask, isAsked, type StoreTurn } from "./turn.ts";
+import { proposeMemoryLocks } from "./scheduler/memory.ts";
+import { callPd, isPdCallPending } from "./pd-calls.ts";
+import type { StoreTurn } from "./turn.ts";
 
 /** Sends what is due. Called at every tick once the store has joined. */
 export function report(turn: StoreTurn): void {
   const { config } = turn.before;
   const now = turn.now.monotonicMs;
   const replicas = turn.replicas.all();
-  if (now - turn.heartbeatAt >= config.storeHeartbeatMs) {
-    turn.heartbeatAt = now;
+  if (now - turn.pd.heartbeatAt >= config.storeHeartbeatMs) {
+    turn.pd.heartbeatAt = now;
     reportStore(turn, replicas);
   }
   for (const replica of replicas) {
     if (isLeader(replica.raft)) {
       const due = now - replica.reportedAt >= patience(replica, config.regionHeartbeatMs);
-      if (due || turn.news?.has(regionId(replica)) === true) reportRegion(turn, replica);
+      if (due || turn.changedRegions?.has(regionId(replica)) === true) reportRegion(turn, replica);
     } else {
       checkMembership(turn, replica);
     }
@@ -46,9 +47,9 @@ export function report(turn: StoreTurn): void {
 }
 
 /** Tells at once of regions that have changed in this step. */
-export function reportNews(turn: StoreTurn): void {
-  if (turn.news === undefined) return;
-  for (const region of turn.news) {
+export function reportChangedRegions(turn: StoreTurn): void {
+  if (turn.changedRegions === undefined) return;
+  for (const region of turn.changedRegions) {
     const replica = turn.replicas.get(region);
     if (replica !== undefined && isInitialized(replica.region) && isLeader(replica.raft)) {
       reportRegion(turn, replica);
@@ -65,7 +66,7 @@ function patience({ region }: Replica, usualMs: number): number {
 function reportStore(turn: StoreTurn, replicas: readonly Replica[]): void {
   const capacity = turn.before.config.capacityBytes;
   const seconds = Math.floor(turn.now.wallMs / 1000);
-  ask(
+  callPd(
     turn,
     { type: "store_heartbeat" },
     {
@@ -75,7 +76,7 @@ function reportStore(turn: StoreTurn, replicas: readonly Replica[]): void {
         stats: StoreStats.make({
           storeId: turn.store,
           capacity,
-          available: Math.min(capacity, turn.freeBytes),
+          available: Math.min(capacity, turn.disk.freeBytes),
           regionCount: replicas.length,
           sendingSnapCount: replicas.reduce((sum, { outgoing }) => sum + outgoing.length, 0),
           damagedRegionsId: replicas.filter(({ damaged }) => damaged !== undefined).map(regionId),
@@ -90,7 +91,7 @@ function reportStore(turn: StoreTurn, replicas: readonly Replica[]): void {
 
 function reportRegion(turn: StoreTurn, replica: Replica): void {
   const region = regionId(replica);
-  if (isAsked(turn, { type: "region_heartbeat", region })) return;
+  if (isPdCallPending(turn, { type: "region_heartbeat", region })) return;
   const now = turn.now.monotonicMs;
   const others = progress(replica.raft);
   const size = sizeOf(turn, replica);
@@ -98,7 +99,7 @@ function reportRegion(turn: StoreTurn, replica: Replica): void {
     const found = peerById(replica.region, peer);
     return found === undefined ? [] : [found];
   };
-  ask(
+  callPd(
     turn,
     { type: "region_heartbeat", region },
     {
@@ -153,7 +154,7 @@ export function onRegionOrders(
   if (meant === undefined || meant.confVer !== confVer || meant.version !== version) return;
   const target = orders.transferLeader?.peer;
   if (target !== undefined) {
-    const ready = handOver(turn, replica);
+    const ready = proposeMemoryLocks(turn, replica);
     if (ready !== undefined) {
       drive(turn, ready, { type: "transfer_leader", to: target.id as PeerId });
     }
@@ -201,7 +202,7 @@ function checkMembership(turn: StoreTurn, replica: Replica): void {
 }
 
 function askMembership(turn: StoreTurn, region: RegionId): void {
-  ask(
+  callPd(
     turn,
     { type: "check_membership", region },
     {
@@ -223,7 +224,7 @@ export function onMembership(
   if (!removed) return;
   if (newer) {
     if (canLeave(turn, replica)) destroy(turn, replica, epochOf(current));
-  } else if (isOnlyHeardOf(replica)) {
+  } else if (isEmptyPlaceholder(replica)) {
     // The entry that was to add it may have been lost with its leader. Should it come after all,
     // the next message makes the replica anew, with the vote it has given.
     turn.replicas.doze(replica);
@@ -234,5 +235,5 @@ export function onMembership(
  * Whether nothing is known of the region but that it exists, and the disk has all that it was
  * given.
  */
-const isOnlyHeardOf = ({ region, raft }: Replica): boolean =>
+const isEmptyPlaceholder = ({ region, raft }: Replica): boolean =>
   !isInitialized(region) && raft.log.last === 0 && raft.writes.length === 0;

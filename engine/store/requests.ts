@@ -31,12 +31,12 @@ import { answerNow, awaitIndex, noteReadIndex, serveReads } from "../region/read
 import { type ReadCall, type Replica, regionId } from "../region/replica.ts";
 import { reply } from "../region/turn.ts";
 import { admit, answerError, holdsCommitted, refuse } from "./admission.ts";
-import { knock } from "./line.ts";
+import { admitWrite } from "./flow-control.ts";
 import { onSplitCall } from "./splits.ts";
 import { onUnsafeDestroyRange } from "./scheduler/destroying.ts";
 import { admitRead, isStaleRead, passesLocks, questionsOf } from "./scheduler/reads.ts";
 import { onCheckLeader, onGetStoreSafeTs } from "./scheduler/stale.ts";
-import { onGetLockWaitInfo } from "./scheduler/waits.ts";
+import { onGetLockWaitInfo } from "./scheduler/lock-manager.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 
@@ -86,7 +86,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
     case "KvPrewrite":
     case "KvPessimisticLock":
     case "KvFlush":
-      knock(turn, { type: "transactional", ticket, call });
+      admitWrite(turn, { type: "transactional", ticket, call });
       return;
     case "KvCommit":
     case "KvBatchRollback":
@@ -157,8 +157,8 @@ function read(turn: StoreTurn, replica: Replica, call: ReadCall): void {
     answerNow(turn, replica, call);
     return;
   }
-  turn.reads ??= new Map();
-  add(turn.reads, regionId(replica), call);
+  turn.staged.reads ??= new Map();
+  add(turn.staged.reads, regionId(replica), call);
 }
 
 function onWrite(turn: StoreTurn, ticket: Ticket, call: RawWrite): void {
@@ -186,7 +186,7 @@ function onWrite(turn: StoreTurn, ticket: Ticket, call: RawWrite): void {
   const part = { ticket, method: call.method, commands: translated.commands.length };
   const { version } = epochOf(replica.region);
   const proposal = { part, version, commands: translated.commands };
-  knock(turn, { type: "raw", region: regionId(replica), proposal });
+  admitWrite(turn, { type: "raw", region: regionId(replica), proposal });
 }
 
 function add<T>(lists: Map<RegionId, T[]>, region: RegionId, item: T): void {
@@ -196,10 +196,10 @@ function add<T>(lists: Map<RegionId, T[]>, region: RegionId, item: T): void {
 }
 
 /** Gives each region the writes and the unconfirmed reads that this step has brought it. */
-export function submit(turn: StoreTurn): void {
-  const { writes, reads } = turn;
-  turn.writes = undefined;
-  turn.reads = undefined;
+export function submitStaged(turn: StoreTurn): void {
+  const { writes, reads } = turn.staged;
+  turn.staged.writes = undefined;
+  turn.staged.reads = undefined;
   if (writes !== undefined) {
     for (const [region, proposals] of writes) submitWrites(turn, region, proposals);
   }
@@ -221,7 +221,7 @@ function submitWrites(turn: StoreTurn, region: RegionId, writes: readonly RawPro
 }
 
 function refuseRead(turn: StoreTurn, { ticket, call }: ReadCall, error: RegionError): void {
-  if (isMvccWrite(call.method)) turn.settled.push({ ticket, error });
+  if (isMvccWrite(call.method)) turn.applyResults.push({ ticket, error });
   else answerError(turn, ticket, call, error);
 }
 

@@ -25,7 +25,8 @@ import { splitKeys } from "../region/split.ts";
 import { reply } from "../region/turn.ts";
 import { header } from "./header.ts";
 import type { Purpose } from "./state.ts";
-import { ask, type StoreTurn } from "./turn.ts";
+import { callPd } from "./pd-calls.ts";
+import type { StoreTurn } from "./turn.ts";
 
 type SplitPurpose = Extract<Purpose, { type: "split" }>;
 
@@ -61,7 +62,7 @@ export function askForIds(
   keys: readonly Key[],
 ): void {
   const { version, confVer } = epochOf(replica.region);
-  ask(
+  callPd(
     turn,
     { type: "split", region: regionId(replica), ticket, keys, version, confVer },
     {
@@ -112,7 +113,7 @@ export function onSplitIds(
 
 /** Whether a split may be under way: an entry that no call waits for may be one, too. */
 export const isSplitting = (turn: StoreTurn, replica: Replica): boolean =>
-  turn.asked.some(
+  turn.pd.calls.some(
     ({ purpose }) => purpose.type === "split" && purpose.region === regionId(replica),
   ) || replica.pending.some(({ parts }) => parts.every(({ method }) => method === "SplitRegion"));
 

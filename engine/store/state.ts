@@ -17,7 +17,7 @@ import type { FullScan } from "./full-scans.ts";
 import type { Transactions } from "./scheduler/state.ts";
 import type { Sizes } from "./sizes.ts";
 import type { Bucket } from "./throttle.ts";
-import type { StoreConfig, StoreTrouble } from "./types.ts";
+import type { StoreConfig, StoreDiskFailure } from "./types.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -25,51 +25,65 @@ export interface StoreState {
   readonly wire: Wire;
   /** Undefined until the store has joined a cluster for the first time. */
   readonly identity: Identity | undefined;
-  readonly registration: Registration;
   readonly storage: StorageState;
-  /** What the storage said at the end of a step, for the next one. */
-  readonly heard: readonly StorageEffect[];
   readonly replicas: Replicas;
+  readonly disk: DiskState;
+  readonly flow: FlowState;
+  readonly pd: PdState;
   readonly transactions: Transactions;
   /** See `Turn.safePoint`. */
   readonly safePoint: Timestamp | undefined;
   readonly collection: Collection;
   readonly sizes: Sizes;
-  readonly nextTicket: Ticket;
-  /** Batches of log records that are not durable yet, oldest first. */
-  readonly durability: readonly Durability[];
-  /** Writes of received tables under way. */
-  readonly fileWrites: readonly FileWrite[];
-  /** Writes that wait to be let in, in order, and their bytes. */
-  readonly line: readonly WaitingWrite[];
-  readonly lineBytes: number;
-  readonly bucket: Bucket;
-  /** Reads of whole regions under way, first come first. */
+  /** Unfinished scans of whole regions, oldest first. */
   readonly scans: readonly FullScan[];
-  /** As of the last tick: what all Raft logs take in memory, and the room on the disk. */
-  readonly raftBytes: number;
-  readonly freeBytes: number;
-  /** Monotonic time at which the disk is asked again to take tables that it has refused. */
-  readonly retryAt: number;
-  /** When it was last said that the disk refuses writes, on the monotonic clock. */
-  readonly complainedAt: number;
-  /** Questions to the placement driver without an answer. */
-  readonly asked: readonly Asked[];
-  /** Bytes logged since the memtable was last frozen. */
-  readonly loggedBytes: number;
-  /** Since when that has not changed, on the monotonic clock, and whether the tree knows. */
-  readonly rest: Rest;
-  /** Whether what was recovered is durable; before that the store acts on nothing. */
-  readonly opened: boolean;
-  /** Monotonic time of the last heartbeat to the placement driver. */
-  readonly heartbeatAt: number;
+  readonly nextTicket: Ticket;
   /** Wall clock at the start, in seconds of the Unix epoch. */
   readonly startedSeconds: number;
-  /** Set once the disk has refused: from then on the store takes part in nothing. */
-  readonly trouble: StoreTrouble | undefined;
 }
 
-export interface Durability {
+/** Disk writes in flight and the health of the disk. Times are monotonic. */
+export interface DiskState {
+  /** True once the recovered state is durable. Until then the store only rejects requests. */
+  readonly opened: boolean;
+  /** Set by a fatal write error. From then on the store only rejects requests. */
+  readonly failure: StoreDiskFailure | undefined;
+  /** Storage events that have not been handled yet. */
+  readonly events: readonly StorageEffect[];
+  /** Log batches that are not durable yet, oldest first. */
+  readonly unsynced: readonly UnsyncedBatch[];
+  /** Writes of snapshot tables in flight. */
+  readonly fileWrites: readonly FileWrite[];
+  /** Bytes logged since the memtable was last frozen. */
+  readonly loggedBytes: number;
+  /** Free space at the last tick. */
+  readonly freeBytes: number;
+  /** When failed writes are retried, and when their failure was last logged. */
+  readonly retryAt: number;
+  readonly warnedAt: number;
+  readonly idle: IdleState;
+}
+
+/** Write flow control. */
+export interface FlowState {
+  /** Throttled writes, oldest first. */
+  readonly queue: readonly QueuedWrite[];
+  readonly queuedBytes: number;
+  readonly bucket: Bucket;
+  /** Memory used by all Raft logs at the last tick. */
+  readonly raftBytes: number;
+}
+
+/** The store as a client of the placement driver (PD). */
+export interface PdState {
+  readonly registration: Registration;
+  /** Calls in flight. */
+  readonly calls: readonly PendingPdCall[];
+  /** Monotonic time of the last store heartbeat. */
+  readonly heartbeatAt: number;
+}
+
+export interface UnsyncedBatch {
   readonly ticket: Ticket;
   readonly persisting: readonly Persisting[];
 }
@@ -83,7 +97,7 @@ export interface FileWrite {
 /**
  * A write that adds to what the store has. What ends a transaction does not: it is always let in.
  */
-export type Arriving =
+export type IncomingWrite =
   /** It has passed all checks. */
   | { readonly type: "raw"; readonly region: RegionId; readonly proposal: RawProposal }
   | {
@@ -96,8 +110,8 @@ export type Arriving =
     };
 
 /** A write in line. */
-export interface WaitingWrite {
-  readonly write: Arriving;
+export interface QueuedWrite {
+  readonly write: IncomingWrite;
   readonly bytes: number;
   /** Monotonic time at which it came. */
   readonly since: number;
@@ -121,7 +135,7 @@ export type Registration =
   | { readonly type: "put_store" }
   | { readonly type: "joined" };
 
-export interface Asked {
+export interface PendingPdCall {
   readonly ticket: Ticket;
   /** Monotonic time. */
   readonly at: number;
@@ -157,14 +171,14 @@ export type Purpose =
     };
 
 /** What a store tells about itself at a glance. */
-export const isJoined = (state: StoreState): boolean => state.registration.type === "joined";
+export const isJoined = (state: StoreState): boolean => state.pd.registration.type === "joined";
 
 /** Since when nothing was logged. */
-export interface Rest {
+export interface IdleState {
   /** Bytes that had been logged since the last freeze. */
   readonly loggedBytes: number;
   /** On the monotonic clock. */
   readonly since: number;
   /** Whether the tree has been told. */
-  readonly told: boolean;
+  readonly notified: boolean;
 }

@@ -23,6 +23,7 @@ export function openTurn(
   tables: TableCache,
   replaying: boolean,
 ): StoreTurn {
+  const { disk, flow, pd } = state;
   const tree = new TurnTree();
   const turn: StoreTurn = {
     now,
@@ -40,56 +41,63 @@ export function openTurn(
     viewOf: (replica) => viewOf(turn, replica),
     tree,
     replicas: new Registry(state.replicas),
-    news: undefined,
+    changedRegions: undefined,
     started: [],
-    confirmed: [],
+    readyWrites: [],
     fullScans: [],
-    settled: [],
+    applyResults: [],
     wantsFreeze: false,
     damage: [],
     before: state,
-    writes: undefined,
-    reads: undefined,
+    identity: state.identity,
+    storage: state.storage,
+    disk: copyDisk(disk),
+    flow: {
+      queue: flow.queue,
+      queuedBytes: flow.queuedBytes,
+      bucket: flow.bucket,
+      raftBytes: flow.raftBytes,
+    },
+    pd: { registration: pd.registration, calls: pd.calls, heartbeatAt: pd.heartbeatAt },
     transactions: state.transactions,
     collection: state.collection,
     sizes: state.sizes,
-    batches: undefined,
-    begun: [],
-    ended: [],
-    registration: state.registration,
-    identity: state.identity,
-    storage: state.storage,
-    heard: [...state.heard],
-    removed: [],
-    lastTicket: state.nextTicket,
-    durability: state.durability,
-    fileWrites: state.fileWrites,
-    line: state.line,
-    lineBytes: state.lineBytes,
-    bucket: state.bucket,
     scans: state.scans,
-    raftBytes: state.raftBytes,
-    freeBytes: state.freeBytes,
-    retryAt: state.retryAt,
-    complainedAt: state.complainedAt,
-    verdict: undefined,
-    asked: state.asked,
-    loggedBytes: state.loggedBytes,
-    rest: state.rest,
-    opened: state.opened,
-    heartbeatAt: state.heartbeatAt,
-    trouble: state.trouble,
+    lastTicket: state.nextTicket,
+    staged: {
+      writes: undefined,
+      reads: undefined,
+      batches: undefined,
+      waitsBegun: [],
+      waitsEnded: [],
+      removedTables: [],
+      verdict: undefined,
+    },
   };
   tree.serve(turn);
   return turn;
 }
 
-/** Ends the turn. */
+/** A literal keeps one hidden class; repeated spreads do not. */
+const copyDisk = (disk: StoreState["disk"]): StoreTurn["disk"] => ({
+  opened: disk.opened,
+  failure: disk.failure,
+  events: disk.events,
+  unsynced: disk.unsynced,
+  fileWrites: disk.fileWrites,
+  loggedBytes: disk.loggedBytes,
+  freeBytes: disk.freeBytes,
+  retryAt: disk.retryAt,
+  warnedAt: disk.warnedAt,
+  idle: disk.idle,
+});
+
+/** Writes the step's log records as one batch and returns the next state. */
 export function closeTurn(turn: StoreTurn): {
   readonly state: StoreState;
   readonly effects: readonly StoreEffect[];
 } {
-  assert(turn.settled.length === 0, "whoever was decided about has been answered");
+  assert(turn.applyResults.length === 0, "whoever was decided about has been answered");
   logRecords(turn);
   handBack(turn);
   if (isFreezeDue(turn)) {
@@ -97,39 +105,25 @@ export function closeTurn(turn: StoreTurn): {
     orderExtractions(turn);
   }
   stepDisk(turn, { type: "turn_ended" });
-  for (const number of turn.removed) turn.tables.forget(number);
+  for (const number of turn.staged.removedTables) turn.tables.forget(number);
   const { config, wire, startedSeconds } = turn.before;
   const state: StoreState = {
     config,
     wire,
     identity: turn.identity,
-    registration: turn.registration,
     storage: turn.storage,
-    heard: turn.heard,
     replicas: turn.replicas.done(),
+    disk: turn.disk,
+    flow: turn.flow,
+    pd: turn.pd,
     transactions: turn.transactions,
     safePoint: turn.safePoint,
     collection:
       turn.collection === turn.before.collection ? turn.collection : shaped(turn.collection),
     sizes: turn.sizes,
-    nextTicket: turn.lastTicket,
-    durability: turn.durability,
-    fileWrites: turn.fileWrites,
-    line: turn.line,
-    lineBytes: turn.lineBytes,
-    bucket: turn.bucket,
     scans: turn.scans,
-    raftBytes: turn.raftBytes,
-    freeBytes: turn.freeBytes,
-    retryAt: turn.retryAt,
-    complainedAt: turn.complainedAt,
-    asked: turn.asked,
-    loggedBytes: turn.loggedBytes,
-    rest: turn.rest,
-    opened: turn.opened,
-    heartbeatAt: turn.heartbeatAt,
+    nextTicket: turn.lastTicket,
     startedSeconds,
-    trouble: turn.trouble,
   };
   return { state, effects: turn.effects };
 }

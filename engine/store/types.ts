@@ -50,7 +50,7 @@ export type StoreEffect =
   | { readonly type: "stop"; readonly reason: string };
 
 /** Why a store refuses writes, where it does. */
-export interface StoreTrouble {
+export interface StoreDiskFailure {
   readonly reason: DiskFailure;
   readonly file: FileName;
 }

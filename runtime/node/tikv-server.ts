@@ -197,7 +197,7 @@ class Store {
     this.#driver.start();
     this.#healthTimer = setInterval(() => {
       const { state } = this.#driver;
-      this.#health.set(engine.isJoined(state) && engine.trouble(state) === undefined);
+      this.#health.set(engine.isJoined(state) && engine.diskFailure(state) === undefined);
     }, HEALTH_EVERY_MS);
   }
 

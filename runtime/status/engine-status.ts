@@ -27,8 +27,8 @@ function memoryOf(state: StoreState, tables: TableCache): Readonly<Record<string
   return {
     "mem-tables": memtableBytes + frozenBytes,
     "block-cache": tables.usedBytes,
-    "raft-entries": state.raftBytes,
-    "waiting-writes": state.lineBytes,
+    "raft-entries": state.flow.raftBytes,
+    "waiting-writes": state.flow.queuedBytes,
   };
 }
 
@@ -41,10 +41,10 @@ export function engineStatus({ state, tables }: ObservedEngine): object {
   return {
     disk: {
       capacity_bytes: capacityBytes,
-      free_bytes: now.freeBytes,
+      free_bytes: now.disk.freeBytes,
       reserve_bytes: throttle.reserveBytes,
       /** Below the reserve writes are refused until there is room again. */
-      full: now.freeBytes < throttle.reserveBytes,
+      full: now.disk.freeBytes < throttle.reserveBytes,
     },
     memory: {
       used_bytes: Object.values(memory).reduce((sum, bytes) => sum + bytes, 0),
@@ -54,7 +54,7 @@ export function engineStatus({ state, tables }: ObservedEngine): object {
       layers_waiting: layers,
       level_zero_tables: levelZero,
       pending_compaction_bytes: debtBytes,
-      writes_waiting: now.line.length,
+      writes_waiting: now.flow.queue.length,
       /** The disk has refused tables; they are tried again by and by. */
       stalled,
     },

@@ -40,12 +40,12 @@ export function statusRoutes(observed: Observed): Routes {
 }
 
 const isReady = (state: StoreState): boolean =>
-  engine.isJoined(state) && engine.trouble(state) === undefined;
+  engine.isJoined(state) && engine.diskFailure(state) === undefined;
 
 function statusOf(state: StoreState): object {
   const replicas = engine.replicas(state);
   const identity = engine.identity(state);
-  const trouble = engine.trouble(state);
+  const trouble = engine.diskFailure(state);
   return {
     name: "Rutile",
     version: RUTILE_VERSION,
@@ -138,17 +138,17 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
     [
       "tikv_store_disk_free_bytes",
       "Bytes of the file system that the store may still fill",
-      () => driver.state.freeBytes,
+      () => driver.state.disk.freeBytes,
     ],
     [
       "tikv_store_writes_waiting",
       "Writes that wait to be let in because compaction is behind",
-      () => driver.state.line.length,
+      () => driver.state.flow.queue.length,
     ],
     [
       "tikv_store_disk_trouble",
       "1 where the disk has refused and the store takes no writes",
-      () => (engine.trouble(driver.state) === undefined ? 0 : 1),
+      () => (engine.diskFailure(driver.state) === undefined ? 0 : 1),
     ],
   ] as const) {
     metrics.add({ name, help, type: "gauge", read: () => [{ value: read() }] });

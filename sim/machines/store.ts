@@ -67,8 +67,8 @@ export function turn(world: World, machine: StoreMachine): void {
 
 /** A store whose disk has refused stays up to say so; an operator notices and starts it again. */
 function restartTroubled(world: World, machine: StoreMachine, before: engine.StoreState): void {
-  if (machine.state === undefined || engine.trouble(before) !== undefined) return;
-  const trouble = engine.trouble(machine.state);
+  if (machine.state === undefined || engine.diskFailure(before) !== undefined) return;
+  const trouble = engine.diskFailure(machine.state);
   if (trouble === undefined) return;
   narrate(world.trace, world.timeUs, "node", `${machine.name} is in trouble: ${trouble.reason}`);
   const { incarnation } = machine;

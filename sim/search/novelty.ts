@@ -87,12 +87,12 @@ function stageOf({ region }: Group, machine: Machine): number {
 function regionStage(region: number, { seen, state }: StoreMachine): number {
   const replica = seen.get(region);
   if (replica === undefined || state === undefined) return 0;
-  const { waiting, held, running, resolving } = state.transactions;
+  const { waitQueues, held, running, resolver } = state.transactions;
   const locks =
-    Math.min(2, waiting.size) |
+    Math.min(2, waitQueues.size) |
     (held.bytes > 0 ? 4 : 0) |
     (Math.min(2, running.size) << 3) |
-    (resolving.scans.length > 0 ? 32 : 0);
+    (resolver.scans.length > 0 ? 32 : 0);
   const stage =
     (replica.incoming === undefined ? 0 : 1) |
     (replica.outgoing.length > 0 ? 2 : 0) |

@@ -6,7 +6,7 @@ import type { StoreEffect } from "../../engine/store/types.ts";
 import type { Job } from "../../engine/storage/lsm/types.ts";
 import type { LogEffect } from "../../engine/base/log.ts";
 import { runningOf } from "../../engine/store/scheduler/state.ts";
-import { waiters } from "../../engine/concurrency/waiting.ts";
+import { waiters } from "../../engine/concurrency/wait-queues.ts";
 import type { World } from "../model.ts";
 import { type MarkName, reached } from "./marks.ts";
 
@@ -18,8 +18,9 @@ export function markStore(
   effects: readonly StoreEffect[],
 ): void {
   if (state.storage !== before.storage) markTree(world, before, state);
-  if (state.line.length > 0 && before.line.length === 0) reached(world, "writes slowed down");
-  if (state.trouble !== undefined && before.trouble === undefined) {
+  if (state.flow.queue.length > 0 && before.flow.queue.length === 0)
+    reached(world, "writes slowed down");
+  if (state.disk.failure !== undefined && before.disk.failure === undefined) {
     reached(world, "store in trouble");
   }
   if (state.transactions !== before.transactions) markWaiting(world, before, state, effects);
@@ -41,11 +42,11 @@ function markWaiting(
   effects: readonly StoreEffect[],
 ): void {
   const old = before.transactions;
-  const { waiting, held } = state.transactions;
+  const { waitQueues, held } = state.transactions;
   if (held.bytes > 0 && old.held.bytes === 0) reached(world, "locks held in memory");
-  if (waiting === old.waiting) return;
-  const waited = new Set([...waiters(old.waiting)].map(({ ticket }) => ticket));
-  for (const { ticket } of waiters(waiting)) {
+  if (waitQueues === old.waitQueues) return;
+  const waited = new Set([...waiters(old.waitQueues)].map(({ ticket }) => ticket));
+  for (const { ticket } of waiters(waitQueues)) {
     if (!waited.delete(ticket)) reached(world, "pessimistic lock waited");
   }
   for (const ticket of waited) {

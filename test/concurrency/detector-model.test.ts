@@ -11,10 +11,10 @@ import type { Wait } from "../../engine/concurrency/deadlock.ts";
 import {
   confirm,
   type Detector,
-  fade,
+  expireWaits,
   forget,
   forgetAll,
-  hear,
+  addWaits,
   noDetector,
 } from "../../engine/concurrency/detector.ts";
 import { suite } from "../harness.ts";
@@ -78,7 +78,7 @@ class World {
     switch (message.type) {
       case "waits":
         this.detector = forget(this.detector, message.ended);
-        this.#take(hear(this.detector, message.begun, this.now, TTL));
+        this.#take(addWaits(this.detector, message.begun, this.now, TTL));
         return;
       case "ask": {
         const numbers = message.numbers.filter((number) => this.waits.has(number));
@@ -106,7 +106,7 @@ class World {
     return [...this.waits.values()].some((wait) => this.#isInCircle(wait));
   }
 
-  #take({ detector, findings }: ReturnType<typeof hear>): void {
+  #take({ detector, findings }: ReturnType<typeof addWaits>): void {
     this.detector = detector;
     for (const finding of findings) this.wires.push(finding);
   }
@@ -164,7 +164,7 @@ function act(world: World, [kind, a, b, c]: readonly [string, number, number, nu
       break;
     case "pass":
       world.now += a % TTL;
-      world.detector = fade(world.detector, world.now);
+      world.detector = expireWaits(world.detector, world.now);
       break;
     case "move":
       world.detector = forgetAll(world.detector);
@@ -189,7 +189,7 @@ test("once messages arrive and waits are told again, no circle stays", () => {
       for (const one of actions) act(world, one);
       for (let round = 0; round < 20 && world.hasCircle(); round++) {
         world.now += TTL / 4;
-        world.detector = fade(world.detector, world.now);
+        world.detector = expireWaits(world.detector, world.now);
         world.retell();
         while (world.wires.length > 0) world.deliver(world.wires.shift() as Message);
       }

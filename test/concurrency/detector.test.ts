@@ -6,10 +6,10 @@ import type { Wait } from "../../engine/concurrency/deadlock.ts";
 import {
   confirm,
   type Detector,
-  fade,
+  expireWaits,
   type Finding,
   forget,
-  hear,
+  addWaits,
   isIdle,
   noDetector,
 } from "../../engine/concurrency/detector.ts";
@@ -32,7 +32,7 @@ class Story {
   detector: Detector = noDetector();
 
   told(nowMs: number, ...waits: readonly Wait[]): readonly string[] {
-    return this.take(hear(this.detector, waits, nowMs, TTL));
+    return this.take(addWaits(this.detector, waits, nowMs, TTL));
   }
 
   answered(nowMs: number, store: number, round: number, ...lasting: number[]): readonly string[] {
@@ -40,7 +40,7 @@ class Story {
     return this.take(confirm(this.detector, store as StoreId, round, numbers, nowMs, TTL));
   }
 
-  private take(heard: ReturnType<typeof hear>): readonly string[] {
+  private take(heard: ReturnType<typeof addWaits>): readonly string[] {
     this.detector = heard.detector;
     return heard.findings.map(described);
   }
@@ -95,8 +95,8 @@ test("an answer to an earlier question confirms nothing", () => {
 test("what nobody tells again is gone after a while", () => {
   const story = new Story();
   story.told(0, wait(1, 2, 10), wait(2, 1, 20));
-  assert.not.ok(isIdle(fade(story.detector, TTL - 1)));
-  assert.ok(isIdle(fade(story.detector, TTL)));
+  assert.not.ok(isIdle(expireWaits(story.detector, TTL - 1)));
+  assert.ok(isIdle(expireWaits(story.detector, TTL)));
 });
 
 test.run();

@@ -116,9 +116,9 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/mvcc/key/rollback.ts",
-        find: "  if (isProtected) leaveProtectedRollback(work, key, startTs, other, fate.overlapped);\n  else leaveRecord",
+        find: "  if (isProtected) leaveProtectedRollback(work, key, startTs, other, txnStatus.overlapped);\n  else leaveRecord",
         replace:
-          "  if (isProtected && startTs === 0n) leaveProtectedRollback(work, key, startTs, other, fate.overlapped);\n  else if (!isProtected) leaveRecord",
+          "  if (isProtected && startTs === 0n) leaveProtectedRollback(work, key, startTs, other, txnStatus.overlapped);\n  else if (!isProtected) leaveRecord",
       },
     ],
     scenarios: ["late-calls", "bank"],
@@ -146,9 +146,9 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/mvcc/command/prewrite.ts",
-        find: '  return fate.type === "committed" ? fate.commitTs : undefined;\n',
+        find: '  return txnStatus.type === "committed" ? txnStatus.commitTs : undefined;\n',
         replace:
-          '  return fate.type === "committed" && txn.startTs === 0n ? fate.commitTs : undefined;\n',
+          '  return txnStatus.type === "committed" && txn.startTs === 0n ? txnStatus.commitTs : undefined;\n',
       },
     ],
     scenarios: ["late-calls", "bank"],
@@ -161,9 +161,9 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/mvcc/command/check-secondaries.ts",
-        find: "  leaveProtectedRollback(work, key, startTs, isOwn ? undefined : lock, fate.overlapped);\n  if (fate.overlapped === undefined) collapse(work, key, startTs);\n",
+        find: "  leaveProtectedRollback(work, key, startTs, isOwn ? undefined : lock, txnStatus.overlapped);\n  if (txnStatus.overlapped === undefined) collapse(work, key, startTs);\n",
         replace: `  if (startTs === 0n) {
-    leaveProtectedRollback(work, key, startTs, isOwn ? undefined : lock, fate.overlapped);
+    leaveProtectedRollback(work, key, startTs, isOwn ? undefined : lock, txnStatus.overlapped);
     collapse(work, key, startTs);
   }
 `,

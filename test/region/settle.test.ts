@@ -24,7 +24,7 @@ const applied = (index: number, term: number): Entry => ({
 });
 
 /** Settles `pending` after `entry`: the tickets that wait on, and what the others were told. */
-function settled(
+function applyResults(
   pending: readonly Pending[],
   entry: Entry,
 ): { readonly left: readonly number[]; readonly told: readonly string[] } {
@@ -40,20 +40,20 @@ function settled(
 
 test("an applied entry answers its own proposal, and leaves those behind it to wait", () => {
   const pending = [waiting(1, 131, 12), waiting(2, 132, 12), waiting(3, 133, 13)];
-  assert.equal(settled(pending, applied(131, 12)), { left: [2, 3], told: ["1: done"] });
+  assert.equal(applyResults(pending, applied(131, 12)), { left: [2, 3], told: ["1: done"] });
 });
 
 test("a proposal at an index that another entry has taken was overwritten", () => {
   const pending = [waiting(1, 130, 11), waiting(2, 131, 11)];
   const told = ["1: stale command", "2: stale command"];
-  assert.equal(settled(pending, applied(131, 12)), { left: [], told });
+  assert.equal(applyResults(pending, applied(131, 12)), { left: [], told });
 });
 
 test("a proposal of an older term cannot follow an applied entry, wherever it was", () => {
   // Proposed at 135 in term 11; deposed; elected again with a shorter log; proposed at 131.
   const pending = [waiting(1, 135, 11), waiting(2, 131, 12)];
   const told = ["1: stale command", "2: done"];
-  assert.equal(settled(pending, applied(131, 12)), { left: [], told });
+  assert.equal(applyResults(pending, applied(131, 12)), { left: [], told });
 });
 
 test.run();

@@ -65,7 +65,7 @@ test("a store that is the only one of some region is never left out", async () =
 test("no store may be lost while the first region is not confirmed", async () => {
   const { world } = build(THREE, "1", drain, QUICK);
   for (const machine of world.servers) startLater(world, machine, 1000);
-  const stageOf = (store: StoreMachine): string | undefined => store.state?.registration.type;
+  const stageOf = (store: StoreMachine): string | undefined => store.state?.pd.registration.type;
   const until = async (isReached: () => boolean): Promise<void> => {
     while (!isReached()) {
       assert.is(violation(world), "none");

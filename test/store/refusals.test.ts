@@ -11,7 +11,7 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Peer, RegionEpoch } from "../../engine/protocol/gen/metapb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import { type StoreConfig, trouble } from "../../engine/store/index.ts";
+import { type StoreConfig, diskFailure } from "../../engine/store/index.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
 import { commitCall, LATE, lockCall, prewriteCall, said } from "./calls.ts";
@@ -71,7 +71,7 @@ class Store {
       node.inbox.push({ type: "write_failed", ticket, reason: "io_error", file: "log-1" });
     }
     this.cluster.settle();
-    assert.is(trouble(node.state!)?.reason, "io_error");
+    assert.is(diskFailure(node.state!)?.reason, "io_error");
   }
 
   get node(): Cluster["nodes"][number] {
@@ -199,7 +199,7 @@ test("writes while its disk has no room for the log, and goes on by itself when 
   const request = RawPutRequest.make({ context: store.context(), key: "b" as Key });
   const waiting = store.cluster.ask(store.node, { method: "RawPut", request });
   store.cluster.run(200);
-  assert.is(trouble(store.node.state!), undefined);
+  assert.is(diskFailure(store.node.state!), undefined);
   assert.not(store.cluster.replies.has(waiting), "a write that is not durable was acknowledged");
   assert.ok(store.put({ key: "c" }).regionError?.diskFull);
   const get = RawGetRequest.make({ context: store.context(), key: "a" as Key });

@@ -11,7 +11,7 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
-import { fateOf } from "../key/fate.ts";
+import { txnStatusOf } from "../key/txn-status.ts";
 import { collapse, dropPessimisticLock, leaveProtectedRollback } from "../key/rollback.ts";
 import { encodeKey } from "../keys.ts";
 import { done, refused } from "../outcome.ts";
@@ -58,9 +58,9 @@ function statusOf(work: Work, user: Key, startTs: Timestamp): SecondaryStatus {
   }
   // A pessimistic lock is as good as none: nothing has been written.
   if (isOwn) dropPessimisticLock(work, user, lock);
-  const fate = fateOf(reader, key, startTs);
-  if (fate.type !== "unknown") return fate;
-  leaveProtectedRollback(work, key, startTs, isOwn ? undefined : lock, fate.overlapped);
-  if (fate.overlapped === undefined) collapse(work, key, startTs);
+  const txnStatus = txnStatusOf(reader, key, startTs);
+  if (txnStatus.type !== "unknown") return txnStatus;
+  leaveProtectedRollback(work, key, startTs, isOwn ? undefined : lock, txnStatus.overlapped);
+  if (txnStatus.overlapped === undefined) collapse(work, key, startTs);
   return { type: "rolled_back" };
 }

@@ -17,7 +17,7 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
-import { fateOf } from "../key/fate.ts";
+import { txnStatusOf } from "../key/txn-status.ts";
 import {
   type Verdict,
   dropPessimisticLock,
@@ -101,10 +101,10 @@ function ofPessimistic(work: Work, request: CheckTxnStatusRequest, lock: Lock): 
   const { primaryKey } = request;
   if (lock.lockedWithConflict) {
     // Such a lock is given whatever was written before, also to a request that came too late.
-    const fate = fateOf(work.reader, encodeKey(primaryKey), lock.startTs);
-    if (fate.type !== "unknown") {
+    const txnStatus = txnStatusOf(work.reader, encodeKey(primaryKey), lock.startTs);
+    if (txnStatus.type !== "unknown") {
       dropPessimisticLock(work, primaryKey, lock);
-      return fate;
+      return txnStatus;
     }
   }
   if (!isExpired(lock, Timestamp(request.currentTs))) return undefined;

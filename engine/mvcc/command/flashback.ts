@@ -19,7 +19,7 @@ import {
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { commitKey } from "../key/commit.ts";
-import { fateOf } from "../key/fate.ts";
+import { txnStatusOf } from "../key/txn-status.ts";
 import { rollbackLock } from "../key/rollback.ts";
 import { afterVersions, decodeKey, keyOfVersion, rangeOf } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
@@ -55,7 +55,7 @@ export function stageOfFlashback(
   if (ownLock(reader, range, startTs) !== undefined) return "prepared";
   const first = firstKey(reader, range);
   if (first === undefined) return "empty";
-  return fateOf(reader, first, startTs).type === "committed" ? "done" : "nothing";
+  return txnStatusOf(reader, first, startTs).type === "committed" ? "done" : "nothing";
 }
 
 /** The locks within `range` that stand in the flashback's way. */
@@ -106,7 +106,7 @@ function lockFirst(
   const isNew = rolledBack !== undefined && (first === undefined || rolledBack < first);
   const key = isNew ? rolledBack : first;
   if (key === undefined || ownLock(reader, range, startTs) !== undefined) return undefined;
-  if (fateOf(reader, key, startTs).type === "rolled_back") {
+  if (txnStatusOf(reader, key, startTs).type === "rolled_back") {
     return {
       type: "invalid_request",
       detail: `the flashback of start_ts ${startTs} was rolled back`,

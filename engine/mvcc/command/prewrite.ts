@@ -16,7 +16,7 @@ import { type PrewriteRequest, PrewriteResponse } from "../../protocol/gen/kvrpc
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { committedWrite } from "../key/commit.ts";
-import { fateOf } from "../key/fate.ts";
+import { txnStatusOf } from "../key/txn-status.ts";
 import type { KeyMutation, Prewriting } from "../key/mutation.ts";
 import { type Prewritten, prewriteKey } from "../key/prewrite.ts";
 import { afterVersions, encodeKey } from "../keys.ts";
@@ -195,8 +195,8 @@ function commitBehind(
     refusal.type === "pessimistic_lock_not_found" ||
     (refusal.type === "write_conflict" && refusal.conflictCommitTs > refusal.startTs);
   if (!mayBe) return undefined;
-  const fate = fateOf(reader, mutation.key, txn.startTs);
-  return fate.type === "committed" ? fate.commitTs : undefined;
+  const txnStatus = txnStatusOf(reader, mutation.key, txn.startTs);
+  return txnStatus.type === "committed" ? txnStatus.commitTs : undefined;
 }
 
 const inTwoPhases = (txn: Prewriting): Prewriting => ({

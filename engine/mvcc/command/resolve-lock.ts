@@ -23,12 +23,12 @@ export function partOfResolveLock(
   range: KeyRange,
 ): Part {
   if (request.keys.length > 0) return wholePart(request.keys.map(encodeKey));
-  const fates = fatesOf(request);
-  return lockedPart(view, range, (lock) => fates.has(lock.startTs));
+  const statuses = txnStatusesOf(request);
+  return lockedPart(view, range, (lock) => statuses.has(lock.startTs));
 }
 
 /** When each transaction committed; 0: it was rolled back. */
-export function fatesOf(request: ResolveLockRequest): ReadonlyMap<bigint, bigint> {
+export function txnStatusesOf(request: ResolveLockRequest): ReadonlyMap<bigint, bigint> {
   const { startVersion, commitVersion, txnInfos } = request;
   if (startVersion > 0n) return new Map([[startVersion, commitVersion]]);
   return new Map(txnInfos.map(({ txn, status }) => [txn, status]));
@@ -41,15 +41,15 @@ export const resolveLock = (
   keys: readonly Key[],
 ): Evaluation<ResolveLockResponse> =>
   evaluate(view, REFUSE.KvResolveLock, (work) => {
-    const fates = fatesOf(request);
-    for (const [startTs, commitTs] of fates) {
+    const statuses = txnStatusesOf(request);
+    for (const [startTs, commitTs] of statuses) {
       const bad =
         checkTimestamps({ start_version: startTs }) ??
         (commitTs === 0n ? undefined : checkCommitTs(startTs, commitTs));
       if (bad !== undefined) return refused(bad);
     }
     if (request.keys.length > 0) return resolveNamed(work, request);
-    return resolveFound(work, fates, keys);
+    return resolveFound(work, statuses, keys);
   });
 
 function resolveNamed(work: Work, request: ResolveLockRequest): Outcome<ResolveLockResponse> {
@@ -66,12 +66,12 @@ function resolveNamed(work: Work, request: ResolveLockRequest): Outcome<ResolveL
 /** What was found may have been resolved meanwhile, by somebody who named it. */
 function resolveFound(
   work: Work,
-  fates: ReadonlyMap<bigint, bigint>,
+  statuses: ReadonlyMap<bigint, bigint>,
   keys: readonly Key[],
 ): Outcome<ResolveLockResponse> {
   for (const key of keys) {
     const lock = work.reader.lock(key);
-    const commitTs = lock === undefined ? undefined : fates.get(lock.startTs);
+    const commitTs = lock === undefined ? undefined : statuses.get(lock.startTs);
     if (lock === undefined || commitTs === undefined) continue;
     const user = work.reader.userKey("lock", key);
     if (user === undefined) break;

@@ -8,7 +8,7 @@ import { encodeKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
 import type { Lock } from "../record/lock.ts";
 import type { Write, WriteType } from "../record/write.ts";
-import { fateOf } from "./fate.ts";
+import { txnStatusOf } from "./txn-status.ts";
 
 /**
  * Commits the transaction `startTs` on the user's key `user`, at the timestamp that it gives: where
@@ -23,8 +23,8 @@ export function commitKey(
   const key = encodeKey(user);
   const lock = reader.lock(key);
   if (lock === undefined || lock.startTs !== startTs) {
-    const fate = fateOf(reader, key, startTs);
-    if (fate.type === "committed") return done(fate.commitTs);
+    const txnStatus = txnStatusOf(reader, key, startTs);
+    if (txnStatus.type === "committed") return done(txnStatus.commitTs);
     return refused({ type: "txn_lock_not_found", startTs, commitTs, key: user });
   }
   const { minCommitTs } = lock;

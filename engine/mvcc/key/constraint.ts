@@ -13,7 +13,7 @@ import { type Outcome, done, refused } from "../outcome.ts";
 import type { Version, Versions } from "../read/versions.ts";
 import { isBehindFence, isChange } from "../record/write.ts";
 import { conflictWithVersion, type Refusal } from "../refusal.ts";
-import { tellsRollback } from "./fate.ts";
+import { recordsRollback } from "./txn-status.ts";
 import { type KeyMutation, type Prewriting, isPessimistic, mustNotExist } from "./mutation.ts";
 
 /**
@@ -48,7 +48,8 @@ function judge(
   const { user: key } = mutation;
   const conflict = (reason: WriteConflict_Reason, other: Version = version): Refusal =>
     conflictWithVersion(txn, key, other, reason);
-  if (tellsRollback(commitTs, write, startTs)) return conflict(WriteConflict_Reason.SelfRolledBack);
+  if (recordsRollback(commitTs, write, startTs))
+    return conflict(WriteConflict_Reason.SelfRolledBack);
   if (commitTs <= startTs) return "passes";
   // A rollback conflicts as well: this transaction's own may have been dropped for its sake.
   if (!isPessimistic(txn)) return conflict(WriteConflict_Reason.Optimistic);
@@ -61,7 +62,7 @@ function judge(
     return { type: "pessimistic_lock_not_found", startTs, key, reason: "NonLockKeyConflict" };
   }
   const atStart = versions.atOrBefore(startTs);
-  return atStart !== undefined && tellsRollback(atStart.commitTs, atStart.write, startTs)
+  return atStart !== undefined && recordsRollback(atStart.commitTs, atStart.write, startTs)
     ? conflict(WriteConflict_Reason.SelfRolledBack, atStart)
     : "passes";
 }

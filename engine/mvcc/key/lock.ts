@@ -13,7 +13,7 @@ import type { Lock } from "../record/lock.ts";
 import { conflictWithVersion, type Refusal, lockInfoOf } from "../refusal.ts";
 import { lastChangeOf } from "./change.ts";
 import { existing } from "./constraint.ts";
-import { tellsRollback } from "./fate.ts";
+import { recordsRollback } from "./txn-status.ts";
 
 export interface Locking {
   readonly startTs: Timestamp;
@@ -97,7 +97,7 @@ function isRolledBack(
 ): boolean {
   if (newest === undefined || newest.commitTs < startTs) return false;
   const atStart = newest.commitTs > startTs ? versions.atOrBefore(startTs) : newest;
-  return atStart !== undefined && tellsRollback(atStart.commitTs, atStart.write, startTs);
+  return atStart !== undefined && recordsRollback(atStart.commitTs, atStart.write, startTs);
 }
 
 /** The transaction has the lock: it may have asked twice, or want it at a later timestamp. */

@@ -15,7 +15,7 @@ import { hasLongValue } from "../record/fields.ts";
 import type { Lock } from "../record/lock.ts";
 import { isProtectedRollback, rollbackWrite } from "../record/write.ts";
 import { lockInfoOf } from "../refusal.ts";
-import { type OverlappedWrite, fateOf } from "./fate.ts";
+import { type OverlappedWrite, txnStatusOf } from "./txn-status.ts";
 
 /** What a transaction without a lock is, once it was looked for. */
 export type Verdict =
@@ -65,17 +65,17 @@ export function rollbackLock(work: Work, user: Key, lock: Lock, collapses: boole
   const { reader, draft } = work;
   const { startTs } = lock;
   const key = encodeKey(user);
-  const fate = fateOf(reader, key, startTs);
-  if (fate.type === "committed") {
+  const txnStatus = txnStatusOf(reader, key, startTs);
+  if (txnStatus.type === "committed") {
     reader.note({ cf: "lock", key, reason: "contradiction", offset: 0 });
     return;
   }
   draft.unlock(key, lock, ZERO_TIMESTAMP);
-  if (fate.type === "rolled_back") return;
+  if (txnStatus.type === "rolled_back") return;
   if (hasLongValue(lock)) draft.deleteValue(key, startTs);
   // A pipelined transaction may write a key more than once, so that any key of it can be late.
   const isProtected = user === lock.primary || lock.generation > 0;
-  leaveRecord(work, key, startTs, isProtected, fate.overlapped);
+  leaveRecord(work, key, startTs, isProtected, txnStatus.overlapped);
   if (collapses) collapse(work, key, startTs);
 }
 
@@ -97,16 +97,16 @@ export function settleMissing(
   action: MissingAction,
 ): Outcome<Verdict> {
   const key = encodeKey(user);
-  const fate = fateOf(work.reader, key, startTs);
-  if (fate.type !== "unknown") return done(fate);
+  const txnStatus = txnStatusOf(work.reader, key, startTs);
+  if (txnStatus.type !== "unknown") return done(txnStatus);
   if (action === "error") return refused({ type: "txn_not_found", startTs, key: user });
   if (action === "nothing") return done({ type: "lock_not_exist_do_nothing" });
   const isProtected = action === "protected_rollback";
   if (!isProtected) collapse(work, key, startTs);
   // Where a commit has the record's place nothing would be left, and this may be the primary: a
   // late prewrite would commit what its user was told is rolled back.
-  if (isProtected) leaveProtectedRollback(work, key, startTs, other, fate.overlapped);
-  else leaveRecord(work, key, startTs, fate.overlapped !== undefined, fate.overlapped);
+  if (isProtected) leaveProtectedRollback(work, key, startTs, other, txnStatus.overlapped);
+  else leaveRecord(work, key, startTs, txnStatus.overlapped !== undefined, txnStatus.overlapped);
   return done({ type: "lock_not_exist" });
 }
 

@@ -15,7 +15,7 @@ import { logCommit } from "../records.ts";
 import { type Replica, regionId, withReplica } from "../replica.ts";
 import { encodeHead } from "./head.ts";
 import { learnSafePoint } from "../safe-point.ts";
-import { noteNews, type Turn } from "../turn.ts";
+import { markChanged, type Turn } from "../turn.ts";
 
 /** Whether the data of this snapshot is here and its range is still free. */
 export function canRestore(turn: Turn, replica: Replica, metadata: SnapshotMetadata): boolean {
@@ -74,7 +74,7 @@ export function install(
   turn.tree.ingest(tables, applyStateOf(turn, restored));
   learnSafePoint(turn, incoming.head.safePoint);
   inputs.push({ type: "applied", index: metadata.index });
-  noteNews(turn, region);
+  markChanged(turn, region);
   return restored;
 }
 

@@ -41,7 +41,7 @@ export function startSending(turn: Turn, replica: Replica, to: PeerId, atLeast: 
   const wanted: OutgoingSnapshot = { to, atLeast, sending: undefined };
   const waiting = withOutgoing(replica, known, wanted);
   // Nobody may learn from data that cannot be known.
-  if (replica.damaged !== undefined) return giveUp(waiting, wanted);
+  if (replica.damaged !== undefined) return failAllRequests(waiting, wanted);
   return pursueSending(turn, waiting);
 }
 
@@ -132,7 +132,7 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   }
   if (ack.status === "refused") {
     // For whatever reason: the next transfer gets tables made anew.
-    const left = giveUp(replica, snapshot);
+    const left = failAllRequests(replica, snapshot);
     if (left.replica.outgoing.some((other) => other.sending !== undefined)) return left;
     const ended = withoutExtraction(turn, left.replica);
     return { replica: ended.replica, inputs: [...left.inputs, ...ended.inputs] };
@@ -150,7 +150,7 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   return { replica: withOutgoing(replica, snapshot, undefined), inputs: [input] };
 }
 
-const giveUp = (replica: Replica, snapshot: OutgoingSnapshot): Sent => ({
+const failAllRequests = (replica: Replica, snapshot: OutgoingSnapshot): Sent => ({
   replica: withOutgoing(replica, snapshot, undefined),
   inputs: [ended(snapshot, false)],
 });

@@ -12,7 +12,7 @@ import { isSound } from "../../region/damage.ts";
 import { propose } from "../../region/drive.ts";
 import { encodeWrites } from "../../region/propose.ts";
 import type { Replica } from "../../region/replica.ts";
-import { verdictOf } from "../line.ts";
+import { verdictOf } from "../flow-control.ts";
 import type { Verdict } from "../throttle.ts";
 import type { StoreTurn } from "../turn.ts";
 

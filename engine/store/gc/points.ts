@@ -4,17 +4,18 @@ import { maxTimestamp, Timestamp } from "../../base/timestamp.ts";
 import { GetGCStateRequest, type GetGCStateResponse } from "../../protocol/gen/pdpb.ts";
 import { header } from "../header.ts";
 import { stepDisk } from "../disk.ts";
-import { ask, isAsked, type StoreTurn } from "../turn.ts";
+import { callPd, isPdCallPending } from "../pd-calls.ts";
+import type { StoreTurn } from "../turn.ts";
 
 /** Asks when it is time, and at every tick while the store knows no safe point. */
 export function seekSafePoints(turn: StoreTurn): void {
   const { pollMs } = turn.before.config.collection;
   const now = turn.now.monotonicMs;
   if (turn.safePoint !== undefined && now - turn.collection.askedAt < pollMs) return;
-  if (isAsked(turn, { type: "safe_points" })) return;
+  if (isPdCallPending(turn, { type: "safe_points" })) return;
   turn.collection = { ...turn.collection, askedAt: now };
   const request = GetGCStateRequest.make({ header: header(turn), excludeGcBarriers: true });
-  ask(turn, { type: "safe_points" }, { method: "GetGCState", request });
+  callPd(turn, { type: "safe_points" }, { method: "GetGCState", request });
 }
 
 export function onSafePoints(turn: StoreTurn, { header: head, gcState }: GetGCStateResponse): void {

@@ -11,7 +11,7 @@ import { sweep } from "../../mvcc/sweep.ts";
 import { isSound } from "../../region/damage.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
-import { verdictOf } from "../line.ts";
+import { verdictOf } from "../flow-control.ts";
 import type { StoreTurn } from "../turn.ts";
 import { beginSweep } from "./points.ts";
 import type { Sweep } from "./state.ts";
@@ -19,7 +19,8 @@ import type { Sweep } from "./state.ts";
 /** Goes on with the round, if there is one and the store has nothing better to do. */
 export function sweepOn(turn: StoreTurn): void {
   const { sweep: round } = turn.collection;
-  if (round === undefined || turn.trouble !== undefined || verdictOf(turn).type !== "open") return;
+  if (round === undefined || turn.disk.failure !== undefined || verdictOf(turn).type !== "open")
+    return;
   let left = turn.before.config.collection.sweepRecords;
   for (const replica of turn.replicas.all()) {
     if (replica.region.id <= (turn.collection.sweep?.done ?? 0)) continue;

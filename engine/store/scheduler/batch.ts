@@ -27,13 +27,13 @@ export function addToBatch(
   operations: readonly KvOperation[],
   part: PendingPart,
 ): void {
-  turn.batches ??= new Map();
+  turn.staged.batches ??= new Map();
   const region = regionId(replica);
-  const batch = turn.batches.get(region) ?? {
+  const batch = turn.staged.batches.get(region) ?? {
     version: epochOf(replica.region).version,
     entries: [],
   };
-  turn.batches.set(region, batch);
+  turn.staged.batches.set(region, batch);
   const bytes = sizeOf(operations);
   let entry = batch.entries.at(-1);
   if (entry === undefined || entry.bytes + bytes > turn.config.batchBytes) {

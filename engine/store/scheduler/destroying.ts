@@ -23,7 +23,7 @@ import {
 import { UNAVAILABLE } from "../../protocol/status.ts";
 import { isLeader, leader } from "../../raft/query.ts";
 import { regionId } from "../../region/replica.ts";
-import { reply, type Settled } from "../../region/turn.ts";
+import { reply, type ApplyResult } from "../../region/turn.ts";
 import type { KvOperation } from "../../storage/types.ts";
 import { refuse } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
@@ -52,12 +52,12 @@ export function onUnsafeDestroyRange(
   ticket: Ticket,
   { startKey, endKey }: UnsafeDestroyRangeRequest,
 ): void {
-  if (turn.identity === undefined || !turn.opened) {
+  if (turn.identity === undefined || !turn.disk.opened) {
     refuse(turn, ticket, UNAVAILABLE, "the store is starting");
     return;
   }
-  if (turn.trouble !== undefined) {
-    answer(turn, ticket, `the disk has failed at ${turn.trouble.file}`);
+  if (turn.disk.failure !== undefined) {
+    answer(turn, ticket, `the disk has failed at ${turn.disk.failure.file}`);
     return;
   }
   const request = DeleteRangeRequest.make({ startKey, endKey });
@@ -83,7 +83,7 @@ export function onUnsafeDestroyRange(
 }
 
 /** One region has done it, or could not. False where the ticket is of another kind of call. */
-export function onDestroyed(turn: StoreTurn, { ticket, error }: Settled): boolean {
+export function onDestroyed(turn: StoreTurn, { ticket, error }: ApplyResult): boolean {
   const under = tree.get(turn.transactions.destroying, idKey(ticket));
   if (under === undefined) return false;
   const left = under.left - 1;

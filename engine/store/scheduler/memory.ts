@@ -89,7 +89,7 @@ export function onWritten(
  * stay in memory as well, for the case that nothing comes of it. A key that is latched may be
  * written by an entry that stands before this one: its lock is left to that.
  */
-export function handOver(turn: StoreTurn, replica: Replica): Replica | undefined {
+export function proposeMemoryLocks(turn: StoreTurn, replica: Replica): Replica | undefined {
   const held = heldBy(turn, replica);
   if (held === undefined) return replica;
   const { queues } = turn.transactions.latches;
@@ -105,7 +105,7 @@ export function handOver(turn: StoreTurn, replica: Replica): Replica | undefined
  * before its first leader, and no later leader of its parent can have written below the split: so
  * they hold if this store is that first leader.
  */
-export function divideLocks(turn: StoreTurn, grown: readonly RegionId[]): void {
+export function splitMemoryLocks(turn: StoreTurn, grown: readonly RegionId[]): void {
   if (grown.length === 0) return;
   const parents = turn.replicas.all().filter((replica) => heldBy(turn, replica) !== undefined);
   for (const id of grown) {

@@ -14,84 +14,85 @@ import { invalidMaxTs, readIndexNotReady, type RegionError } from "../../region/
 import type { Replica } from "../../region/replica.ts";
 import { header } from "../header.ts";
 import type { Purpose } from "../state.ts";
-import { askOnce, isAsked, type StoreTurn } from "../turn.ts";
+import { callPdOnce, isPdCallPending } from "../pd-calls.ts";
+import type { StoreTurn } from "../turn.ts";
 import { setParts } from "./parts.ts";
 
 export interface Oracle {
   /** Its latest answer; undefined before the first. */
-  readonly heard: Heard | undefined;
+  readonly sample: TsoSample | undefined;
   /** Monotonic time at which it was last asked for this. */
   readonly askedAt: number;
   /** Timestamps that are not believed yet, oldest first. */
-  readonly doubts: readonly Doubt[];
+  readonly unverified: readonly Unverified[];
 }
 
-interface Heard {
+interface TsoSample {
   /** Milliseconds of the timestamp: the oracle's time. */
   readonly ms: number;
   /** Monotonic time at which it was asked for. */
   readonly askedAt: number;
 }
 
-interface Doubt {
+interface Unverified {
   readonly ts: Timestamp;
   /** Monotonic time at which it first came. */
   readonly since: number;
 }
 
-export const unheardOracle = (): Oracle => ({
-  heard: undefined,
+export const newOracle = (): Oracle => ({
+  sample: undefined,
   askedAt: Number.NEGATIVE_INFINITY,
-  doubts: [],
+  unverified: [],
 });
 
 /** Doubts that are remembered, and for how long, in milliseconds. */
-const MOST_DOUBTS = 64;
-const DOUBT_MS = 10_000;
+const MAX_UNVERIFIED = 64;
+const UNVERIFIED_MS = 10_000;
 /** No oracle gives timestamps from here on before the year 3084, whatever it says. */
-const ABSURD = (1n << 63n) as Timestamp;
+const IMPOSSIBLE_TS = (1n << 63n) as Timestamp;
 
 /** Asks when it is time, and at every tick while nothing has been heard. */
-export function seekOracle(turn: StoreTurn): void {
+export function tickOracle(turn: StoreTurn): void {
   const { oracle } = turn.transactions;
   const now = turn.now.monotonicMs;
   const { syncMs } = turn.before.config.maxTs;
-  const latest = Math.max(oracle.askedAt, oracle.heard?.askedAt ?? Number.NEGATIVE_INFINITY);
-  if (oracle.heard === undefined || now - latest >= syncMs) askOracle(turn);
+  const latest = Math.max(oracle.askedAt, oracle.sample?.askedAt ?? Number.NEGATIVE_INFINITY);
+  if (oracle.sample === undefined || now - latest >= syncMs) requestSample(turn);
 }
 
-function askOracle(turn: StoreTurn): void {
-  if (turn.registration.type !== "joined") return;
-  if (isAsked(turn, { type: "oracle" })) return;
+function requestSample(turn: StoreTurn): void {
+  if (turn.pd.registration.type !== "joined") return;
+  if (isPdCallPending(turn, { type: "oracle" })) return;
   setOracle(turn, { askedAt: turn.now.monotonicMs });
-  askTimestamp(turn, { type: "oracle" });
+  requestTimestamp(turn, { type: "oracle" });
 }
 
 /** Asks for a new timestamp, unless one is asked for already for the same purpose. */
-export function askTimestamp(turn: StoreTurn, purpose: Purpose): void {
+export function requestTimestamp(turn: StoreTurn, purpose: Purpose): void {
   const request = TsoRequest.make({ header: header(turn), count: 1 });
-  askOnce(turn, purpose, { method: "Tso", request });
+  callPdOnce(turn, purpose, { method: "Tso", request });
 }
 
 /** A timestamp that was asked for at `askedAt`, for whatever purpose. */
-export function hearOracle(turn: StoreTurn, askedAt: number, { timestamp }: TsoResponse): void {
-  const { heard } = turn.transactions.oracle;
-  if (timestamp === undefined || (heard !== undefined && heard.askedAt > askedAt)) return;
-  setOracle(turn, { heard: { ms: timestamp.physical, askedAt } });
+export function recordTso(turn: StoreTurn, askedAt: number, { timestamp }: TsoResponse): void {
+  const { sample } = turn.transactions.oracle;
+  if (timestamp === undefined || (sample !== undefined && sample.askedAt > askedAt)) return;
+  setOracle(turn, { sample: { ms: timestamp.physical, askedAt } });
 }
 
 /** Why the call must not raise `max_ts` as it would, if so. */
-export function notOfOracle(
+export function checkTimestamp(
   turn: StoreTurn,
   replica: Replica,
   call: MvccCall,
 ): RegionError | undefined {
   const ts = maxTsOf(call);
-  if (isBelievable(turn, ts)) return undefined;
+  if (isPlausible(turn, ts)) return undefined;
   const { action } = turn.before.config.maxTs;
   const limit = limitMs(turn);
-  if (ts < ABSURD && !isConfirmed(turn, ts)) {
-    doubt(turn, ts);
+  if (ts < IMPOSSIBLE_TS && !isConfirmed(turn, ts)) {
+    verifyLater(turn, ts);
     return readIndexNotReady(replica.region.id, `the oracle is asked whether it gave ${ts}`);
   }
   const error = invalidMaxTs(ts, limit);
@@ -102,38 +103,38 @@ export function notOfOracle(
     fields: { method: call.method, attempted: String(ts), limit_ms: limit },
   });
   if (action === "panic") turn.effects.push({ type: "stop", reason: error.message });
-  return action === "log" && ts < ABSURD ? undefined : error;
+  return action === "log" && ts < IMPOSSIBLE_TS ? undefined : error;
 }
 
 /** Whether somebody may be answered for whom `max_ts` is raised to `ts`. */
-export function isBelievable(turn: StoreTurn, ts: Timestamp): boolean {
+export function isPlausible(turn: StoreTurn, ts: Timestamp): boolean {
   if (ts <= turn.transactions.concurrency.maxTs || ts === MAX_TIMESTAMP) return true;
   return physicalOf(ts) <= limitMs(turn);
 }
 
 /** Notes that `ts` was met and is not believed, and asks the oracle. */
-export function doubt(turn: StoreTurn, ts: Timestamp): void {
+export function verifyLater(turn: StoreTurn, ts: Timestamp): void {
   const now = turn.now.monotonicMs;
-  const { doubts } = turn.transactions.oracle;
-  if (!doubts.some((known) => known.ts === ts)) {
-    const fresh = doubts.filter(({ since }) => now - since < DOUBT_MS);
-    setOracle(turn, { doubts: [...fresh, { ts, since: now }].slice(-MOST_DOUBTS) });
+  const { unverified } = turn.transactions.oracle;
+  if (!unverified.some((known) => known.ts === ts)) {
+    const fresh = unverified.filter(({ since }) => now - since < UNVERIFIED_MS);
+    setOracle(turn, { unverified: [...fresh, { ts, since: now }].slice(-MAX_UNVERIFIED) });
   }
-  askOracle(turn);
+  requestSample(turn);
 }
 
 /** The greatest time that the oracle can have come to by now, and a bit; -1: nothing is known. */
 function limitMs({ transactions, now, before }: StoreTurn): number {
-  const { heard } = transactions.oracle;
-  if (heard === undefined) return -1;
-  return heard.ms + Math.ceil(now.monotonicMs - heard.askedAt) + before.config.maxTs.driftMs;
+  const { sample } = transactions.oracle;
+  if (sample === undefined) return -1;
+  return sample.ms + Math.ceil(now.monotonicMs - sample.askedAt) + before.config.maxTs.driftMs;
 }
 
 /** Whether the oracle has been asked since `ts` came, and has not come near it. */
 function isConfirmed({ transactions }: StoreTurn, ts: Timestamp): boolean {
-  const { heard, doubts } = transactions.oracle;
-  const known = doubts.find((other) => other.ts === ts);
-  return heard !== undefined && known !== undefined && heard.askedAt >= known.since;
+  const { sample, unverified } = transactions.oracle;
+  const known = unverified.find((other) => other.ts === ts);
+  return sample !== undefined && known !== undefined && sample.askedAt >= known.since;
 }
 
 function setOracle(turn: StoreTurn, part: Partial<Oracle>): void {

@@ -31,7 +31,7 @@ import {
 import { admit, answerError } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
 import { isInside } from "./keys.ts";
-import { doubt, isBelievable, notOfOracle } from "./oracle.ts";
+import { verifyLater, isPlausible, checkTimestamp } from "./oracle.ts";
 import { notReady } from "./stale.ts";
 import { setParts } from "./parts.ts";
 
@@ -50,7 +50,7 @@ export function admitRead(turn: StoreTurn, ticket: Ticket, call: MvccRead): Repl
     if (error !== undefined) answerError(turn, ticket, call, error);
     return error === undefined ? replica : undefined;
   }
-  const error = notOfOracle(turn, replica, call);
+  const error = checkTimestamp(turn, replica, call);
   if (error !== undefined) {
     answerError(turn, ticket, call, error);
     return undefined;
@@ -100,8 +100,8 @@ export function answerQuestions(turn: StoreTurn, note: Uint8Array): Uint8Array |
   const questions = decodeQuestions(note, turn.wire);
   if (questions === undefined) return undefined;
   for (const question of questions) {
-    if (question === undefined || isBelievable(turn, question.readTs)) continue;
-    doubt(turn, question.readTs);
+    if (question === undefined || isPlausible(turn, question.readTs)) continue;
+    verifyLater(turn, question.readTs);
     return undefined;
   }
   const { concurrency, verdicts } = answer(turn.transactions.concurrency, questions);

@@ -18,7 +18,7 @@ import { dataIsNotReady, type RegionError } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import type { StoreTurn } from "../turn.ts";
-import { learn, leastSafeTs, safeTsOf } from "./resolving.ts";
+import { learn, leastSafeTs, safeTsOf } from "./resolver.ts";
 
 /** Why `replica` can't be read at `version` yet, if it can't. */
 export function notReady(

@@ -12,20 +12,20 @@ import { type Detector, noDetector } from "../../concurrency/detector.ts";
 import { type Latches, noLatches } from "../../concurrency/latches.ts";
 import type { Destroying } from "./destroying.ts";
 import { type MemoryLocks, noMemoryLocks } from "./memory.ts";
-import { type Oracle, unheardOracle } from "./oracle.ts";
-import { notResolving, type Resolving } from "./resolving.ts";
-import { noWaiters, type WaitQueues } from "../../concurrency/waiting.ts";
+import { type Oracle, newOracle } from "./oracle.ts";
+import { newResolver, type Resolver } from "./resolver.ts";
+import { noWaiters, type WaitQueues } from "../../concurrency/wait-queues.ts";
 
 export interface Transactions {
   readonly concurrency: Concurrency;
   readonly latches: Latches;
   /** Writes that are not answered yet, by `idKey` of the ticket. */
   readonly running: Tree<Running>;
-  readonly waiting: WaitQueues;
+  readonly waitQueues: WaitQueues;
   /** What this store knows as the one that leads the first region; empty while it does not. */
   readonly detector: Detector;
-  readonly telling: Telling;
-  readonly resolving: Resolving;
+  readonly reporting: DeadlockReporting;
+  readonly resolver: Resolver;
   readonly held: MemoryLocks;
   /**
    * By `idKey` of the region: the term in which this store, as its leader, has learned that no
@@ -37,13 +37,13 @@ export interface Transactions {
 }
 
 /** How this store's waits come to the detector. Times are monotonic. */
-export interface Telling {
+export interface DeadlockReporting {
   /** The store of the detector in the placement driver's words, and when they were heard. */
-  readonly named: StoreId | undefined;
-  readonly namedAt: number;
+  readonly detectorHint: StoreId | undefined;
+  readonly hintAt: number;
   /** Who was told of all waits here, and when. */
-  readonly told: StoreId | undefined;
-  readonly toldAt: number;
+  readonly reportedTo: StoreId | undefined;
+  readonly reportedAt: number;
 }
 
 /** A write on its way. */
@@ -71,18 +71,18 @@ export const noTransactions = (): Transactions => ({
   concurrency: noConcurrency(),
   latches: noLatches(),
   running: tree.empty(),
-  waiting: noWaiters(),
+  waitQueues: noWaiters(),
   detector: noDetector(),
-  telling: {
-    named: undefined,
-    namedAt: Number.NEGATIVE_INFINITY,
-    told: undefined,
-    toldAt: Number.NEGATIVE_INFINITY,
+  reporting: {
+    detectorHint: undefined,
+    hintAt: Number.NEGATIVE_INFINITY,
+    reportedTo: undefined,
+    reportedAt: Number.NEGATIVE_INFINITY,
   },
-  resolving: notResolving(),
+  resolver: newResolver(),
   held: noMemoryLocks(),
   synced: tree.empty(),
-  oracle: unheardOracle(),
+  oracle: newOracle(),
   destroying: tree.empty(),
 });
 

@@ -11,33 +11,33 @@ import { isLeader, term } from "../../raft/query.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { raise } from "../../concurrency/concurrency.ts";
 import type { StoreTurn } from "../turn.ts";
-import { askTimestamp } from "./oracle.ts";
+import { requestTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
 
 /** Asks on behalf of `replica` where it leads and has not been told in this term. */
-export function seekMaxTs(turn: StoreTurn, replica: Replica): void {
-  if (!isLeader(replica.raft) || turn.registration.type !== "joined") return;
+export function syncMaxTs(turn: StoreTurn, replica: Replica): void {
+  if (!isLeader(replica.raft) || turn.pd.registration.type !== "joined") return;
   const region = regionId(replica);
   const current = term(replica.raft);
   if (tree.get(turn.transactions.synced, idKey(region)) === current) return;
-  askTimestamp(turn, { type: "max_timestamp", region, term: current });
+  requestTimestamp(turn, { type: "max_timestamp", region, term: current });
 }
 
 /** Undefined where the placement driver did not answer: it is asked again at the next tick. */
 export function onMaxTs(
   turn: StoreTurn,
   region: RegionId,
-  asked: Term,
+  requested: Term,
   response: TsoResponse | undefined,
 ): void {
   const timestamp = response?.timestamp;
   const replica = turn.replicas.get(region);
   if (timestamp === undefined || replica === undefined || !isLeader(replica.raft)) return;
-  if (term(replica.raft) !== asked) return;
+  if (term(replica.raft) !== requested) return;
   const { concurrency, synced } = turn.transactions;
   const { physical, logical } = timestamp;
   setParts(turn, {
     concurrency: raise(concurrency, composeTimestamp(physical, logical)),
-    synced: tree.set(synced, idKey(region), asked),
+    synced: tree.set(synced, idKey(region), requested),
   });
 }

@@ -34,10 +34,10 @@ import {
 import { sizeOf } from "../../region/propose.ts";
 import { type PendingPart, type Replica, regionId } from "../../region/replica.ts";
 import { tooOld } from "../../region/safe-point.ts";
-import { reply, type Settled } from "../../region/turn.ts";
+import { reply, type ApplyResult } from "../../region/turn.ts";
 import { forget, show } from "../../concurrency/concurrency.ts";
 import { acquire, release } from "../../concurrency/latches.ts";
-import { admit, answerError, holdsCommitted, misdirected } from "../admission.ts";
+import { admit, answerError, holdsCommitted, checkContext } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
 import { raiseMaxTs } from "./reads.ts";
 import { addToBatch } from "./batch.ts";
@@ -53,10 +53,10 @@ import {
 } from "./flashback.ts";
 import { isInside, keyTooLong } from "./keys.ts";
 import { onWritten, takeInMemory, viewOf } from "./memory.ts";
-import { notOfOracle } from "./oracle.ts";
+import { checkTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
 import { type Running, runningOf } from "./state.ts";
-import { park, wakeWaiters } from "./waits.ts";
+import { park, wakeWaiters } from "./lock-manager.ts";
 
 export function onMvccWrite(turn: StoreTurn, ticket: Ticket, call: MvccWrite): void {
   const replica = admit(turn, ticket, call, call.request.context, true);
@@ -68,7 +68,7 @@ export function onMvccWrite(turn: StoreTurn, ticket: Ticket, call: MvccWrite): v
     reply(turn, ticket, refusal);
     return;
   }
-  const error = notOfOracle(turn, replica, call);
+  const error = checkTimestamp(turn, replica, call);
   if (error !== undefined) {
     answerError(turn, ticket, call, error);
     return;
@@ -105,12 +105,12 @@ function latch(turn: StoreTurn, running: Running, part: Part): void {
 function confirm(turn: StoreTurn, { ticket, region, call }: Running): void {
   const replica = turn.replicas.get(region);
   if (replica !== undefined && isUpToDate(turn, replica)) {
-    turn.confirmed.push(ticket);
+    turn.readyWrites.push(ticket);
     return;
   }
-  turn.reads ??= new Map();
-  const calls = turn.reads.get(region) ?? [];
-  turn.reads.set(region, [...calls, { ticket, call }]);
+  turn.staged.reads ??= new Map();
+  const calls = turn.staged.reads.get(region) ?? [];
+  turn.staged.reads.set(region, [...calls, { ticket, call }]);
 }
 
 const isUpToDate = (turn: StoreTurn, replica: Replica): boolean =>
@@ -119,12 +119,13 @@ const isUpToDate = (turn: StoreTurn, replica: Replica): boolean =>
 /** Evaluates what can be, gives the log what came of it, and goes on with what that sets free. */
 export function advance(turn: StoreTurn, submitReads: () => void): void {
   for (;;) {
-    if (turn.reads !== undefined) submitReads();
-    for (const ticket of turn.confirmed.splice(0)) evaluateCall(turn, ticket);
+    if (turn.staged.reads !== undefined) submitReads();
+    for (const ticket of turn.readyWrites.splice(0)) evaluateCall(turn, ticket);
     submitBatches(turn);
-    const settled = turn.settled.splice(0);
-    if (settled.length === 0 && turn.confirmed.length === 0 && turn.reads === undefined) return;
-    for (const one of settled) onSettled(turn, one);
+    const results = turn.applyResults.splice(0);
+    if (results.length === 0 && turn.readyWrites.length === 0 && turn.staged.reads === undefined)
+      return;
+    for (const one of results) onApplyResult(turn, one);
   }
 }
 
@@ -135,7 +136,7 @@ function evaluateCall(turn: StoreTurn, ticket: Ticket): void {
   const replica = turn.replicas.get(id);
   const { context } = call.request;
   assert(context !== undefined, "a call that was admitted has a context");
-  const error = misdirected(turn, replica, context, true);
+  const error = checkContext(turn, replica, context, true);
   if (error !== undefined || replica === undefined) {
     endWith(turn, running, error ?? regionNotFound(id));
     return;
@@ -251,14 +252,14 @@ function replicate(
 
 /** Gives each region's log what was evaluated since the last call. */
 function submitBatches(turn: StoreTurn): void {
-  const { batches } = turn;
-  turn.batches = undefined;
+  const { batches } = turn.staged;
+  turn.staged.batches = undefined;
   for (const [id, { version, entries }] of batches ?? []) {
     const replica = turn.replicas.get(id);
     const parts = entries.flatMap((entry) => entry.parts);
     if (replica === undefined || version !== epochOf(replica.region).version) {
       const error = replica === undefined ? regionNotFound(id) : epochNotMatch([replica.region]);
-      for (const { ticket } of parts) turn.settled.push({ ticket, error });
+      for (const { ticket } of parts) turn.applyResults.push({ ticket, error });
       continue;
     }
     const proposals = entries.map((entry) => ({
@@ -277,7 +278,7 @@ function submitBatches(turn: StoreTurn): void {
 function answerLocks(turn: StoreTurn, parts: readonly PendingPart[]): void {
   for (const { ticket, method } of parts) {
     if (method !== "KvPessimisticLock") continue;
-    if (turn.settled.some((settled) => settled.ticket === ticket)) continue;
+    if (turn.applyResults.some((result) => result.ticket === ticket)) continue;
     const running = runningOf(turn.transactions, ticket);
     if (running?.response === undefined) continue;
     reply(turn, ticket, running.response);
@@ -286,7 +287,7 @@ function answerLocks(turn: StoreTurn, parts: readonly PendingPart[]): void {
 }
 
 /** The log has decided, or will never know of it. */
-function onSettled(turn: StoreTurn, { ticket, error }: Settled): void {
+function onApplyResult(turn: StoreTurn, { ticket, error }: ApplyResult): void {
   const running = runningOf(turn.transactions, ticket);
   if (running === undefined) {
     onDestroyed(turn, { ticket, error });
@@ -369,7 +370,7 @@ function end(turn: StoreTurn, running: Running, answer: TikvReply): void {
 
 /** Ends all calls: those that the log has decided as it has, the others with `error`. */
 export function abandonWrites(turn: StoreTurn, error: RegionError): void {
-  for (const settled of turn.settled.splice(0)) onSettled(turn, settled);
+  for (const result of turn.applyResults.splice(0)) onApplyResult(turn, result);
   for (const [, running] of tree.entries(turn.transactions.running)) endWith(turn, running, error);
 }
 

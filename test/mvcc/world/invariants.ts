@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
-import { fateOf } from "../../../engine/mvcc/key/fate.ts";
+import { txnStatusOf } from "../../../engine/mvcc/key/txn-status.ts";
 import { encodeKey, versionKey, versionsOf } from "../../../engine/mvcc/keys.ts";
 import { readKey } from "../../../engine/mvcc/read/point.ts";
 import { snapshotOf } from "../../../engine/mvcc/read/snapshot.ts";
@@ -55,8 +55,8 @@ function* ofKey(world: World, key: Key): Iterable<string> {
 
 /** When the transaction committed, by its primary key; undefined if it did not. */
 function commitOf(world: World, txn: Transaction, key: Key): bigint | undefined {
-  const fate = fateOf(world.reader(key), encodeKey(key), Timestamp(txn.startTs));
-  return fate.type === "committed" ? fate.commitTs : undefined;
+  const txnStatus = txnStatusOf(world.reader(key), encodeKey(key), Timestamp(txn.startTs));
+  return txnStatus.type === "committed" ? txnStatus.commitTs : undefined;
 }
 
 const primaryCommit = (world: World, txn: Transaction): bigint | undefined =>

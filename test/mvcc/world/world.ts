@@ -6,7 +6,7 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../../engine/base/timestamp.ts";
 import { decodeLock } from "../../../engine/mvcc/record/lock.ts";
-import { fateOf } from "../../../engine/mvcc/key/fate.ts";
+import { txnStatusOf } from "../../../engine/mvcc/key/txn-status.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import { MvccReader } from "../../../engine/mvcc/read/reader.ts";
 import { Action } from "../../../engine/protocol/gen/kvrpcpb.ts";
@@ -157,7 +157,7 @@ export class World {
   private checkRefused(startTs: bigint, call: Send["call"]): void {
     if (call.method !== "KvPrewrite") return;
     for (const { key } of call.request.mutations) {
-      const fate = fateOf(this.reader(key), encodeKey(key), Timestamp(startTs));
+      const fate = txnStatusOf(this.reader(key), encodeKey(key), Timestamp(startTs));
       if (fate.type === "committed") {
         this.violations.push(`a prewrite of ${startTs} was refused though it committed ${key}`);
       }

@@ -32,8 +32,8 @@ import {
   waiters,
   waitersAt,
   wake,
-} from "../../concurrency/waiting.ts";
-import { misdirected } from "../admission.ts";
+} from "../../concurrency/wait-queues.ts";
+import { checkContext } from "../admission.ts";
 import { regionErrorReply } from "../../region/errors.ts";
 import { reply } from "../../region/turn.ts";
 import type { StoreTurn } from "../turn.ts";
@@ -69,14 +69,14 @@ export function park(
   };
   const { transactions } = turn;
   setParts(turn, {
-    waiting: add(transactions.waiting, waiter),
+    waitQueues: add(transactions.waitQueues, waiter),
     running: tree.set(transactions.running, idKey(ticket), {
       ...running,
       response,
       waitsUntil: until,
     }),
   });
-  turn.begun.push(waitOf(turn, waiter));
+  turn.staged.waitsBegun.push(waitOf(turn, waiter));
   free(running);
   return true;
 }
@@ -99,15 +99,15 @@ const waitOf = (turn: StoreTurn, { ticket, startTs, lock, tag }: Waiter): Wait =
 });
 
 /** Those who wait for a lock that is held, as far as this store knows. */
-export function* lastingWaits(turn: StoreTurn): IterableIterator<Wait> {
-  for (const waiter of waiters(turn.transactions.waiting)) {
+export function* activeWaits(turn: StoreTurn): IterableIterator<Wait> {
+  for (const waiter of waiters(turn.transactions.waitQueues)) {
     if (waiter.released === undefined) yield waitOf(turn, waiter);
   }
 }
 
 /** Who waits here, for people and tools. */
 export function onGetLockWaitInfo(turn: StoreTurn, ticket: Ticket): void {
-  const entries = [...lastingWaits(turn)].map(entryOf);
+  const entries = [...activeWaits(turn)].map(entryOf);
   const response = GetLockWaitInfoResponse.make({ entries });
   reply(turn, ticket, { method: "GetLockWaitInfo", response });
 }
@@ -120,15 +120,15 @@ export function wakeWaiters(
 ): void {
   const { wakeDelayMs } = turn.before.config.pessimistic;
   for (const { key, startTs, commitTs } of released) {
-    if (turn.transactions.waiting.size === 0) return;
+    if (turn.transactions.waitQueues.size === 0) return;
     const { monotonicMs } = turn.now;
     const lock = { startTs, commitTs };
     // Whoever is not woken now does not wait for this lock any more either.
-    for (const waiter of waitersAt(turn.transactions.waiting, key)) {
-      if (waiter.released === undefined) turn.ended.push(waitOf(turn, waiter));
+    for (const waiter of waitersAt(turn.transactions.waitQueues, key)) {
+      if (waiter.released === undefined) turn.staged.waitsEnded.push(waitOf(turn, waiter));
     }
-    const woken = wake(turn.transactions.waiting, key, lock, monotonicMs, wakeDelayMs);
-    setParts(turn, { waiting: woken.queues });
+    const woken = wake(turn.transactions.waitQueues, key, lock, monotonicMs, wakeDelayMs);
+    setParts(turn, { waitQueues: woken.queues });
     for (const waiter of woken.waiters) resume(turn, waiter, retry);
   }
 }
@@ -136,11 +136,11 @@ export function wakeWaiters(
 /** Time has passed. */
 export function tickWaiters(turn: StoreTurn, retry: (running: Running) => void): void {
   const { transactions, now } = turn;
-  if (transactions.waiting.size === 0) return;
-  const woken = due(transactions.waiting, now.monotonicMs);
-  setParts(turn, { waiting: woken.queues });
+  if (transactions.waitQueues.size === 0) return;
+  const woken = due(transactions.waitQueues, now.monotonicMs);
+  setParts(turn, { waitQueues: woken.queues });
   for (const waiter of woken.waiters) {
-    if (waiter.released === undefined) turn.ended.push(waitOf(turn, waiter));
+    if (waiter.released === undefined) turn.staged.waitsEnded.push(waitOf(turn, waiter));
     resume(turn, waiter, retry);
   }
 }
@@ -152,13 +152,13 @@ export function dismissWaiters(
   retry: (running: Running) => void,
 ): void {
   const { transactions } = turn;
-  if (transactions.waiting.size === 0) return;
+  if (transactions.waitQueues.size === 0) return;
   const isThere = ({ ticket }: Waiter): boolean =>
     runningOf(transactions, ticket)?.region === region;
-  const { queues, waiters: leaving } = remove(transactions.waiting, isThere);
-  setParts(turn, { waiting: queues });
+  const { queues, waiters: leaving } = remove(transactions.waitQueues, isThere);
+  setParts(turn, { waitQueues: queues });
   for (const waiter of leaving) {
-    if (waiter.released === undefined) turn.ended.push(waitOf(turn, waiter));
+    if (waiter.released === undefined) turn.staged.waitsEnded.push(waitOf(turn, waiter));
     resume(turn, waiter, retry);
   }
 }
@@ -170,7 +170,7 @@ function resume(turn: StoreTurn, waiter: Waiter, retry: (running: Running) => vo
   const { call, region } = running;
   const context = call.request.context;
   assert(call.method === "KvPessimisticLock" && context !== undefined, "locks wait for locks");
-  const error = misdirected(turn, turn.replicas.get(region), context, true);
+  const error = checkContext(turn, turn.replicas.get(region), context, true);
   if (error !== undefined) {
     finish(turn, running, regionErrorReply(call.method, error));
   } else if (waiter.released === undefined) {
@@ -204,8 +204,8 @@ function conflictReply(
 export function refuseWait(turn: StoreTurn, wait: Wait, chain: readonly Wait[]): void {
   const isMeant = (waiter: Waiter): boolean =>
     waiter.released === undefined && isSame(waitOf(turn, waiter), wait);
-  const { queues, waiters: found } = remove(turn.transactions.waiting, isMeant);
-  setParts(turn, { waiting: queues });
+  const { queues, waiters: found } = remove(turn.transactions.waitQueues, isMeant);
+  setParts(turn, { waitQueues: queues });
   for (const waiter of found) {
     const running = runningOf(turn.transactions, waiter.ticket);
     if (running !== undefined) finish(turn, running, deadlockReply(wait, chain));

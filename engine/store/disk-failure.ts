@@ -6,22 +6,22 @@ import { abandon } from "../region/destroy.ts";
 import { regionErrorReply } from "../region/errors.ts";
 import { Registry } from "../region/registry.ts";
 import { reply } from "../region/turn.ts";
-import { answerError, troubled } from "./admission.ts";
-import { sendAway } from "./line.ts";
+import { answerError, diskFailureError } from "./admission.ts";
+import { rejectWrite } from "./flow-control.ts";
 import type { StoreState } from "./state.ts";
 import { abandonWrites } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 
 /** Answers all who wait. Returns the state before the step, with nobody waiting in it. */
-export function giveUp(turn: StoreTurn): StoreState {
-  const { before, trouble } = turn;
-  if (before.trouble !== undefined) return before;
-  const error = troubled(turn);
-  for (const { write } of turn.line) sendAway(turn, write, error);
+export function failAllRequests(turn: StoreTurn): StoreState {
+  const { before } = turn;
+  if (before.disk.failure !== undefined) return before;
+  const error = diskFailureError(turn);
+  for (const { write } of turn.flow.queue) rejectWrite(turn, write, error);
   for (const { ticket, call } of [...turn.scans, ...turn.fullScans.splice(0)]) {
     answerError(turn, ticket, call, error);
   }
-  for (const { purpose } of turn.asked) {
+  for (const { purpose } of turn.pd.calls) {
     // Nobody waits for a split that the store has begun by itself.
     if (purpose.type !== "split" || purpose.ticket === undefined) continue;
     reply(turn, purpose.ticket, regionErrorReply("SplitRegion", error));
@@ -33,12 +33,10 @@ export function giveUp(turn: StoreTurn): StoreState {
   for (const replica of replicas.all()) replicas.put({ ...replica, pending: [], reads: [] });
   return {
     ...before,
-    trouble,
-    heard: [],
-    line: [],
-    lineBytes: 0,
+    disk: { ...before.disk, failure: turn.disk.failure, events: [] },
+    flow: { ...before.flow, queue: [], queuedBytes: 0 },
+    pd: { ...before.pd, calls: [] },
     scans: [],
-    asked: [],
     replicas: replicas.done(),
     transactions: turn.transactions,
   };

@@ -19,7 +19,7 @@ import type { KvView } from "../storage/view.ts";
 import type { Concurrency } from "./concurrency.ts";
 
 /** Nothing is committed at or below `ts` behind `index`, while the region has this version. */
-export interface Settled {
+export interface ResolvedTs {
   readonly version: number;
   readonly index: LogIndex;
   readonly ts: Timestamp;
@@ -78,17 +78,18 @@ export function boundInData(
  * next that it will come to, and the last.
  */
 export function remember(
-  known: readonly Settled[],
-  news: Settled,
+  known: readonly ResolvedTs[],
+  update: ResolvedTs,
   applied: LogIndex,
-): readonly Settled[] {
-  const of = known.filter(({ version }) => version === news.version);
-  if (of.length < known.length && known.some(({ version }) => version > news.version)) return known;
-  const reached = [...of, news].filter(({ index }) => index <= applied);
-  const ahead = [...of, news]
+): readonly ResolvedTs[] {
+  const of = known.filter(({ version }) => version === update.version);
+  if (of.length < known.length && known.some(({ version }) => version > update.version))
+    return known;
+  const reached = [...of, update].filter(({ index }) => index <= applied);
+  const ahead = [...of, update]
     .filter(({ index }) => index > applied)
     .sort((a, b) => a.index - b.index);
-  const best = reached.reduce<Settled | undefined>(
+  const best = reached.reduce<ResolvedTs | undefined>(
     (one, other) => (one === undefined || other.ts > one.ts ? other : one),
     undefined,
   );
@@ -99,11 +100,15 @@ export function remember(
 }
 
 /** The greatest timestamp that such a replica may read at; 0: none. */
-export function safeTs(known: readonly Settled[], version: number, applied: LogIndex): Timestamp {
+export function safeTs(
+  known: readonly ResolvedTs[],
+  version: number,
+  applied: LogIndex,
+): Timestamp {
   let greatest = ZERO_TIMESTAMP;
-  for (const settled of known) {
-    if (settled.version !== version || settled.index > applied) continue;
-    greatest = maxTimestamp(greatest, settled.ts);
+  for (const resolved of known) {
+    if (resolved.version !== version || resolved.index > applied) continue;
+    greatest = maxTimestamp(greatest, resolved.ts);
   }
   return greatest;
 }

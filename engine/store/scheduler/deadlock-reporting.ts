@@ -14,66 +14,70 @@ import type { Wait } from "../../concurrency/deadlock.ts";
 import {
   confirm,
   type Detector,
-  fade,
+  expireWaits,
   type Finding,
   forget,
   forgetAll,
-  type Heard,
-  hear,
+  type DetectorStep,
+  addWaits,
   isIdle,
 } from "../../concurrency/detector.ts";
 import type { DetectorMessage } from "../../concurrency/messages.ts";
 import { header } from "../header.ts";
-import { askOnce, type StoreTurn } from "../turn.ts";
+import { callPdOnce } from "../pd-calls.ts";
+import type { StoreTurn } from "../turn.ts";
 import { setParts } from "./parts.ts";
-import type { Telling } from "./state.ts";
-import { lastingWaits, refuseWait } from "./waits.ts";
+import type { DeadlockReporting } from "./state.ts";
+import { activeWaits, refuseWait } from "./lock-manager.ts";
 
 /** Waits are told again after so long. */
-const RETELL_MS = 300;
+const RESEND_MS = 300;
 /** An edge that is not heard of for so long is no wait any more. */
-const EDGE_MS = 4 * RETELL_MS;
+const EDGE_MS = 4 * RESEND_MS;
 /** The placement driver is asked again who leads the first region after so long. */
-const NAMED_MS = 2 * RETELL_MS;
+const LEADER_CACHE_MS = 2 * RESEND_MS;
 
 /** Tells the detector what has changed in this step. */
-export function tellWaits(turn: StoreTurn): void {
-  if (turn.begun.length === 0 && turn.ended.length === 0) return;
-  const begun = turn.begun.splice(0);
-  const ended = turn.ended.splice(0);
+export function reportLockWaits(turn: StoreTurn): void {
+  if (turn.staged.waitsBegun.length === 0 && turn.staged.waitsEnded.length === 0) return;
+  const begun = turn.staged.waitsBegun.splice(0);
+  const ended = turn.staged.waitsEnded.splice(0);
   const store = detectorStore(turn);
   if (store === undefined) seekDetector(turn);
-  else tell(turn, store, begun, ended);
+  else reportTo(turn, store, begun, ended);
 }
 
 /** Time has passed. */
 export function tickDetector(turn: StoreTurn): void {
   const { now, transactions } = turn;
-  const { detector, telling, waiting } = transactions;
+  const { detector, reporting, waitQueues } = transactions;
   if (!isIdle(detector)) {
-    setDetector(turn, leadsFirst(turn) ? fade(detector, now.monotonicMs) : forgetAll(detector));
+    setDetector(
+      turn,
+      leadsFirst(turn) ? expireWaits(detector, now.monotonicMs) : forgetAll(detector),
+    );
   }
-  if (waiting.size === 0) return;
+  if (waitQueues.size === 0) return;
   const store = detectorStore(turn);
   if (store === undefined) {
     seekDetector(turn);
     return;
   }
-  const isNew = store !== telling.told;
-  if (!isNew && now.monotonicMs - telling.toldAt < RETELL_MS) return;
+  const isNew = store !== reporting.reportedTo;
+  if (!isNew && now.monotonicMs - reporting.reportedAt < RESEND_MS) return;
   // A replica of the first region hears of another leader by itself; whoever has none must ask.
-  if (ownWord(turn) === undefined) seekDetector(turn);
-  setTelling(turn, { told: store, toldAt: now.monotonicMs });
-  const lasting = [...lastingWaits(turn)];
-  if (lasting.length > 0) tell(turn, store, lasting, []);
+  if (localLeaderHint(turn) === undefined) seekDetector(turn);
+  setReporting(turn, { reportedTo: store, reportedAt: now.monotonicMs });
+  const lasting = [...activeWaits(turn)];
+  if (lasting.length > 0) reportTo(turn, store, lasting, []);
 }
 
 /** The store that is believed to lead the first region. */
 const detectorStore = (turn: StoreTurn): StoreId | undefined =>
-  ownWord(turn) ?? turn.transactions.telling.named;
+  localLeaderHint(turn) ?? turn.transactions.reporting.detectorHint;
 
 /** The same, as far as this store's own replica of that region knows. */
-function ownWord(turn: StoreTurn): StoreId | undefined {
+function localLeaderHint(turn: StoreTurn): StoreId | undefined {
   const replica = turn.replicas.at(EMPTY_KEY);
   if (replica === undefined) return undefined;
   const id = leader(replica.raft);
@@ -87,19 +91,19 @@ function leadsFirst(turn: StoreTurn): boolean {
 }
 
 function seekDetector(turn: StoreTurn): void {
-  if (turn.registration.type !== "joined") return;
-  const { named, namedAt } = turn.transactions.telling;
-  if (named !== undefined && turn.now.monotonicMs - namedAt < NAMED_MS) return;
+  if (turn.pd.registration.type !== "joined") return;
+  const { detectorHint, hintAt } = turn.transactions.reporting;
+  if (detectorHint !== undefined && turn.now.monotonicMs - hintAt < LEADER_CACHE_MS) return;
   const request = GetRegionRequest.make({ header: header(turn), regionKey: EMPTY_KEY });
-  askOnce(turn, { type: "detector" }, { method: "GetRegion", request });
+  callPdOnce(turn, { type: "detector" }, { method: "GetRegion", request });
 }
 
-export function onDetectorNamed(turn: StoreTurn, { leader: peer }: GetRegionResponse): void {
-  const named = peer === undefined || peer.storeId === 0 ? undefined : storeIdOf(peer);
-  setTelling(turn, { named, namedAt: turn.now.monotonicMs });
+export function onDetectorLocated(turn: StoreTurn, { leader: peer }: GetRegionResponse): void {
+  const detectorHint = peer === undefined || peer.storeId === 0 ? undefined : storeIdOf(peer);
+  setReporting(turn, { detectorHint, hintAt: turn.now.monotonicMs });
 }
 
-function tell(
+function reportTo(
   turn: StoreTurn,
   store: StoreId,
   begun: readonly Wait[],
@@ -131,7 +135,8 @@ export function onDetectorMessage(turn: StoreTurn, from: StoreId, message: Detec
       refuseWait(turn, message.wait, message.chain);
       return;
     case "no_detector":
-      if (turn.transactions.telling.named === from) setTelling(turn, { named: undefined });
+      if (turn.transactions.reporting.detectorHint === from)
+        setReporting(turn, { detectorHint: undefined });
       return;
     default:
       unreachable(message);
@@ -149,7 +154,7 @@ function onWaits(
     return;
   }
   const known = forget(turn.transactions.detector, ended);
-  act(turn, hear(known, begun, turn.now.monotonicMs, EDGE_MS));
+  act(turn, addWaits(known, begun, turn.now.monotonicMs, EDGE_MS));
 }
 
 function onAnswer(turn: StoreTurn, from: StoreId, round: number, lasting: readonly Ticket[]): void {
@@ -157,7 +162,7 @@ function onAnswer(turn: StoreTurn, from: StoreId, round: number, lasting: readon
   act(turn, confirm(detector, from, round, lasting, turn.now.monotonicMs, EDGE_MS));
 }
 
-function act(turn: StoreTurn, { detector, findings }: Heard): void {
+function act(turn: StoreTurn, { detector, findings }: DetectorStep): void {
   setDetector(turn, detector);
   for (const finding of findings) pursue(turn, finding);
 }
@@ -176,7 +181,7 @@ function pursue(turn: StoreTurn, finding: Finding): void {
 
 function lastingOf(turn: StoreTurn, numbers: readonly Ticket[]): readonly Ticket[] {
   const wanted = new Set(numbers);
-  return [...lastingWaits(turn)].map(({ number }) => number).filter((one) => wanted.has(one));
+  return [...activeWaits(turn)].map(({ number }) => number).filter((one) => wanted.has(one));
 }
 
 const send = (turn: StoreTurn, to: StoreId, message: DetectorMessage): unknown =>
@@ -187,9 +192,9 @@ function setDetector(turn: StoreTurn, detector: Detector): void {
   setParts(turn, { detector });
 }
 
-function setTelling(turn: StoreTurn, change: Partial<Telling>): void {
+function setReporting(turn: StoreTurn, change: Partial<DeadlockReporting>): void {
   const { transactions } = turn;
   setParts(turn, {
-    telling: { ...transactions.telling, ...change },
+    reporting: { ...transactions.reporting, ...change },
   });
 }

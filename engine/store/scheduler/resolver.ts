@@ -22,24 +22,25 @@ import {
   boundInMemory,
   remember,
   safeTs,
-  type Settled,
-} from "../../concurrency/resolved.ts";
+  type ResolvedTs,
+} from "../../concurrency/resolved-ts.ts";
 import { header } from "../header.ts";
-import { askOnce, isAsked, type StoreTurn } from "../turn.ts";
-import { askTimestamp } from "./oracle.ts";
+import { callPdOnce, isPdCallPending } from "../pd-calls.ts";
+import type { StoreTurn } from "../turn.ts";
+import { requestTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
 
 /** Work of one step: locks looked at, and what a look into one more region costs beside them. */
 const LOCKS_AT_ONCE = 2048;
 const REGION_COST = 8;
 
-export interface Resolving {
+export interface Resolver {
   /** Regions whose locks are being looked at, in the order in which that is done. */
   readonly scans: readonly LockScan[];
   /** Monotonic time at which the last timestamp was asked for. */
   readonly askedAt: number;
   /** By `idKey` of the region: what this store's replica of it knows. */
-  readonly settled: Tree<readonly Settled[]>;
+  readonly resolved: Tree<readonly ResolvedTs[]>;
 }
 
 interface LockScan {
@@ -50,30 +51,30 @@ interface LockScan {
   readonly from: Key;
 }
 
-export const notResolving = (): Resolving => ({
+export const newResolver = (): Resolver => ({
   scans: [],
   askedAt: Number.NEGATIVE_INFINITY,
-  settled: tree.empty(),
+  resolved: tree.empty(),
 });
 
 /** Time has passed. */
-export function tickResolving(turn: StoreTurn): void {
+export function tickResolvedTs(turn: StoreTurn): void {
   continueScans(turn);
-  const { resolving } = turn.transactions;
+  const { resolver } = turn.transactions;
   const { resolveMs } = turn.before.config;
   const { monotonicMs } = turn.now;
-  if (resolveMs === 0 || monotonicMs - resolving.askedAt < resolveMs) return;
-  if (resolving.scans.length > 0 || turn.registration.type !== "joined") return;
-  if (isAsked(turn, { type: "resolved_timestamp" })) return;
-  setResolving(turn, { askedAt: monotonicMs, settled: withoutGone(turn, resolving.settled) });
+  if (resolveMs === 0 || monotonicMs - resolver.askedAt < resolveMs) return;
+  if (resolver.scans.length > 0 || turn.pd.registration.type !== "joined") return;
+  if (isPdCallPending(turn, { type: "resolved_timestamp" })) return;
+  setResolver(turn, { askedAt: monotonicMs, resolved: withoutGone(turn, resolver.resolved) });
   if (!turn.replicas.all().some(({ raft }) => isLeader(raft))) return;
-  askTimestamp(turn, { type: "resolved_timestamp" });
+  requestTimestamp(turn, { type: "resolved_timestamp" });
 }
 
-function withoutGone(turn: StoreTurn, settled: Resolving["settled"]): Resolving["settled"] {
+function withoutGone(turn: StoreTurn, resolved: Resolver["resolved"]): Resolver["resolved"] {
   const here = new Set(turn.replicas.all().map((replica) => idKey(regionId(replica))));
-  const left = tree.edit(settled);
-  for (const [key] of tree.entries(settled)) if (!here.has(key)) left.remove(key);
+  const left = tree.edit(resolved);
+  for (const [key] of tree.entries(resolved)) if (!here.has(key)) left.remove(key);
   return left.done();
 }
 
@@ -93,12 +94,12 @@ export function onResolvedTimestamp(turn: StoreTurn, response: TsoResponse | und
     const { version } = epochOf(replica.region);
     scans.push({ region: regionId(replica), version, bound, from: start });
   }
-  setResolving(turn, { scans });
+  setResolver(turn, { scans });
   continueScans(turn);
 }
 
 function continueScans(turn: StoreTurn): void {
-  const { scans } = turn.transactions.resolving;
+  const { scans } = turn.transactions.resolver;
   if (scans.length === 0) return;
   const found: SafeTimestamp[] = [];
   let budget = LOCKS_AT_ONCE;
@@ -115,12 +116,12 @@ function continueScans(turn: StoreTurn): void {
     budget -= part.count + REGION_COST;
     if (!part.isSound || !isSound(turn)) continue;
     if (part.next !== undefined) under = { ...scan, bound: part.bound, from: part.next };
-    else found.push(settle(turn, replica, part.bound));
+    else found.push(resolveRegion(turn, replica, part.bound));
   }
   const left = scans.slice(done);
-  setResolving(turn, { scans: under === undefined ? left : [under, ...left] });
-  tellFollowers(turn, found);
-  if (left.length === 0 && under === undefined) tellDriver(turn);
+  setResolver(turn, { scans: under === undefined ? left : [under, ...left] });
+  sendToFollowers(turn, found);
+  if (left.length === 0 && under === undefined) reportMinResolvedTs(turn);
 }
 
 /** The least timestamp at which replicas here can be read, of those that can be at all. */
@@ -133,24 +134,24 @@ export function leastSafeTs(turn: StoreTurn, replicas: Iterable<Replica>): Times
   return least;
 }
 
-function tellDriver(turn: StoreTurn): void {
+function reportMinResolvedTs(turn: StoreTurn): void {
   const minResolvedTs = leastSafeTs(turn, turn.replicas.all());
   const request = ReportMinResolvedTsRequest.make({
     header: header(turn),
     storeId: turn.store,
     minResolvedTs,
   });
-  askOnce(turn, { type: "resolved_report" }, { method: "ReportMinResolvedTS", request });
+  callPdOnce(turn, { type: "resolved_report" }, { method: "ReportMinResolvedTS", request });
 }
 
-function settle(turn: StoreTurn, replica: Replica, ts: Timestamp): SafeTimestamp {
+function resolveRegion(turn: StoreTurn, replica: Replica, ts: Timestamp): SafeTimestamp {
   const { version } = epochOf(replica.region);
-  const settled = { version, index: replica.applied, ts };
-  learn(turn, replica, settled);
-  return { region: regionId(replica), ...settled };
+  const resolved = { version, index: replica.applied, ts };
+  learn(turn, replica, resolved);
+  return { region: regionId(replica), ...resolved };
 }
 
-function tellFollowers(turn: StoreTurn, found: readonly SafeTimestamp[]): void {
+function sendToFollowers(turn: StoreTurn, found: readonly SafeTimestamp[]): void {
   const byStore = new Map<StoreId, SafeTimestamp[]>();
   for (const safe of found) {
     for (const peer of turn.replicas.get(safe.region)?.region.peers ?? []) {
@@ -174,27 +175,27 @@ export function onSafeTimestamps(turn: StoreTurn, regions: readonly SafeTimestam
   }
 }
 
-export function learn(turn: StoreTurn, replica: Replica, news: Settled): void {
-  const { settled } = turn.transactions.resolving;
+export function learn(turn: StoreTurn, replica: Replica, update: ResolvedTs): void {
+  const { resolved } = turn.transactions.resolver;
   const key = idKey(regionId(replica));
-  const known = remember(tree.get(settled, key) ?? [], news, replica.applied);
-  setResolving(turn, { settled: tree.set(settled, key, known) });
+  const known = remember(tree.get(resolved, key) ?? [], update, replica.applied);
+  setResolver(turn, { resolved: tree.set(resolved, key, known) });
 }
 
 /** The greatest timestamp at which `replica` may be read as it is; 0: none. */
 export function safeTsOf(turn: StoreTurn, replica: Replica): Timestamp {
-  const known = tree.get(turn.transactions.resolving.settled, idKey(regionId(replica))) ?? [];
+  const known = tree.get(turn.transactions.resolver.resolved, idKey(regionId(replica))) ?? [];
   const applied: LogIndex = replica.applied;
   return safeTs(known, epochOf(replica.region).version, applied);
 }
 
-function setResolving(turn: StoreTurn, change: Partial<Resolving>): void {
+function setResolver(turn: StoreTurn, change: Partial<Resolver>): void {
   const { transactions } = turn;
   setParts(turn, {
-    resolving: {
-      scans: change.scans ?? transactions.resolving.scans,
-      askedAt: change.askedAt ?? transactions.resolving.askedAt,
-      settled: change.settled ?? transactions.resolving.settled,
+    resolver: {
+      scans: change.scans ?? transactions.resolver.scans,
+      askedAt: change.askedAt ?? transactions.resolver.askedAt,
+      resolved: change.resolved ?? transactions.resolver.resolved,
     },
   });
 }

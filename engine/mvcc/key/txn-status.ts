@@ -6,7 +6,7 @@ import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import type { MvccReader } from "../read/reader.ts";
 import { type Write, isChange } from "../record/write.ts";
 
-export type Fate =
+export type TxnStatus =
   | { readonly type: "committed"; readonly commitTs: Timestamp }
   | { readonly type: "rolled_back" }
   /**
@@ -22,7 +22,7 @@ export interface OverlappedWrite {
 }
 
 /** The fate of the transaction `startTs` on an encoded key. */
-export function fateOf(reader: MvccReader, key: Key, startTs: Timestamp): Fate {
+export function txnStatusOf(reader: MvccReader, key: Key, startTs: Timestamp): TxnStatus {
   const versions = reader.versions(key);
   let gcFence = ZERO_TIMESTAMP;
   // A pessimistic transaction that started early may commit late, so all versions down to its
@@ -44,5 +44,5 @@ export function fateOf(reader: MvccReader, key: Key, startTs: Timestamp): Fate {
 }
 
 /** Whether a write record at `commitTs` says that the transaction `startTs` rolled back. */
-export const tellsRollback = (commitTs: Timestamp, write: Write, startTs: Timestamp): boolean =>
+export const recordsRollback = (commitTs: Timestamp, write: Write, startTs: Timestamp): boolean =>
   commitTs === startTs && (write.type === "rollback" || write.overlappedRollback);

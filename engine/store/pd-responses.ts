@@ -5,20 +5,20 @@ import { onSafePoints } from "./gc/points.ts";
 import { onRegistrationAnswer } from "./registration.ts";
 import { onMembership, onRegionOrders } from "./reports.ts";
 import { onSplitIds } from "./splits.ts";
-import { hearOracle } from "./scheduler/oracle.ts";
-import { onDetectorNamed } from "./scheduler/telling.ts";
-import { onResolvedTimestamp } from "./scheduler/resolving.ts";
+import { recordTso } from "./scheduler/oracle.ts";
+import { onDetectorLocated } from "./scheduler/deadlock-reporting.ts";
+import { onResolvedTimestamp } from "./scheduler/resolver.ts";
 import { onMaxTs } from "./scheduler/sync.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { PlacementAnswer } from "./types.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: PlacementAnswer): void {
-  const asked = turn.asked.find((other) => other.ticket === ticket);
-  if (asked === undefined) return;
-  turn.asked = turn.asked.filter((other) => other !== asked);
-  const { purpose } = asked;
+  const pending = turn.pd.calls.find((other) => other.ticket === ticket);
+  if (pending === undefined) return;
+  turn.pd.calls = turn.pd.calls.filter((other) => other !== pending);
+  const { purpose } = pending;
   const reply = answer.ok ? answer.reply : undefined;
-  if (reply?.method === "Tso") hearOracle(turn, asked.at, reply.response);
+  if (reply?.method === "Tso") recordTso(turn, pending.at, reply.response);
   switch (purpose.type) {
     case "registration":
       onRegistrationAnswer(turn, answer);
@@ -51,7 +51,7 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
     case "resolved_report":
       return;
     case "detector":
-      if (reply?.method === "GetRegion") onDetectorNamed(turn, reply.response);
+      if (reply?.method === "GetRegion") onDetectorLocated(turn, reply.response);
       return;
     case "split":
       onSplitIds(turn, purpose, reply?.method === "AskBatchSplit" ? reply.response : undefined);

@@ -16,13 +16,13 @@ import type { StoreTurn } from "./turn.ts";
 /** How long a disk that has refused tables is left alone, in milliseconds. */
 const RETRY_MS = 1000;
 
-export function onStorage(turn: StoreTurn, effect: StorageEffect): void {
+export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
   switch (effect.type) {
     case "durable":
       onDurable(turn, effect.ticket);
       return;
     case "opened":
-      turn.opened = true;
+      turn.disk.opened = true;
       return;
     case "flushed":
       onFlushed(turn, effect.applyStates);
@@ -32,14 +32,14 @@ export function onStorage(turn: StoreTurn, effect: StorageEffect): void {
       if (replica?.extraction?.ticket !== effect.ticket) turn.tree.release(effect.ticket);
       else {
         const made = onExtracted(turn, replica, effect.applyState, effect.tables);
-        settleSent(turn, pursueSending(turn, made));
+        applySendResult(turn, pursueSending(turn, made));
       }
       return;
     }
     case "extract_failed": {
       const { failure, ticket } = effect;
       const replica = turn.replicas.all().find(({ extraction }) => extraction?.ticket === ticket);
-      if (replica !== undefined) settleSent(turn, onExtractFailed(turn, replica, failure));
+      if (replica !== undefined) applySendResult(turn, onExtractFailed(turn, replica, failure));
       return;
     }
     case "files_written":
@@ -47,23 +47,23 @@ export function onStorage(turn: StoreTurn, effect: StorageEffect): void {
       const { ticket } = effect;
       const replica = replicaBehind(turn, ticket);
       if (replica === undefined) return;
-      const hear = effect.type === "files_written" ? onFilesWritten : onFilesFailed;
-      turn.replicas.put(hear(turn, replica, ticket));
+      const handle = effect.type === "files_written" ? onFilesWritten : onFilesFailed;
+      turn.replicas.put(handle(turn, replica, ticket));
       return;
     }
     case "files_dropped":
-      turn.fileWrites = turn.fileWrites.filter(({ ticket }) => ticket !== effect.ticket);
+      turn.disk.fileWrites = turn.disk.fileWrites.filter(({ ticket }) => ticket !== effect.ticket);
       return;
     case "damaged":
       turn.damage.push(...exposed(turn, effect.damage));
       for (const { start, end } of ownerless(turn, effect.damage)) clearRange(turn, start, end);
       return;
     case "stalled":
-      turn.retryAt = turn.now.monotonicMs + RETRY_MS;
-      turn.complainedAt = complain(turn, turn.complainedAt, effect);
+      turn.disk.retryAt = turn.now.monotonicMs + RETRY_MS;
+      turn.disk.warnedAt = complain(turn, turn.disk.warnedAt, effect);
       return;
     case "failed":
-      turn.trouble = { reason: effect.reason, file: effect.file };
+      turn.disk.failure = { reason: effect.reason, file: effect.file };
       turn.effects.push({
         type: "log",
         level: "error",
@@ -77,7 +77,7 @@ export function onStorage(turn: StoreTurn, effect: StorageEffect): void {
 }
 
 /** Keeps the replica and tells its group what has become of its transfers. */
-export function settleSent(turn: StoreTurn, { replica, inputs }: Sent): void {
+export function applySendResult(turn: StoreTurn, { replica, inputs }: Sent): void {
   turn.replicas.put(replica);
   let current: Replica | undefined = replica;
   for (const input of inputs) {
@@ -87,18 +87,18 @@ export function settleSent(turn: StoreTurn, { replica, inputs }: Sent): void {
 
 /** The replica that waits for this write of its tables; it may be gone. */
 function replicaBehind(turn: StoreTurn, ticket: Ticket): Replica | undefined {
-  const write = turn.fileWrites.find((other) => other.ticket === ticket);
+  const write = turn.disk.fileWrites.find((other) => other.ticket === ticket);
   if (write === undefined) return undefined;
-  turn.fileWrites = turn.fileWrites.filter((other) => other !== write);
+  turn.disk.fileWrites = turn.disk.fileWrites.filter((other) => other !== write);
   return turn.replicas.get(write.region);
 }
 
 /** Everything logged up to `ticket` is on the disk: the groups that it belongs to go on. */
 function onDurable(turn: StoreTurn, ticket: Ticket): void {
   onRegistrationDurable(turn, ticket);
-  const done = turn.durability.filter((batch) => batch.ticket <= ticket);
+  const done = turn.disk.unsynced.filter((batch) => batch.ticket <= ticket);
   if (done.length === 0) return;
-  turn.durability = turn.durability.slice(done.length);
+  turn.disk.unsynced = turn.disk.unsynced.slice(done.length);
   for (const { persisting } of done) {
     for (const { region, peer, ticket: persisted } of persisting) {
       const replica = turn.replicas.get(region);

@@ -12,7 +12,7 @@ import {
   type Waiter,
   waiters,
   wake,
-} from "../../engine/concurrency/waiting.ts";
+} from "../../engine/concurrency/wait-queues.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("transaction: waiting");

@@ -1,0 +1,98 @@
+/** The periodic work of a store: Raft timers, timeouts, heartbeats and garbage collection. */
+import { epochOf } from "../region/descriptor.ts";
+import { canLeave, destroy } from "../region/destroy.ts";
+import { drive } from "../region/drive.ts";
+import { isStranger } from "../region/members.ts";
+import { expireReads } from "../region/reads.ts";
+import { logCommit } from "../region/records.ts";
+import type { Replica } from "../region/replica.ts";
+import { tickReceiving } from "../region/snapshot/receive.ts";
+import { canRestore } from "../region/snapshot/restore.ts";
+import { tickSending } from "../region/snapshot/send.ts";
+import { pressure } from "../storage/lsm/pressure.ts";
+import { removeExpired } from "./gc/expiry.ts";
+import { seekSafePoints } from "./gc/points.ts";
+import { sweepOn } from "./gc/sweeping.ts";
+import { stepDisk } from "./disk.ts";
+import { forgetTails } from "./flush.ts";
+import { continueFullScans } from "./full-scans.ts";
+import { isMemoryLow, measureUsage } from "./flow-control.ts";
+import { isUnconfirmed, pursueRegistration } from "./registration.ts";
+import { report } from "./reports.ts";
+import { tickIdle } from "./idle.ts";
+import { measureRegions } from "./sizes.ts";
+import { syncMaxTs } from "./scheduler/sync.ts";
+import { tickMemoryLocks } from "./scheduler/memory.ts";
+import { tickResolvedTs } from "./scheduler/resolver.ts";
+import { tickDetector } from "./scheduler/deadlock-reporting.ts";
+import { tickOracle } from "./scheduler/oracle.ts";
+import { tickWaiters } from "./scheduler/lock-manager.ts";
+import { retry } from "./scheduler/writes.ts";
+import type { StoreTurn } from "./turn.ts";
+
+export function onTick(turn: StoreTurn): void {
+  measureUsage(turn);
+  if (isMemoryLow(turn)) forgetTails(turn);
+  retryWrites(turn);
+  tickIdle(turn);
+  tickReplicas(turn);
+  continueFullScans(turn);
+  tickWaiters(turn, (woken) => retry(turn, woken));
+  tickMemoryLocks(turn);
+  tickDetector(turn);
+  tickResolvedTs(turn);
+  if (turn.pd.registration.type === "joined") {
+    tickOracle(turn);
+    measureRegions(turn);
+    report(turn);
+    seekSafePoints(turn);
+  } else {
+    pursueRegistration(turn);
+  }
+  sweepOn(turn);
+  removeExpired(turn);
+}
+
+/** What the disk has refused is tried again: there may be room now. */
+function retryWrites(turn: StoreTurn): void {
+  const { stalled, blocked } = pressure(turn.storage);
+  if ((stalled || blocked) && turn.now.monotonicMs >= turn.disk.retryAt)
+    stepDisk(turn, { type: "retry" });
+}
+
+function tickReplicas(turn: StoreTurn): void {
+  for (const replica of turn.replicas.all()) {
+    if (turn.pd.registration.type !== "joined" && isUnconfirmed(replica)) continue;
+    if (isStranger(replica) && canLeave(turn, replica)) {
+      logCommit(turn, replica);
+      destroy(turn, replica, epochOf(replica.region));
+    } else {
+      tickReplica(turn, replica);
+    }
+  }
+}
+
+function tickReplica(turn: StoreTurn, replica: Replica): void {
+  let current: Replica | undefined = drive(turn, replica, { type: "tick" });
+  if (current === undefined) return;
+  if (current.reads.length > 0) current = expireReads(turn, current);
+  if (current.outgoing.length > 0 || current.extraction !== undefined) {
+    const next = tickSending(turn, current);
+    current = next.replica;
+    for (const input of next.inputs) {
+      if (current !== undefined) current = drive(turn, current, input);
+    }
+  }
+  if (current === undefined) return;
+  current = tickReceiving(turn, current);
+  turn.replicas.put(current);
+  current = useReceived(turn, current);
+  if (current !== undefined) syncMaxTs(turn, current);
+}
+
+/** Takes a snapshot that is here, but was not offered at once: its sender may never do so. */
+function useReceived(turn: StoreTurn, replica: Replica): Replica | undefined {
+  const metadata = replica.incoming?.head.metadata;
+  if (metadata === undefined || !canRestore(turn, replica, metadata)) return replica;
+  return drive(turn, replica, { type: "snapshot_received", metadata });
+}
