@@ -1,40 +1,81 @@
-/** A small HTTP/1.1 server: paths, and what is answered there. */
+/** A small HTTP/1.1 server with a route table. Requests are bounded in size and in time. */
+import { randomUUID } from "node:crypto";
 import { createServer } from "node:http";
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-
-/** What a request's path is relative to; any host would do. */
-const BASE = "http://node";
+import { pipeline } from "node:stream/promises";
+import { createRouter } from "./router.ts";
+import type { Router } from "./router.ts";
 
 export interface Page {
   readonly status: number;
   readonly type: string;
   readonly body: string;
+  /** Replaces `body`, and is consumed only as fast as the client reads. */
+  readonly chunks?: AsyncIterable<string | Uint8Array>;
 }
 
-/** `name` is what stands in the place of the route's `*`; empty where it has none. */
-export type Answer = (name: string, query: URLSearchParams) => Page | Promise<Page>;
+export interface HttpRequest {
+  readonly method: string;
+  /** Path and query, as they were sent. */
+  readonly target: string;
+  readonly headers: IncomingHttpHeaders;
+  /** The path segments that matched the route's `*`, percent-decoded. */
+  readonly names: readonly string[];
+  readonly body: string;
+}
 
-/**
- * By path, in which `*` is any one name. A path alone is read; one that changes something has its
- * method before it, as in `DELETE /store/*`.
- */
+/** `name` is the first of `request.names`, or empty. May throw an `HttpError`. */
+export type Answer = (
+  name: string,
+  query: URLSearchParams,
+  request: HttpRequest,
+) => Page | Promise<Page>;
+
+/** By path, in which `*` is any one segment. A method other than GET leads: `DELETE /store/*`. */
 export type Routes = ReadonlyMap<string, Answer>;
 
 export interface HttpServer {
-  /** Speaks HTTP/1.1 on a socket that somebody else accepted. */
+  /** Serves HTTP/1.1 on an accepted socket. */
   accept(socket: Socket): void;
   /** Ends all connections. */
   close(): void;
 }
 
-/** `value` as JSON; a bigint becomes a number where it fits, as PD prints them. */
-export function json(value: unknown, status = 200): Page {
-  const body = JSON.stringify(value, (_key, item: unknown) =>
-    typeof item === "bigint" ? Number(item) : item,
-  );
-  return { status, type: "application/json; charset=utf-8", body: `${body}\n` };
+/** Ends a request with `status` and the message as a JSON string, which is PD's error format. */
+export class HttpError extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
 }
+
+export const JSON_TYPE = "application/json; charset=utf-8";
+/** What a request's path is relative to; any host would do. */
+const BASE = "http://node";
+const MAX_BODY_BYTES = 4 << 20;
+/** For headers and body. Node enforces its own limits only on a server that listens itself. */
+const REQUEST_TIMEOUT_MS = 10_000;
+const INACTIVITY_TIMEOUT_MS = 60_000;
+const TIMED_OUT = "HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
+/** Marks bigints in the output of `JSON.stringify`. Random, so that no user's text matches it. */
+const BIGINT = randomUUID();
+const MARKED_BIGINT = new RegExp(`"${BIGINT}(-?\\d+)"`, "g");
+
+/** JSON in which a bigint is a number with all its digits. */
+export function stringify(value: unknown, indent = 0): string {
+  const mark = (_: string, item: unknown): unknown =>
+    typeof item === "bigint" ? `${BIGINT}${item}` : item;
+  return JSON.stringify(value ?? null, mark, indent).replace(MARKED_BIGINT, "$1");
+}
+
+export const json = (value: unknown, status = 200): Page => ({
+  status,
+  type: JSON_TYPE,
+  body: `${stringify(value)}\n`,
+});
 
 export const text = (body: string, status = 200): Page => ({
   status,
@@ -42,51 +83,85 @@ export const text = (body: string, status = 200): Page => ({
   body,
 });
 
-export function createHttpServer(routes: Routes): HttpServer {
+export function createHttpServer(
+  routes: Routes,
+  requestTimeoutMs: number = REQUEST_TIMEOUT_MS,
+): HttpServer {
+  const router = createRouter(routes);
+  const connections = new Map<Socket, { answering: number; readonly timer: NodeJS.Timeout }>();
+  const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const connection = connections.get(request.socket);
+    const body = await readBody(request);
+    if (connection === undefined) return;
+    connection.answering += 1;
+    response.once("close", () => {
+      connection.answering -= 1;
+      connection.timer.refresh();
+    });
+    await send(response, await answer(router, request, body).catch(errorPage));
+  };
   const server = createServer((request, response) => {
-    void answer(routes, request).then(
-      (page) => send(response, page),
-      (error: unknown) => send(response, text(`${String(error)}\n`, 500)),
-    );
+    serve(request, response).catch(() => response.destroy());
   });
-  // Node lists the connections only of a server that listens itself.
-  const sockets = new Set<Socket>();
+  server.timeout = INACTIVITY_TIMEOUT_MS;
   return {
     accept(socket) {
-      sockets.add(socket);
-      socket.once("close", () => sockets.delete(socket));
+      const timer = setTimeout(() => {
+        if (connections.get(socket)?.answering !== 0) return;
+        if (socket.writable) socket.write(TIMED_OUT);
+        socket.destroy();
+      }, requestTimeoutMs).unref();
+      connections.set(socket, { answering: 0, timer });
+      socket.once("close", () => {
+        clearTimeout(timer);
+        connections.delete(socket);
+      });
       server.emit("connection", socket);
     },
     close() {
-      for (const socket of sockets) socket.destroy();
+      for (const socket of connections.keys()) socket.destroy();
     },
   };
 }
 
-async function answer(routes: Routes, { method, url = "/" }: IncomingMessage): Promise<Page> {
-  if (!URL.canParse(url, BASE)) return text("bad request\n", 400);
-  const { pathname, searchParams } = new URL(url, BASE);
-  const isRead = method === "GET" || method === "HEAD";
-  const found = find(routes, isRead ? pathname : `${method} ${pathname}`);
-  if (found !== undefined) return found.answer(found.name, searchParams);
-  return isRead ? text("not found\n", 404) : text("method not allowed\n", 405);
-}
-
-function find(routes: Routes, path: string): { answer: Answer; name: string } | undefined {
-  const exact = routes.get(path);
-  if (exact !== undefined) return { answer: exact, name: "" };
-  const names = path.split("/");
-  for (const [i, name] of names.entries()) {
-    const answer = routes.get(names.with(i, "*").join("/"));
-    if (answer !== undefined) return { answer, name };
+/** Undefined if the body is too large. The excess is discarded, so that the client sees a 413. */
+async function readBody(request: AsyncIterable<Buffer>): Promise<string | undefined> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of request) {
+    bytes += chunk.length;
+    if (bytes <= MAX_BODY_BYTES) chunks.push(chunk);
   }
-  return undefined;
+  return bytes > MAX_BODY_BYTES ? undefined : Buffer.concat(chunks).toString("utf8");
 }
 
-function send(response: ServerResponse, page: Page): void {
-  response.writeHead(page.status, {
-    "content-type": page.type,
-    "content-length": Buffer.byteLength(page.body),
-  });
-  response.end(page.body);
+async function answer(
+  router: Router<Answer>,
+  { method = "GET", url: target = "/", headers }: IncomingMessage,
+  body: string | undefined,
+): Promise<Page> {
+  if (!URL.canParse(target, BASE)) return text("bad request\n", 400);
+  if (body === undefined) return text(`request body exceeds ${MAX_BODY_BYTES} bytes\n`, 413);
+  const { pathname, searchParams } = new URL(target, BASE);
+  const isRead = method === "GET" || method === "HEAD";
+  const found = router(isRead ? pathname : `${method} ${pathname}`);
+  if (found === undefined) {
+    return isRead ? text("not found\n", 404) : text("method not allowed\n", 405);
+  }
+  const { route, names } = found;
+  return route(names[0] ?? "", searchParams, { method, target, headers, names, body });
+}
+
+const errorPage = (error: unknown): Page =>
+  error instanceof HttpError ? json(error.message, error.status) : text(`${String(error)}\n`, 500);
+
+async function send(response: ServerResponse, page: Page): Promise<void> {
+  const { status, type, body, chunks } = page;
+  if (chunks === undefined) {
+    response.writeHead(status, { "content-type": type, "content-length": Buffer.byteLength(body) });
+    response.end(body);
+  } else {
+    response.writeHead(status, { "content-type": type });
+    await pipeline(chunks, response);
+  }
 }

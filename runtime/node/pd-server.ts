@@ -199,6 +199,7 @@ class Member {
         grpc: this.#grpc,
         transport: this.#transport,
         members: this.#members,
+        tls,
         calls,
         order: (order) => this.#order(order),
       }),

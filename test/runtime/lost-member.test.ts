@@ -57,13 +57,8 @@ test("an empty member waits until the old one is removed, and then serves again"
   const isHealthy = async (name: string): Promise<boolean> =>
     (await fetch(`${url(name, "client")}/health`, { headers })).status === 200;
   const remove = async (name: string): Promise<string> => {
-    const answers: string[] = [];
-    for (const at of nodes.keys()) {
-      const path = `${url(at, "client")}/pd/api/v1/members/name/${name}`;
-      const response = await fetch(path, { method: "DELETE", headers });
-      if (response.status !== 503) answers.push(String(await response.json()));
-    }
-    return answers.join();
+    const path = `${url("pd1", "client")}/pd/api/v1/members/name/${name}`;
+    return String(await (await fetch(path, { method: "DELETE", headers })).json());
   };
   try {
     for (const name of NAMES) await start(name);

@@ -1,0 +1,40 @@
+/** The identity, version and liveness of the cluster. */
+import { byKey } from "../../engine/placement/catalog/registry.ts";
+import { EMPTY_KEY } from "../../engine/base/bytes.ts";
+import * as engine from "../../engine/placement/index.ts";
+import type { PlacementState } from "../../engine/placement/index.ts";
+import { json, text } from "../http/server.ts";
+import type { Page } from "../http/server.ts";
+import { RUTILE_VERSION } from "../version.ts";
+import { registryOf } from "./context.ts";
+import type { ApiContext, Resource } from "./context.ts";
+
+export function clusterRoutes({ driver }: ApiContext): Resource {
+  const version = `v${RUTILE_VERSION}`;
+  const startedAt = Math.floor(Date.now() / 1000);
+  return {
+    "GET /ping": () => text(""),
+    "GET /version": () => json({ version }),
+    "GET /status": () => json({ version, start_timestamp: startedAt, name: "Rutile" }),
+    "GET /cluster": () =>
+      json({ id: driver.state.catalog.clusterId ?? 0n, max_peer_count: maxReplicas(driver.state) }),
+    "GET /cluster/status": () =>
+      json({ is_initialized: isInitialized(driver.state), replication_status: "" }),
+  };
+}
+
+/** A member is healthy if it knows a leader to which it can send clients. */
+export function healthPage(state: PlacementState): Page {
+  const health = engine.leaderOf(state) !== undefined && !state.stopped;
+  return json({ health: String(health) }, health ? 200 : 503);
+}
+
+const maxReplicas = ({ catalog, config }: PlacementState): number =>
+  catalog.maxPeerCount || config.maxReplicas;
+
+/** As in PD: the first region has split or is fully replicated. */
+function isInitialized(state: PlacementState): boolean {
+  const first = byKey(registryOf(state), EMPTY_KEY)?.region;
+  if (first === undefined) return false;
+  return first.endKey !== EMPTY_KEY || first.peers.length >= maxReplicas(state);
+}

@@ -1,0 +1,50 @@
+/** GC safe points and the minimum resolved timestamp. */
+import { GC_WORKER, NEVER } from "../../engine/placement/catalog/safe-point.ts";
+import * as engine from "../../engine/placement/index.ts";
+import type { PlacementState } from "../../engine/placement/index.ts";
+import { json } from "../http/server.ts";
+import type { Page } from "../http/server.ts";
+import type { ApiContext, Resource } from "./context.ts";
+import { notFound } from "./input.ts";
+
+const MAX_INT64 = (1n << 63n) - 1n;
+
+export function gcRoutes(api: ApiContext): Resource {
+  const { driver } = api;
+  return {
+    "GET /gc/safepoint": () => json(safePointsJson(driver.state)),
+    "GET /min-resolved-ts": (_, query) => resolvedPage(driver.state, query.get("scope") ?? ""),
+    "GET /min-resolved-ts/*": (id) => resolvedPage(driver.state, "", id),
+  };
+}
+
+function safePointsJson({ catalog }: PlacementState): object {
+  const { gc, transaction, barriers } = catalog.safePoints;
+  const live = barriers.filter(({ expiresAt }) => expiresAt >= Date.now() / 1000);
+  const services = [{ id: GC_WORKER, timestamp: transaction, expiresAt: NEVER }, ...live];
+  return {
+    service_gc_safe_points: services.map(({ id, timestamp, expiresAt }) => ({
+      service_id: id,
+      expired_at: expiresAt === NEVER ? MAX_INT64 : expiresAt,
+      safe_point: timestamp,
+    })),
+    // The transaction safe point never passes a live barrier.
+    min_service_gc_safe_point: transaction,
+    gc_safe_point: gc,
+  };
+}
+
+/** Of the cluster, or of store `id`. `scope` adds single stores: `cluster` or a list of ids. */
+function resolvedPage(state: PlacementState, scope: string, id?: string): Page {
+  const resolved = engine.resolved(state);
+  if (resolved === undefined) return json(engine.NOT_LEADER, 503);
+  const { least, stores } = resolved;
+  const asked = new Set(scope.split(","));
+  const listed = [...stores].filter(([store]) => scope === "cluster" || asked.has(`${store}`));
+  return json({
+    is_real_time: true,
+    min_resolved_ts: id === undefined ? least : (stores.get(Number(id)) ?? notFound(`store ${id}`)),
+    persist_interval: "0s",
+    stores_min_resolved_ts: listed.length === 0 ? undefined : Object.fromEntries(listed),
+  });
+}

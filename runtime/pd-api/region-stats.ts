@@ -1,0 +1,82 @@
+/** Totals over regions: the statistics of a key range, histograms and gaps. */
+import { EMPTY_KEY } from "../../engine/base/bytes.ts";
+import type { Key } from "../../engine/base/bytes.ts";
+import type { RegionInfo } from "../../engine/placement/index.ts";
+import { json } from "../http/server.ts";
+import type { Answer } from "../http/server.ts";
+import type { ApiContext, Resource } from "./context.ts";
+import { badRequest, queryKey, unsigned } from "./input.ts";
+import { scanRegions, upperHex } from "./region-json.ts";
+
+type Counts = Record<number, number>;
+
+/** PD counts a region of up to this many MiB as empty. */
+export const EMPTY_REGION_MIB = 1;
+
+export function regionStatsRoutes({ driver }: ApiContext): Resource {
+  const histogram =
+    (measure: (info: RegionInfo) => number, defaultBound: number): Answer =>
+    async (_, query) => {
+      const bound = unsigned(query.get("bound") ?? defaultBound, "bound");
+      if (bound === 0) badRequest("bound must be 1 or more");
+      const counts: Counts = {};
+      for await (const info of scanRegions(driver.state)) {
+        add(counts, Math.floor(measure(info) / bound) * bound, 1);
+      }
+      const starts = Object.keys(counts).map(Number);
+      return json(starts.map((start) => ({ start, end: start + bound - 1, count: counts[start] })));
+    };
+  return {
+    "GET /stats/region": async (_, __, request) => {
+      const [start, end] = [queryKey(request, "start_key"), queryKey(request, "end_key")];
+      return json(await statsOf(scanRegions(driver.state, start, end)));
+    },
+    "GET /regions/check/hist-size": histogram((info) => info.approximateSize, 10),
+    "GET /regions/check/hist-keys": histogram((info) => info.approximateKeys, 10_000),
+    "GET /regions/range-holes": async () => json(await holesOf(scanRegions(driver.state))),
+  };
+}
+
+function add(counts: Counts, key: number, amount: number): void {
+  counts[key] = (counts[key] ?? 0) + amount;
+}
+
+async function statsOf(regions: AsyncIterable<RegionInfo>): Promise<object> {
+  const stats = {
+    count: 0,
+    empty_count: 0,
+    storage_size: 0,
+    storage_keys: 0,
+    store_leader_count: {},
+    store_leader_size: {},
+    store_leader_keys: {},
+    store_peer_count: {},
+    store_peer_size: {},
+    store_peer_keys: {},
+  };
+  for await (const { region, leader, approximateSize, approximateKeys } of regions) {
+    stats.count += 1;
+    if (approximateSize <= EMPTY_REGION_MIB) stats.empty_count += 1;
+    stats.storage_size += approximateSize;
+    stats.storage_keys += approximateKeys;
+    const count = (role: "leader" | "peer", store: number): void => {
+      add(stats[`store_${role}_count`], store, 1);
+      add(stats[`store_${role}_size`], store, approximateSize);
+      add(stats[`store_${role}_keys`], store, approximateKeys);
+    };
+    if (leader !== undefined) count("leader", leader.storeId);
+    for (const { storeId } of region.peers) count("peer", storeId);
+  }
+  return { ...stats, user_storage_size: stats.storage_size };
+}
+
+async function holesOf(regions: AsyncIterable<RegionInfo>): Promise<string[][]> {
+  const holes: Key[][] = [];
+  let covered = EMPTY_KEY;
+  for await (const { region } of regions) {
+    if (region.startKey > covered) holes.push([covered, region.startKey]);
+    covered = region.endKey;
+  }
+  if (covered !== EMPTY_KEY) holes.push([covered, EMPTY_KEY]);
+  return holes.map((hole) => hole.map(upperHex));
+}
