@@ -1,0 +1,60 @@
+/** The members of the placement driver. */
+import * as engine from "../../engine/placement/index.ts";
+import type { Member } from "../../engine/placement/index.ts";
+import { json } from "../http/server.ts";
+import { submit } from "./context.ts";
+import type { ApiContext, Resource } from "./context.ts";
+
+export function memberRoutes(api: ApiContext): Resource {
+  return {
+    "GET /members": () => json(membersOf(api)),
+    "GET /health": () => json(healthOf(api)),
+    "GET /leader": () => {
+      const leader = engine.leaderOf(api.driver.state);
+      if (leader === undefined) return json("no PD leader: none is elected", 503);
+      return json(memberOf(leader, api));
+    },
+  };
+}
+
+/** These run on the leader. */
+export function memberChangeRoutes(api: ApiContext): Resource {
+  return {
+    "DELETE /members/name/*": (name) => {
+      const member = engine.membersOf(api.driver.state).find((one) => one.name === name);
+      if (member === undefined) return json(`not found, pd: ${name}`, 404);
+      return submit(api, { type: "remove_member", member: member.id }, `removed, pd: ${name}`);
+    },
+  };
+}
+
+function memberOf(member: Member, { driver, members }: ApiContext): object {
+  return {
+    name: member.name,
+    member_id: member.id,
+    peer_urls: member.peerUrls,
+    client_urls: members.clientUrls(member.name),
+    binary_version: driver.state.config.version,
+  };
+}
+
+function membersOf(api: ApiContext): object {
+  const { state } = api.driver;
+  const leading = engine.leaderOf(state);
+  const leader = leading === undefined ? null : memberOf(leading, api);
+  return {
+    header: { cluster_id: engine.catalogOf(state).clusterId ?? 0n },
+    members: engine.membersOf(state).map((member) => memberOf(member, api)),
+    leader,
+    etcd_leader: leader,
+  };
+}
+
+function healthOf({ driver, members }: ApiContext): readonly object[] {
+  return engine.membersOf(driver.state).map(({ id, name }) => ({
+    name,
+    member_id: id,
+    client_urls: members.clientUrls(name),
+    health: members.answers(name),
+  }));
+}
