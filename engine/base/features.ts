@@ -4,7 +4,7 @@
  * The placement driver replicates the cluster's level and raises it when every member and every
  * store supports the higher one. It never falls. A node always reads everything that its build
  * knows, because it may learn of a new level later than its peers. It writes or sends something new
- * only where `allows` says so for the level that it has recorded on its own disk.
+ * only where `allows` says so for the level that it knows.
  */
 
 /** Also the version of the protocol between nodes. */
@@ -33,4 +33,27 @@ export type Feature = keyof typeof FEATURES;
 
 export function allows(level: FeatureLevel, feature: Feature): boolean {
   return level >= FEATURES[feature];
+}
+
+/** What the transport knows of the sender of a message. */
+export interface PeerLevels {
+  /** The cluster's level as the sender knew it. The receiver adopts it before it reads on. */
+  readonly active: FeatureLevel;
+  /** The highest level that the sender supports. */
+  readonly supported: FeatureLevel;
+}
+
+/** The levels of a node that announces none. */
+export const BASE_LEVELS: PeerLevels = { active: BASE_LEVEL, supported: BASE_LEVEL };
+
+/**
+ * A store announces the highest level that it supports in `metapb.Store.git_hash`, because a
+ * placement driver of the base level keeps that field and would drop a new one.
+ */
+export const buildTag = (supported: FeatureLevel): string =>
+  supported === BASE_LEVEL ? "" : `rutile-level-${supported}`;
+
+export function levelOfTag(tag: string): FeatureLevel {
+  const digits = /^rutile-level-([1-9]\d{0,2})$/.exec(tag)?.[1];
+  return digits === undefined ? BASE_LEVEL : Number(digits);
 }

@@ -8,6 +8,7 @@ import type { SharedConfig } from "../raft/config.ts";
 import { DEFAULT_LSM } from "../storage/lsm/config.ts";
 import type { StorageConfig } from "../storage/types.ts";
 import type { Member } from "./types.ts";
+import { type FeatureLevel, LATEST_LEVEL } from "../base/features.ts";
 
 export interface PlacementConfig {
   /** All members of the group, in ascending order of id; the same on each. */
@@ -52,6 +53,8 @@ export interface PlacementConfig {
   readonly checkpointEntries: number;
   /** `binary_version` of the members. */
   readonly version: string;
+  /** The highest feature level that this member supports; by default that of the build. */
+  readonly maxLevel?: FeatureLevel;
 }
 
 /** How often a member must be told that time passes, at least. */
@@ -100,3 +103,6 @@ export function assertConfig(config: PlacementConfig): void {
   assert(config.idBatch > 0, "a batch of ids is not empty");
   assert(config.checkpointEntries > 0, "checkpoints have entries between them");
 }
+
+export const maxLevelOf = (config: PlacementConfig): FeatureLevel =>
+  config.maxLevel ?? LATEST_LEVEL;

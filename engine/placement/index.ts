@@ -14,6 +14,7 @@ export type { Opened, PlacementState } from "./state.ts";
 export { step } from "./step.ts";
 export type { Step } from "./step.ts";
 export { DEFAULT_CONFIG, TICK_MS } from "./config.ts";
+export { levelsOf, supportedLevels } from "./feature-level.ts";
 export { NOT_LEADER } from "./leader.ts";
 export type { PlacementConfig } from "./config.ts";
 export { decodeMessage, encodeMessage } from "./codec.ts";

@@ -25,7 +25,7 @@ import { configOf } from "../raft/config.ts";
 import { reboot, restore, start } from "../raft/start.ts";
 import type { StorageInput } from "../storage/types.ts";
 import { emptyCatalog } from "./catalog/catalog.ts";
-import { encodeCatalog } from "./catalog/command-codec.ts";
+import { encodeCatalog } from "./catalog/catalog-codec.ts";
 import { areFirst, configurationOf, firstPeers, memberOf } from "./catalog/peers.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
 import { tellStorage } from "./replica.ts";

@@ -17,10 +17,10 @@ import { step as stepStorage } from "../storage/storage.ts";
 import type { Identity, Recovered, RecoveredGroup, StorageEffect } from "../storage/types.ts";
 import { emptyCatalog } from "./catalog/catalog.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import { decodeCatalog } from "./catalog/command-codec.ts";
+import { decodeCatalog } from "./catalog/catalog-codec.ts";
 import { configurationOf, firstPeers, memberOf, peersAfter } from "./catalog/peers.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
-import { assertConfig } from "./config.ts";
+import { assertConfig, maxLevelOf } from "./config.ts";
 import type { PlacementConfig } from "./config.ts";
 import type { Leadership } from "./leadership.ts";
 import type { PlacementEffect } from "./types.ts";
@@ -98,6 +98,8 @@ export interface PlacementState {
   readonly kept: Position | undefined;
   /** When it was last said that the disk refuses writes, on the monotonic clock. */
   readonly complainedAt: number;
+  /** The last feature level that each member announced. Updated only while the level can rise. */
+  readonly memberLevels: ReadonlyMap<PeerId, { readonly supported: number; readonly atMs: number }>;
   /** Undefined while this member does not lead. */
   readonly leadership: Leadership | undefined;
 }
@@ -134,6 +136,10 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
   if (identity !== undefined && identity.store !== StoreId(config.id)) {
     const detail = `the directory belongs to member ${identity.store}, not to member ${config.id}`;
     return foreign(reader, detail);
+  }
+  const { level } = result.state.log;
+  if (level > maxLevelOf(config)) {
+    return foreign(reader, `the directory is at feature level ${level}, above max-feature-level`);
   }
   const [damage] = recovered.damage;
   if (damage !== undefined) {
@@ -193,6 +199,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     checkpoint: applied.index,
     kept: undefined,
     complainedAt: Number.NEGATIVE_INFINITY,
+    memberLevels: new Map(),
     leadership: undefined,
   };
   return { ok: true, state, effects };

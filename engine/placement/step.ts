@@ -14,7 +14,7 @@ import type { Answer } from "./calls/answer.ts";
 import { getClusterInfo, getMembers } from "./calls/cluster.ts";
 import { memberList } from "./calls/etcd.ts";
 import { orderTransfer } from "./calls/schedule.ts";
-import { decodeCatalog } from "./catalog/command-codec.ts";
+import { decodeCatalog } from "./catalog/catalog-codec.ts";
 import { firstPeers, generationOf, memberOf, peerOf, peerOfMember } from "./catalog/peers.ts";
 import { continueJoining, onHello, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
@@ -32,6 +32,8 @@ import type {
   PlacementInput,
   PlacementMessage,
 } from "./types.ts";
+import { BASE_LEVELS } from "../base/features.ts";
+import { onMemberLevels, proposeLevel, recordLevel } from "./feature-level.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -47,6 +49,7 @@ export function step(state: PlacementState, now: Now, inputs: readonly Placement
     continueJoining(turn);
   }
   settle(turn);
+  recordLevel(turn, turn.draft.catalog.level);
   considerCheckpoint(turn);
   tellStorage(turn, { type: "turn_ended" });
   return { state: turn.draft, effects: turn.effects };
@@ -62,6 +65,7 @@ function handle(turn: Turn, input: PlacementInput): void {
       buryDrained(turn);
       return expireHeld(turn);
     case "received":
+      onMemberLevels(turn, input.from, input.levels ?? BASE_LEVELS);
       return onReceived(turn, input.from, input.message);
     case "request":
       return onRequest(turn, input.ticket, input.call);
@@ -91,6 +95,7 @@ function settle(turn: Turn): void {
     pump(turn);
     serve(turn);
     attend(turn);
+    proposeLevel(turn);
     if (turn.proposals.length === 0) return;
     propose(turn);
   }

@@ -66,6 +66,7 @@ function draftOf(state: PlacementState): Draft {
     checkpoint: state.checkpoint,
     kept: state.kept,
     complainedAt: state.complainedAt,
+    memberLevels: state.memberLevels,
     leadership: state.leadership,
   };
 }

@@ -17,6 +17,7 @@ import type {
 import type { RaftMessage, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskInput, WriteEffect } from "../storage/disk.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
+import type { PeerLevels } from "../base/features.ts";
 
 /**
  * What members say to each other. Encoded by `placement/codec.ts`; may be lost, late, repeated,
@@ -97,7 +98,12 @@ export type AdminOrder =
 export type PlacementInput =
   /** Time has passed; comes at least every `TICK_MS`. */
   | { readonly type: "tick" }
-  | { readonly type: "received"; readonly from: PeerId; readonly message: PlacementMessage }
+  | {
+      readonly type: "received";
+      readonly from: PeerId;
+      readonly message: PlacementMessage;
+      readonly levels?: PeerLevels;
+    }
   /**
    * A call, or one message of a stream (`Tso`, `QueryRegion`, `RegionHeartbeat`). Answered by
    * exactly one `reply` or `refuse` with this ticket (unless `cancelled` first); calls of one

@@ -19,11 +19,14 @@ import type { KvView } from "../storage/view.ts";
 import type { FullScanCall, Replica } from "./replica.ts";
 import type { Registry } from "./registry.ts";
 import type { RegionConfig, RegionEffect } from "./types.ts";
+import type { FeatureLevel } from "../base/features.ts";
 
 export interface Turn {
   readonly now: Now;
   /** Whether the store is being opened: what is known committed is applied again. */
   readonly replaying: boolean;
+  /** The cluster's feature level as far as this store knows. Apply must not depend on it. */
+  level: FeatureLevel;
   readonly store: StoreId;
   readonly config: RegionConfig;
   /**

@@ -29,19 +29,22 @@ import {
 import { crc32 } from "../base/checksum.ts";
 import type { StoreId } from "../base/ids.ts";
 import type { Identity } from "./types.ts";
+import { BASE_LEVEL, type FeatureLevel, LATEST_LEVEL } from "../base/features.ts";
 
 export const HEADER_BYTES = 56;
 export const FRAME_BYTES = 28;
 
 /**
- * The version of each format that this program writes, and the only one it reads. DO NOT CHANGE
- * without reading both.
+ * The version of each format at the base feature level. The log's version rises by one with each
+ * level, so a build refuses a directory that may hold something which it cannot read.
  */
 export const FORMAT_VERSIONS = { log: 2, manifest: 1 } as const;
 
 export interface FileHeader {
   readonly kind: "log" | "manifest";
   readonly identity: Identity;
+  /** Log only: the feature level of what the segment may hold, if above the base level. */
+  readonly level?: FeatureLevel;
   /** Files of a kind are numbered from 1; the number is part of the name. */
   readonly number: number;
   /** Log: of the first batch in the segment. Manifest: of its first edit. */
@@ -92,7 +95,7 @@ export function encodeHeader(header: FileHeader): Uint8Array {
   const bytes = new Uint8Array(HEADER_BYTES);
   const magic = MAGIC[header.kind];
   for (let i = 0; i < magic.length; i++) bytes[i] = magic.charCodeAt(i);
-  bytes[7] = FORMAT_VERSIONS[header.kind];
+  bytes[7] = FORMAT_VERSIONS[header.kind] + (header.level ?? BASE_LEVEL) - BASE_LEVEL;
   writeU64(header.identity.cluster, bytes, 8);
   writeSafeU64(header.identity.store, bytes, 16);
   writeSafeU64(header.number, bytes, 24);
@@ -115,8 +118,10 @@ export function decodeHeader(kind: FileHeader["kind"], bytes: Uint8Array): Heade
     const version = bytes[7]!;
     // A torn header holds zeros where nothing was written: 0 is the version of nothing.
     const known = FORMAT_VERSIONS[kind];
-    if (startsWith(bytes, magic) && version !== known && version !== 0) {
-      const detail = `version ${version} of the ${kind} format is unknown; this program knows ${known}`;
+    const newest = kind === "log" ? known + LATEST_LEVEL - BASE_LEVEL : known;
+    if (startsWith(bytes, magic) && (version < known || version > newest) && version !== 0) {
+      const range = newest === known ? `${known}` : `${known} to ${newest}`;
+      const detail = `version ${version} of the ${kind} format is unknown; this program knows ${range}`;
       return { ok: false, reason: "version", offset: 7, detail };
     }
   }
@@ -143,7 +148,8 @@ export function decodeHeader(kind: FileHeader["kind"], bytes: Uint8Array): Heade
     oldest: oldest!,
     chain: readU32(bytes, 48),
   };
-  return { ok: true, header, seed };
+  const level = BASE_LEVEL + bytes[7]! - FORMAT_VERSIONS[kind];
+  return { ok: true, header: level > BASE_LEVEL ? { ...header, level } : header, seed };
 }
 
 /** A frame around `payload` (borrowed) that will lie at `offset` of the file with this seed. */

@@ -225,6 +225,8 @@ function logOf(replay: Replay): LogState {
     sequence: replay.sequence,
     chain: replay.chain,
     seed: replay.seed,
+    level: replay.level,
+    segmentLevel: replay.level,
     groups: groups.done(),
   };
 }

@@ -11,6 +11,7 @@ import { emptyTree, shaped } from "./lsm/state.ts";
 import type { TreeState } from "./lsm/state.ts";
 import type { Memtable, Stack } from "./lsm/types.ts";
 import type { Identity, StorageConfig } from "./types.ts";
+import type { FeatureLevel } from "../base/features.ts";
 
 export interface StorageState {
   readonly config: StorageConfig;
@@ -105,3 +106,7 @@ export const withTree = (state: StorageState, tree: TreeState, ticket?: Ticket):
   log: state.log,
   tree: shaped(tree),
 });
+
+/** Raises the feature level. It is durable before the next batch of the log is. */
+export const withLevel = (state: StorageState, level: FeatureLevel): StorageState =>
+  level > state.log.level ? withLog(state, { ...state.log, level }) : state;

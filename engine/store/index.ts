@@ -1,5 +1,6 @@
 export { decodeStoreMessage, describeStoreMessage, encodeStoreMessage } from "../region/codec.ts";
 export type { Replica } from "../region/replica.ts";
+export { levelsOf } from "./feature-level.ts";
 export { open, type OpenStore } from "./open.ts";
 export { damage, identity, isJoined, replicas, storeId, diskFailure, view } from "./query.ts";
 export type { StoreState } from "./state.ts";

@@ -11,6 +11,7 @@ import { onResolvedTimestamp } from "./scheduler/resolver.ts";
 import { onMaxTs } from "./scheduler/sync.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { PlacementAnswer } from "./types.ts";
+import { adoptLevel } from "./feature-level.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: PlacementAnswer): void {
   const pending = turn.pd.calls.find((other) => other.ticket === ticket);
@@ -19,6 +20,9 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
   const { purpose } = pending;
   const reply = answer.ok ? answer.reply : undefined;
   if (reply?.method === "Tso") recordTso(turn, pending.at, reply.response);
+  if (reply?.method === "PutStore" || reply?.method === "StoreHeartbeat") {
+    adoptLevel(turn, reply.response.featureLevel);
+  }
   switch (purpose.type) {
     case "registration":
       onRegistrationAnswer(turn, answer);

@@ -36,6 +36,7 @@ import type { PlacementAnswer } from "./types.ts";
 import { logRecords, stepDisk } from "./disk.ts";
 import { callPdOnce } from "./pd-calls.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
+import { buildTag, LATEST_LEVEL } from "../base/features.ts";
 
 /**
  * Asks the stage's question, unless it is asked already. Called at every tick until the store has
@@ -96,6 +97,7 @@ function describeStore({ before: { config, startedSeconds }, store }: StoreTurn)
     address: config.address,
     statusAddress: config.statusAddress,
     version: config.version,
+    gitHash: buildTag(config.maxLevel ?? LATEST_LEVEL),
     labels: config.labels.map((label) => StoreLabel.make(label)),
     startTimestamp: startedSeconds,
   });

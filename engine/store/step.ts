@@ -31,6 +31,7 @@ import { closeTurn, openTurn } from "./turn-ends.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { StoreEffect, StoreInput } from "./types.ts";
 import { onTick } from "./tick.ts";
+import { adoptLevel } from "./feature-level.ts";
 
 export interface StoreStep {
   readonly state: StoreState;
@@ -132,6 +133,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
       onTick(turn);
       return;
     case "received":
+      if (input.levels !== undefined) adoptLevel(turn, input.levels.active);
       onMessage(turn, input.from, input.message);
       return;
     case "request":

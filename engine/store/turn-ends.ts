@@ -28,6 +28,7 @@ export function openTurn(
   const turn: StoreTurn = {
     now,
     replaying,
+    level: state.storage.log.level,
     store: (state.identity?.store ?? 0) as StoreId,
     config: state.config.region,
     safePoint: state.safePoint,

@@ -9,13 +9,19 @@ import type { DiskFailure, DiskInput, FileName, WriteEffect } from "../storage/d
 import type { TreeEffect, TreeInput } from "../storage/lsm/types.ts";
 import type { ThrottleConfig } from "./throttle.ts";
 import type { StorageConfig } from "../storage/types.ts";
+import type { FeatureLevel, PeerLevels } from "../base/features.ts";
 
 export type { StoreMessage } from "../region/types.ts";
 
 export type StoreInput =
   /** Time has passed; comes at least every `tickMs`. */
   | { readonly type: "tick" }
-  | { readonly type: "received"; readonly from: StoreId; readonly message: StoreMessage }
+  | {
+      readonly type: "received";
+      readonly from: StoreId;
+      readonly message: StoreMessage;
+      readonly levels?: PeerLevels;
+    }
   /**
    * A client's call. Answered once, by a `reply` or a `refuse` with this ticket, as soon as its
    * outcome is known: a write may wait for its region to have a quorum again.
@@ -91,6 +97,8 @@ export interface StoreConfig {
   readonly statusAddress: string;
   /** Semantic version told to the placement driver. */
   readonly version: string;
+  /** The highest feature level that this store supports; by default that of the build. */
+  readonly maxLevel?: FeatureLevel;
   readonly labels: readonly { readonly key: string; readonly value: string }[];
   /** Bytes the store may use, as told to the placement driver. */
   readonly capacityBytes: number;

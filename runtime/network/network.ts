@@ -9,7 +9,7 @@
  *     offset  size  field                       offset  size  field
  *     0       6     "RUTILE"                    0       4     length n, big-endian
  *     6       1     's' store, 'p' placement    4       n     the message
- *     7       1     version of the format, 1
+ *     7       1     version (`levels.ts`)
  *     8       8     cluster id, big-endian
  *     16      8     sender's id, big-endian
  *     24      8     receiver's id, big-endian
@@ -26,6 +26,8 @@ import { FrameSplitter } from "./frame.ts";
 import { connectTo } from "./tls.ts";
 import type { NodeTls } from "./tls.ts";
 import type { Logger } from "../log.ts";
+import { BASE_LEVEL, BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import { checkLevel, decodeLevels, encodeLevels, encodePulse } from "./levels.ts";
 
 /** Who this node is. A node whose id is 0 does not know it yet, and neither sends nor receives. */
 export interface Self {
@@ -33,7 +35,10 @@ export interface Self {
   /** 0 where it is not known yet: a placement group learns it from its first leader. */
   readonly cluster: bigint;
   readonly id: number;
+  readonly levels?: PeerLevels;
 }
+
+const levelsOf = (self: Self): PeerLevels => self.levels ?? BASE_LEVELS;
 
 export interface TransportOptions {
   /** Asked whenever a connection begins, as a fresh store learns its id only after its start. */
@@ -41,7 +46,7 @@ export interface TransportOptions {
   /** Where a node listens; undefined where nobody knows at the moment. */
   readonly resolve: (id: number) => Promise<Address | undefined>;
   /** `bytes` may be kept. False where they are no message, which closes the connection. */
-  readonly received: (from: number, bytes: Uint8Array) => boolean;
+  readonly received: (from: number, bytes: Uint8Array, levels: PeerLevels) => boolean;
   /** The connection to `id` broke or could not be made; what waited for it is lost. */
   readonly unreachable: (id: number) => void;
   /** Undefined where nothing is encrypted. */
@@ -63,7 +68,6 @@ export interface Transport {
 }
 
 export const PREAMBLE_BYTES = 32;
-const VERSION = 1;
 /** A frame longer than this is taken for garbage. Snapshots travel in chunks far below it. */
 export const MAX_FRAME_BYTES: number = 64 << 20;
 /**
@@ -78,14 +82,13 @@ const LASTING_MS = 5000;
 const PULSE_EVERY_MS = 1000;
 /** So many pulses may be missing before the connection is taken for dead. */
 const MISSING_PULSES = 3;
-const PULSE: Uint8Array = Uint8Array.of(0);
 
 export function createTransport(options: TransportOptions): Transport {
   const peers = new Map<number, Peer>();
   const incoming = new Set<Socket>();
   let closed = false;
   const pulse = setInterval(() => {
-    for (const socket of incoming) socket.write(PULSE);
+    for (const socket of incoming) socket.write(encodePulse(levelsOf(options.self())));
     for (const peer of peers.values()) peer.expectPulse();
   }, PULSE_EVERY_MS);
   pulse.unref();
@@ -126,7 +129,7 @@ export function encodePreamble(self: Self, to: number): Buffer {
   const bytes = Buffer.alloc(PREAMBLE_BYTES);
   bytes.write(PEER_MAGIC, 0, "latin1");
   bytes.write(self.kind === "store" ? "s" : "p", 6, "latin1");
-  bytes[7] = VERSION;
+  bytes[7] = levelsOf(self).active;
   bytes.writeBigUInt64BE(self.cluster, 8);
   bytes.writeBigUInt64BE(BigInt(self.id), 16);
   bytes.writeBigUInt64BE(BigInt(to), 24);
@@ -138,7 +141,8 @@ export function checkPreamble(bytes: Buffer, self: Self): number | string {
   if (bytes.toString("latin1", 0, 6) !== PEER_MAGIC) return "the preamble is malformed";
   const kind = bytes.toString("latin1", 6, 7) === "s" ? "store" : "placement";
   if (kind !== self.kind) return `a ${kind} node has called a ${self.kind} node`;
-  if (bytes[7] !== VERSION) return `the peer's transport has version ${bytes[7]}, ours ${VERSION}`;
+  const unsupported = checkLevel(bytes[7] ?? 0, levelsOf(self));
+  if (unsupported !== undefined) return unsupported;
   const cluster = bytes.readBigUInt64BE(8);
   if (cluster !== 0n && self.cluster !== 0n && cluster !== self.cluster) {
     return `the peer is of cluster ${cluster}, not ${self.cluster}`;
@@ -165,6 +169,9 @@ class Peer {
   #saturated = false;
   /** Pulses that were due since the last one came. */
   #missing = 0;
+  /** Of this connection: the level that the peer supports, and the one last announced to it. */
+  #supported = 0;
+  #announced = 0;
   dropped = 0;
 
   constructor(id: number, options: TransportOptions) {
@@ -228,6 +235,7 @@ class Peer {
     this.#flushing = false;
     const socket = this.#socket;
     if (!this.#connected || socket === undefined || this.#queue.length === 0) return;
+    this.#announceLevels();
     const bytes = Buffer.allocUnsafe(this.#queued + 4 * this.#queue.length);
     let at = 0;
     for (const message of this.#queue) {
@@ -238,6 +246,16 @@ class Peer {
     this.#queue = [];
     this.#queued = 0;
     socket.write(bytes);
+  }
+
+  #announceLevels(): void {
+    const levels = levelsOf(this.#options.self());
+    if (levels.active === this.#announced) return;
+    if (levels.active === BASE_LEVEL && this.#supported <= BASE_LEVEL) return;
+    this.#announced = levels.active;
+    const frame = encodeLevels(levels);
+    this.#queue.unshift(frame);
+    this.#queued += frame.length;
   }
 
   async #connect(): Promise<void> {
@@ -256,6 +274,8 @@ class Peer {
       this.#connected = true;
       this.#connectedAt = performance.now();
       this.#missing = 0;
+      this.#supported = 0;
+      this.#announced = 0;
       socket.write(encodePreamble(self, this.#id));
       this.#flush();
     });
@@ -267,7 +287,10 @@ class Peer {
       clearTimeout(timer);
       if (!this.#closed) this.#lost(`${reason} (${formatAddress(address)})`);
     });
-    socket.on("data", () => (this.#missing = 0));
+    socket.on("data", (pulses: Buffer) => {
+      this.#missing = 0;
+      this.#supported = pulses[0] ?? 0;
+    });
   }
 
   /** Forgets the connection and what waited for it, and waits before the next attempt. */
@@ -297,6 +320,15 @@ function receiveFrom(socket: Socket, options: TransportOptions): void {
   const splitter = new FrameSplitter(MAX_FRAME_BYTES);
   let head: Buffer = Buffer.alloc(0);
   let from = 0;
+  let levels = BASE_LEVELS;
+  let unsupported: string | undefined;
+  const take = (frame: Uint8Array): boolean => {
+    const announced = decodeLevels(frame);
+    if (announced === undefined) return options.received(from, frame, levels);
+    levels = announced;
+    unsupported = checkLevel(levels.active, levelsOf(options.self()));
+    return unsupported === undefined;
+  };
   const refuse = (reason: string): void => {
     const remote = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
     options.logger.log("warn", "closed a peer's connection", { peer: from, remote, reason });
@@ -311,9 +343,10 @@ function receiveFrom(socket: Socket, options: TransportOptions): void {
       const checked = checkPreamble(head, options.self());
       if (typeof checked === "string") return refuse(checked);
       from = checked;
+      socket.write(encodePulse(levelsOf(options.self())));
       data = head.subarray(PREAMBLE_BYTES);
     }
-    const failure = splitter.push(data, (message) => options.received(from, message));
-    if (failure !== undefined) refuse(failure);
+    const failure = splitter.push(data, take);
+    if (failure !== undefined) refuse(unsupported ?? failure);
   });
 }

@@ -289,6 +289,7 @@ class Member {
     return createTransport({
       self: () => ({
         kind: "placement",
+        levels: engine.levelsOf(this.#driver.state),
         cluster: this.#catalog().clusterId ?? 0n,
         id,
       }),
@@ -296,10 +297,15 @@ class Member {
         const url = members.find((member) => member.id === peer)?.peerUrls[0] ?? "";
         return Promise.resolve(parseAddress(url));
       },
-      received: (from, bytes) => {
+      received: (from, bytes, levels) => {
         const decoded = engine.decodeMessage(bytes, this.#wire);
         if (!decoded.ok) return false;
-        this.#driver.push({ type: "received", from: from as PeerId, message: decoded.value });
+        this.#driver.push({
+          type: "received",
+          from: from as PeerId,
+          message: decoded.value,
+          levels,
+        });
         return true;
       },
       unreachable: (peer) => this.#driver.push({ type: "unreachable", member: peer as PeerId }),

@@ -237,12 +237,22 @@ class Store {
       engine.identity(this.#driver.state) ?? { cluster: 0n, store: 0 };
     const directory = createStoreDirectory(this.#placement, () => self().cluster);
     return createTransport({
-      self: () => ({ kind: "store", cluster: self().cluster, id: self().store }),
+      self: () => ({
+        kind: "store",
+        levels: engine.levelsOf(this.#driver.state),
+        cluster: self().cluster,
+        id: self().store,
+      }),
       resolve: (id) => directory.find(id),
-      received: (from, bytes) => {
+      received: (from, bytes, levels) => {
         const decoded = engine.decodeStoreMessage(bytes, this.#wire);
         if (!decoded.ok) return false;
-        this.#driver.push({ type: "received", from: from as StoreId, message: decoded.value });
+        this.#driver.push({
+          type: "received",
+          from: from as StoreId,
+          message: decoded.value,
+          levels,
+        });
         return true;
       },
       unreachable: (id) => {

@@ -4,12 +4,7 @@ import { PeerId } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { apply, clusterIdFrom, emptyCatalog } from "../../engine/placement/catalog/catalog.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
-import {
-  decodeCatalog,
-  decodeCommand,
-  encodeCatalog,
-  encodeCommand,
-} from "../../engine/placement/catalog/command-codec.ts";
+import { decodeCommand, encodeCommand } from "../../engine/placement/catalog/command-codec.ts";
 import type { Command, Outcome } from "../../engine/placement/catalog/command.ts";
 import { peerOf } from "../../engine/placement/catalog/peers.ts";
 import type { MemberPeer } from "../../engine/placement/catalog/peers.ts";
@@ -17,6 +12,7 @@ import { byId } from "../../engine/placement/catalog/registry.ts";
 import { StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { suite } from "../harness.ts";
 import { regionOf, storeOf } from "./region-kit.ts";
+import { decodeCatalog, encodeCatalog } from "../../engine/placement/catalog/catalog-codec.ts";
 
 const test = suite("placement/catalog");
 

@@ -14,6 +14,7 @@ import {
   describeInput,
   encodeMessage,
   isLeader,
+  levelsOf,
   open,
   step,
 } from "../../engine/placement/index.ts";
@@ -33,6 +34,7 @@ import type { RegionHeartbeatResponse } from "../../engine/protocol/gen/pdpb.ts"
 import { SimulatedDisk } from "../../sim/disk/disk.ts";
 import type { Crash } from "../../sim/disk/disk.ts";
 import { regionOf, storeOf, voter } from "./region-kit.ts";
+import type { PeerLevels } from "../../engine/base/features.ts";
 
 export type Answer = Extract<PlacementEffect, { type: "reply" | "refuse" | "admin_done" }>;
 type Method = PlacementCall["method"];
@@ -56,6 +58,7 @@ export interface Flight {
   readonly from: PeerId;
   readonly to: PeerId;
   readonly bytes: Uint8Array;
+  readonly levels: PeerLevels;
 }
 
 const START_WALL_MS = 1_700_000_000_000;
@@ -72,6 +75,8 @@ export class Cluster {
   readonly isolated: Set<number> = new Set();
   /** Messages that it is true of stay on their way until it is changed. */
   holds: (flight: Flight, message: PlacementMessage) => boolean = () => false;
+  /** Settings of single members, from their next start on. */
+  readonly settings: Map<number, Partial<PlacementConfig>> = new Map();
   #flights: Flight[] = [];
   #random: () => number;
   readonly #wire = createWire();
@@ -124,6 +129,7 @@ export class Cluster {
       seed,
       clusterIdSeed: BigInt(id),
       ...this.#changes,
+      ...this.settings.get(id),
     };
   }
 
@@ -243,7 +249,7 @@ export class Cluster {
       if (this.isolated.has(from) || this.isolated.has(to)) continue;
       const node = this.node(to);
       if (node.state !== undefined) {
-        node.inputs.push({ type: "received", from, message: decoded.value });
+        node.inputs.push({ type: "received", from, message: decoded.value, levels: flight.levels });
       }
     }
   }
@@ -273,7 +279,13 @@ export class Cluster {
         case "send": {
           const at = this.nowMs + 1 + this.random(3) * SLICE_MS;
           const bytes = encodeMessage(effect.message, this.#wire);
-          this.#flights.push({ at, from: node.id, to: effect.to, bytes });
+          this.#flights.push({
+            at,
+            from: node.id,
+            to: effect.to,
+            bytes,
+            levels: levelsOf(node.state!),
+          });
           break;
         }
         case "reply":

@@ -3,6 +3,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { Peer, PeerRole, Region, Store } from "../../engine/protocol/gen/metapb.ts";
 import { unreported } from "../../engine/placement/catalog/registry.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
+import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
 
 export const key = (text: string): Key => text as Key;
 
@@ -37,4 +38,11 @@ export function reportOf(shape: RegionShape, changes: Partial<RegionInfo> = {}):
 }
 
 export const storeOf = (id: number, changes: Partial<Store> = {}): Store =>
-  Store.make({ id, address: `store-${id}:20160`, version: "8.5.0", nodeState: 1, ...changes });
+  Store.make({
+    id,
+    address: `store-${id}:20160`,
+    version: "8.5.0",
+    gitHash: buildTag(LATEST_LEVEL),
+    nodeState: 1,
+    ...changes,
+  });

@@ -8,6 +8,7 @@ import type { Command, Refusal } from "../catalog/command.ts";
 import type { PlacementConfig } from "../config.ts";
 import type { Leadership } from "../leadership.ts";
 import type { PlacementReply } from "../types.ts";
+import { BASE_LEVEL } from "../../base/features.ts";
 
 export type Answer =
   | { readonly type: "reply"; readonly reply: PlacementReply }
@@ -35,6 +36,9 @@ export const header = (catalog: Catalog): ResponseHeader => ({
   clusterId: catalog.clusterId ?? 0n,
   error: undefined,
 });
+
+/** The field `feature_level` of replies to stores. It is not sent at the base level. */
+export const levelField = ({ level }: Catalog): number => (level === BASE_LEVEL ? 0 : level);
 
 type ReplyMethod = PlacementReply["method"];
 type ResponseOf<M extends ReplyMethod> = Extract<

@@ -5,7 +5,7 @@ import { assert } from "../../base/assert.ts";
 import { BootstrapResponse, PutStoreResponse } from "../../protocol/gen/pdpb.ts";
 import type { PdMethods } from "../../protocol/gen/pdpb.ts";
 import { FAILED_PRECONDITION, UNIMPLEMENTED } from "../../protocol/status.ts";
-import { failure, header, refuse, reply } from "./answer.ts";
+import { failure, header, levelField, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import * as cluster from "./cluster.ts";
 import * as etcd from "./etcd.ts";
@@ -17,6 +17,7 @@ import * as time from "./time.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Outcome } from "../catalog/command.ts";
 import type { PlacementCall } from "../types.ts";
+import { checkTimestamp } from "./timestamp-check.ts";
 
 type Method = PlacementCall["method"];
 type RequestOf<M extends Method> = Extract<PlacementCall, { readonly method: M }>["request"];
@@ -129,7 +130,7 @@ export function answer(context: CallContext, call: PlacementCall): Answer {
     const message = "cluster is not bootstrapped";
     return failure(context.catalog, method as keyof PdMethods, "not_bootstrapped", message);
   }
-  return handler(context, call.request);
+  return checkTimestamp(context, call) ?? handler(context, call.request);
 }
 
 /** The answers to calls that have moved a safe point or a barrier. */
@@ -194,7 +195,10 @@ export function answerApplied(context: CallContext, call: PlacementCall, outcome
     return reply(method, BootstrapResponse.make({ header: header(catalog) }));
   }
   if (method === "PutStore") {
-    return reply(method, PutStoreResponse.make({ header: header(catalog) }));
+    return reply(
+      method,
+      PutStoreResponse.make({ header: header(catalog), featureLevel: levelField(catalog) }),
+    );
   }
   assert(
     method === "PutClusterConfig" || method === "SetExternalTimestamp",

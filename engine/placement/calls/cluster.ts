@@ -21,13 +21,13 @@ import type {
   StoreHeartbeatRequest,
 } from "../../protocol/gen/pdpb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
-import { failure, header, LATER, propose, refuse, reply } from "./answer.ts";
+import { failure, header, LATER, levelField, propose, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { presentMembers } from "../catalog/peers.ts";
 import type { PlacementConfig } from "../config.ts";
 import { takeIds } from "../leadership.ts";
-import { checkStore, storeById } from "../catalog/stores.ts";
+import { checkLevel, checkStore, storeById } from "../catalog/stores.ts";
 import type { Member } from "../types.ts";
 
 /** More ids than this in one call are a mistake of the caller. */
@@ -85,7 +85,10 @@ export function bootstrap(context: CallContext, request: BootstrapRequest): Answ
   if (store === undefined || region === undefined) {
     return refuse(INVALID_ARGUMENT, "a cluster is bootstrapped with a store and a region");
   }
-  const problem = checkStore(store) ?? checkFirstRegion(store, region);
+  const problem =
+    checkStore(store) ??
+    checkLevel(context.catalog.level, store)?.message ??
+    checkFirstRegion(store, region);
   if (problem !== undefined) return refuse(INVALID_ARGUMENT, problem);
   return propose({ type: "bootstrap", store: { ...store, state: StoreState.Up }, region });
 }
@@ -170,6 +173,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
     StoreHeartbeatResponse.make({
       header: header(catalog),
       clusterVersion: catalog.clusterVersion,
+      featureLevel: levelField(catalog),
       state: store.nodeState,
     }),
   );

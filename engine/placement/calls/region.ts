@@ -49,7 +49,8 @@ const fieldsOf = (info: RegionInfo): Partial<RegionResponse> => ({
 
 export function scanRegions(context: CallContext, request: ScanRegionsRequest): Answer {
   const { startKey, endKey, limit } = request;
-  if (isEmptyRange(startKey, endKey)) return refuse(INVALID_ARGUMENT, "the range is empty");
+  if (isReversed(startKey, endKey))
+    return refuse(INVALID_ARGUMENT, "the range starts after its end");
   const infos = scan(context.leadership.registry, startKey, endKey, Math.max(limit, 0));
   return reply("ScanRegions", {
     header: header(context.catalog),
@@ -66,8 +67,11 @@ export function batchScanRegions(context: CallContext, request: BatchScanRegions
   if (problem !== undefined) return refuse(INVALID_ARGUMENT, problem);
   const infos: RegionInfo[] = [];
   for (const range of ranges) {
-    const room = limit > 0 ? limit - infos.length : 0;
-    if (limit > 0 && room === 0) break;
+    if (limit > 0 && infos.length === limit) break;
+    // A region that the previous range ended in does not count against the limit again.
+    const isShared =
+      infos.length > 0 && byKey(context.leadership.registry, range.startKey) === infos.at(-1);
+    const room = limit > 0 ? limit - infos.length + Number(isShared) : 0;
     const inRange = scan(context.leadership.registry, range.startKey, range.endKey, room);
     const full = room > 0 && inRange.length === room;
     if (containAllKeyRange && !covers(inRange, range.startKey, range.endKey, full)) {
@@ -84,7 +88,7 @@ export function batchScanRegions(context: CallContext, request: BatchScanRegions
 
 function checkRanges(ranges: readonly { startKey: Key; endKey: Key }[]): string | undefined {
   for (const [i, { startKey, endKey }] of ranges.entries()) {
-    if (isEmptyRange(startKey, endKey)) return `range ${i} is empty`;
+    if (isReversed(startKey, endKey)) return `range ${i} starts after its end`;
     const next = ranges[i + 1];
     if (next !== undefined && (endKey === EMPTY_KEY || next.startKey < endKey)) {
       return `range ${i} overlaps the next one`;
@@ -108,7 +112,7 @@ function covers(infos: readonly RegionInfo[], start: Key, end: Key, full: boolea
   return end !== EMPTY_KEY && at >= end;
 }
 
-const isEmptyRange = (start: Key, end: Key): boolean => end !== EMPTY_KEY && start >= end;
+const isReversed = (start: Key, end: Key): boolean => end !== EMPTY_KEY && start > end;
 
 /**
  * Several lookups at once: ids by position in the request, 0 for what is not found, and each region

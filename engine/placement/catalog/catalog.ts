@@ -13,14 +13,18 @@ import { applySafePoint, NO_SAFE_POINTS } from "./safe-point.ts";
 import type { SafePointCommand, SafePoints } from "./safe-point.ts";
 import type { Command, Outcome, Refusal } from "./command.ts";
 import {
+  checkLevel,
   checkNewStore,
   clusterVersionAfter,
   storeById,
   withStore,
   withStoreState,
 } from "./stores.ts";
+import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
 
 export interface Catalog {
+  /** Propose a new command only where `allows` says so for this level. */
+  readonly level: FeatureLevel;
   /**
    * Between 1 and 2^53 - 1, so that it is exact as a number too. Undefined until the first leader
    * has drawn it.
@@ -61,6 +65,7 @@ const DONE: Outcome = { type: "done" };
 const FIRST_ID = 1;
 
 export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
+  level: BASE_LEVEL,
   clusterId: undefined,
   nextId: FIRST_ID,
   windowEnd: 0,
@@ -84,6 +89,7 @@ export const withPeers = (catalog: Catalog, peers: readonly MemberPeer[]): Catal
 
 /** The same catalog in the one shape of all (`docs/design/001-base-and-tree.md`). */
 const shaped = (catalog: Catalog): Catalog => ({
+  level: catalog.level,
   clusterId: catalog.clusterId,
   nextId: catalog.nextId,
   windowEnd: catalog.windowEnd,
@@ -102,6 +108,8 @@ function applied(catalog: Catalog, command: Command): Applied {
     case "draw_cluster":
       assert(isClusterId(command.clusterId), "a cluster id is a safe integer above zero");
       return done({ ...catalog, clusterId: catalog.clusterId ?? command.clusterId });
+    case "raise_level":
+      return done({ ...catalog, level: Math.max(catalog.level, command.level) });
     case "reserve_ids":
       return reserveIds(catalog, command.count);
     case "save_window":
@@ -141,6 +149,8 @@ function bootstrap(catalog: Catalog, store: Store, region: Region): Applied {
   if (catalog.bootstrapped) {
     return refused(catalog, "already_bootstrapped", "cluster is already bootstrapped");
   }
+  const problem = checkLevel(catalog.level, store);
+  if (problem !== undefined) return { catalog, outcome: { type: "refused", ...problem } };
   const regions = put(catalog.regions, unreported(region));
   assert(regions !== undefined, "the first region meets no other");
   const stores = [store];
@@ -157,7 +167,9 @@ function putStore(catalog: Catalog, store: Store): Applied {
   if (!catalog.bootstrapped) {
     return refused(catalog, "not_bootstrapped", "cluster is not bootstrapped");
   }
-  const problem = checkNewStore(catalog.stores, catalog.clusterVersion, store);
+  const problem =
+    checkNewStore(catalog.stores, catalog.clusterVersion, store) ??
+    checkLevel(catalog.level, store);
   if (problem !== undefined) return { catalog, outcome: { type: "refused", ...problem } };
   const stores = withStore(catalog.stores, store);
   return done({

@@ -1,5 +1,5 @@
 /**
- * Commands and the catalog as bytes, for log entries, checkpoints and snapshots. Stores and regions
+ * Commands as bytes, for log entries. Stores and regions
  * are protobuf messages inside, so that fields added to them later are kept by older members.
  *
  *   draw_cluster            [0, clusterId]          set_max_peers           [7, count]
@@ -14,13 +14,7 @@
  *                                                     before that           [9, target, true]
  *                                                   set_store_state of a
  *                                                     destroyed store       [16, store id, state]
- *
- *   catalog  [clusterId | nil, nextId, windowEnd, bootstrapped, maxPeerCount, clusterVersion,
- *             [store, …], [region, …],
- *             [gc, transaction, moves, [[id, ts, expiresAt] or [id, ts, expiresAt, true], …]],
- *             external, [[id, directory, role], …]]       role: 0 voter, 1 learner, 2 removed
- *
- * Catalogs that were written before peers had directories end with `external`.
+ *   raise_level             [17, level]
  */
 import { unreachable } from "../../base/assert.ts";
 import { PeerId } from "../../base/ids.ts";
@@ -30,7 +24,6 @@ import {
   expectBytes,
   expectCount,
   expectList,
-  expectOptional,
   expectString,
   expectTuple,
   malformed,
@@ -38,11 +31,8 @@ import {
 import type { Decoded, Wire } from "../../base/wire.ts";
 import type { MessageCodec } from "../../protocol/codec.ts";
 import { Region, Store } from "../../protocol/gen/metapb.ts";
-import type { Catalog } from "./catalog.ts";
 import type { Command } from "./command.ts";
 import type { MemberPeer } from "./peers.ts";
-import { all, emptyRegistry, put, unreported } from "./registry.ts";
-import type { Registry } from "./registry.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 
 export const encodeCommand = (command: Command, wire: Wire): Uint8Array =>
@@ -56,6 +46,8 @@ function commandTuple(command: Command): readonly unknown[] {
   switch (command.type) {
     case "draw_cluster":
       return [0, command.clusterId];
+    case "raise_level":
+      return [17, command.level];
     case "reserve_ids":
       return [1, command.count];
     case "save_window":
@@ -98,11 +90,11 @@ function safePointTuple(command: SafePointCommand): readonly unknown[] {
   }
 }
 
-const barrierTuple = ({ id, timestamp, expiresAt, global }: Barrier): readonly unknown[] =>
+export const barrierTuple = ({ id, timestamp, expiresAt, global }: Barrier): readonly unknown[] =>
   global ? [id, timestamp, expiresAt, true] : [id, timestamp, expiresAt];
 
 /** How many items the tuple of each command has, by its number. */
-const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3];
+const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2];
 
 function readCommand(value: unknown): Command {
   const tag = Array.isArray(value) ? expectCount(value[0], "command") : -1;
@@ -110,6 +102,8 @@ function readCommand(value: unknown): Command {
   switch (tag) {
     case 0:
       return { type: "draw_cluster", clusterId: expectBigint(a, "cluster id") };
+    case 17:
+      return { type: "raise_level", level: expectCount(a, "feature level") };
     case 1:
       return { type: "reserve_ids", count: expectCount(a, "count") };
     case 2:
@@ -179,23 +173,6 @@ function readSafePoint(
   }
 }
 
-export function encodeCatalog(catalog: Catalog, wire: Wire): Uint8Array {
-  const { gc, transaction, moves, barriers } = catalog.safePoints;
-  return wire.encode([
-    catalog.clusterId,
-    catalog.nextId,
-    catalog.windowEnd,
-    catalog.bootstrapped,
-    catalog.maxPeerCount,
-    catalog.clusterVersion,
-    catalog.stores.map((store) => Store.encode(store)),
-    Array.from(all(catalog.regions), (info) => Region.encode(info.region)),
-    [gc, transaction, moves, barriers.map(barrierTuple)],
-    catalog.externalTimestamp,
-    catalog.peers.map(peerTuple),
-  ]);
-}
-
 /** By their numbers. */
 const ROLES: readonly MemberPeer["role"][] = ["voter", "learner", "removed"];
 
@@ -205,46 +182,7 @@ export const peerTuple = ({ id, directory, role }: MemberPeer): readonly unknown
   ROLES.indexOf(role),
 ];
 
-/** Keeps nothing of `bytes`. Where they name no peers, these are the `first` ones. */
-export const decodeCatalog = (
-  bytes: Uint8Array,
-  wire: Wire,
-  first: readonly MemberPeer[],
-): Decoded<Catalog> =>
-  wire.decodeWith(bytes, (value) => {
-    const isOld = Array.isArray(value) && value.length === 10;
-    const tuple = expectTuple(value, isOld ? 10 : 11, "catalog");
-    const [gc, transaction, moves, barriers] = expectTuple(tuple[8], 4, "safe points");
-    return {
-      clusterId: expectOptional(tuple[0], expectBigint, "cluster id"),
-      nextId: expectCount(tuple[1], "next id"),
-      windowEnd: expectCount(tuple[2], "window"),
-      bootstrapped: expectBoolean(tuple[3], "bootstrapped"),
-      maxPeerCount: expectCount(tuple[4], "max peers"),
-      clusterVersion: expectString(tuple[5], "cluster version"),
-      stores: expectList(tuple[6], (store) => message(Store, store), "stores"),
-      regions: registryOf(expectList(tuple[7], readRegion, "regions")),
-      safePoints: {
-        gc: expectBigint(gc, "safe point"),
-        transaction: expectBigint(transaction, "transaction safe point"),
-        moves: expectCount(moves, "moves of the transaction safe point"),
-        barriers: expectList(barriers, readBarrier, "barriers"),
-      },
-      externalTimestamp: expectBigint(tuple[9], "external timestamp"),
-      peers: isOld ? first : expectList(tuple[10], readPeer, "peers"),
-    };
-  });
-
-function registryOf(regions: readonly Region[]): Registry {
-  let registry = emptyRegistry();
-  for (const region of regions) {
-    const next = put(registry, unreported(region));
-    registry = next ?? malformed(`region ${region.id} overlaps another`);
-  }
-  return registry;
-}
-
-function readBarrier(value: unknown): Barrier {
+export function readBarrier(value: unknown): Barrier {
   const length = Array.isArray(value) && value.length === 4 ? 4 : 3;
   const [id, timestamp, expiresAt, global] = expectTuple(value, length, "barrier");
   return {
@@ -264,9 +202,9 @@ export function readPeer(value: unknown): MemberPeer {
   };
 }
 
-const readRegion = (value: unknown): Region => message(Region, value);
+export const readRegion = (value: unknown): Region => message(Region, value);
 
-function message<T>(codec: MessageCodec<T>, value: unknown): T {
+export function message<T>(codec: MessageCodec<T>, value: unknown): T {
   const decoded = codec.decode(expectBytes(value, codec.name));
   return decoded.ok ? decoded.value : malformed(decoded.reason);
 }

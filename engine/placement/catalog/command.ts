@@ -7,6 +7,7 @@ import type { Barrier, SafePointCommand } from "./safe-point.ts";
 export type Command =
   /** The first one wins. */
   | { readonly type: "draw_cluster"; readonly clusterId: bigint }
+  | { readonly type: "raise_level"; readonly level: number }
   | { readonly type: "reserve_ids"; readonly count: number }
   | { readonly type: "save_window"; readonly end: number }
   | { readonly type: "bootstrap"; readonly store: Store; readonly region: Region }

@@ -9,6 +9,7 @@ import type { Store } from "../../protocol/gen/metapb.ts";
 import type { Refusal } from "./command.ts";
 import { compareVersions, formatVersion, isCompatible, parseVersion } from "./version.ts";
 import type { Version } from "./version.ts";
+import { type FeatureLevel, levelOfTag } from "../../base/features.ts";
 
 export const storeById = (stores: readonly Store[], id: number): Store | undefined =>
   stores.find((store) => store.id === id);
@@ -69,6 +70,17 @@ export function checkNewStore(
     };
   }
   return undefined;
+}
+
+/** Refuses a store that could not read what a cluster at `level` writes. */
+export function checkLevel(
+  level: FeatureLevel,
+  store: Store,
+): { readonly reason: Refusal; readonly message: string } | undefined {
+  const supported = levelOfTag(store.gitHash);
+  if (supported >= level) return undefined;
+  const message = `the cluster is at feature level ${level} and this store supports only level ${supported}: upgrade the store`;
+  return { reason: "incompatible_version", message };
 }
 
 /** What is wrong with `store` by itself. */

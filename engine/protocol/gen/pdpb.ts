@@ -1545,6 +1545,8 @@ export function writePutStoreRequest(w: Writer, m: PutStoreRequest): void {
 export interface PutStoreResponse {
   readonly header: ResponseHeader | undefined;
   readonly replicationStatus: replication_modepb.ReplicationStatus | undefined;
+  /** Not in kvproto: the cluster's feature level, or 0 at the base level. */
+  readonly featureLevel: number;
 }
 
 export const PutStoreResponse: MessageCodec<PutStoreResponse> = messageCodec(
@@ -1558,12 +1560,14 @@ function makePutStoreResponse(partial: Partial<PutStoreResponse> = {}): PutStore
   return {
     header: partial.header,
     replicationStatus: partial.replicationStatus,
+    featureLevel: partial.featureLevel ?? 0,
   };
 }
 
 export function readPutStoreResponse(r: Reader, end: number): PutStoreResponse {
   let header: ResponseHeader | undefined;
   let replicationStatus: replication_modepb.ReplicationStatus | undefined;
+  let featureLevel: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -1573,6 +1577,9 @@ export function readPutStoreResponse(r: Reader, end: number): PutStoreResponse {
       case 18:
         replicationStatus = replication_modepb.readReplicationStatus(r, reader.nestedEnd(r));
         break;
+      case 8000:
+        featureLevel = reader.uint32(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -1581,10 +1588,14 @@ export function readPutStoreResponse(r: Reader, end: number): PutStoreResponse {
   return {
     header,
     replicationStatus,
+    featureLevel,
   };
 }
 
 export function writePutStoreResponse(w: Writer, m: PutStoreResponse): void {
+  if (m.featureLevel !== 0) {
+    writer.uint32Field(w, 8000, m.featureLevel);
+  }
   if (m.replicationStatus !== undefined) {
     const before = w.size;
     replication_modepb.writeReplicationStatus(w, m.replicationStatus);
@@ -5586,6 +5597,8 @@ export interface StoreHeartbeatResponse {
   readonly awakenRegions: AwakenRegions | undefined;
   readonly controlGrpc: ControlGrpc | undefined;
   readonly state: metapb.NodeState;
+  /** Not in kvproto: the cluster's feature level, or 0 at the base level. */
+  readonly featureLevel: number;
 }
 
 export const StoreHeartbeatResponse: MessageCodec<StoreHeartbeatResponse> = messageCodec(
@@ -5606,6 +5619,7 @@ function makeStoreHeartbeatResponse(
     awakenRegions: partial.awakenRegions,
     controlGrpc: partial.controlGrpc,
     state: partial.state ?? 0,
+    featureLevel: partial.featureLevel ?? 0,
   };
 }
 
@@ -5617,6 +5631,7 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
   let awakenRegions: AwakenRegions | undefined;
   let controlGrpc: ControlGrpc | undefined;
   let state: metapb.NodeState = 0;
+  let featureLevel: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -5641,6 +5656,9 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
       case 64:
         state = reader.int32(r);
         break;
+      case 8000:
+        featureLevel = reader.uint32(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5654,10 +5672,14 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
     awakenRegions,
     controlGrpc,
     state,
+    featureLevel,
   };
 }
 
 export function writeStoreHeartbeatResponse(w: Writer, m: StoreHeartbeatResponse): void {
+  if (m.featureLevel !== 0) {
+    writer.uint32Field(w, 8000, m.featureLevel);
+  }
   if (m.state !== 0) {
     writer.int32Field(w, 64, m.state);
   }

@@ -56,6 +56,8 @@ export function nextBatch(state: StorageState): BatchWrite {
     sequence,
     chain: frameCrc(frame),
     seed: log.seed,
+    level: log.level,
+    segmentLevel: log.segmentLevel,
     groups: book.groups(),
   };
   return { log: next, operations };
@@ -69,6 +71,7 @@ const durableIndex = ({ tree: { applyStates } }: StorageState, region: RegionId)
 
 function needsSegment({ log, config }: StorageState): boolean {
   const current = log.segments[log.segments.length - 1];
+  if (log.segmentLevel < log.level) return true;
   return current === undefined || current.size >= config.segmentBytes;
 }
 
@@ -79,6 +82,7 @@ function withSegment({ log, identity }: StorageState, operations: DiskOperation[
   const number = last === undefined ? 1 : last.number + 1;
   const header = encodeHeader({
     kind: "log",
+    level: log.level,
     identity,
     number,
     sequence: log.sequence + 1,
@@ -93,5 +97,5 @@ function withSegment({ log, identity }: StorageState, operations: DiskOperation[
     { type: "sync_directory" },
   );
   const segments = [...log.segments, { number, file, size: HEADER_BYTES, holders: 0 }];
-  return { ...log, segments, seed: seedOf(header) };
+  return { ...log, segments, seed: seedOf(header), segmentLevel: log.level };
 }

@@ -16,6 +16,7 @@ import type { GroupLog } from "./group.ts";
 import { decodeBatch } from "./record.ts";
 import { segmentFile } from "../files.ts";
 import type { Identity, LogRecord, RecoveredGroup } from "../types.ts";
+import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
 
 /** One group while it is replayed. */
 export interface ReplayedGroup {
@@ -38,6 +39,7 @@ export interface Replay {
   sequence: number;
   chain: number;
   seed: number;
+  level: FeatureLevel;
   restores: number;
   /** A tail of the last segment, from its `size` on, that must be cut off. */
   torn: boolean;
@@ -62,6 +64,7 @@ export function replayLog(
     sequence: 0,
     chain: 0,
     seed: 0,
+    level: BASE_LEVEL,
     restores: 0,
     torn: false,
     leftover: undefined,
@@ -120,6 +123,7 @@ function replaySegment(
     }
   }
   replay.seed = head.seed;
+  replay.level = header.level ?? BASE_LEVEL;
   replay.oldest = Math.max(replay.oldest, header.oldest);
   const end = replayBatches(replay, number, bytes, isLast);
   if (typeof end !== "number") return end;

@@ -5,6 +5,7 @@ import type { Tree } from "../../base/tree.ts";
 import type { DiskOperation, FileName } from "../disk.ts";
 import type { LogRecord } from "../types.ts";
 import type { GroupLog } from "./group.ts";
+import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
 
 export interface LogState {
   /** Records that no write has taken yet, and the newest ticket among them. */
@@ -24,6 +25,9 @@ export interface LogState {
   readonly chain: number;
   /** Checksum seed of the last segment. */
   readonly seed: number;
+  /** The feature level of this node. The next batch starts a segment if the last one's is lower. */
+  readonly level: FeatureLevel;
+  readonly segmentLevel: FeatureLevel;
   /** By `idKey` of the region. */
   readonly groups: Tree<GroupLog>;
 }
@@ -69,6 +73,8 @@ export const emptyLog = (): LogState => ({
   sequence: 0,
   chain: 0,
   seed: 0,
+  level: BASE_LEVEL,
+  segmentLevel: BASE_LEVEL,
   groups: tree.empty(),
 });
 
@@ -100,6 +106,8 @@ export function withQueue(
     sequence: log.sequence,
     chain: log.chain,
     seed: log.seed,
+    level: log.level,
+    segmentLevel: log.segmentLevel,
     groups: log.groups,
   };
 }
@@ -116,6 +124,8 @@ export function withWriting(log: LogState, writing: LogWriting | undefined): Log
     sequence: log.sequence,
     chain: log.chain,
     seed: log.seed,
+    level: log.level,
+    segmentLevel: log.segmentLevel,
     groups: log.groups,
   };
 }

@@ -1,0 +1,60 @@
+/**
+ * The parts of the catalog that checkpoints and snapshots store as pages. To add one, give
+ * `Catalog` a field, `emptyCatalog` its default, and `SECTIONS` an entry.
+ *
+ * Nothing is stored as a page at the base feature level, so a section must keep its default there.
+ * A section of a later level must return no page while it has its default.
+ */
+import type { Key } from "../../base/bytes.ts";
+import * as tree from "../../base/tree.ts";
+import { expectList, malformed } from "../../base/wire.ts";
+import { Region } from "../../protocol/gen/metapb.ts";
+import type { Catalog } from "./catalog.ts";
+import { readRegion } from "./command-codec.ts";
+import { put, unreported } from "./registry.ts";
+
+export interface Section {
+  /** Stored with each page. It never changes. */
+  readonly name: string;
+  /**
+   * The page that starts at `from` (empty for the first), or undefined if there is nothing to
+   * store. A small section is one page. A large one stops after about `maxBytes`.
+   */
+  readonly page: (catalog: Catalog, from: Key, maxBytes: number) => Page | undefined;
+  /**
+   * Adds a page's data. Checks it with the readers of `base/wire.ts`, and copies bytes it keeps.
+   */
+  readonly load: (catalog: Catalog, data: unknown) => Catalog;
+}
+
+export interface Page {
+  /** Wire data. */
+  readonly data: unknown;
+  /** Where the next page starts; absent on the last one. */
+  readonly next?: Key;
+}
+
+export const REGIONS: Section = {
+  name: "regions",
+  page({ regions }, from, maxBytes) {
+    const data: Uint8Array[] = [];
+    let size = 0;
+    for (const [start, { region }] of tree.entries(regions.byStart, from)) {
+      if (size >= maxBytes) return { data, next: start };
+      const bytes = Region.encode(region);
+      data.push(bytes);
+      size += bytes.length;
+    }
+    return { data };
+  },
+  load(catalog, data) {
+    let { regions } = catalog;
+    for (const region of expectList(data, readRegion, "regions")) {
+      regions =
+        put(regions, unreported(region)) ?? malformed(`region ${region.id} overlaps another`);
+    }
+    return { ...catalog, regions };
+  },
+};
+
+export const SECTIONS: readonly Section[] = [REGIONS];

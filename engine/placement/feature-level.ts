@@ -1,0 +1,95 @@
+/**
+ * The leader raises the cluster's feature level when every member and every store that is not a
+ * tombstone supports the higher one. Each member records the level in its own log.
+ */
+import { BASE_LEVEL, levelOfTag } from "../base/features.ts";
+import type { FeatureLevel, PeerLevels } from "../base/features.ts";
+import { nextTicket, type PeerId } from "../base/ids.ts";
+import { StoreState } from "../protocol/gen/metapb.ts";
+import { withLevel } from "../storage/state.ts";
+import { memberOf } from "./catalog/peers.ts";
+import type { Purpose } from "./leadership.ts";
+import { tellStorage } from "./replica.ts";
+import type { PlacementState } from "./state.ts";
+import type { Turn } from "./turn.ts";
+import { maxLevelOf } from "./config.ts";
+
+/** The highest level that a node is known to support. */
+export interface NodeSupport {
+  readonly kind: "member" | "store";
+  readonly id: number;
+  readonly level: FeatureLevel;
+}
+
+/** What this member announces to the others. */
+export const levelsOf = ({ storage, config }: PlacementState): PeerLevels => ({
+  active: storage.log.level,
+  supported: maxLevelOf(config),
+});
+
+/** Call before the member's message is handled: it may use the features of its sender's level. */
+export function onMemberLevels(turn: Turn, member: PeerId, levels: PeerLevels): void {
+  const { draft, now } = turn;
+  recordLevel(turn, levels.active);
+  if (draft.catalog.level >= maxLevelOf(draft.config)) return;
+  const report = { supported: levels.supported, atMs: now.monotonicMs };
+  draft.memberLevels = new Map(draft.memberLevels).set(member, report);
+}
+
+export function recordLevel(turn: Turn, level: FeatureLevel): void {
+  const { draft } = turn;
+  if (level <= draft.storage.log.level) return;
+  draft.storage = withLevel(draft.storage, level);
+  turn.effects.push({
+    type: "log",
+    level: "info",
+    message: "the feature level has risen",
+    fields: { feature_level: level },
+  });
+  if (draft.storage.identity === undefined) return;
+  draft.ticket = nextTicket(draft.ticket);
+  tellStorage(turn, { type: "log", ticket: draft.ticket, records: [] });
+}
+
+/**
+ * Complete only on the leader. A silent member may have been rolled back, so its report expires.
+ */
+export function supportedLevels(state: PlacementState, nowMs: number): readonly NodeSupport[] {
+  const { catalog, config, memberLevels } = state;
+  const ofMember = (id: PeerId): NodeSupport => {
+    if (id === config.id) return { kind: "member", id, level: maxLevelOf(config) };
+    const report = memberLevels.get(id);
+    const isFresh = report !== undefined && nowMs - report.atMs < config.raft.electionMs;
+    return {
+      kind: "member",
+      id,
+      level: Math.max(catalog.level, isFresh ? report.supported : BASE_LEVEL),
+    };
+  };
+  return [
+    ...catalog.peers
+      .filter(({ role }) => role !== "removed")
+      .map(({ id }) => ofMember(memberOf(id))),
+    ...catalog.stores
+      .filter(
+        ({ state: phase, physicallyDestroyed }) =>
+          phase !== StoreState.Tombstone && !physicallyDestroyed,
+      )
+      .map(({ id, gitHash }): NodeSupport => ({ kind: "store", id, level: levelOfTag(gitHash) })),
+  ];
+}
+
+export function proposeLevel(turn: Turn): void {
+  const { draft, now } = turn;
+  const { catalog, config, leadership } = draft;
+  if (catalog.level >= maxLevelOf(config) || leadership?.ready !== true || turn.dropped) return;
+  // An entry that is not applied yet may add an older node, and a logged raise cannot be undone.
+  if (leadership.waiters.some(changesNodes) || turn.proposals.some(changesNodes)) return;
+  const level = Math.min(...supportedLevels(draft, now.monotonicMs).map((node) => node.level));
+  if (level <= catalog.level) return;
+  turn.proposals.push({ command: { type: "raise_level", level }, purpose: { type: "membership" } });
+}
+
+const changesNodes = ({ purpose }: { readonly purpose: Purpose }): boolean =>
+  purpose.type === "membership" ||
+  (purpose.type === "call" && ["PutStore", "Bootstrap"].includes(purpose.call.method));
