@@ -2,8 +2,12 @@
  * The node's log in TiKV's format: `[time] [LEVEL] [message] [key=value] ...`, one line an event.
  * A message or value that is not a plain word is quoted as JSON, so a line is always one line.
  */
-import { closeSync, openSync, writeSync } from "node:fs";
+import { writeSync } from "node:fs";
 import { AssertionError } from "../engine/base/assert.ts";
+import { LogFile } from "./log-file.ts";
+import type { Rotation } from "./log-file.ts";
+
+export type LogFormat = "text" | "json";
 
 export type Level = "debug" | "info" | "warn" | "error";
 
@@ -14,6 +18,13 @@ export interface Logger {
   readonly log: (level: Level, message: string, fields?: Fields) => void;
   readonly close: () => void;
 }
+
+export interface NodeLogger extends Logger {
+  /** Opens the file again by its name, after an external tool has moved it. */
+  readonly reopen: () => void;
+}
+
+const NO_ROTATION: Rotation = { maxBytes: Infinity, maxDays: 0, maxBackups: 0 };
 
 const RANK: Readonly<Record<Level, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 
@@ -26,26 +37,50 @@ export const SILENT: Logger = { log: () => undefined, close: () => undefined };
  * Logs events of at least `level` to `file`, or to standard error without one. Lines are written at
  * once: the last one before a crash is the one that matters.
  */
-export function openLog(level: Level, file: string | undefined): Logger {
-  const fd = file === undefined ? 2 : openSync(file, "a");
+export function openLog(
+  level: Level,
+  path: string | undefined,
+  format: LogFormat = "text",
+  rotation: Rotation = NO_ROTATION,
+): NodeLogger {
+  const file = path === undefined ? undefined : new LogFile(path, rotation);
+  const write: Logger["log"] = (at, message, fields) => {
+    const line = (format === "json" ? formatJson : formatLine)(new Date(), at, message, fields);
+    try {
+      if (file === undefined) writeSync(2, line);
+      else file.write(line);
+    } catch {
+      // A full disk or a closed pipe must not stop the node, and cannot be logged.
+    }
+  };
+  const attempt = (failure: string, action: () => void): void => {
+    try {
+      action();
+    } catch (error) {
+      write("error", failure, { reason: (error as Error).message });
+    }
+  };
   return {
     log(at, message, fields) {
       if (RANK[at] < RANK[level]) return;
-      writeLine(fd, formatLine(new Date(), at, message, fields));
+      attempt("cannot rotate the log file", () => file?.rotateIfFull());
+      write(at, message, fields);
     },
-    close() {
-      if (file !== undefined) closeSync(fd);
-    },
+    reopen: () => attempt("cannot reopen the log file", () => file?.reopen()),
+    close: () => file?.close(),
   };
 }
 
-/** A log that cannot be written (a full disk, a closed pipe) stops nobody. */
-function writeLine(fd: number, line: string): void {
-  try {
-    writeSync(fd, line);
-  } catch {
-    // There is nowhere left to say it.
+function formatJson(time: Date, level: Level, message: string, fields?: Fields): string {
+  const event: Record<string, unknown> = {
+    time: formatTime(time),
+    level: level.toUpperCase(),
+    message,
+  };
+  for (const [key, value] of Object.entries(fields ?? {})) {
+    event[key in event ? `field_${key}` : key] = typeof value === "bigint" ? String(value) : value;
   }
+  return `${JSON.stringify(event)}\n`;
 }
 
 export function formatLine(time: Date, level: Level, message: string, fields?: Fields): string {

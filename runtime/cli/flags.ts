@@ -1,23 +1,65 @@
 /** Flags read as the kinds of the configuration file, so that both accept the same texts. */
 import { InvalidArgumentError } from "commander";
+import { allProblems } from "../config/bounds.ts";
 import { loadFile } from "../config/file.ts";
-import type { Schema, Values } from "../config/file.ts";
+import type { Loaded, Schema, Values } from "../config/file.ts";
 import { READERS } from "../config/kinds.ts";
 import type { Kind, Kinds } from "../config/kinds.ts";
-import { refuseUsage } from "./serve.ts";
+import type { Upstream } from "../config/upstream.ts";
+import { describeIgnored, refuseUsage } from "./serve.ts";
 
-/** Reads a flag's text as `kind`, for commander's `argParser`. */
+/** Reads a flag's text as `kind`, for commander's `argParser`. See `withoutEmpty`. */
 export const as =
-  <K extends Kind>(kind: K): ((text: string) => Kinds[K]) =>
+  <K extends Kind>(kind: K): ((text: string) => Kinds[K] | "") =>
   (text) => {
+    if (text === "") return text;
     const read = READERS[kind](text);
     if (!read.ok) throw new InvalidArgumentError(`It must be ${read.expected}.`);
     return read.value;
   };
 
-/** What `--config` says; an unreadable or wrong file ends the process. */
-export function loadConfig<const S extends Schema>(file: string | undefined, schema: S): Values<S> {
-  if (file === undefined) return {};
-  const loaded = loadFile(file, schema);
-  return loaded.ok ? loaded.values : refuseUsage(loaded.detail);
+/** An empty flag means the default, as in `--log-file=""`. */
+export const withoutEmpty = <T extends object>(options: T): T =>
+  Object.fromEntries(Object.entries(options).filter(([, value]) => value !== "")) as T;
+
+export interface ConfigFlags {
+  readonly config?: string;
+  readonly configCheck?: true;
+  readonly metricsAddr?: string;
+}
+
+/**
+ * Reads `--config` and makes settings of it; `ignored` names the keys and flags without effect. Any
+ * problem ends the process, with one message for all of them.
+ */
+export function loadConfig<const S extends Schema, T extends { readonly ok: true }>(
+  { config, metricsAddr }: ConfigFlags,
+  schema: S,
+  upstream: Upstream,
+  make: (file: Values<S>) => T | { readonly ok: false; readonly detail: string },
+): { readonly made: T; readonly ignored: readonly string[] } {
+  const loaded: Loaded<S> =
+    config === undefined
+      ? { ok: true, values: {}, ignored: [] }
+      : loadFile(config, schema, upstream);
+  const made = loaded.values === undefined ? undefined : make(loaded.values);
+  if (loaded.ok && made?.ok === true) {
+    return {
+      made,
+      ignored: [...loaded.ignored, ...(metricsAddr === undefined ? [] : ["--metrics-addr"])],
+    };
+  }
+  const details = [
+    loaded.ok ? undefined : loaded.detail,
+    made?.ok === false ? made.detail : undefined,
+  ];
+  const lines = allProblems(details)?.split("\n") ?? [];
+  const heading = lines.length > 1 ? [`the configuration has ${lines.length} problems:`] : [];
+  return refuseUsage([...heading, ...lines].join("\n  "));
+}
+
+/** The output of a successful `--config-check`. */
+export function reportCheck(ignored: readonly string[]): void {
+  if (ignored.length > 0) process.stderr.write(`warning: ${describeIgnored(ignored)}\n`);
+  process.stdout.write("config check successful\n");
 }

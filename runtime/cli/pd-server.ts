@@ -3,18 +3,21 @@ import { randomBytes, randomInt } from "node:crypto";
 import type { Command } from "commander";
 import { PD_SCHEMA, pdSettings } from "../config/pd.ts";
 import type { PdFlags } from "../config/pd.ts";
+import { PD_UPSTREAM } from "../config/upstream.ts";
 import { startPdServer } from "../node/pd-server.ts";
-import { as, loadConfig } from "./flags.ts";
+import { RUTILE_VERSION } from "../version.ts";
+import { as, loadConfig, reportCheck, withoutEmpty } from "./flags.ts";
+import type { ConfigFlags } from "./flags.ts";
 import { refuseUsage, serve } from "./serve.ts";
 
-type Options = PdFlags & { readonly config?: string };
+type Options = PdFlags & ConfigFlags & { readonly forceNewCluster?: true };
 
 export function addPdServer(program: Command): void {
   program
     .command("pd-server")
     .description("run one member of the placement driver")
     .option("--name <name>", "name of this member (default pd)")
-    .option("--data-dir <directory>", "where the data lie (default default.NAME)")
+    .option("--data-dir <directory>", "data directory (default default.NAME)")
     .option(
       "--client-urls <list>",
       "where to listen for clients (default http://127.0.0.1:2379)",
@@ -28,19 +31,32 @@ export function addPdServer(program: Command): void {
     )
     .option("--advertise-peer-urls <list>", "where other members reach this one", as("texts"))
     .option("--initial-cluster <list>", "all members, as name=http://host:port,...")
-    .option("--log-file <file>", "log there instead of to standard error")
+    .option("--log-file <file>", "log file (default: standard error)")
     .option("-L, --log-level <level>", "debug, info, warn or error (default info)", as("level"))
-    .option("--config <file>", "a TOML file with PD's keys; flags win over it")
-    .action(async (options: Options) => {
-      const file = loadConfig(options.config, PD_SCHEMA);
-      const made = pdSettings(options, file, {
-        seed: randomInt(2 ** 32),
-        clusterIdSeed: randomBytes(8).readBigUInt64BE(),
-      });
-      if (!made.ok) refuseUsage(made.detail);
-      const settings = made.value;
-      await serve("the placement member", settings, (logger, failed) =>
-        startPdServer(settings, logger, failed),
-      );
-    });
+    .option("--config <file>", "a TOML file with PD's keys; flags override it")
+    .option("--cacert <file>", "PEM file of the certificate authority")
+    .option("--cert <file>", "PEM file of this member's certificate")
+    .option("--key <file>", "PEM file of its private key")
+    .option("--force-new-cluster", "not supported")
+    .option("--config-check", "check the configuration and exit")
+    .option("--metrics-addr <address>", "has no effect: metrics are not pushed, scrape /metrics")
+    .version(`rutile ${RUTILE_VERSION}`, "-V, --version", "print the version")
+    .action((options: Options) => run(withoutEmpty(options)));
+}
+
+async function run(options: Options): Promise<void> {
+  if (options.forceNewCluster === true) {
+    refuseUsage(
+      "--force-new-cluster is not supported: one member may lack committed entries, and would issue timestamps and ids twice; restart a majority of the members",
+    );
+  }
+  const seeds = { seed: randomInt(2 ** 32), clusterIdSeed: randomBytes(8).readBigUInt64BE() };
+  const { made, ignored } = loadConfig(options, PD_SCHEMA, PD_UPSTREAM, (file) =>
+    pdSettings(options, file, seeds),
+  );
+  if (options.configCheck === true) return reportCheck(ignored);
+  const settings = made.value;
+  return serve("the placement member", settings, ignored, (logger, failed) =>
+    startPdServer(settings, logger, failed),
+  );
 }

@@ -1,6 +1,7 @@
 /** Running one node as the process's only work: its log, its signals, its exit status. */
+import type { LogSettings } from "../config/log.ts";
 import { openLog } from "../log.ts";
-import type { Level, Logger } from "../log.ts";
+import type { Logger, NodeLogger } from "../log.ts";
 import type { Failed, Started } from "../node/node.ts";
 import { RUTILE_VERSION } from "../version.ts";
 
@@ -14,17 +15,19 @@ export function refuseUsage(detail: string): never {
   process.exit(USAGE_STATUS);
 }
 
-export interface LogSettings {
-  readonly logLevel: Level;
-  readonly logFile: string | undefined;
-}
+const IGNORED = "these settings have no effect in Rutile";
+
+/** Control characters in a key's name are escaped. */
+export const describeIgnored = (keys: readonly string[]): string =>
+  `${IGNORED}: ${JSON.stringify(keys.join(", ")).slice(1, -1)}`;
 
 export async function serve(
   name: string,
-  { logLevel, logFile }: LogSettings,
+  settings: LogSettings,
+  ignored: readonly string[],
   start: (logger: Logger, failed: Failed) => Promise<Started>,
 ): Promise<void> {
-  const logger = openLogOrEnd(logLevel, logFile);
+  const logger = openLogOrEnd(settings);
   const end = (status: number): never => {
     logger.close();
     return process.exit(status);
@@ -32,12 +35,21 @@ export async function serve(
   const fail = (reason: string): never => {
     logger.log("error", `${name} stops`, { reason });
     // With a log file the operator's terminal would otherwise stay silent.
-    if (logFile !== undefined) process.stderr.write(`error: ${reason}\n`);
+    if (settings.logFile !== undefined) process.stderr.write(`error: ${reason}\n`);
     return end(FAILED_STATUS);
   };
   process.on("uncaughtException", (error) => fail(error.stack ?? error.message));
   process.on("unhandledRejection", (reason) => fail(String(reason)));
   logger.log("info", `${name} starts`, { version: RUTILE_VERSION, pid: process.pid });
+  if (ignored.length > 0) {
+    if (settings.logLevel === "error")
+      process.stderr.write(`warning: ${describeIgnored(ignored)}\n`);
+    else logger.log("warn", IGNORED, { keys: ignored.join(", ") });
+  }
+  process.on("SIGHUP", () => {
+    logger.reopen();
+    logger.log("info", "received SIGHUP", { log_file: settings.logFile });
+  });
   const started = await start(logger, fail);
   if (!started.ok) return fail(started.detail);
 
@@ -46,7 +58,7 @@ export async function serve(
     // A second signal does not wait for what is under way.
     if (stopping) end(FAILED_STATUS);
     stopping = true;
-    logger.log("info", `${name} is asked to stop`, { signal });
+    logger.log("info", `${name} is shutting down`, { signal });
     void started.node.stop().then(() => end(0));
   };
   process.on("SIGTERM", stop);
@@ -58,9 +70,9 @@ export async function serve(
   return undefined;
 }
 
-function openLogOrEnd(level: Level, file: string | undefined): Logger {
+function openLogOrEnd({ logLevel, logFile, logFormat, logRotation }: LogSettings): NodeLogger {
   try {
-    return openLog(level, file);
+    return openLog(logLevel, logFile, logFormat, logRotation);
   } catch (error) {
     process.stderr.write(`error: cannot open the log file: ${(error as Error).message}\n`);
     return process.exit(FAILED_STATUS);

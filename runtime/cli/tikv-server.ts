@@ -3,11 +3,20 @@ import { randomInt } from "node:crypto";
 import type { Command } from "commander";
 import { TIKV_SCHEMA, tikvSettings } from "../config/tikv.ts";
 import type { TikvFlags } from "../config/tikv.ts";
+import { TIKV_UPSTREAM } from "../config/upstream.ts";
 import { startTikvServer } from "../node/tikv-server.ts";
-import { as, loadConfig } from "./flags.ts";
-import { refuseUsage, serve } from "./serve.ts";
+import { RUTILE_VERSION } from "../version.ts";
+import { as, loadConfig, reportCheck, withoutEmpty } from "./flags.ts";
+import type { ConfigFlags } from "./flags.ts";
+import { serve } from "./serve.ts";
 
-type Options = TikvFlags & { readonly config?: string; readonly pd?: readonly string[] };
+interface Options extends TikvFlags, ConfigFlags {
+  readonly pd?: readonly string[];
+  readonly pdEndpoint?: readonly string[];
+  readonly store?: string;
+  readonly log?: TikvFlags["logLevel"];
+  readonly label?: TikvFlags["labels"];
+}
 
 export function addTikvServer(program: Command): void {
   program
@@ -22,21 +31,45 @@ export function addTikvServer(program: Command): void {
       "where to serve /status and /metrics (default 127.0.0.1:20180)",
       as("address"),
     )
-    .option("--advertise-status-addr <address>", "where others reach that", as("address"))
-    .option("-s, --data-dir <directory>", "where the data lie (default ./)")
+    .option(
+      "--advertise-status-addr <address>",
+      "where others reach the status port",
+      as("address"),
+    )
+    .option("-s, --data-dir <directory>", "data directory (default ./)")
     .option("--capacity <size>", "what the store may use of its disk (default all)", as("size"))
     .option("--labels <labels>", 'where the store is, as "zone=a,host=b"', as("labels"))
-    .option("-f, --log-file <file>", "log there instead of to standard error")
+    .option("-f, --log-file <file>", "log file (default: standard error)")
     .option("-L, --log-level <level>", "debug, info, warn or error (default info)", as("level"))
-    .option("-C, --config <file>", "a TOML file with TiKV's keys; flags win over it")
-    .action(async (options: Options) => {
-      const flags = options.pd === undefined ? options : { pdEndpoints: options.pd, ...options };
-      const file = loadConfig(options.config, TIKV_SCHEMA);
-      const made = tikvSettings(flags, file, randomInt(2 ** 32));
-      if (!made.ok) refuseUsage(made.detail);
-      const { settings } = made;
-      await serve("the store", settings, (logger, failed) =>
-        startTikvServer(settings, logger, failed),
-      );
-    });
+    .option("-C, --config <file>", "a TOML file with TiKV's keys; flags override it")
+    .option("--pd-endpoint <list>", "the same as --pd-endpoints", as("texts"))
+    .option("--store <directory>", "the same as --data-dir")
+    .option("--log <level>", "the same as --log-level", as("level"))
+    .option("--label <labels>", "the same as --labels", as("labels"))
+    .option("--config-check", "check the configuration and exit")
+    .option("--metrics-addr <address>", "has no effect: metrics are not pushed, scrape /metrics")
+    .version(`rutile ${RUTILE_VERSION}`, "-V, --version", "print the version")
+    .action((options: Options) => run(withAliases(withoutEmpty(options))));
+}
+
+function withAliases(options: Options): Options {
+  const { pd, pdEndpoint: pdEndpoints = pd, store, log, label } = options;
+  return {
+    ...(pdEndpoints !== undefined && { pdEndpoints }),
+    ...(store !== undefined && { dataDir: store }),
+    ...(log !== undefined && { logLevel: log }),
+    ...(label !== undefined && { labels: label }),
+    ...options,
+  };
+}
+
+async function run(options: Options): Promise<void> {
+  const { made, ignored } = loadConfig(options, TIKV_SCHEMA, TIKV_UPSTREAM, (file) =>
+    tikvSettings(options, file, randomInt(2 ** 32)),
+  );
+  const { settings } = made;
+  if (options.configCheck === true) return reportCheck(ignored);
+  return serve("the store", settings, ignored, (logger, failed) =>
+    startTikvServer(settings, logger, failed),
+  );
 }

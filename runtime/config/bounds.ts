@@ -11,16 +11,22 @@ export type Bound<Key extends string> = readonly [
   words: string,
 ];
 
-/** One line that names the first key that is out of its bounds, if any is. */
+/** One line for each key that is out of its bounds, if any is. */
 export function boundsProblem<Key extends string>(
   file: Readonly<Partial<Record<Key, unknown>>>,
   bounds: readonly Bound<Key>[],
 ): string | undefined {
-  for (const [key, least, most, words] of bounds) {
-    const value = file[key];
-    if (typeof value === "number" && (value < least || value > most)) {
-      return `${key} must be ${words}`;
-    }
-  }
-  return undefined;
+  return allProblems(
+    bounds.map(([key, least, most, words]) => {
+      const value = file[key];
+      const isOutside = typeof value === "number" && (value < least || value > most);
+      return isOutside ? `${key} must be ${words}` : undefined;
+    }),
+  );
+}
+
+/** Joins problems into one message, a line each; undefined if there is none. */
+export function allProblems(problems: readonly (string | undefined)[]): string | undefined {
+  const lines = problems.filter((problem) => problem !== undefined);
+  return lines.length === 0 ? undefined : lines.join("\n");
 }

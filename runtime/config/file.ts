@@ -1,11 +1,15 @@
 /**
- * Configuration files: TOML whose keys are listed with their kinds. A key that is not listed, or a
- * value of another kind, is refused by its name and line: a misspelt setting must not be ignored.
+ * Configuration files: TOML whose keys are listed with their kinds. Misspelt keys, wrong values and
+ * unsupported features are refused together, each with its line. Other keys of TiKV and PD are
+ * reported as having no effect.
  */
 import { readFileSync } from "node:fs";
 import { parse, TomlError } from "smol-toml";
-import { READERS } from "./kinds.ts";
+import { nearestName } from "../../engine/base/spelling.ts";
+import { isTable, READERS } from "./kinds.ts";
 import type { Kind, Kinds } from "./kinds.ts";
+import { NO_UPSTREAM } from "./upstream.ts";
+import type { Upstream } from "./upstream.ts";
 
 /** The keys of a file with their kinds, as `"server.addr": "address"`. */
 export type Schema = Readonly<Record<string, Kind>>;
@@ -14,18 +18,36 @@ export type Schema = Readonly<Record<string, Kind>>;
 export type Values<S extends Schema> = { readonly [K in keyof S]?: Kinds[S[K]] };
 
 export type Loaded<S extends Schema> =
-  | { readonly ok: true; readonly values: Values<S> }
-  /** One line for people. */
-  | { readonly ok: false; readonly detail: string };
+  | { readonly ok: true; readonly values: Values<S>; readonly ignored: readonly string[] }
+  /** A line for each problem. `values` has the valid keys if the file is TOML. */
+  | { readonly ok: false; readonly detail: string; readonly values?: Values<S> };
 
-export function loadFile<const S extends Schema>(file: string, schema: S): Loaded<S> {
-  let text: string;
+interface Reading {
+  readonly schema: Schema;
+  readonly upstream: Upstream;
+  /** Every known key and table. */
+  readonly names: ReadonlySet<string>;
+  readonly values: Record<string, unknown>;
+  readonly ignored: string[];
+  readonly problems: (readonly [path: string, reason: string])[];
+}
+
+const MAX_PROBLEMS = 100;
+
+export function loadFile<const S extends Schema>(
+  file: string,
+  schema: S,
+  upstream: Upstream,
+): Loaded<S> {
+  let bytes: Buffer;
   try {
-    text = readFileSync(file, "utf8");
+    bytes = readFileSync(file);
   } catch (error) {
     return { ok: false, detail: `cannot read the configuration: ${(error as Error).message}` };
   }
-  return parseConfig(text, file, schema);
+  // Windows PowerShell writes UTF-16. The decoder drops the byte order mark.
+  const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
+  return parseConfig(new TextDecoder(encoding).decode(bytes), file, schema, upstream);
 }
 
 /** `file` is only for the messages. */
@@ -33,72 +55,66 @@ export function parseConfig<const S extends Schema>(
   text: string,
   file: string,
   schema: S,
+  upstream: Upstream = NO_UPSTREAM,
 ): Loaded<S> {
   let table: Record<string, unknown>;
   try {
-    table = parse(text);
+    table = parse(text, { integersAsBigInt: "asNeeded" });
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     const [reason] = error.message.replace(/^Invalid TOML document: /, "").split("\n");
     return { ok: false, detail: `${file}:${error.line}: ${reason}` };
   }
-  const values: Record<string, unknown> = {};
-  const failure = readTable(table, "", schema, values);
-  if (failure !== undefined) {
-    return { ok: false, detail: `${file}:${lineOf(text, failure.path)}: ${failure.reason}` };
-  }
+  const keys = [...Object.keys(schema), ...upstream.keys, ...upstream.restricted.keys()];
+  const names = new Set(
+    keys.flatMap((key) => key.split(".").map((_, i, parts) => parts.slice(0, i + 1).join("."))),
+  );
+  const reading: Reading = { schema, upstream, names, values: {}, ignored: [], problems: [] };
+  for (const [key, value] of Object.entries(table)) readKey(reading, key, value);
   // Every value was read by the reader of its key's kind.
-  return { ok: true, values: values as Values<S> };
+  const values = reading.values as Values<S>;
+  if (reading.problems.length === 0) return { ok: true, values, ignored: reading.ignored };
+  const lines = reading.problems.map(
+    ([path, reason]) => `${file}:${lineOf(text, path)}: ${reason}`,
+  );
+  return { ok: false, detail: lines.join("\n"), values };
 }
 
-interface Failure {
-  readonly path: string;
-  readonly reason: string;
+function readKey(reading: Reading, path: string, value: unknown): void {
+  const { schema, upstream, names, problems } = reading;
+  if (problems.length === MAX_PROBLEMS) return;
+  const kind = Object.hasOwn(schema, path) ? schema[path] : undefined;
+  const restriction = upstream.restricted.get(path);
+  if (kind !== undefined) {
+    readValue(reading, path, kind, upstream.translate(path, value));
+  } else if (restriction !== undefined) {
+    const [accepted, cause] = restriction;
+    if (accepted.some((one) => one === value || (isEmpty(one) && isEmpty(value)))) return;
+    problems.push([path, `${path} is not supported with this value: ${cause}`]);
+  } else if (!names.has(path)) {
+    const nearest = nearestName(path, names);
+    const hint = nearest === undefined ? "" : ` (did you mean ${nearest}?)`;
+    const shown = /^[\w.-]+$/.test(path) ? path : JSON.stringify(path);
+    problems.push([path, `unknown configuration key ${shown}${hint}`]);
+  } else if (isTable(value)) {
+    for (const [key, inner] of Object.entries(value)) {
+      const child = `${path}.${key}`;
+      if (upstream.keys.has(path) && !names.has(child)) reading.ignored.push(child);
+      else readKey(reading, child, inner);
+    }
+  } else if (upstream.keys.has(path)) reading.ignored.push(path);
+  else problems.push([path, `${path} must be a table`]);
 }
 
-function readTable(
-  table: Readonly<Record<string, unknown>>,
-  prefix: string,
-  schema: Schema,
-  values: Record<string, unknown>,
-): Failure | undefined {
-  for (const [key, value] of Object.entries(table)) {
-    const path = prefix === "" ? key : `${prefix}.${key}`;
-    const kind = schema[path];
-    const failure =
-      kind === undefined
-        ? readUnlisted(value, path, schema, values)
-        : readValue(value, path, kind, values);
-    if (failure !== undefined) return failure;
-  }
-  return undefined;
-}
+const isEmpty = (value: unknown): boolean =>
+  value === "" || ((Array.isArray(value) || isTable(value)) && Object.keys(value).length === 0);
 
-/** Either a table above listed keys, or unknown. */
-function readUnlisted(
-  value: unknown,
-  path: string,
-  schema: Schema,
-  values: Record<string, unknown>,
-): Failure | undefined {
-  const isAbove = Object.keys(schema).some((key) => key.startsWith(`${path}.`));
-  if (!isAbove) return { path, reason: `unknown configuration key ${path}` };
-  if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    return { path, reason: `${path} must be a table` };
-  }
-  return readTable(value as Record<string, unknown>, path, schema, values);
-}
-
-function readValue(
-  value: unknown,
-  path: string,
-  kind: Kind,
-  values: Record<string, unknown>,
-): Failure | undefined {
+function readValue(reading: Reading, path: string, kind: Kind, value: unknown): void {
+  // TiKV and PD write "" and [] for "use the default".
+  if (value === undefined || (kind === "texts" ? isEmpty(value) : value === "")) return;
   const read = READERS[kind](value);
-  if (!read.ok) return { path, reason: `${path} must be ${read.expected}` };
-  values[path] = read.value;
-  return undefined;
+  if (read.ok) reading.values[path] = read.value;
+  else reading.problems.push([path, `${path} must be ${read.expected}`]);
 }
 
 /** The line on which `path` is set, as far as a look at headers and keys can tell; else 1. */
@@ -111,7 +127,8 @@ function lineOf(text: string, path: string): number {
     const here = key === undefined ? table : table === "" ? key : `${table}.${key}`;
     if ((header !== null || key !== undefined) && here === path) return i + 1;
     // `[a.b]` where a is unknown, or an inline table.
-    if (header !== null && (here === path || here.startsWith(`${path}.`))) return i + 1;
+    if (here.startsWith(`${path}.`) || (key !== undefined && path.startsWith(`${here}.`)))
+      return i + 1;
   }
   return 1;
 }

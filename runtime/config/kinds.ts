@@ -2,9 +2,11 @@
 import { parseAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
 import { LEVELS } from "../log.ts";
-import type { Level } from "../log.ts";
+import type { Level, LogFormat } from "../log.ts";
 
-/** What each kind is once read. Sizes are bytes, durations milliseconds; all numbers are whole. */
+/**
+ * What each kind is once read. Sizes are bytes, durations milliseconds; only ratios have fractions.
+ */
 export interface Kinds {
   readonly text: string;
   readonly texts: readonly string[];
@@ -12,6 +14,8 @@ export interface Kinds {
   readonly size: number;
   readonly duration: number;
   readonly count: number;
+  readonly ratio: number;
+  readonly format: LogFormat;
   readonly flag: boolean;
   readonly level: Level;
   /** What becomes of a request that must not be carried out. */
@@ -33,20 +37,20 @@ export type Read<T> =
 const good = <T>(value: T): Read<T> => ({ ok: true, value });
 const bad = (expected: string): Read<never> => ({ ok: false, expected });
 
-const SIZE_UNITS: Readonly<Record<string, number>> = {
-  "": 1,
-  B: 1,
-  KB: 1024,
-  KIB: 1024,
-  MB: 1024 ** 2,
-  MIB: 1024 ** 2,
-  GB: 1024 ** 3,
-  GIB: 1024 ** 3,
-  TB: 1024 ** 4,
-  TIB: 1024 ** 4,
-};
+/** Powers of 1024, whether written as `K`, `KB` or `KiB`. */
+const SIZE_PREFIXES = ["", "K", "M", "G", "T", "P"];
+
+const LEVEL_ALIASES: ReadonlyMap<string, Level> = new Map([
+  ["trace", "debug"],
+  ["warning", "warn"],
+  ["critical", "error"],
+  ["fatal", "error"],
+]);
 
 const DURATION_UNITS: Readonly<Record<string, number>> = {
+  ns: 1e-6,
+  us: 1e-3,
+  µs: 1e-3,
   ms: 1,
   s: 1000,
   m: 60_000,
@@ -60,30 +64,40 @@ export const READERS: { readonly [K in Kind]: (value: unknown) => Read<Kinds[K]>
   texts: (value) => {
     const list = typeof value === "string" ? value.split(",") : value;
     const isTexts = Array.isArray(list) && list.every((item) => typeof item === "string");
-    return isTexts ? good(list as readonly string[]) : bad("a list of strings");
+    if (!isTexts) return bad("a list of strings");
+    return good((list as readonly string[]).map((item) => item.trim()));
   },
   address: (value) => {
-    const address = typeof value === "string" ? parseAddress(value) : undefined;
+    const address = typeof value === "string" ? parseAddress(value.trim()) : undefined;
     return address === undefined ? bad('an address as "host:port"') : good(address);
   },
   size(value) {
     if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return good(value);
-    const match = /^(\d+(?:\.\d+)?)\s*([A-Za-z]*)$/.exec(typeof value === "string" ? value : "");
-    const unit = SIZE_UNITS[(match?.[2] ?? "?").toUpperCase()];
-    const expected = 'a size such as "8MiB"';
-    return match === null || unit === undefined
-      ? bad(expected)
-      : good(Math.floor(Number(match[1]) * unit));
+    const text = typeof value === "string" ? value.trim().toUpperCase() : "";
+    const match = /^(\d*\.?\d+(?:E[+-]?\d\d?)?)\s*(?:([KMGTP])(?:I?B)?|B)?$/.exec(text);
+    if (match === null) return bad('a size such as "8MiB"');
+    return good(Math.floor(Number(match[1]) * 1024 ** SIZE_PREFIXES.indexOf(match[2] ?? "")));
   },
   duration(value) {
-    if (typeof value !== "string" || !/^(\d+(\.\d+)?(ms|s|m|h|d))+$/.test(value)) {
-      return bad('a duration such as "500ms" or "1m30s"');
-    }
+    if (value === 0 || value === "0") return good(0);
+    const text = typeof value === "string" ? value.trim() : "";
     let total = 0;
-    for (const [, number, unit] of value.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/g)) {
+    let length = 0;
+    for (const [part, number, unit] of text.matchAll(/(\d*\.?\d+)\s*([nuµm]?s|m|h|d)\s*/gy)) {
       total += Number(number) * (DURATION_UNITS[unit ?? ""] ?? 0);
+      length += part.length;
     }
-    return good(Math.round(total));
+    if (text === "" || length < text.length) return bad('a duration such as "500ms" or "1m30s"');
+    // 0 turns many things off, so a short duration must not round to it.
+    return good(total === 0 ? 0 : Math.max(1, Math.round(total)));
+  },
+  ratio: (value) =>
+    typeof value === "number" && Number.isFinite(value) && value >= 0
+      ? good(value)
+      : bad("a number that is not negative, such as 0.8"),
+  format: (value) => {
+    if (value === "text" || value === "console") return good("text");
+    return value === "json" ? good(value) : bad('"text" or "json"');
   },
   count(value) {
     const number = typeof value === "string" && /^\d+$/.test(value) ? Number(value) : value;
@@ -93,7 +107,8 @@ export const READERS: { readonly [K in Kind]: (value: unknown) => Read<Kinds[K]>
   },
   flag: (value) => (typeof value === "boolean" ? good(value) : bad("true or false")),
   level: (value) => {
-    const level = LEVELS.find((known) => known === value);
+    const name = typeof value === "string" ? value.toLowerCase() : "";
+    const level = LEVELS.find((known) => known === name) ?? LEVEL_ALIASES.get(name);
     return level === undefined ? bad(`one of ${LEVELS.join(", ")}`) : good(level);
   },
   action: (value) =>
@@ -108,15 +123,18 @@ function readLabels(value: unknown): Read<readonly Label[]> {
   const expected = 'labels such as "zone=a,host=b"';
   if (typeof value === "string") {
     const labels: Label[] = [];
-    for (const part of value.split(",").filter((text) => text !== "")) {
+    for (const part of value.split(",").filter((text) => text.trim() !== "")) {
       const match = /^([^=]+)=(.*)$/.exec(part);
       if (match === null) return bad(expected);
       labels.push({ key: match[1]?.trim() ?? "", value: match[2]?.trim() ?? "" });
     }
     return good(labels);
   }
-  if (typeof value !== "object" || value === null) return bad(expected);
+  if (!isTable(value)) return bad(`${expected}, or a table such as { zone = "a" }`);
   const entries = Object.entries(value);
   if (!entries.every(([, text]) => typeof text === "string")) return bad(expected);
   return good(entries.map(([key, text]) => ({ key, value: String(text) })));
 }
+
+export const isTable = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Date);

@@ -26,6 +26,8 @@ type LsmFile = Values<typeof LSM_SCHEMA>;
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const LEVELS = 7;
+/** RocksDB's codecs. Each of them selects LZ4, the only one here. */
+const CODECS = ["lz4", "lz4hc", "snappy", "zlib", "bzip2", "zstd"];
 
 /** What must lie in which bounds: sizes that are far off make a tree that is never done. */
 const BOUNDS: readonly Bound<keyof LsmFile>[] = [
@@ -46,10 +48,10 @@ export function lsmProblem(file: LsmFile): string | undefined {
   if (problem !== undefined || codecs === undefined) return problem;
   const first = codecs.findIndex((codec) => codec !== "no");
   const isKnown = codecs.every((codec, level) =>
-    first < 0 || level < first ? codec === "no" : codec === "lz4",
+    first < 0 || level < first ? codec === "no" : CODECS.includes(codec),
   );
   if (codecs.length === LEVELS && isKnown) return undefined;
-  return `rocksdb.defaultcf.compression-per-level must be ${LEVELS} times "no" or "lz4", and "lz4" from some level on`;
+  return `rocksdb.defaultcf.compression-per-level must list ${LEVELS} values, each "no" or "lz4", with no "no" after an "lz4"`;
 }
 
 /** Level 1 holds by default about what level 0 does when it is merged into it. */
@@ -83,6 +85,6 @@ export function lsmSettings(file: LsmFile, memtableBytes: number): LsmConfig {
 }
 
 function fromLevel(codecs: readonly string[]): number {
-  const first = codecs.indexOf("lz4");
+  const first = codecs.findIndex((codec) => codec !== "no");
   return first < 0 ? LEVELS : first;
 }

@@ -44,7 +44,7 @@ export function memoryShares(file: MemoryFile): MemoryShares {
 }
 
 /** Of the machine or, where that is less, of the container. */
-function machineBytes(): number {
+export function machineBytes(): number {
   const constrained = process.constrainedMemory();
   return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
 }

@@ -10,15 +10,16 @@ import { DEFAULT_CONFIG } from "../../engine/placement/index.ts";
 import type { Member, PlacementConfig } from "../../engine/placement/index.ts";
 import { formatAddress, isUnspecified, parseAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
-import type { Level } from "../log.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { boundsProblem } from "./bounds.ts";
 import type { Bound } from "./bounds.ts";
 import type { Values } from "./file.ts";
+import { LOG_SCHEMA, logSettings } from "./log.ts";
+import type { LogFlags, LogSettings } from "./log.ts";
 import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
 
-export const PD_SCHEMA = {
+const MEMBER_SCHEMA = {
   name: "text",
   "data-dir": "text",
   "client-urls": "texts",
@@ -29,10 +30,6 @@ export const PD_SCHEMA = {
   "tso-save-interval": "duration",
   "election-interval": "duration",
   "tick-interval": "duration",
-  "log-level": "level",
-  "log-file": "text",
-  "log.level": "level",
-  "log.file.filename": "text",
   "gc.enable": "flag",
   "gc.run-interval": "duration",
   "gc.life-time": "duration",
@@ -44,6 +41,12 @@ export const PD_SCHEMA = {
   "security.key-path": "text",
   "security.cert-allowed-cn": "texts",
 } as const;
+
+/** The keys that a member implements. A topic with a file of its own adds its schema here. */
+export const PD_SCHEMA: typeof MEMBER_SCHEMA & typeof LOG_SCHEMA = {
+  ...MEMBER_SCHEMA,
+  ...LOG_SCHEMA,
+};
 
 /** What the configuration file says. */
 export type PdFile = Values<typeof PD_SCHEMA>;
@@ -61,7 +64,7 @@ const BOUNDS: readonly Bound<keyof PdFile>[] = [
 ];
 
 /** What the flags say; they win over the file. */
-export interface PdFlags {
+export interface PdFlags extends LogFlags {
   readonly name?: string;
   readonly dataDir?: string;
   readonly clientUrls?: readonly string[];
@@ -69,11 +72,12 @@ export interface PdFlags {
   readonly peerUrls?: readonly string[];
   readonly advertisePeerUrls?: readonly string[];
   readonly initialCluster?: string;
-  readonly logFile?: string;
-  readonly logLevel?: Level;
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
 }
 
-export interface PdSettings {
+export interface PdSettings extends LogSettings {
   readonly name: string;
   readonly dataDir: string;
   readonly clientListen: readonly Address[];
@@ -81,8 +85,6 @@ export interface PdSettings {
   readonly clientUrls: readonly string[];
   /** For everybody: clients, stores and members. Undefined where nothing is encrypted. */
   readonly tls: NodeTls | undefined;
-  readonly logFile: string | undefined;
-  readonly logLevel: Level;
   readonly placement: PlacementConfig;
   /** How this member collects garbage while it leads; undefined: not at all. */
   readonly collection: CollectionPlan | undefined;
@@ -102,7 +104,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
   const problem = boundsProblem(file, BOUNDS);
   if (problem !== undefined) return { ok: false, detail: problem };
   const name = flags.name ?? file["name"] ?? "pd";
-  const security = securityOf(file);
+  const security = securityOf(flags, file);
   if (!security.ok) return security;
   const scheme = security.tls === undefined ? "http" : "https";
   const clientUrls = flags.clientUrls ?? file["client-urls"] ?? [`${scheme}://127.0.0.1:2379`];
@@ -143,8 +145,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       peerListen: peerListen.value,
       clientUrls: own,
       tls: security.tls,
-      logFile: flags.logFile ?? file["log-file"] ?? file["log.file.filename"],
-      logLevel: flags.logLevel ?? file["log-level"] ?? file["log.level"] ?? "info",
+      ...logSettings(flags, file),
       placement: {
         ...DEFAULT_CONFIG,
         ...seeds,
@@ -175,12 +176,12 @@ export function memberId(name: string): PeerId {
 
 type Scheme = "http" | "https";
 
-const securityOf = (file: PdFile): Security =>
+const securityOf = (flags: PdFlags, file: PdFile): Security =>
   readSecurity(
     {
-      ca: file["security.cacert-path"],
-      cert: file["security.cert-path"],
-      key: file["security.key-path"],
+      ca: flags.cacert ?? file["security.cacert-path"],
+      cert: flags.cert ?? file["security.cert-path"],
+      key: flags.key ?? file["security.key-path"],
       allowedNames: file["security.cert-allowed-cn"],
     },
     "cacert-path",
@@ -196,7 +197,10 @@ function readUrls(
   for (const url of urls) {
     const address = url.startsWith(`${scheme}://`) ? parseAddress(url) : undefined;
     if (address === undefined) {
-      return { ok: false, detail: `${flag} must be a URL as ${scheme}://host:port, not ${url}` };
+      return {
+        ok: false,
+        detail: `${flag} must be a URL of the form ${scheme}://host:port, not ${url}`,
+      };
     }
     if (reachable && isUnspecified(address)) {
       return { ok: false, detail: `${flag} is needed: others cannot reach ${url}` };
@@ -218,7 +222,7 @@ function readMembers(
     const match = /^([^=\s]+)=(https?):(\/\/\S+)$/.exec(part.trim());
     const address = match?.[2] === scheme ? parseAddress(`${scheme}:${match[3] ?? ""}`) : undefined;
     if (match === null || address === undefined) {
-      const detail = `--initial-cluster must be as name=${scheme}://host:port,..., not ${part}`;
+      const detail = `--initial-cluster must have the form name=${scheme}://host:port,..., not ${part}`;
       return { ok: false, detail };
     }
     const name = match[1] ?? "";

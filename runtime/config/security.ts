@@ -25,10 +25,13 @@ export function readSecurity(
   const given = [ca, cert, key].filter((path) => path !== undefined && path !== "");
   if (given.length === 0) {
     if (allowedNames.length === 0) return { ok: true, tls: undefined };
-    return { ok: false, detail: "security.cert-allowed-cn is of no use without certificates" };
+    return {
+      ok: false,
+      detail: "security.cert-allowed-cn requires TLS, but no certificates are set",
+    };
   }
   if (ca === undefined || cert === undefined || key === undefined || given.length < 3) {
-    const detail = `security.${caKey}, security.cert-path and security.key-path go together`;
+    const detail = `security.${caKey}, security.cert-path and security.key-path must be set together`;
     return { ok: false, detail };
   }
   try {

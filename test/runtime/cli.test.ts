@@ -76,7 +76,7 @@ test("wrong usage is one line that names what is wrong, with status 2", async ()
     [["tikv-server", "--addr", "nowhere"], /^error: .*'nowhere'.* "host:port"\.\n$/],
     [["tikv-server", "extra"], /^error: too many arguments.*\n$/],
     [["playground", "--stores", "0"], /^error: .* whole number from 1 to 16\.\n$/],
-    [["pd-server", "--initial-cluster", "x"], /^error: --initial-cluster must be .* not x\n$/],
+    [["pd-server", "--initial-cluster", "x"], /^error: --initial-cluster must have .* not x\n$/],
     [["tikv-server", "--config", "/nowhere"], /^error: cannot read the configuration: .*\n$/],
   ];
   const outcomes = await Promise.all(cases.map(([args]) => run(...args)));

@@ -167,7 +167,7 @@ test("a setting that would make a tree that cannot work is refused by its name",
 test("an unknown key is refused by its name and line", () => {
   assert.is(
     refusal(`[server]\naddr = "127.0.0.1:1"\nadr = "x"\n`),
-    "tikv.toml:3: unknown configuration key server.adr",
+    "tikv.toml:3: unknown configuration key server.adr (did you mean server.addr?)",
   );
   assert.is(refusal(`[nothing]\nx = 1\n`), "tikv.toml:1: unknown configuration key nothing");
   assert.is(refusal(`a = 1\n`), "tikv.toml:1: unknown configuration key a");
@@ -262,7 +262,10 @@ test("the placement driver's endpoints are addresses, with a scheme or without",
   assert.ok(made.ok);
   assert.equal(made.settings.pdEndpoints, ["pd-1:2379", "pd-2:2379"]);
   const refused = tikvSettings({ pdEndpoints: ["pd-1"] }, {}, 1);
-  assert.is(refused.ok ? "" : refused.detail, "--pd-endpoints must be as host:port,..., not pd-1");
+  assert.is(
+    refused.ok ? "" : refused.detail,
+    "--pd-endpoints must have the form host:port,..., not pd-1",
+  );
 });
 
 test("the members of a placement driver are the same on each, in order of id", () => {
@@ -296,7 +299,10 @@ test("a malformed member list is refused in words", () => {
     const made = pdSettings(flags, {}, SEEDS);
     return made.ok ? "accepted" : made.detail;
   };
-  assert.match(detail({ initialCluster: "pd" }), /must be as name=http:\/\/host:port,..., not pd/);
+  assert.match(
+    detail({ initialCluster: "pd" }),
+    /must have the form name=http:\/\/host:port,..., not pd/,
+  );
   assert.match(detail({ initialCluster: "x=http://127.0.0.1:1" }), /does not name this member, pd/);
   assert.match(detail({ clientUrls: ["127.0.0.1:1"] }), /^--client-urls must be a URL/);
   assert.ok(parseConfig(`name = "a"\n`, "pd.toml", PD_SCHEMA).ok);

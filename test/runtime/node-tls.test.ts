@@ -93,7 +93,7 @@ test("certificates that do not belong together are refused in words", async () =
   assert.is(store(whole), "");
   assert.is(
     store({ "security.ca-path": ca, "security.cert-path": cert }),
-    "security.ca-path, security.cert-path and security.key-path go together",
+    "security.ca-path, security.cert-path and security.key-path must be set together",
   );
   assert.is(
     store({ ...whole, "security.key-path": join(directory, "client-key.pem") }),
@@ -105,22 +105,22 @@ test("certificates that do not belong together are refused in words", async () =
   );
   assert.is(
     store({ "security.cert-allowed-cn": ["client"] }),
-    "security.cert-allowed-cn is of no use without certificates",
+    "security.cert-allowed-cn requires TLS, but no certificates are set",
   );
   assert.is(
     store({ ...whole, "pd.endpoints": ["http://127.0.0.1:2379"] }),
-    "--pd-endpoints names http://127.0.0.1:2379: every connection is encrypted",
+    "--pd-endpoints has http://127.0.0.1:2379, but TLS is configured",
   );
   assert.is(
     store({ "pd.endpoints": ["https://127.0.0.1:2379"] }),
-    "--pd-endpoints names https://127.0.0.1:2379: no connection is encrypted",
+    "--pd-endpoints has https://127.0.0.1:2379, but TLS is not configured",
   );
   const pd = pdSettings(
     { clientUrls: ["http://127.0.0.1:2379"] },
     { ...whole, "security.cacert-path": ca },
     { seed: 1, clusterIdSeed: 1n },
   );
-  assert.match(pd.ok ? "" : pd.detail, "--client-urls must be a URL as https://host:port");
+  assert.match(pd.ok ? "" : pd.detail, "--client-urls must be a URL of the form https://host:port");
   certificates.remove();
 });
 

@@ -1,0 +1,68 @@
+/** The keys that a store implements. A topic with a file of its own adds its schema here. */
+import type { Values } from "./file.ts";
+import { LOG_SCHEMA } from "./log.ts";
+import { LSM_SCHEMA } from "./lsm.ts";
+import { SPLIT_SCHEMA } from "./split.ts";
+
+const STORE_SCHEMA = {
+  "server.addr": "address",
+  "server.advertise-addr": "address",
+  "server.status-addr": "address",
+  "server.advertise-status-addr": "address",
+  "server.labels": "labels",
+  "storage.data-dir": "text",
+  "storage.enable-ttl": "flag",
+  "storage.max-key-size": "size",
+  "storage.block-cache.capacity": "size",
+  "storage.reserve-space": "size",
+  "storage.flow-control.l0-files-threshold": "count",
+  "storage.flow-control.soft-pending-compaction-bytes-limit": "size",
+  "storage.flow-control.hard-pending-compaction-bytes-limit": "size",
+  "storage.max-ts.action-on-invalid-update": "action",
+  "storage.max-ts.cache-sync-interval": "duration",
+  "storage.max-ts.max-drift": "duration",
+  "memory-usage-limit": "size",
+  "rocksdb.defaultcf.write-buffer-size": "size",
+  "gc.batch-keys": "count",
+  "gc.enable-compaction-filter": "flag",
+  "pd.endpoints": "texts",
+  "raftstore.capacity": "size",
+  "raftstore.raft-base-tick-interval": "duration",
+  "raftstore.raft-heartbeat-ticks": "count",
+  "raftstore.raft-election-timeout-ticks": "count",
+  "raftstore.raft-store-max-leader-lease": "duration",
+  "raftstore.raft-max-size-per-msg": "size",
+  "raftstore.raft-max-inflight-msgs": "count",
+  "raftstore.raft-entry-max-size": "size",
+  "raftstore.raft-log-gc-count-limit": "count",
+  "raftstore.pd-heartbeat-tick-interval": "duration",
+  "raftstore.pd-store-heartbeat-tick-interval": "duration",
+  "raftstore.max-peer-down-duration": "duration",
+  "pessimistic-txn.in-memory": "flag",
+  "pessimistic-txn.in-memory-peer-size-limit": "size",
+  "pessimistic-txn.in-memory-instance-size-limit": "size",
+  "pessimistic-txn.pipelined": "flag",
+  "pessimistic-txn.wait-for-lock-timeout": "duration",
+  "pessimistic-txn.wake-up-delay-duration": "duration",
+  "resolved-ts.enable": "flag",
+  "resolved-ts.advance-ts-interval": "duration",
+  "raft-engine.target-file-size": "size",
+  "raft-engine.purge-threshold": "size",
+  "security.ca-path": "text",
+  "security.cert-path": "text",
+  "security.key-path": "text",
+  "security.cert-allowed-cn": "texts",
+} as const;
+
+export const TIKV_SCHEMA: typeof STORE_SCHEMA &
+  typeof LOG_SCHEMA &
+  typeof LSM_SCHEMA &
+  typeof SPLIT_SCHEMA = {
+  ...STORE_SCHEMA,
+  ...LOG_SCHEMA,
+  ...LSM_SCHEMA,
+  ...SPLIT_SCHEMA,
+};
+
+/** What the configuration file says. */
+export type TikvFile = Values<typeof TIKV_SCHEMA>;

@@ -1,0 +1,76 @@
+/** What becomes of the keys of TiKV's and PD's files that Rutile does not implement. */
+import { machineBytes } from "./memory.ts";
+import { PD_KEYS } from "./pd-keys.ts";
+import { TIKV_KEYS } from "./tikv-keys.ts";
+
+/** Table names to key names, both separated by white space. A key's value is not looked into. */
+export type KeyNames = Readonly<Record<string, string>>;
+
+/** Ignoring another value than the accepted ones would change the meaning of the file. */
+type Restriction = readonly [accepted: readonly unknown[], cause: string];
+
+export interface Upstream {
+  /** Accepted without effect, unless the schema or `restricted` has them. */
+  readonly keys: ReadonlySet<string>;
+  /** Applies only to keys that the schema lacks. */
+  readonly restricted: ReadonlyMap<string, Restriction>;
+  /** Translates the special values of an implemented key; undefined selects the default. */
+  readonly translate: (key: string, value: unknown) => unknown;
+}
+
+const words = (text: string): readonly string[] => text.trim().split(/\s+/);
+
+const pathsOf = (names: KeyNames): ReadonlySet<string> =>
+  new Set(
+    Object.entries(names).flatMap(([tables, keys]) =>
+      words(tables).flatMap((table) =>
+        words(keys).map((key) => (table === "" ? key : `${table}.${key}`)),
+      ),
+    ),
+  );
+
+const SECURITY: readonly (readonly [string, Restriction])[] = [
+  [
+    "security.encryption.data-encryption-method",
+    [["plaintext", ""], "data is not encrypted at rest"],
+  ],
+  ["security.redact-info-log", [[false, "off", "OFF"], "keys are not redacted in logs"]],
+];
+
+export const NO_UPSTREAM: Upstream = {
+  keys: new Set(),
+  restricted: new Map(),
+  translate: (_, value) => value,
+};
+
+export const TIKV_UPSTREAM: Upstream = {
+  keys: pathsOf(TIKV_KEYS),
+  restricted: new Map<string, Restriction>([
+    ...SECURITY,
+    ["storage.api-version", [[1], "only API version 1 is implemented"]],
+    ["dfs", [[{}], "data is stored on the local disk only"]],
+  ]),
+  translate(key, value) {
+    // TiKV turns its status server off. The nearest to that is a loopback port that nobody needs.
+    if (key === "server.status-addr" && value === "") return "127.0.0.1:0";
+    if (key !== "memory-usage-limit" && key !== "storage.block-cache.capacity") return value;
+    const text = typeof value === "string" || typeof value === "number" ? String(value) : "";
+    if (key === "memory-usage-limit" && /^0\s*([KMGTP]i?)?B?$/i.test(text)) return undefined;
+    const percent = Number(/^(\d+(?:\.\d+)?)\s*%$/.exec(text)?.[1]);
+    return percent <= 100 ? Math.floor((machineBytes() * percent) / 100) : value;
+  },
+};
+
+export const PD_UPSTREAM: Upstream = {
+  ...NO_UPSTREAM,
+  keys: pathsOf(PD_KEYS),
+  restricted: new Map<string, Restriction>([
+    ...SECURITY,
+    ["join", [[""], "the members are fixed by initial-cluster"]],
+    ["force-new-cluster", [[false], "a member cannot drop the others without a quorum"]],
+    ["initial-cluster-state", [["new", ""], "initial-cluster only creates a new cluster"]],
+    ["keyspace.pre-alloc", [[[]], "keyspaces need API version 2, which is not implemented"]],
+    ["replication.isolation-level", [[""], "replicas are isolated only where that is possible"]],
+    ["replication-mode.replication-mode", [["majority", ""], "writes always commit on a majority"]],
+  ]),
+};
