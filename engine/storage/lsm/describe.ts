@@ -27,6 +27,10 @@ export function describeTreeInput(input: TreeInput): string {
       return `filter ${input.cf}: ${input.filter.type}`;
     case "release":
       return `release ticket=${input.ticket}`;
+    case "purge":
+      return `purge table=${input.table.number}`;
+    case "limit_merges":
+      return `limit_merges ${input.bytes} bytes`;
     case "rest":
       return "rest";
     case "retry":
@@ -69,6 +73,7 @@ function describeJob(job: Job): string {
       return `flush ${job.memtable.bytes} bytes into ${into}`;
     case "compaction": {
       const runs = job.runs.map(list).join(" ");
+      if (job.purge !== undefined) return `purge ${job.cf} ${job.toLevel} ${runs} into ${into}`;
       return `compact ${job.cf} ${job.fromLevel}->${job.toLevel} ${runs} into ${into}`;
     }
     case "extract":

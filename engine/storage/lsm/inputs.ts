@@ -46,6 +46,12 @@ export function enterTreeInput(
       return withTree(state, quarantine(tree, input));
     case "filter":
       return withTree(state, { ...tree, filters: { ...tree.filters, [input.cf]: input.filter } });
+    case "purge": {
+      if (tree.toPurge.some(({ number }) => number === input.table.number)) return state;
+      return withTree(state, { ...tree, toPurge: [...tree.toPurge, input.table], settled: false });
+    }
+    case "limit_merges":
+      return withTree(state, { ...tree, maxMergeBytes: input.bytes, settled: false });
     case "rest":
       return withTree(state, { ...tree, resting: true, settled: false });
     case "retry":

@@ -99,6 +99,7 @@ function afterEdit(
     ...facts,
     manifest,
     doomed: [...before.doomed, ...gone],
+    toPurge: before.toPurge.filter(({ number }) => !gone.includes(number)),
     debt: debtOf(facts.version, config.lsm),
     settled: false,
   };

@@ -47,6 +47,12 @@ export interface TreeState extends Facts {
   readonly settled: boolean;
   /** Nobody has written for a while: there is time to tidy up. Until the next layer. */
   readonly resting: boolean;
+  /** Tables marked for a purge, in order. */
+  readonly toPurge: readonly TableMeta[];
+  /** See the input `limit_merges`. */
+  readonly maxMergeBytes: number;
+  /** A merge is due, and waits because of `maxMergeBytes`. */
+  readonly lacksSpace: boolean;
   /**
    * Tables that a compaction could not read. They are left alone until what they miss is replaced,
    * or nobody reads it any more.
@@ -154,6 +160,9 @@ export const shaped = (tree: TreeState): TreeState => ({
   debt: tree.debt,
   settled: tree.settled,
   resting: tree.resting,
+  toPurge: tree.toPurge,
+  maxMergeBytes: tree.maxMergeBytes,
+  lacksSpace: tree.lacksSpace,
   damaged: tree.damaged,
   filters: tree.filters,
 });
@@ -173,6 +182,9 @@ export const emptyTree = (): TreeState => ({
   debt: { levelZero: 0, bytes: 0, ahead: 0 },
   settled: true,
   resting: false,
+  toPurge: [],
+  maxMergeBytes: Number.POSITIVE_INFINITY,
+  lacksSpace: false,
   damaged: new Set(),
   filters: { default: { type: "none" }, lock: { type: "none" }, write: { type: "none" } },
   ...noFacts(),

@@ -125,6 +125,15 @@ export interface CompactionJob extends JobCommon {
   /** Ascending and disjoint: nobody reads here, so what cannot be read is left out. */
   readonly forsaken: readonly KeyRange[];
   readonly filter: CompactionFilter;
+  /** Set for a purge (`compaction/purge.ts`), whose `runs` are one table. */
+  readonly purge?: Overlaps | undefined;
+}
+
+/** A table's level, and the runs that overlap its key range, newest first. */
+export interface Overlaps {
+  readonly level: number;
+  readonly newer: readonly (readonly TableMeta[])[];
+  readonly older: readonly (readonly TableMeta[])[];
 }
 
 /** What a compaction may leave out besides what is overwritten. */
@@ -227,6 +236,10 @@ export type TreeInput =
   | { readonly type: "filter"; readonly cf: ColumnFamily; readonly filter: CompactionFilter }
   /** Nobody has written for a while: compactions may do what only readers gain by. */
   | { readonly type: "rest" }
+  /** Marks a table with many obsolete entries for a purge. */
+  | { readonly type: "purge"; readonly table: TableMeta }
+  /** From now on no merge begins whose input is larger: its output might not fit on the disk. */
+  | { readonly type: "limit_merges"; readonly bytes: number }
   /** Try again what the disk has refused: there may be room now. */
   | { readonly type: "retry" };
 

@@ -26,6 +26,7 @@ import { meets } from "./run.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
 import type { ExtractJob, Job, JobFailure, LsmConfig } from "./types.ts";
 import { rangesMeet, totalBytes } from "./version.ts";
+import { overlappingTables } from "./compaction/purge.ts";
 
 /** Files removed by one write. */
 const REMOVALS = 64;
@@ -121,15 +122,13 @@ function beginCompaction(state: StorageState, effects: StorageEffect[]): Storage
   const { compactions, damaged, pointers, resting, version } = now;
   if (now.settled || now.stalled || compactions.length >= config.lsm.compactions) return state;
   const running = compactions.map(({ merge }) => merge);
-  const choice = nextCompaction({
-    version,
-    pointers,
-    running,
-    damaged,
-    resting,
-    config: config.lsm,
-  });
-  if (choice === undefined) return withTree(state, { ...now, settled: true });
+  const picking = { version, pointers, running, damaged, resting, config: config.lsm };
+  const { toPurge, maxMergeBytes } = now;
+  const choice = nextCompaction({ ...picking, toPurge, maxMergeBytes });
+  if (choice === undefined) {
+    const lacksSpace = maxMergeBytes < Infinity && nextCompaction(picking) !== undefined;
+    return withTree(state, { ...now, settled: true, lacksSpace });
+  }
   if (choice.type !== "merge") return writeEdit(state, choiceEdit(now, choice), effects);
   return beginCompaction(beginMerge(state, choice, effects), effects);
 }
@@ -155,11 +154,17 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     covered,
     forsaken: forsaken(now, hull),
     filter,
+    purge: merge.purge,
   };
   const { firstNumber } = common;
   const made = { firstNumber, numbers, result: undefined };
   const running = { ticket, merge, ...made, overtaken: false };
-  return beginJob(state, job, effects, { compactions: [...now.compactions, running] });
+  return beginJob(state, job, effects, {
+    compactions: [...now.compactions, running],
+    // Unmarked now, so that a purge that fails does not block the others.
+    toPurge: now.toPurge.filter((table) => !merge.leaving.some((one) => one.number === table.number)),
+    lacksSpace: now.lacksSpace && merge.purge !== undefined,
+  });
 }
 
 /**
@@ -230,7 +235,9 @@ function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState
 
 /** Some of the files that can go: those that no job reads. */
 function removable({ doomed, compactions, extractions }: TreeState): readonly number[] {
+  const consulted = compactions.flatMap(({ merge }) => overlappingTables(merge.purge));
   const isRead = (number: number): boolean =>
+    consulted.some((table) => table.number === number) ||
     compactions.some(({ merge }) => merge.leaving.some((table) => table.number === number)) ||
     extractions.some(
       ({ job }) => job !== undefined && job.made === undefined && job.inputs.includes(number),

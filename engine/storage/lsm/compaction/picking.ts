@@ -32,9 +32,10 @@ import type { Gathered } from "./descent.ts";
 import type { Pointer, Pointers } from "../manifest/edit.ts";
 import { coveredAbove, hidden } from "../hidden.ts";
 import { firstFrom, meets } from "../run.ts";
-import type { LsmConfig, Version } from "../types.ts";
+import type { LsmConfig, Overlaps, Version } from "../types.ts";
 import { hullOf, rangesMeet, tablesAt, totalBytes } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
+import { deletedRanges, overlapsOf } from "./purge.ts";
 
 /** Tables of several levels that become a run of the lowest of them, or of one below that. */
 export interface Merge {
@@ -52,6 +53,7 @@ export interface Merge {
   /** Where tables of the new run end in any case. */
   readonly cuts: readonly Key[];
   readonly pointers: readonly Pointer[];
+  readonly purge?: Overlaps;
 }
 
 export type Choice =
@@ -80,10 +82,14 @@ export interface Picking {
   /** Nobody has written for a while. */
   readonly resting: boolean;
   readonly config: LsmConfig;
+  readonly toPurge?: readonly TableMeta[];
+  /** Merges with more input are skipped. Purges and moves are not limited. */
+  readonly maxMergeBytes?: number;
 }
 
 /** The most urgent thing that can be done beside what runs. */
 export function nextCompaction(picking: Picking): Choice | undefined {
+  if (picking.running.some(({ purge }) => purge !== undefined)) return undefined;
   const busy = busyTables(picking.running);
   const leaving = COLUMN_FAMILIES.flatMap((cf) => hidden(picking.version, cf, busy));
   if (leaving.length > 0) return { type: "drop", leaving };
@@ -95,8 +101,35 @@ export function nextCompaction(picking: Picking): Choice | undefined {
     const choice = level === 0 ? fromLevelZero(picking, cf) : fromLevel(picking, cf, level, all);
     if (choice !== undefined) return choice;
   }
-  return picking.resting ? tidying(picking) : undefined;
+  return nextPurge(picking) ?? (picking.resting ? tidying(picking) : undefined);
 }
+
+function nextPurge({ version, running, damaged, toPurge = [] }: Picking): Merge | undefined {
+  if (running.length > 0) return undefined;
+  for (const table of toPurge) {
+    const { cf, number } = table;
+    const purge = damaged.has(number) ? undefined : overlapsOf(version, table);
+    if (purge === undefined) continue;
+    return {
+      type: "merge",
+      cf,
+      fromLevel: purge.level,
+      toLevel: purge.level,
+      runs: [[table]],
+      leaving: [{ cf, level: purge.level, number }],
+      hull: rangeOf(table),
+      bottom: purge.older.length === 0,
+      covered: deletedRanges(purge),
+      cuts: [],
+      pointers: [],
+      purge,
+    };
+  }
+  return undefined;
+}
+
+const fits = ({ maxMergeBytes = Infinity }: Picking, inputs: readonly TableMeta[]): boolean =>
+  totalBytes(inputs) <= maxMergeBytes;
 
 export const busyTables = (running: readonly Merge[]): ReadonlySet<number> =>
   new Set(running.flatMap(({ leaving }) => leaving.map(({ number }) => number)));
@@ -117,7 +150,9 @@ function sinking(
       const toLevel = deepest(version, cf, level, range);
       if (isBlocked(picking, cf, level, toLevel, range, [table])) continue;
       if (toLevel < LAST || !isSpent(table)) tables.push({ level: toLevel, table });
-      else if (tables.length === 0) return rewriting(picking, cf, level, table);
+      else if (tables.length === 0 && fits(picking, [table])) {
+ return rewriting(picking, cf, level, table);
+}
     }
     if (tables.length === 0) continue;
     const leaving = tables.map(({ table: { number } }) => ({ cf, level, number }));
@@ -211,8 +246,10 @@ function fromLevelZero(picking: Picking, cf: ColumnFamily): Choice | undefined {
   const seen = new Set<number>();
   for (const seed of newest.toReversed()) {
     if (seen.has(seed.number)) continue;
-    const group = connected(newest, seed);
+    let group = connected(newest, seed);
     for (const { number } of group) seen.add(number);
+    // The oldest tables of a group can go down without the newer ones.
+    while (group.length > 1 && !fits(picking, group)) group = group.slice(1);
     const choice = intoLevelOne(picking, cf, group);
     if (choice !== undefined) return choice;
   }
@@ -292,6 +329,7 @@ function mergeOf(
   const fromLevel = levels[0]!;
   const toLevel = deepest(version, cf, levels.at(-1)!, hull);
   const inputs = runs.flat();
+  if (!fits(picking, inputs)) return undefined;
   if (isBlocked(picking, cf, fromLevel, toLevel, hull, inputs)) return undefined;
   const leaving = runs.flatMap((run, i) =>
     run.map(({ number }) => ({ cf, level: levels[i]!, number })),

@@ -14,7 +14,7 @@ import type { KeyRange } from "../../../base/range.ts";
 import type { DiskOperation, DiskReader } from "../../disk.ts";
 import { TableCache } from "../../table/cache.ts";
 import { TOMBSTONE } from "../../table/types.ts";
-import type { EntryCursor, TableDamage, TableMeta } from "../../table/types.ts";
+import type { Entry, EntryCursor, TableDamage, TableMeta } from "../../table/types.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import {
@@ -31,6 +31,7 @@ import { MergeCursor } from "../reading/merge.ts";
 import type { MergeInput } from "../reading/merge.ts";
 import { MemtableEntries } from "../reading/source.ts";
 import type { CompactionJob, ExtractJob, FlushJob, Job, JobFailure, JobOutcome } from "../types.ts";
+import { isObsolete } from "../compaction/purge.ts";
 
 /** Blocks that a job keeps: one of each run and the parts of its table. */
 const CACHE_BYTES = 4 << 20;
@@ -51,6 +52,8 @@ interface Part {
   /** Nothing is under these tables that a tombstone could hide. */
   readonly bottom: boolean;
   readonly filter: EntryFilter;
+  /** In a purge: entries to drop without leaving a tombstone. */
+  readonly drops?: ((key: Key, entry: Entry) => boolean) | undefined;
 }
 
 const NO_FILTER: EntryFilter = filterOf({ type: "none" }, KEEP_VERSIONS);
@@ -110,7 +113,21 @@ function compactionPart(job: CompactionJob, tables: TableCache, garbage: Garbage
     rangeTombstones: own,
   } = mergeOf(job.runs, job.covered, job.forsaken, tables);
   const rangeTombstones = bottom ? NO_RANGE_TOMBSTONES : own;
-  return { cf, cursor, inputs, from: EMPTY_KEY, rangeTombstones, bottom, filter };
+  return { cf, cursor, inputs, from: EMPTY_KEY, rangeTombstones, bottom, filter, drops: purgeFilter(job, tables.disk) };
+}
+
+function purgeFilter({ purge }: CompactionJob, disk: DiskReader): Part["drops"] {
+  if (purge === undefined) return undefined;
+  // Lookups ascend, so the cache needs the index and filter of one table per run.
+  let cacheBytes = CACHE_BYTES;
+  for (const run of [...purge.newer, ...purge.older]) {
+    cacheBytes += run.reduce((most, { size, entries }) => Math.max(most, size / 32 + 4 * entries), 0);
+  }
+  const tables = new TableCache(disk, cacheBytes);
+  return (key, entry) => {
+    const obsolete = isObsolete(purge, tables, key, entry === TOMBSTONE);
+    return tables.takeDamage().length === 0 && obsolete;
+  };
 }
 
 function extractParts(job: ExtractJob, tables: TableCache): readonly Part[] {
@@ -153,7 +170,7 @@ function mergeOf(
 
 /** Writes the entries of a part; ends early where it meets damage. */
 function* writePart(
-  { cursor, inputs, from, rangeTombstones, bottom, filter }: Part,
+  { cursor, inputs, from, rangeTombstones, bottom, filter, drops }: Part,
   output: JobOutput,
   sliceBytes: number,
 ): Generator<readonly DiskOperation[], void, void> {
@@ -163,7 +180,9 @@ function* writePart(
   for (cursor.seek(from); cursor.valid; cursor.next()) {
     const { key } = cursor;
     const entry = filtered(filter, key, cursor.entry);
-    if (entry !== TOMBSTONE) {
+    if (drops?.(key, entry) === true) {
+      work += entry === TOMBSTONE ? 0 : entry.length;
+    } else if (entry !== TOMBSTONE) {
       output.add(key, entry);
       work += entry.length;
     } else if (!bottom && deleted?.covering(key) === undefined) {

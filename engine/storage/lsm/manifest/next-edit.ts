@@ -19,6 +19,7 @@ import { busyTables } from "../compaction/picking.ts";
 import type { Choice } from "../compaction/picking.ts";
 import type { EditPurpose, RunningCompaction, TreeState } from "../state.ts";
 import type { ApplyState, Layer } from "../types.ts";
+import { tablesAt } from "../version.ts";
 
 export interface NextEdit {
   readonly edit: ManifestEdit;
@@ -112,7 +113,15 @@ function compactionEdit(
   if (result === undefined) return undefined;
   const { leaving: removed, toLevel: level, pointers } = merge;
   const added = result.tables.map((table) => ({ level, table }));
-  return { ...plainEdit(now), added, removed, pointers };
+  if (level > 0) return { ...plainEdit(now), added, removed, pointers };
+  // An edit adds to the top of level 0. To keep a purged table's place, newer ones are added again.
+  const all = tablesAt(now.version, merge.cf, 0);
+  const newer = all.slice(0, all.findIndex(({ number }) => number === removed[0]?.number));
+  return {
+    ...plainEdit(now),
+    added: [...newer.map((table) => ({ level, table })), ...added],
+    removed: [...newer.map(({ cf, number }) => ({ cf, level, number })), ...removed],
+  };
 }
 
 /** Changes nothing but what rides along. */
