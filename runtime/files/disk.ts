@@ -18,11 +18,13 @@ import type {
   WriteEffect,
 } from "../../engine/storage/disk.ts";
 import { performOperations } from "./operations.ts";
-import type { OperationsDone } from "./operations.ts";
+import type { OperationFailure, OperationsDone } from "./operations.ts";
 import { FilePool } from "./pool.ts";
 import { fillFrom, listFiles, readFrom, roomIn, sizeOf } from "./reader.ts";
 import { lockDirectory } from "./lock.ts";
 import type { Lock } from "./lock.ts";
+import { Placeholder } from "./placeholder.ts";
+import type { Logger } from "../log.ts";
 
 export type OpenDisk =
   | { readonly ok: true; readonly disk: FileDisk }
@@ -46,13 +48,13 @@ interface LaneQueue {
 }
 
 /** Makes `directory` where it is missing, and takes it for this process. */
-export function openDisk(directory: string): OpenDisk {
+export function openDisk(directory: string, logger?: Logger): OpenDisk {
   try {
     makeDirectory(directory);
     const locked = lockDirectory(directory);
     if (!locked.ok) return locked;
     const fd = openSync(directory, constants.O_RDONLY);
-    return { ok: true, disk: new FileDisk(directory, fd, locked.lock) };
+    return { ok: true, disk: new FileDisk(directory, fd, locked.lock, logger) };
   } catch (error) {
     const { message } = error as Error;
     return { ok: false, detail: `the data directory ${directory} cannot be used: ${message}` };
@@ -63,6 +65,8 @@ export class FileDisk implements DiskReader {
   readonly directory: string;
   readonly #directoryFd: number;
   readonly #lock: Lock;
+  readonly #logger: Logger | undefined;
+  #placeholder: Placeholder | undefined;
   readonly #pool: FilePool;
   readonly #lanes: Readonly<Record<Lane, LaneQueue>> = {
     log: { tasks: [], running: false },
@@ -73,7 +77,8 @@ export class FileDisk implements DiskReader {
   #closed: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
-  constructor(directory: string, directoryFd: number, lock: Lock) {
+  constructor(directory: string, directoryFd: number, lock: Lock, logger?: Logger) {
+    this.#logger = logger;
     this.directory = directory;
     this.#directoryFd = directoryFd;
     this.#lock = lock;
@@ -101,6 +106,7 @@ export class FileDisk implements DiskReader {
     queueMicrotask(() =>
       performOperations(this.#pool, this.#directoryFd, operations, (failure) => {
         this.#active -= 1;
+        this.#logFailure(failure);
         done(failure);
         this.#endIfIdle();
       }),
@@ -113,6 +119,19 @@ export class FileDisk implements DiskReader {
    */
   close(): Promise<void> {
     return (this.#closed ??= this.#close());
+  }
+
+  /** Keeps a placeholder file until the disk is closed; see `Placeholder`. */
+  reserveSpace(reserveBytes: number, neededBytes: () => number): void {
+    assert(this.#placeholder === undefined, "a directory has one placeholder");
+    this.#placeholder = new Placeholder(this.directory, reserveBytes, neededBytes);
+  }
+
+  /** The engine logs a full disk and missing files, but does not know other errors' codes. */
+  #logFailure(failure: OperationFailure | undefined): void {
+    if (failure?.reason !== "io_error") return;
+    const { file, code } = failure;
+    this.#logger?.log("error", "file operation failed", { file, code });
   }
 
   /** Closes some files that were not used for long. */
@@ -151,6 +170,7 @@ export class FileDisk implements DiskReader {
     }
     const { ticket, operations } = task.effect;
     performOperations(this.#pool, this.#directoryFd, operations, (failure) => {
+      this.#logFailure(failure);
       task.done(
         failure === undefined
           ? { type: "written", ticket }
@@ -162,6 +182,7 @@ export class FileDisk implements DiskReader {
 
   async #close(): Promise<void> {
     if (this.#active > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+    if (this.#placeholder !== undefined) await this.#placeholder.close();
     this.#pool.closeAll();
     closeSync(this.#directoryFd);
     this.#lock.release();

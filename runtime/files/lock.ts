@@ -1,23 +1,31 @@
 /**
- * Keeps two processes out of one data directory. Node has no flock, so each process that wants the
- * directory puts a claim there: an empty-handed file whose name says which process it is, so that
- * the claim of a dead process is recognised and no two processes ever make the same one.
+ * Keeps two processes out of one data directory. Node has no flock, so a process creates two
+ * entries there. Neither needs a data block, so locking works on a full disk.
  *
  * ```
- * lock.<boot>.<pid>.<start>     boot: the machine's boot id, start: the process's start time, in ticks since boot
+ * lock.<boot>.<pid>.<start>.<random>   a listening socket: holds across containers
+ * lock.<boot>.<pid>.<start>            an empty claim file: for release 0.1.0, and for file
+ *                                      systems without sockets
  * ```
  *
- * A process first makes its claim and then looks for others. Of two that do so at once, at least
- * the second one sees the first: never both get in (both may be refused). A claim is stale when the
- * machine was booted since, or when no process with this id *and* this start time runs, so neither
- * kill -9 nor a reused process id blocks a restart. Removing a stale claim is safe at any time,
- * because its name never comes again.
+ * `boot` is the machine's boot id and `start` the process's start time in ticks since boot, so
+ * neither kill -9 nor a reused process id blocks a restart. A process creates its entry before it
+ * looks for others: of two that start at once, at least one is refused.
  *
- * Limits: processes must see each other's ids (one machine, one process namespace). Where there is
- * no /proc, the start time is unknown and a reused id does block; the message says which file.
+ * The lock holds on one machine only. See docs/operations.md for claims without a socket.
  */
-import { closeSync, openSync, readFileSync, readdirSync, unlinkSync, writeSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readFileSync,
+  readdirSync,
+  statSync,
+  unlinkSync,
+} from "node:fs";
 import { join } from "node:path";
+import { isListening, listenIn } from "./lock-socket.ts";
 
 /** Names of claims start so; no other file of a store does. */
 export const CLAIM_PREFIX = "lock.";
@@ -41,30 +49,84 @@ interface Claim {
 /** Claims `directory`, which must exist, for this process. */
 export function lockDirectory(directory: string): LockResult {
   const own = nameOf({ boot: bootId(), pid: process.pid, start: startOf(process.pid) ?? "0" });
-  const path = join(directory, own);
+  const socket = `${own}.${randomBytes(4).toString("hex")}`;
+  const closeSocket = listenIn(directory, socket);
+  let hasClaim = false;
+  const release = (): void => {
+    if (hasClaim) removeStale(join(directory, own));
+    closeSocket?.();
+  };
+  const findHolder = (): string | undefined => {
+    const listener = socketHolder(directory, socket);
+    if (listener !== undefined) return listener;
+    // Another process took the socket for stale between bind and listen.
+    if (closeSocket !== undefined && !existsSync(join(directory, socket))) return "another process";
+    if (existsSync(join(directory, own))) return describeHolder(process.pid, own);
+    closeSync(openSync(join(directory, own), "wx", 0o644));
+    hasClaim = true;
+    return claimHolder(directory, own);
+  };
   try {
-    const fd = openSync(path, "wx", 0o644);
-    writeSync(fd, `process ${process.pid} uses this directory\n`);
-    closeSync(fd);
+    const holder = findHolder();
+    if (holder === undefined) return { ok: true, lock: { release } };
+    release();
+    return { ok: false, detail: `the data directory ${directory} is in use by ${holder}` };
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
-    return { ok: false, detail: inUse(directory, process.pid, own, "this very process") };
+    release();
+    throw error;
   }
+}
+
+/** Describes a process that listens in the directory. Removes the entries of ended ones. */
+function socketHolder(directory: string, own: string): string | undefined {
+  for (const name of readdirSync(directory)) {
+    const claimName = name.slice(0, name.lastIndexOf("."));
+    const claim = name === own ? undefined : claimOf(claimName);
+    if (claim === undefined) continue;
+    if (isListening(directory, name)) return describeHolder(claim.pid, claimName);
+    removeStale(join(directory, claimName));
+    removeStale(join(directory, name));
+  }
+  return undefined;
+}
+
+/** The same for claims without a socket. */
+function claimHolder(directory: string, own: string): string | undefined {
   for (const name of readdirSync(directory)) {
     const claim = name === own ? undefined : claimOf(name);
     if (claim === undefined) continue;
-    if (isAlive(claim)) {
-      unlinkSync(path);
-      return { ok: false, detail: inUse(directory, claim.pid, name, "another process") };
+    const path = join(directory, name);
+    const holder = describeHolder(claim.pid, name);
+    if (isAlive(claim) || isAliveInContainer(claim)) return holder;
+    // Only release 0.1.0 writes text into its claim.
+    if (predatesContainer(claim) && (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0) {
+      return `${holder} of release 0.1.0 outside this container; if it has ended, remove that file`;
     }
-    removeStale(join(directory, name));
+    removeStale(path);
   }
-  return { ok: true, lock: { release: () => removeStale(path) } };
+  return undefined;
 }
 
-function inUse(directory: string, pid: number, name: string, who: string): string {
-  return `the data directory ${directory} is in use by ${who}, ${pid} (claim ${name})`;
+const describeHolder = (pid: number, name: string): string =>
+  `another process, ${pid} (claim ${name})`;
+
+/** True if the process runs in a PID namespace below ours, where it has another id. */
+function isAliveInContainer({ boot, pid, start }: Claim): boolean {
+  if (boot !== bootId() || !existsSync("/proc/self")) return false;
+  return readdirSync("/proc").some((name) => {
+    if (!/^\d+$/.test(name) || startOf(Number(name)) !== start) return false;
+    try {
+      const status = readFileSync(`/proc/${name}/status`, "latin1");
+      return /^NSpid:.*\s(\d+)$/m.exec(status)?.[1] === String(pid);
+    } catch {
+      return false;
+    }
+  });
 }
+
+/** True if the process started before our PID namespace did, so that we cannot see it. */
+const predatesContainer = ({ boot, start }: Claim): boolean =>
+  boot === bootId() && Number(start) < Number(startOf(1) ?? 0);
 
 const nameOf = ({ boot, pid, start }: Claim): string => `${CLAIM_PREFIX}${boot}.${pid}.${start}`;
 

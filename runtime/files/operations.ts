@@ -14,6 +14,8 @@ import type { FilePool, OpenFile } from "./pool.ts";
 export interface OperationFailure {
   readonly reason: DiskFailure;
   readonly file: FileName;
+  /** The error code of the system call, such as `EIO`. */
+  readonly code: string;
 }
 
 /** Called once, perhaps before the function that takes it has returned. */
@@ -36,9 +38,13 @@ export interface FileCalls {
   fdatasync(fd: number, after: After): void;
   rename(path: string, to: string, after: After): void;
   unlink(path: string, after: After): void;
+  /** Waits for a free file descriptor. Without it, the operation fails. */
+  later?(retry: () => void): void;
 }
 
-const ON_POOL: FileCalls = { open, writev, ftruncate, fsync, fdatasync, rename, unlink };
+const RETRY_MS = 50;
+const later = (retry: () => void): void => void setTimeout(retry, RETRY_MS);
+const ON_POOL: FileCalls = { open, writev, ftruncate, fsync, fdatasync, rename, unlink, later };
 
 /** Appends of up to this many bytes are copied to the page cache at once. */
 const INLINE_BYTES = 64 * 1024;
@@ -60,8 +66,10 @@ export function performOperations(
     const parts = operation.type === "append" ? consecutive(operations, at) : [];
     const after: After = (error) => {
       if (error === null) return next(at + Math.max(1, parts.length));
+      // Only opening a file fails this way, so the operation has had no effect.
+      if (isOutOfDescriptors(error) && calls.later) return calls.later(() => next(at));
       const file = operation.type === "sync_directory" ? "." : operation.file;
-      return done({ reason: failureOf(error, operation), file });
+      return done({ reason: failureOf(error, operation), file, code: error.code ?? error.message });
     };
     try {
       if (operation.type === "append") append(pool, operation.file, parts, after, calls);

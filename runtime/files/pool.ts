@@ -136,9 +136,9 @@ export class FilePool {
   }
 }
 
-/** Whether the process has as many files and connections open as it may. */
+/** Whether the process or the system has as many files and connections open as it may. */
 export const isOutOfDescriptors = (error: unknown): boolean =>
-  (error as NodeJS.ErrnoException | null)?.code === "EMFILE";
+  ["EMFILE", "ENFILE"].includes((error as NodeJS.ErrnoException | null)?.code ?? "");
 
 /** Freeing the blocks of a large removed file takes long: on a thread, and nobody waits for it. */
 function closeInBackground(fd: number): void {

@@ -144,6 +144,24 @@ test("when connections take all descriptors, files are still made, written and r
   rmSync(directory, { recursive: true });
 });
 
+test("a write waits for a file descriptor when the disk has none of its own to close", () => {
+  const directory = scratch();
+  const module = fileURLToPath(new URL("../../runtime/files/disk.js", import.meta.url));
+  const script = `
+    import { closeSync, openSync, writeSync } from "node:fs";
+    import { openDisk } from ${JSON.stringify(module)};
+    const { disk } = openDisk(${JSON.stringify(directory)});
+    let last;
+    try { for (;;) last = openSync("/dev/null"); } catch {}
+    setTimeout(() => closeSync(last), 200);
+    const operations = [{ type: "create", file: "a" }];
+    disk.perform({ lane: "log", ticket: 1, operations }, ({ type }) => writeSync(1, type));`;
+  const command = 'ulimit -n 60; exec "$0" --input-type=module -e "$1"';
+  const child = spawnSync("sh", ["-c", command, process.execPath, script]);
+  assert.is(String(child.stdout), "written");
+  rmSync(directory, { recursive: true });
+});
+
 test("a slice of a job goes beside the lanes, and says which file failed", async () => {
   const directory = scratch();
   const disk = opened(directory);
@@ -211,7 +229,7 @@ test("a directory in use is refused by name and holder, in this process and in a
   // The child got in, and left its claim behind as a killed process does: it blocks nobody.
   assert.is(other().status, 0);
   const successor = opened(directory);
-  assert.equal(readdirSync(directory).length, 1);
+  assert.equal(readdirSync(directory).length, 2);
   await successor.close();
   assert.equal(readdirSync(directory), []);
   rmSync(directory, { recursive: true });
@@ -240,7 +258,10 @@ test("a claim of an earlier boot, or of a process whose id was reused, is stale"
   writeFileSync(join(directory, `lock.0123456789abcdef.${process.pid}.77`), "");
   writeFileSync(join(directory, `lock.${boot}.${process.pid}.1`), "");
   const successor = opened(directory);
-  assert.equal(readdirSync(directory), [own]);
+  assert.equal(
+    readdirSync(directory).filter((name) => !name.startsWith(`${own}.`)),
+    [own],
+  );
   await successor.close();
   rmSync(directory, { recursive: true });
 });

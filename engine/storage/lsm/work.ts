@@ -162,7 +162,9 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
   return beginJob(state, job, effects, {
     compactions: [...now.compactions, running],
     // Unmarked now, so that a purge that fails does not block the others.
-    toPurge: now.toPurge.filter((table) => !merge.leaving.some((one) => one.number === table.number)),
+    toPurge: now.toPurge.filter(
+      (table) => !merge.leaving.some((one) => one.number === table.number),
+    ),
     lacksSpace: now.lacksSpace && merge.purge !== undefined,
   });
 }

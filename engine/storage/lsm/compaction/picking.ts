@@ -151,8 +151,8 @@ function sinking(
       if (isBlocked(picking, cf, level, toLevel, range, [table])) continue;
       if (toLevel < LAST || !isSpent(table)) tables.push({ level: toLevel, table });
       else if (tables.length === 0 && fits(picking, [table])) {
- return rewriting(picking, cf, level, table);
-}
+        return rewriting(picking, cf, level, table);
+      }
     }
     if (tables.length === 0) continue;
     const leaving = tables.map(({ table: { number } }) => ({ cf, level, number }));

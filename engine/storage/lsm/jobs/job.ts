@@ -113,7 +113,16 @@ function compactionPart(job: CompactionJob, tables: TableCache, garbage: Garbage
     rangeTombstones: own,
   } = mergeOf(job.runs, job.covered, job.forsaken, tables);
   const rangeTombstones = bottom ? NO_RANGE_TOMBSTONES : own;
-  return { cf, cursor, inputs, from: EMPTY_KEY, rangeTombstones, bottom, filter, drops: purgeFilter(job, tables.disk) };
+  return {
+    cf,
+    cursor,
+    inputs,
+    from: EMPTY_KEY,
+    rangeTombstones,
+    bottom,
+    filter,
+    drops: purgeFilter(job, tables.disk),
+  };
 }
 
 function purgeFilter({ purge }: CompactionJob, disk: DiskReader): Part["drops"] {
@@ -121,7 +130,10 @@ function purgeFilter({ purge }: CompactionJob, disk: DiskReader): Part["drops"] 
   // Lookups ascend, so the cache needs the index and filter of one table per run.
   let cacheBytes = CACHE_BYTES;
   for (const run of [...purge.newer, ...purge.older]) {
-    cacheBytes += run.reduce((most, { size, entries }) => Math.max(most, size / 32 + 4 * entries), 0);
+    cacheBytes += run.reduce(
+      (most, { size, entries }) => Math.max(most, size / 32 + 4 * entries),
+      0,
+    );
   }
   const tables = new TableCache(disk, cacheBytes);
   return (key, entry) => {

@@ -116,7 +116,10 @@ function compactionEdit(
   if (level > 0) return { ...plainEdit(now), added, removed, pointers };
   // An edit adds to the top of level 0. To keep a purged table's place, newer ones are added again.
   const all = tablesAt(now.version, merge.cf, 0);
-  const newer = all.slice(0, all.findIndex(({ number }) => number === removed[0]?.number));
+  const newer = all.slice(
+    0,
+    all.findIndex(({ number }) => number === removed[0]?.number),
+  );
   return {
     ...plainEdit(now),
     added: [...newer.map((table) => ({ level, table })), ...added],

@@ -1,0 +1,72 @@
+/**
+ * A file that holds disk space while there is enough, and is removed when the disk is nearly full.
+ * The node then has room to log deletes, flush and compact, even if another program filled the
+ * disk. Node has no fallocate, so the file is written, and is only as large as that work needs.
+ */
+import { randomBytes } from "node:crypto";
+import { statSync } from "node:fs";
+import { open, rm, truncate } from "node:fs/promises";
+import { join } from "node:path";
+import { roomIn } from "./reader.ts";
+
+/** TiKV's name. Names with underscores are not listed as files of a store. */
+export const PLACEHOLDER_FILE = "space_placeholder_file";
+
+const CHECK_MS = 500;
+const CHUNK_BYTES = 1 << 20;
+/** The file shrinks after being too large in this many checks, so flushes do not rewrite it. */
+const SHRINK_CHECKS = 40;
+
+export class Placeholder {
+  readonly #directory: string;
+  readonly #reserveBytes: number;
+  readonly #neededBytes: () => number;
+  readonly #timer: NodeJS.Timeout;
+  #resizing: Promise<void> | undefined;
+  #oversizedChecks = 0;
+
+  /** Holds `neededBytes()`, at most `reserveBytes`, until less than `reserveBytes` are free. */
+  constructor(directory: string, reserveBytes: number, neededBytes: () => number) {
+    this.#directory = directory;
+    this.#reserveBytes = reserveBytes;
+    this.#neededBytes = neededBytes;
+    this.#timer = setInterval(() => this.#check(), CHECK_MS).unref();
+    this.#check();
+  }
+
+  /** The file stays: the disk may be full at the next start. */
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    await this.#resizing;
+  }
+
+  #check(): void {
+    this.#resizing ??= this.#resize()
+      // The next check retries. The node's own writes report a disk that keeps failing.
+      .catch(() => undefined)
+      .finally(() => (this.#resizing = undefined));
+  }
+
+  async #resize(): Promise<void> {
+    const path = join(this.#directory, PLACEHOLDER_FILE);
+    const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+    const spare = roomIn(this.#directory) - this.#reserveBytes;
+    const wanted = Math.min(this.#reserveBytes, this.#neededBytes());
+    this.#oversizedChecks = size > wanted + CHUNK_BYTES ? this.#oversizedChecks + 1 : 0;
+    if (spare < 0) await rm(path, { force: true });
+    else if (this.#oversizedChecks >= SHRINK_CHECKS) await truncate(path, Math.ceil(wanted));
+    // The margin keeps the file from returning as soon as its removal has made room.
+    else if (size < wanted && spare > 2 * wanted + CHUNK_BYTES) await grow(path, wanted - size);
+  }
+}
+
+async function grow(path: string, bytes: number): Promise<void> {
+  // Zeros would take no space on a file system that compresses.
+  const chunk = randomBytes(CHUNK_BYTES);
+  const file = await open(path, "a");
+  try {
+    for (let written = 0; written < bytes; written += CHUNK_BYTES) await file.write(chunk);
+  } finally {
+    await file.close();
+  }
+}
