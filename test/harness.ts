@@ -8,12 +8,20 @@ export interface Counts {
   suites: number;
   passed: number;
   failed: number;
+  skipped: number;
 }
 
 /** True counts of this process, read by `main.ts` after the run. */
-export const counts: Counts = { suites: 0, passed: 0, failed: 0 };
+export const counts: Counts = { suites: 0, passed: 0, failed: 0, skipped: 0 };
 
 let declared = 0;
+
+class Skipped extends Error {}
+
+/** Ends the running test and counts it as skipped. `reason` names what this machine lacks. */
+export function skip(reason: string): never {
+  throw new Skipped(reason);
+}
 
 export interface Suite {
   /** `title` is a sentence that states the rule. */
@@ -33,6 +41,11 @@ export function suite(name: string): Suite {
         await body();
         counts.passed += 1;
       } catch (error) {
+        if (error instanceof Skipped) {
+          counts.skipped += 1;
+          console.log(`\nskipped "${title}": ${error.message}`);
+          return;
+        }
         counts.failed += 1;
         throw error instanceof Error ? error : new Error(`threw a non-Error: ${String(error)}`);
       }

@@ -1,9 +1,10 @@
 /**
  * Runs every `*.test.js` below this folder, or those whose path contains one of the arguments, and
- * ends with the line `N passed, N failed`.
+ * ends with the line `N passed, N failed, N skipped`. The slow tests in `cluster/` run only with
+ * `--cluster` or when an argument selects them. An argument that selects nothing is an error.
  */
 import { readdirSync } from "node:fs";
-import { join, relative } from "node:path";
+import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { run } from "uvu/run";
 
@@ -12,20 +13,37 @@ Object.assign(globalThis, { UVU_DEFER: 1 });
 const { counts, forgottenSuites } = await import("./harness.ts");
 
 const root = fileURLToPath(new URL(".", import.meta.url));
-const wanted = process.argv.slice(2);
+const clusterOnly = process.argv.includes("--cluster");
+const wanted = process.argv.slice(2).filter((argument) => argument !== "--cluster");
 const files = readdirSync(root, { recursive: true, encoding: "utf8" })
-  .filter((file) => file.endsWith(".test.js"))
-  .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
+  .filter((file) => file.endsWith(".test.js") && isSelected(file))
   .sort();
+
+function isSelected(file: string): boolean {
+  const inCluster = file.startsWith(`cluster${sep}`);
+  if (wanted.length === 0) return inCluster === clusterOnly;
+  return (inCluster || !clusterOnly) && wanted.some((part) => file.includes(part));
+}
+
+const unmatched = wanted.filter((part) => !files.some((file) => file.includes(part)));
+if (unmatched.length > 0 || files.length === 0) {
+  console.error(
+    `no test file matches ${unmatched.join(", ") || (clusterOnly ? "cluster/" : root)}`,
+  );
+  console.log("0 passed, 1 failed, 0 skipped");
+  process.exit(1);
+}
 
 let done = false;
 process.on("exit", () => {
   // Whoever ends the process in the middle of a test has broken it.
   const broken = forgottenSuites() + (counts.suites === 0 || !done ? 1 : 0);
   if (forgottenSuites() > 0) console.error(`${forgottenSuites()} suite(s) never called run()`);
-  if (counts.suites === 0) console.error(`no test file matches ${wanted.join(" ") || root}`);
+  if (counts.suites === 0) console.error("the selected files contain no suite");
   if (counts.failed + broken > 0) process.exitCode = 1;
-  console.log(`${counts.passed} passed, ${counts.failed + broken} failed`);
+  console.log(
+    `${counts.passed} passed, ${counts.failed + broken} failed, ${counts.skipped} skipped`,
+  );
 });
 
 await run(

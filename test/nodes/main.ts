@@ -17,18 +17,21 @@ const VERSIONS: readonly string[] = ["20.20.2", "22.23.3", "24.9.0"];
 
 let passed = 0;
 let failed = 0;
+let skipped = 0;
 const here = underNode(process.version, process.execPath);
 const folder = mkdtempSync(join(tmpdir(), "rutile-nodes-"));
 try {
   console.log(`${(await here.traces()).size} seeds ${here.name}`);
   for (const version of VERSIONS) await compare(installed(version));
   const browser = await inChromium();
-  if (browser === undefined) console.log("  SKIPPED: no Chromium on this machine");
-  else await compare(browser);
+  if (browser === undefined) {
+    skipped += 1;
+    console.log("  skipped: Chromium is not installed");
+  } else await compare(browser);
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }
-console.log(`\n${passed} passed, ${failed} failed`);
+console.log(`\n${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 ? 0 : 1;
 
 async function compare(there: Place): Promise<void> {

@@ -7,10 +7,11 @@ import { decodeSchedule, type ScheduleFile } from "../../sim/decisions/file.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/scenario.ts";
 
-/** What a file says; throws where it is no schedule. */
+/** Decodes a schedule file. Throws if it is invalid or if loading would drop a fault. */
 export function scheduleIn(bytes: Uint8Array): ScheduleFile {
   const decoded = decodeSchedule(bytes);
   if (!decoded.ok) throw new Error(decoded.reason);
+  if (decoded.leftOut > 0) throw new Error(`loading drops ${decoded.leftOut} unknown fault(s)`);
   return decoded.file;
 }
 

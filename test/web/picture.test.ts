@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { suite } from "../harness.ts";
+import { skip, suite } from "../harness.ts";
 import { longFilm, smallFilm } from "./films.ts";
 import { busiestFrame } from "./strokes.ts";
 import {
@@ -15,9 +15,9 @@ const test = suite("the picture in Chromium");
 
 const path = chromiumPath();
 
-/** A test with a browser of its own; none where the machine has no browser. */
+/** A test with a browser of its own; skipped where the machine has no browser. */
 function played(title: string, body: (stage: Theatre) => Promise<void>): void {
-  if (path === undefined) return;
+  if (path === undefined) return test(title, () => skip("Chromium is not installed"));
   test(title, async () => {
     const stage = await theatre(path);
     try {
@@ -25,13 +25,6 @@ function played(title: string, body: (stage: Theatre) => Promise<void>): void {
     } finally {
       await stage.close();
     }
-  });
-}
-
-if (path === undefined) {
-  console.log("SKIPPED: no Chromium on this machine, so nothing of the picture's page is tested");
-  test("the film made by hand has a violation to show", () => {
-    assert.ok(smallFilm().violation);
   });
 }
 

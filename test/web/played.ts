@@ -1,5 +1,6 @@
 /** Tests that need a browser: all of a file share one, and leave no page behind. */
 import { chromiumPath, type Theatre, theatre } from "../../bench/browser.ts";
+import { skip } from "../harness.ts";
 
 type Declare = (title: string, body: () => Promise<void>) => void;
 
@@ -11,13 +12,7 @@ export function playedIn(
   test: Declare,
 ): (title: string, body: (stage: Theatre) => Promise<void>) => void {
   const path = chromiumPath();
-  if (path === undefined) {
-    test("SKIPPED: no Chromium on this machine, so nothing is tested in it", async () => {
-      console.log("SKIPPED: no Chromium on this machine");
-      await Promise.resolve();
-    });
-    return () => undefined;
-  }
+  if (path === undefined) return (title) => test(title, () => skip("Chromium is not installed"));
   let shared: Promise<Theatre> | undefined;
   let left = 0;
   return (title, body) => {

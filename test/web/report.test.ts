@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
 import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
-import { suite } from "../harness.ts";
+import { skip, suite } from "../harness.ts";
 import { bad, machine, onMachine } from "../sim/campaign/machine.ts";
 import { chromiumPath, type Theatre, theatre } from "../../bench/browser.ts";
 
@@ -29,7 +29,7 @@ async function reportPage(): Promise<string> {
 
 /** A browser with the page in it, and the page itself. */
 async function played(body: (stage: Theatre, url: string) => Promise<void>): Promise<void> {
-  if (path === undefined) return;
+  if (path === undefined) skip("Chromium is not installed");
   const folder = mkdtempSync(join(tmpdir(), "campaign-page-"));
   const stage = await theatre(path);
   try {

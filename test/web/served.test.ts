@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { suite } from "../harness.ts";
+import { skip, suite } from "../harness.ts";
 import { chromiumPath, theatre, until } from "../../bench/browser.ts";
 
 const test = suite("the live page, served");
@@ -61,22 +61,18 @@ test("a port that is taken is told in one line, with status 1", async () => {
 });
 
 const path = chromiumPath();
-if (path !== undefined) {
-  test("the page runs a cluster where it is served as where it is a file", async () => {
-    const { url, stop } = await served();
-    const stage = await theatre(path);
-    try {
-      const { page, complaints } = await stage.visit(url);
-      await until(
-        page,
-        `document.querySelector(".nodes")?.textContent.includes("leader") === true`,
-      );
-      assert.equal(complaints, []);
-    } finally {
-      await stage.close();
-      assert.is(await stop(), 0);
-    }
-  });
-}
+test("the page runs a cluster where it is served as where it is a file", async () => {
+  if (path === undefined) skip("Chromium is not installed");
+  const { url, stop } = await served();
+  const stage = await theatre(path);
+  try {
+    const { page, complaints } = await stage.visit(url);
+    await until(page, `document.querySelector(".nodes")?.textContent.includes("leader") === true`);
+    assert.equal(complaints, []);
+  } finally {
+    await stage.close();
+    assert.is(await stop(), 0);
+  }
+});
 
 test.run();
