@@ -6,8 +6,8 @@ import { pathToFileURL } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { writeWeb } from "../simhost/pages/live.ts";
 import { writePicture } from "../simhost/pages/picture.ts";
-import { encodeFilm } from "../sim/film/codec.ts";
-import type { Film } from "../sim/film/film.ts";
+import { encodeTimeline } from "../sim/timeline/codec.ts";
+import type { Timeline } from "../sim/timeline/timeline.ts";
 
 /** Where Debian, Ubuntu and Fedora put it; `CHROMIUM` says another place. */
 const PLACES = [
@@ -37,7 +37,7 @@ export interface Theatre {
   visit(url: string, scheme?: "light" | "dark", ready?: string): Promise<Opened>;
   /** Writes the live page and opens it. */
   live(address?: string, scheme?: "light" | "dark"): Promise<Opened>;
-  open(film: Film, address?: string, scheme?: "light" | "dark"): Promise<Opened>;
+  open(timeline: Timeline, address?: string, scheme?: "light" | "dark"): Promise<Opened>;
   /** Closes all pages. */
   clear(): Promise<void>;
   close(): Promise<void>;
@@ -72,9 +72,13 @@ export async function theatre(executablePath: string): Promise<Theatre> {
       if (!written.ok) throw new Error(written.problem);
       return visit(`${pathToFileURL(path).href}${address}`, scheme);
     },
-    open(film, address = "", scheme = "light") {
+    open(timeline, address = "", scheme = "light") {
       const path = fresh();
-      const written = writePicture(path, `${film.scenario}, seed ${film.seed}`, encodeFilm(film));
+      const written = writePicture(
+        path,
+        `${timeline.scenario}, seed ${timeline.seed}`,
+        encodeTimeline(timeline),
+      );
       if (!written.ok) throw new Error(written.problem);
       return visit(`${pathToFileURL(path).href}${address}`, scheme);
     },

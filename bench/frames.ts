@@ -7,9 +7,9 @@ import { setImmediate as drain } from "node:timers/promises";
 import { whole } from "../runtime/cli/numbers.ts";
 import { calm } from "../scenarios/calm.ts";
 import { DEFAULT_OPTIONS } from "../sim/build.ts";
-import { develop } from "../sim/film/develop.ts";
-import type { Film } from "../sim/film/film.ts";
-import { recorderOf } from "../sim/film/recorder.ts";
+import { develop } from "../sim/timeline/assemble.ts";
+import type { Timeline } from "../sim/timeline/timeline.ts";
+import { recorderOf } from "../sim/timeline/recorder.ts";
 import { runSeed } from "../sim/run.ts";
 import { chromiumPath, inSight, type Theatre, theatre, until } from "./browser.ts";
 import { LOOKING, running, standing } from "./frames/scripts.ts";
@@ -20,7 +20,7 @@ import type { Declare } from "./options.ts";
 const TARGET_MS = 50;
 
 /** Virtual seconds of `calm` in which about 200,000 messages are sent. */
-const FILM_SECONDS = 70;
+const TIMELINE_SECONDS = 70;
 const LIVE_EVENTS = 200_000;
 
 interface Options {
@@ -40,12 +40,12 @@ export const declare: Declare = (program) =>
 async function run({ rounds }: Options): Promise<void> {
   const path = chromiumPath();
   if (path === undefined) return console.log("skipped: no Chromium on this machine");
-  const film = await filmed();
+  const timeline = await withTimeline();
   const best = new Map<string, Frames>();
   for (let round = 0; round < rounds; round++) {
     const stage = await theatre(path);
     try {
-      for (const [name, frames] of [...(await live(stage)), ...(await picture(stage, film))]) {
+      for (const [name, frames] of [...(await live(stage)), ...(await picture(stage, timeline))]) {
         const before = best.get(name);
         if (before === undefined || part(frames, 0.95) < part(before, 0.95)) best.set(name, frames);
       }
@@ -57,17 +57,17 @@ async function run({ rounds }: Options): Promise<void> {
 }
 
 /** A run long enough, as `npm run sim -- calm --html FILE` would draw it. */
-async function filmed(): Promise<Film> {
-  const scenario = { ...calm, safetyMs: FILM_SECONDS * 1000 };
+async function withTimeline(): Promise<Timeline> {
+  const scenario = { ...calm, safetyMs: TIMELINE_SECONDS * 1000 };
   const recorder = recorderOf();
-  let film: Film | undefined;
+  let timeline: Timeline | undefined;
   await runSeed(scenario, "1", drain, {
     ...DEFAULT_OPTIONS,
-    film: recorder,
-    inspect: (world) => (film = develop(world, recorder, scenario.name)),
+    timeline: recorder,
+    inspect: (world) => (timeline = develop(world, recorder, scenario.name)),
   });
-  if (film === undefined) throw new Error("the run was not drawn");
-  return film;
+  if (timeline === undefined) throw new Error("the run was not drawn");
+  return timeline;
 }
 
 /** The live page: at rest, while its worker runs as fast as it can, and moved and zoomed after. */
@@ -94,8 +94,8 @@ async function live(stage: Theatre): Promise<[string, Frames][]> {
   ];
 }
 
-async function picture(stage: Theatre, film: Film): Promise<[string, Frames][]> {
-  const { page } = await stage.open(film);
+async function picture(stage: Theatre, timeline: Timeline): Promise<[string, Frames][]> {
+  const { page } = await stage.open(timeline);
   await page.keyboard.press("0");
   const messages = (await inSight(page)).toLocaleString("en");
   const looked = (await page.evaluate(LOOKING)) as Frames;

@@ -11,7 +11,7 @@ export const deposedLeaders: Scenario = {
     {
       type: "ambush",
       at: "elections",
-      blows: ["isolate", "mute", "deaf", "crash", "power", "pause"],
+      triggerEffects: ["isolate", "mute", "deaf", "crash", "power", "pause"],
       chance: 700_000,
       every: [0, 400],
       lasts: [20, 2500],

@@ -19,7 +19,7 @@ export const lateCollections: Scenario = {
     bank: 1,
     collectors: 2,
     lifeTimesMs: [1, 20, 100],
-    graves: 3,
+    deleters: 3,
     thinkMs: 300,
     splits: 6,
   },

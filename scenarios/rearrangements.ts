@@ -16,7 +16,7 @@ export const rearrangements: Scenario = {
     {
       type: "ambush",
       at: "changes",
-      blows: ["isolate", "mute", "deaf", "crash", "power", "pause"],
+      triggerEffects: ["isolate", "mute", "deaf", "crash", "power", "pause"],
       chance: 700_000,
       every: [0, 400],
       lasts: [200, 3000],
@@ -24,7 +24,7 @@ export const rearrangements: Scenario = {
     {
       type: "ambush",
       at: "elections",
-      blows: ["isolate", "deaf", "crash", "pause"],
+      triggerEffects: ["isolate", "deaf", "crash", "pause"],
       chance: 300_000,
       every: [0, 400],
       lasts: [20, 2500],

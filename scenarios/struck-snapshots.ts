@@ -14,7 +14,7 @@ export const struckSnapshots: Scenario = {
     {
       type: "ambush",
       at: "snapshots",
-      blows: ["crash", "power"],
+      triggerEffects: ["crash", "power"],
       chance: CHANCE,
       every: [0, 400],
       lasts: [50, 1000],

@@ -1,5 +1,5 @@
 import type { Fault, Scenario } from "../sim/scenario.ts";
-import { MOMENTS } from "../sim/faults/ambush.ts";
+import { MOMENTS } from "../sim/faults/triggered.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 
 /**
@@ -50,7 +50,7 @@ const EVERYTHING: readonly Fault[] = [
   ...MOMENTS.map((at): Fault => ({
     type: "ambush",
     at,
-    blows: ["isolate", "mute", "deaf", "crash", "power", "pause"],
+    triggerEffects: ["isolate", "mute", "deaf", "crash", "power", "pause"],
     chance,
     every: [0, 400],
     lasts: [20, 2500],
@@ -112,8 +112,8 @@ export const swarmTransactions: Scenario = {
     replicaReads: 0,
     inserts: 0,
     recorded: 6,
-    brooms: 1,
-    strays: 1,
+    lockResolvers: 1,
+    futureReaders: 1,
     thinkMs: 50,
     splits: 5,
   },

@@ -16,13 +16,13 @@ import { checksOf } from "./checkers/checks.ts";
 import { type Clock, clockOf } from "./clock/clock.ts";
 import { placementConfig, storeConfig } from "./configs.ts";
 import { decisionsOf, drawsOf, seededDraws } from "./decisions/decisions.ts";
-import type { Chronicle } from "./debug/chronicle.ts";
+import type { EventLog } from "./debug/event-log.ts";
 import { type Schedule, WHOLE } from "./decisions/schedule.ts";
-import type { Takes } from "./decisions/takes.ts";
+import type { DecisionLog } from "./decisions/decision-log.ts";
 import { SimulatedDisk } from "./disk/disk.ts";
-import { diskLuckOf } from "./disk/luck.ts";
+import { diskRandomnessOf } from "./disk/randomness.ts";
 import { emptyQueue } from "./event-queue.ts";
-import type { Recorder } from "./film/recorder.ts";
+import type { Recorder } from "./timeline/recorder.ts";
 import { drawSites } from "./faults/buggify.ts";
 import { drawKnobs, drawProfile } from "./knobs.ts";
 import { EVERYBODY } from "./liveness/core.ts";
@@ -35,18 +35,22 @@ import { auditOf } from "./workloads/audit.ts";
 import type { Audit } from "./workloads/audit.ts";
 import { bankAudit } from "./workloads/bank-audit.ts";
 import { type Bank, bankBorder, bankClient, bankOf } from "./workloads/bank.ts";
-import { broomClient } from "./workloads/broom.ts";
+import { lockResolverClient } from "./workloads/lock-resolver.ts";
 import { collectorClient } from "./workloads/collector.ts";
-import { graveClient } from "./workloads/graves.ts";
+import { resurrectionClient } from "./workloads/resurrection.ts";
 import { insertClient } from "./workloads/inserts.ts";
 import { recordedAudit } from "./workloads/isolation/audit.ts";
 import { recordedClient } from "./workloads/isolation/client.ts";
-import { type Desk, deskBorder, deskOf } from "./workloads/isolation/desk.ts";
+import {
+  type WorkloadState,
+  workloadStateBorder,
+  workloadStateOf,
+} from "./workloads/isolation/state.ts";
 import { membershipClient } from "./workloads/membership.ts";
 import { registerClient } from "./workloads/registers.ts";
-import { rewinderClient } from "./workloads/rewinder.ts";
+import { flashbackClient } from "./workloads/flashback.ts";
 import { splitClient } from "./workloads/splitter.ts";
-import { strayClient } from "./workloads/strays.ts";
+import { strayClient } from "./workloads/future-reads.ts";
 import { timestampClient } from "./workloads/timestamps.ts";
 import { transactionalSplitter } from "./workloads/transactional-splitter.ts";
 
@@ -64,11 +68,11 @@ export interface Options {
   /** The run is broken off at this virtual time. */
   readonly untilUs: number | undefined;
   /** Written to: what was decided. */
-  readonly takes: Takes | undefined;
+  readonly decisionLog: DecisionLog | undefined;
   /** Films the run. */
-  readonly film: Recorder | undefined;
+  readonly timeline: Recorder | undefined;
   /** Keeps every event of the run, and may hold it. */
-  readonly chronicle: Chronicle | undefined;
+  readonly eventLog: EventLog | undefined;
   /** Counts abstract states (`search/novelty.ts`). */
   readonly novelty: boolean;
   /** Nodes that are kept for clients from outside (`join` in `workloads/async-client.ts`). */
@@ -82,9 +86,9 @@ export const DEFAULT_OPTIONS: Options = {
   recorded: false,
   schedule: WHOLE,
   untilUs: undefined,
-  takes: undefined,
-  film: undefined,
-  chronicle: undefined,
+  decisionLog: undefined,
+  timeline: undefined,
+  eventLog: undefined,
   novelty: false,
   guests: 0,
 };
@@ -97,8 +101,8 @@ export interface Built {
 }
 
 export function build(scenario: Scenario, seed: string, drain: Drain, options: Options): Built {
-  const { schedule, takes } = options;
-  const decisions = decisionsOf(`${scenario.name}/${seed}`, schedule, takes);
+  const { schedule, decisionLog } = options;
+  const decisions = decisionsOf(`${scenario.name}/${seed}`, schedule, decisionLog);
   const knobs = drawKnobs(decisions, scenario, schedule.byReference === true);
   const profile = drawProfile(decisions, scenario);
   const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests;
@@ -126,9 +130,9 @@ export function build(scenario: Scenario, seed: string, drain: Drain, options: O
     members,
     clients,
     watchers: [],
-    heirWatchers: [],
+    successorWatchers: [],
     checks: checksOf(),
-    marks: new Map(),
+    coverage: new Map(),
     novelty: options.novelty ? new Map() : undefined,
     nextCall: 1,
     nextOrder: 0,
@@ -136,13 +140,13 @@ export function build(scenario: Scenario, seed: string, drain: Drain, options: O
     leftOut: EVERYBODY,
     fewestReplicas: Math.min(knobs.replicas, ...scenario.workload.replicaCounts),
     losesGroups: scenario.faults.some((fault) => "regardless" in fault && fault.regardless),
-    errands: 0,
+    operationsInFlight: 0,
     clientsActive: true,
     still: new Map(),
     stirred: false,
     drain,
-    film: options.film,
-    chronicle: options.chronicle,
+    timeline: options.timeline,
+    eventLog: options.eventLog,
   };
   for (let i = 0; i < knobs.stores; i++) stores.push(storeMachine(world, i));
   const all = Array.from({ length: knobs.members }, (_, i) => memberOf(i));
@@ -157,19 +161,19 @@ export function build(scenario: Scenario, seed: string, drain: Drain, options: O
     unknown: new Map(),
   };
   const bank = scenario.workload.bank > 0 ? bankOf(world) : undefined;
-  const desk = scenario.workload.recorded > 0 ? deskOf(world) : undefined;
-  addClients(world, scenario, inserts, bank, desk);
-  return { world, inserts, audit: auditFor(world, nodes - 1, bank, desk) };
+  const workloadState = scenario.workload.recorded > 0 ? workloadStateOf(world) : undefined;
+  addClients(world, scenario, inserts, bank, workloadState);
+  return { world, inserts, audit: auditFor(world, nodes - 1, bank, workloadState) };
 }
 
 function auditFor(
   world: World,
   node: number,
   bank: Bank | undefined,
-  desk: Desk | undefined,
+  workloadState: WorkloadState | undefined,
 ): Audit {
   if (bank !== undefined) return bankAudit(world, node, bank);
-  if (desk !== undefined) return recordedAudit(world, node, desk);
+  if (workloadState !== undefined) return recordedAudit(world, node, workloadState);
   return auditOf(world, node, seededDraws(world.decisions, "auditor"));
 }
 
@@ -183,10 +187,10 @@ function clientCount({ workload }: Scenario): number {
     workload.bank +
     workload.recorded +
     workload.collectors +
-    workload.brooms +
-    workload.graves +
-    workload.strays +
-    workload.rewinders +
+    workload.lockResolvers +
+    workload.deleters +
+    workload.futureReaders +
+    workload.flashbackUsers +
     single +
     1
   );
@@ -197,7 +201,7 @@ function addClients(
   { workload }: Scenario,
   inserts: Inserts,
   bank: Bank | undefined,
-  desk: Desk | undefined,
+  workloadState: WorkloadState | undefined,
 ): void {
   const { knobs } = world;
   const clients = world.clients;
@@ -226,12 +230,12 @@ function addClients(
     for (let i = 0; i < workload.bank; i++) {
       add((node, name) => bankClient(world, node, name, bank, thinkUs));
     }
-  } else if (desk !== undefined) {
+  } else if (workloadState !== undefined) {
     for (let i = 0; i < workload.recorded; i++) {
-      add((node, name) => recordedClient(node, name, desk, thinkUs));
+      add((node, name) => recordedClient(node, name, workloadState, thinkUs));
     }
   }
-  const border = borderOf(bank, desk);
+  const border = borderOf(bank, workloadState);
   if (border !== undefined && workload.splits > 0) {
     add((node, name) => transactionalSplitter(world, node, name, workload.splits, border));
   } else if (workload.splits > 0) {
@@ -241,17 +245,17 @@ function addClients(
   for (let i = 0; i < workload.collectors; i++) {
     add((node, name) => collectorClient(world, node, name, workload.lifeTimesMs));
   }
-  for (let i = 0; i < workload.brooms; i++) {
-    add((node, name) => broomClient(world, node, name));
+  for (let i = 0; i < workload.lockResolvers; i++) {
+    add((node, name) => lockResolverClient(world, node, name));
   }
-  for (let i = 0; i < workload.graves; i++) {
-    add((node, name) => graveClient(world, node, name, thinkUs));
+  for (let i = 0; i < workload.deleters; i++) {
+    add((node, name) => resurrectionClient(world, node, name, thinkUs));
   }
-  for (let i = 0; i < workload.rewinders; i++) {
-    add((node, name) => rewinderClient(world, node, name, thinkUs));
+  for (let i = 0; i < workload.flashbackUsers; i++) {
+    add((node, name) => flashbackClient(world, node, name, thinkUs));
   }
   if (border !== undefined) {
-    for (let i = 0; i < workload.strays; i++) {
+    for (let i = 0; i < workload.futureReaders; i++) {
       add((node, name) => strayClient(world, node, name, border));
     }
   }
@@ -265,10 +269,12 @@ function addClients(
 /** Keys of the transactional workload, as a splitter wants them; undefined where there is none. */
 function borderOf(
   bank: Bank | undefined,
-  desk: Desk | undefined,
+  workloadState: WorkloadState | undefined,
 ): ((random: Random) => Key) | undefined {
   if (bank !== undefined) return (random) => bankBorder(bank, random);
-  return desk === undefined ? undefined : (random) => deskBorder(desk, random);
+  return workloadState === undefined
+    ? undefined
+    : (random) => workloadStateBorder(workloadState, random);
 }
 
 /** Even good clocks are a little off, and every machine has been up for a while. */
@@ -291,7 +297,7 @@ function storeMachine(world: World, i: number): StoreMachine {
     name,
     clock: clockFor(world, name),
     disk,
-    diskLuck: diskLuckOf(world.decisions, name),
+    diskRandomness: diskRandomnessOf(world.decisions, name),
     status: "down",
     trap: undefined,
     losses: [],
@@ -328,7 +334,7 @@ function placementMachine(
     name,
     clock: clockFor(world, name),
     disk: new SimulatedDisk(),
-    diskLuck: diskLuckOf(world.decisions, name),
+    diskRandomness: diskRandomnessOf(world.decisions, name),
     status: "down",
     trap: undefined,
     losses: [],

@@ -181,7 +181,7 @@ export function drawProfile(decisions: Decisions, scenario: Scenario): NetworkPr
 
 /** What the schedule says of a setting; else what was drawn, if it is left to the seed. */
 export function settle<T extends Setting>(
-  { schedule, drawn: names, takes }: Decisions,
+  { schedule, drawn: names, decisionLog }: Decisions,
   name: string,
   drawn: T,
   otherwise: T,
@@ -189,7 +189,7 @@ export function settle<T extends Setting>(
   const said = schedule.settings?.[name];
   const left = names.has(`knob/${name}`) ? drawn : otherwise;
   const value = typeof said === typeof drawn ? (said as T) : left;
-  if (takes !== undefined && value !== otherwise) takes.settings[name] = value;
+  if (decisionLog !== undefined && value !== otherwise) decisionLog.settings[name] = value;
   return value;
 }
 

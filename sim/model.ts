@@ -21,22 +21,22 @@ import type { StoreConfig, StoreInput, StoreMessage } from "../engine/store/type
 import type { TableCache } from "../engine/storage/table/cache.ts";
 import type { Checks } from "./checkers/checks.ts";
 import type { Clock } from "./clock/clock.ts";
-import type { Chronicle } from "./debug/chronicle.ts";
+import type { EventLog } from "./debug/event-log.ts";
 import type { Decisions } from "./decisions/decisions.ts";
 import type { SimulatedDisk } from "./disk/disk.ts";
-import type { DiskLuck } from "./disk/luck.ts";
+import type { DiskRandomness } from "./disk/randomness.ts";
 import type { Track } from "./disk/tracks.ts";
 import type { Due, EventQueue } from "./event-queue.ts";
-import type { Loss } from "./excuses/gone.ts";
-import type { Moment } from "./faults/ambush.ts";
+import type { Loss } from "./exemptions/gone.ts";
+import type { Moment } from "./faults/triggered.ts";
 import type { LiveSites } from "./faults/buggify.ts";
 import type { Trap } from "./faults/traps.ts";
-import type { Recorder } from "./film/recorder.ts";
+import type { Recorder } from "./timeline/recorder.ts";
 import type { Knobs } from "./knobs.ts";
 import type { LeftOut } from "./liveness/core.ts";
 import type { RunningJob } from "./machines/jobs.ts";
 import type { Network } from "./network/network.ts";
-import type { Marks } from "./search/marks.ts";
+import type { CoverageCounts } from "./search/coverage.ts";
 import type { Novelty } from "./search/novelty.ts";
 import type { Trace } from "./trace/trace.ts";
 
@@ -62,10 +62,10 @@ export interface World {
   /** Told of every server that stands or leads, or changes its members, in one of its groups. */
   readonly watchers: ((machine: Machine, moment: Moment) => void)[];
   /** Told of every leader that begins to hand over, and to whom. */
-  readonly heirWatchers: ((leader: Machine, heir: Machine) => void)[];
+  readonly successorWatchers: ((leader: Machine, successor: Machine) => void)[];
   readonly checks: Checks;
   /** Situations that were met, and how often. */
-  readonly marks: Marks;
+  readonly coverage: CoverageCounts;
   /** Abstract states that the run has come to; undefined where nobody counts them. */
   readonly novelty: Novelty | undefined;
   nextCall: number;
@@ -78,8 +78,8 @@ export interface World {
   readonly fewestReplicas: number;
   /** Whether faults may cost a group its quorum, or all whole copies of its data. */
   readonly losesGroups: boolean;
-  /** Errands of clients that are under way. */
-  errands: number;
+  /** Client operations that have started and not ended. */
+  operationsInFlight: number;
   /** Whether clients begin new operations. */
   clientsActive: boolean;
   /** Clients that stand still, and until when: what comes for them waits. */
@@ -88,9 +88,9 @@ export interface World {
   stirred: boolean;
   readonly drain: Drain;
   /** Takes down what happens, for a picture; undefined where nobody wants one. */
-  readonly film: Recorder | undefined;
+  readonly timeline: Recorder | undefined;
   /** Keeps every event, and holds the run where it is told to; undefined outside a debugger. */
-  readonly chronicle: Chronicle | undefined;
+  readonly eventLog: EventLog | undefined;
 }
 
 /**
@@ -136,7 +136,7 @@ export interface Process {
   readonly name: string;
   readonly clock: Clock;
   readonly disk: SimulatedDisk;
-  readonly diskLuck: DiskLuck;
+  readonly diskRandomness: DiskRandomness;
   /** `broken`: its data could not be opened; it stays down. */
   status: "up" | "paused" | "down" | "broken";
   /** Milliseconds of its own clock between two ticks. */

@@ -21,7 +21,7 @@ import { drawLatecomer } from "./liveness/latecomer.ts";
 import { recover } from "./liveness/phase.ts";
 import { startLater } from "./machines/process.ts";
 import { between } from "./random.ts";
-import type { MarkName } from "./search/marks.ts";
+import type { CoveragePoint } from "./search/coverage.ts";
 import type { Novelty } from "./search/novelty.ts";
 import { applyStrategy } from "./search/strategy.ts";
 import { close, traceText } from "./trace/trace.ts";
@@ -33,7 +33,7 @@ export interface RunResult {
   readonly seed: string;
   readonly violation: Violation | undefined;
   /** Why not everything has converged, where that is proved to be right. */
-  readonly excuses: readonly string[];
+  readonly exemptions: readonly string[];
   readonly trace: string;
   readonly events: number;
   readonly virtualUs: number;
@@ -45,7 +45,7 @@ export interface RunResult {
   /** By check, how often it looked. */
   readonly checks: ReadonlyMap<string, number>;
   /** By situation, how often it was met (`search/marks.ts`). */
-  readonly marks: ReadonlyMap<MarkName, number>;
+  readonly marks: ReadonlyMap<CoveragePoint, number>;
   /** By abstract state, when the run first came to it; empty where nobody counts. */
   readonly novelty: Novelty;
   /** Keys whose history could not be decided within the budget. */
@@ -82,15 +82,15 @@ export async function runSeed(
   if (!over(world)) undecided = checkHistories(world).undecided;
   world.phase = "over";
   const { violation } = world.checks;
-  const excuses = [...world.checks.excuses.values()];
+  const exemptions = [...world.checks.exemptions.values()];
   const { check = "nothing", text = "" } = violation ?? {};
-  close(world.trace, [check, text, excuses, undecided], `verdict: ${check} is violated`);
+  close(world.trace, [check, text, exemptions, undecided], `verdict: ${check} is violated`);
   options.inspect?.(world);
   return {
     scenario: scenario.name,
     seed,
     violation,
-    excuses,
+    exemptions,
     trace: traceText(world.trace),
     events: world.events,
     virtualUs: world.timeUs,
@@ -99,7 +99,7 @@ export async function runSeed(
     faults,
     operations: world.checks.history.counts,
     checks: world.checks.looks,
-    marks: world.marks,
+    marks: world.coverage,
     novelty: world.novelty ?? new Map(),
     undecided,
     recording: world.trace.recording,

@@ -4,7 +4,7 @@
  */
 import { assert } from "../engine/base/assert.ts";
 import type { Kind } from "./workloads/registers.ts";
-import type { Blow, Moment } from "./faults/ambush.ts";
+import type { TriggerEffect, Moment } from "./faults/triggered.ts";
 import type { Damage } from "./faults/rot.ts";
 import type { Knobs } from "./knobs.ts";
 import type { Shape } from "./network/topology.ts";
@@ -54,13 +54,13 @@ export interface Workload {
   /** Versions are kept for so long: each collector has one of these times. */
   readonly lifeTimesMs: readonly number[];
   /** Clients that clear locks away by scanning for them. */
-  readonly brooms: number;
+  readonly lockResolvers: number;
   /** Clients that delete what they wrote. They have the same needs as those of the bank. */
-  readonly graves: number;
+  readonly deleters: number;
   /** Clients that read as of timestamps that nobody gave. */
-  readonly strays: number;
+  readonly futureReaders: number;
   /** Clients that take keys of their own back to what they were, beside those of the bank. */
-  readonly rewinders: number;
+  readonly flashbackUsers: number;
   /** Mean time between two operations of one client. */
   readonly thinkMs: number;
   /** At most this many splits in a run. */
@@ -80,10 +80,10 @@ export const NO_WORKLOAD: Workload = {
   recorded: 0,
   collectors: 0,
   lifeTimesMs: [],
-  brooms: 0,
-  graves: 0,
-  strays: 0,
-  rewinders: 0,
+  lockResolvers: 0,
+  deleters: 0,
+  futureReaders: 0,
+  flashbackUsers: 0,
   thinkMs: 1,
   splits: 0,
   replicaCounts: [],
@@ -153,7 +153,11 @@ export type Fault = FaultTiming &
      * Whoever asks for votes or begins to lead (`elections`), or has another configuration in force
      * (`changes`), is struck soon after: `every` is how long after, at most.
      */
-    | { readonly type: "ambush"; readonly at: Moment; readonly blows: readonly Blow[] }
+    | {
+        readonly type: "ambush";
+        readonly at: Moment;
+        readonly triggerEffects: readonly TriggerEffect[];
+      }
     /** Whoever is told to lead stands still before it can, and then the leader who told it. */
     | { readonly type: "detain" }
     /**

@@ -19,7 +19,7 @@ import type {
   WorldEvent,
 } from "./model.ts";
 import { schedule } from "./event-queue.ts";
-import { notePacket } from "./film/recorder.ts";
+import { notePacket } from "./timeline/recorder.ts";
 import { messageType, type MessageType } from "./network/lanes.ts";
 import { transmit } from "./network/network.ts";
 
@@ -46,7 +46,8 @@ export function sendMessage(
     once: false,
   };
   const copies = transmit(world.network, world.timeUs, packet);
-  if (world.film !== undefined) notePacket(world.film, world.timeUs, packet, copies, message);
+  if (world.timeline !== undefined)
+    notePacket(world.timeline, world.timeUs, packet, copies, message);
   for (const time of copies) schedule(world.queue, time, { type: "message", from, to, payload });
 }
 
@@ -91,7 +92,7 @@ function passOn(
 ): void {
   const packet = { from, to, type, bytes: CALL_BYTES, once: true };
   const copies = transmit(world.network, world.timeUs, packet);
-  if (world.film !== undefined) notePacket(world.film, world.timeUs, packet, copies, event);
+  if (world.timeline !== undefined) notePacket(world.timeline, world.timeUs, packet, copies, event);
   const time = copies[0];
   if (time === undefined) return;
   schedule(world.queue, time, event);

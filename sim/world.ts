@@ -3,9 +3,9 @@
  */
 import type { Ask, AskOrigin, Call, Client, Outcome, Owner, World, WorldEvent } from "./model.ts";
 import { unreachable } from "../engine/base/assert.ts";
-import { takeDown } from "./debug/chronicle.ts";
+import { takeDown } from "./debug/event-log.ts";
 import { nextTime, schedule, takeNext } from "./event-queue.ts";
-import { look, noteOutcome } from "./film/recorder.ts";
+import { look, noteOutcome } from "./timeline/recorder.ts";
 import { diskDone, cancel, receive, serve, start, tick, turn } from "./machines/machine.ts";
 import { placementAnswered } from "./machines/store.ts";
 import { mix, mixNumber, mixText, mixValue } from "./trace/hash.ts";
@@ -25,8 +25,8 @@ export async function runUntil(
   if (world.stirred) await settle(world);
   while (nextTime(queue) <= untilUs && checks.violation === undefined) {
     if (world.events >= untilEvents) return;
-    if (world.chronicle !== undefined && world.events >= world.chronicle.holdAt) {
-      await world.chronicle.hold(world);
+    if (world.eventLog !== undefined && world.events >= world.eventLog.holdAt) {
+      await world.eventLog.hold(world);
     }
     takeNext(queue, due);
     world.timeUs = due.time;
@@ -34,8 +34,8 @@ export async function runUntil(
     mixNumber(trace.hash, due.time);
     trace.recording?.labels.push(labelOf(world, due.event));
     dispatch(world, due.event);
-    if (world.film !== undefined) look(world.film, world, due.event);
-    if (world.chronicle !== undefined) takeDown(world.chronicle, world, due.event);
+    if (world.timeline !== undefined) look(world.timeline, world, due.event);
+    if (world.eventLog !== undefined) takeDown(world.eventLog, world, due.event);
     trace.recording?.hashes.push(trace.hash.low);
     // Few events stir anybody: a wait at each would cost more than the event.
     if (world.stirred) await settle(world);
@@ -150,7 +150,7 @@ function clientOf(owner: Owner | AskOrigin): Client | undefined {
 function answered(world: World, call: Call, outcome: Outcome): void {
   if (call.over) return;
   call.over = true;
-  if (world.film !== undefined) noteOutcome(world.film, world.timeUs, call, outcome);
+  if (world.timeline !== undefined) noteOutcome(world.timeline, world.timeUs, call, outcome);
   if (call.owner.type === "client") {
     call.owner.client.answered(call.owner.tag, outcome);
     return;

@@ -36,7 +36,7 @@ async function go(events: number): Promise<Going> {
   const begun = performance.now();
   await answer(debug, `goto ${events}`);
   const forthSeconds = (performance.now() - begun) / 1000;
-  const { chronicle } = branchOf(debug).session;
+  const { eventLog } = branchOf(debug).session;
   const last = await answer(debug, "nodes");
   // One event has happened at least: before it nobody is up.
   const commands = [`back ${events - 1}`, "nodes", "node store 1", "pending", `diff ${events}`];
@@ -46,8 +46,8 @@ async function go(events: number): Promise<Going> {
   await look(`goto ${events}`);
   if ((await look("nodes")) !== last) throw new Error("the end is not what it was");
   return {
-    events: chronicle.events.length,
-    virtualSeconds: (chronicle.timesUs.at(-1) ?? 0) / 1_000_000,
+    events: eventLog.events.length,
+    virtualSeconds: (eventLog.timesUs.at(-1) ?? 0) / 1_000_000,
     forthSeconds,
     looks,
     residentMb: process.resourceUsage().maxRSS / 1024,

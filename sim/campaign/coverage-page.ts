@@ -1,6 +1,6 @@
 /** What the runs have met between them, as a section of the page. */
 import { formatNumber } from "../cli/table.ts";
-import { type MarkName, MARKS } from "../search/marks.ts";
+import { type CoveragePoint, COVERAGE_POINTS } from "../search/coverage.ts";
 import { barOf, type Column, escaped, tableOf } from "./markup.ts";
 import type { Coverage } from "./report.ts";
 
@@ -18,7 +18,7 @@ export function coverageSection(coverage: Coverage, runs: number): string {
 
 function marks({ marks: { reached, never } }: Coverage): string {
   const met = Object.entries(reached);
-  const meaning = (name: string): string => escaped(MARKS[name as MarkName] ?? "");
+  const meaning = (name: string): string => escaped(COVERAGE_POINTS[name as CoveragePoint] ?? "");
   const all = met.length + never.length;
   const missing = never.map(
     (name) => `<li><strong>${escaped(name)}</strong>: ${meaning(name)}</li>`,

@@ -3,7 +3,7 @@
  * has its schema; a field may be added, none changes its meaning without another version.
  */
 import { commandsOf } from "../cli/summary.ts";
-import { type MarkName, MARKS, neverReached } from "../search/marks.ts";
+import { type CoveragePoint, COVERAGE_POINTS, neverReached } from "../search/coverage.ts";
 import { type Example, inOrder } from "./failures.ts";
 import type { Header, Origin } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
@@ -83,7 +83,7 @@ export interface SeedReport {
 export interface Coverage {
   readonly marks: {
     readonly reached: Readonly<Record<string, number>>;
-    readonly never: readonly MarkName[];
+    readonly never: readonly CoveragePoint[];
   };
   readonly operations: Readonly<Record<string, Readonly<Record<string, number>>>>;
   /** How often each check looked. */
@@ -149,7 +149,10 @@ function seedReport(one: Example, check: string, plan: Plan): SeedReport {
 
 function coverageOf({ sum }: Ledger): Coverage {
   const marks = partOf(sum, "mark");
-  const known = new Map(marks.filter(([name]) => name in MARKS)) as Map<MarkName, number>;
+  const known = new Map(marks.filter(([name]) => name in COVERAGE_POINTS)) as Map<
+    CoveragePoint,
+    number
+  >;
   const operations = new Map<string, Record<string, number>>();
   for (const [name, times] of partOf(sum, "operation")) {
     const at = name.lastIndexOf("/");

@@ -2,7 +2,7 @@
 import { coverageText, undecidedText } from "../cli/coverage.ts";
 import { commandsOf } from "../cli/summary.ts";
 import { formatTable } from "../cli/table.ts";
-import type { MarkName } from "../search/marks.ts";
+import type { CoveragePoint } from "../search/coverage.ts";
 import { runsText } from "./duration.ts";
 import { inOrder } from "./failures.ts";
 import type { Ledger, ScenarioTotals } from "./ledger.ts";
@@ -15,7 +15,7 @@ const HEADINGS = ["scenario", "runs", "failed", "excused", "operations", "events
 export function tellLedger(ledger: Ledger, plan: Plan): string {
   const rows = [...ledger.scenarios].map(([name, totals]) => rowOf(name, (part) => part(totals)));
   const all = rows.length > 1 ? [rowOf("all", (part) => ledger.total(part))] : [];
-  const marks = new Map(partOf(ledger.sum, "mark")) as Map<MarkName, number>;
+  const marks = new Map(partOf(ledger.sum, "mark")) as Map<CoveragePoint, number>;
   return (
     `\n${formatTable(HEADINGS, [...rows, ...all])}\n` +
     coverageText(marks) +

@@ -7,7 +7,7 @@ import type { KeyRange } from "../../engine/base/range.ts";
 import type { History } from "../workloads/history.ts";
 import type { Authors } from "./authors.ts";
 import type { GroupChecker } from "./group.ts";
-import type { Hearts } from "./heartbeats.ts";
+import type { HeartbeatChecker } from "./heartbeats.ts";
 import type { ReplicaChecker } from "./replicas.ts";
 import type { TimestampChecker } from "./timestamps.ts";
 import type { CheckName, Violation } from "./verdict.ts";
@@ -21,7 +21,7 @@ export interface Checks {
   violation: Violation | undefined;
   readonly looks: Map<CheckName, number>;
   /** Which groups cannot converge, and why, with proof; 0 is the placement driver. */
-  readonly excuses: Map<number, string>;
+  readonly exemptions: Map<number, string>;
   /** The keys that are lost by it. */
   lost: readonly KeyRange[];
   readonly history: History;
@@ -32,7 +32,7 @@ export interface Checks {
   readonly authors: Authors;
   /** What the client library has written outside of transactions. */
   readonly rawKeys: Set<Key>;
-  readonly hearts: Hearts;
+  readonly hearts: HeartbeatChecker;
   /** Up to which the placement driver lets versions be collected. */
   safePoint: bigint;
   /** What the placement driver had committed a moment ago (`convergence.ts`). */
@@ -47,7 +47,7 @@ export interface Checks {
 export const checksOf = (): Checks => ({
   violation: undefined,
   looks: new Map(),
-  excuses: new Map(),
+  exemptions: new Map(),
   lost: [],
   history: emptyHistory(),
   timestamps: timestampChecker(),

@@ -63,8 +63,11 @@ export function* lacks(world: World): Generator<Lack, void> {
     if (world.leftOut.has(machine) || status === "up") continue;
     yield { text: `${name} is ${status}`, of: { type: "server", machine } };
   }
-  if (world.errands > 0) {
-    yield { text: `${world.errands} operations have no answer`, of: { type: "clients" } };
+  if (world.operationsInFlight > 0) {
+    yield {
+      text: `${world.operationsInFlight} operations have no answer`,
+      of: { type: "clients" },
+    };
   }
   const driver = leaderOf(world, driversOf(world));
   for (const text of missingDrivers(world, driver?.state.raft)) yield lackOf(0, text);

@@ -20,7 +20,7 @@ import { checkMonotone } from "./monotone.ts";
 import { groupOf, memberOf } from "./group.ts";
 import { checkOwnTerm } from "./own-term.ts";
 import { noteState } from "../search/novelty.ts";
-import { markMember, markMessage } from "../search/raft-marks.ts";
+import { coverMember, coverMessage } from "../search/raft-coverage.ts";
 import { checkAcknowledged, checkPromises, notePromise } from "./promises.ts";
 
 /** Looks at one member after a step of its machine. */
@@ -59,14 +59,14 @@ export function lookAtMember(
   member.incarnation = machine.incarnation;
   checkAcknowledged(world, group, member);
   checkLeases(world, group, member, before);
-  if (before !== undefined) markMember(world, group, member, before);
+  if (before !== undefined) coverMember(world, group, member, before);
   if (world.novelty !== undefined) noteState(world, world.novelty, group, machine);
   tellWatchers(world, machine, before, raft);
   const { transfer } = raft;
   if (transfer === undefined || transfer === before?.transfer) return;
-  const heir = group.members.get(transfer.to)?.machine;
-  if (heir === undefined) return;
-  for (const watcher of world.heirWatchers) watcher(machine, heir);
+  const successor = group.members.get(transfer.to)?.machine;
+  if (successor === undefined) return;
+  for (const watcher of world.successorWatchers) watcher(machine, successor);
 }
 
 function tellWatchers(
@@ -97,7 +97,7 @@ export function lookAtMessage(
   message: RaftMessage,
 ): void {
   const type = message.type;
-  markMessage(world, message);
+  coverMessage(world, message);
   if (type !== "vote_response" && type !== "append_response") return;
   const group = groupOf(world.checks.groups, region);
   notePromise(world, group, memberOf(group, from, machine), to, message);

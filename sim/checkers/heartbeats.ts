@@ -20,7 +20,7 @@ interface Heart {
 }
 
 /** By start timestamp. Mutable: one for each run. */
-export type Hearts = Map<bigint, Heart>;
+export type HeartbeatChecker = Map<bigint, Heart>;
 
 /** An attempt may take as long as the pause before it, and some more to be given up. */
 const SLACK_US = 500_000;
@@ -76,7 +76,7 @@ export function noteFailedBeat(world: World, client: string): void {
 }
 
 /** `client` stands still until `untilUs`. */
-export function excuseHearts(world: World, client: Client, untilUs: number): void {
+export function exemptHeartbeats(world: World, client: Client, untilUs: number): void {
   for (const heart of world.checks.hearts.values()) {
     if (heart.client === client.name) heart.lastUs = Math.max(heart.lastUs, untilUs);
   }

@@ -11,7 +11,7 @@ import type { PlacementMachine, StoreMachine, World } from "../model.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
-import { markReplica } from "../search/store-marks.ts";
+import { coverReplica } from "../search/store-coverage.ts";
 import { groupOf } from "./group.ts";
 import { lookAtMember, lookAtMessage } from "./groups.ts";
 import { checkMembers } from "./members.ts";
@@ -76,7 +76,7 @@ export function lookAtStore(world: World, machine: StoreMachine): void {
     const before = seen.get(region);
     if (before === replica) continue;
     seen.set(region, replica);
-    if (before !== undefined) markReplica(world, before, replica);
+    if (before !== undefined) coverReplica(world, before, replica);
     if (replica.raft !== before?.raft) {
       lookAtMember(world, machine, region, replica.peer.id as PeerId, replica.raft);
     }

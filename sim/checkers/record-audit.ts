@@ -51,7 +51,7 @@ export function judgeRecords(
   keys: Iterable<KeyRecords>,
   safePoint: bigint = 0n,
 ): string | undefined {
-  const fates: Fates = {
+  const txnStatuses: TxnStatuses = {
     safePoint,
     committed: new Map(),
     rolledBack: new Map(),
@@ -60,11 +60,11 @@ export function judgeRecords(
     rewinds: [...authors.values()].filter(({ rewinds }) => rewinds !== undefined),
   };
   for (const records of keys) {
-    const problem = judgeKey(authors, records, fates);
+    const problem = judgeKey(authors, records, txnStatuses);
     if (problem !== undefined) return `key ${text(records.key)}: ${problem}`;
   }
   for (const author of authors.values()) {
-    const problem = judgeAuthor(author, fates);
+    const problem = judgeAuthor(author, txnStatuses);
     if (problem !== undefined)
       return `transaction ${author.startTs} of ${author.client} ${problem}`;
   }
@@ -81,7 +81,7 @@ function deletedBy(authors: Authors): ReadonlySet<Key> {
 }
 
 /** What all keys together say of transactions, by start timestamp. Mutable. */
-interface Fates {
+interface TxnStatuses {
   readonly safePoint: bigint;
   readonly deleted: ReadonlySet<Key>;
   readonly rewinds: readonly Author[];
@@ -91,32 +91,36 @@ interface Fates {
   readonly rolledBack: Map<bigint, Set<Key>>;
 }
 
-function judgeKey(authors: Authors, records: KeyRecords, fates: Fates): string | undefined {
+function judgeKey(
+  authors: Authors,
+  records: KeyRecords,
+  txnStatuses: TxnStatuses,
+): string | undefined {
   const { key, versions, lockedBy, values } = records;
   for (const [i, version] of versions.entries()) {
-    const problem = judgeVersion(authors, records, i, version, fates.safePoint);
+    const problem = judgeVersion(authors, records, i, version, txnStatuses.safePoint);
     if (problem !== undefined) return `at ${version.commitTs} ${problem}`;
-    note(fates, key, version);
+    note(txnStatuses, key, version);
   }
   const [newest] = versions;
-  if (newest !== undefined) fates.newest.set(key, newest.commitTs);
+  if (newest !== undefined) txnStatuses.newest.set(key, newest.commitTs);
   const isOver = (startTs: bigint): boolean =>
-    fates.committed.get(startTs)?.has(key) === true ||
-    fates.rolledBack.get(startTs)?.has(key) === true;
-  for (const startTs of fates.committed.keys()) {
-    if (fates.committed.get(startTs)?.has(key) !== true) continue;
-    if (fates.rolledBack.get(startTs)?.has(key) === true) {
+    txnStatuses.committed.get(startTs)?.has(key) === true ||
+    txnStatuses.rolledBack.get(startTs)?.has(key) === true;
+  for (const startTs of txnStatuses.committed.keys()) {
+    if (txnStatuses.committed.get(startTs)?.has(key) !== true) continue;
+    if (txnStatuses.rolledBack.get(startTs)?.has(key) === true) {
       return `transaction ${startTs} is both committed and rolled back`;
     }
   }
   if (lockedBy !== undefined && isOver(lockedBy)) {
     return `transaction ${lockedBy} holds a lock, and is over`;
   }
-  const stray = values.find(({ needed, startTs }) => !needed && startTs > fates.safePoint);
+  const stray = values.find(({ needed, startTs }) => !needed && startTs > txnStatuses.safePoint);
   return stray === undefined ? undefined : `the value of ${stray.startTs} belongs to no version`;
 }
 
-function note({ committed, rolledBack }: Fates, key: Key, { commitTs, write }: Record): void {
+function note({ committed, rolledBack }: TxnStatuses, key: Key, { commitTs, write }: Record): void {
   if (write.type === "rollback") addTo(rolledBack, commitTs, key);
   else {
     const keys = committed.get(write.startTs);
@@ -211,12 +215,14 @@ function fenceProblem(
   return there ? undefined : `the fence ${gcFence} is no version`;
 }
 
-function judgeAuthor(author: Author, fates: Fates): string | undefined {
+function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefined {
   const { startTs, writes, told } = author;
-  const committed = fates.committed.get(startTs);
+  const committed = txnStatuses.committed.get(startTs);
   if (committed === undefined) {
     if (told.type !== "committed") return undefined;
-    const missed = [...writes.keys()].some((key) => !isGarbage(author, key, told.commitTs, fates));
+    const missed = [...writes.keys()].some(
+      (key) => !isGarbage(author, key, told.commitTs, txnStatuses),
+    );
     return missed ? "was acknowledged, and is nowhere" : undefined;
   }
   if (told.type === "refused") return `was refused (${told.reason}), and is committed`;
@@ -225,9 +231,9 @@ function judgeAuthor(author: Author, fates: Fates): string | undefined {
     const commitTs = committed.get(key);
     // Who asks late what became of it, where its commit has been collected, is told that it was
     // rolled back, and leaves a record of that. It binds nobody: no lock of it is left anywhere.
-    if (commitTs === undefined && isGarbage(author, key, at ?? 0n, fates)) continue;
-    if (commitTs === undefined && isRewound(author, key, at ?? 0n, fates)) continue;
-    if (fates.rolledBack.get(startTs)?.has(key) === true) {
+    if (commitTs === undefined && isGarbage(author, key, at ?? 0n, txnStatuses)) continue;
+    if (commitTs === undefined && isRewound(author, key, at ?? 0n, txnStatuses)) continue;
+    if (txnStatuses.rolledBack.get(startTs)?.has(key) === true) {
       return `is committed on ${text(first)}, and rolled back on ${text(key)}`;
     }
     if (commitTs === undefined) return `is committed on ${text(first)}, and not on ${text(key)}`;
@@ -242,7 +248,12 @@ function judgeAuthor(author: Author, fates: Fates): string | undefined {
 }
 
 /** Whether a flashback has taken `key` back behind the commit, and its lock with it. */
-const isRewound = ({ startTs }: Author, key: Key, commitTs: bigint, { rewinds }: Fates): boolean =>
+const isRewound = (
+  { startTs }: Author,
+  key: Key,
+  commitTs: bigint,
+  { rewinds }: TxnStatuses,
+): boolean =>
   rewinds.some(
     (one) =>
       one.startTs > startTs &&
@@ -253,10 +264,10 @@ const isRewound = ({ startTs }: Author, key: Key, commitTs: bigint, { rewinds }:
   );
 
 /** Whether what the transaction did to `key` at `commitTs` may have been collected. */
-function isGarbage(author: Author, key: Key, commitTs: bigint, fates: Fates): boolean {
-  if (commitTs > fates.safePoint) return false;
-  if (author.writes.get(key)?.type !== "put" || fates.deleted.has(key)) return true;
-  return (fates.newest.get(key) ?? 0n) > commitTs;
+function isGarbage(author: Author, key: Key, commitTs: bigint, txnStatuses: TxnStatuses): boolean {
+  if (commitTs > txnStatuses.safePoint) return false;
+  if (author.writes.get(key)?.type !== "put" || txnStatuses.deleted.has(key)) return true;
+  return (txnStatuses.newest.get(key) ?? 0n) > commitTs;
 }
 
 const text = (key: Key | undefined): string => (key === undefined ? "none" : `"${escaped(key)}"`);

@@ -1,6 +1,6 @@
 /** All that is judged at the end of a run of recorded transactions, told where it is violated. */
 import type { World } from "../model.ts";
-import type { Desk, Errand, Recorded } from "../workloads/isolation/desk.ts";
+import type { WorkloadState, TransactionKind, Recorded } from "../workloads/isolation/state.ts";
 import { countOutcome } from "../workloads/history.ts";
 import { checkCommittedReads } from "./transactions/committed-reads.ts";
 import { type Anomaly, describeTransaction, type Level } from "./transactions/history.ts";
@@ -16,28 +16,39 @@ const SERIALIZABLE: Level = { isolation: "serializable", order: "real time" };
 /** Anomalies that are told; the first one mostly explains the others. */
 const TOLD = 3;
 
-export function checkRecorded(world: World, desk: Desk, versions: readonly StoredVersion[]): void {
-  const audited = auditVersions(desk.history, versions);
+export function checkRecorded(
+  world: World,
+  workloadState: WorkloadState,
+  versions: readonly StoredVersion[],
+): void {
+  const audited = auditVersions(workloadState.history, versions);
   if (!audited.ok) {
-    return violated(world, "versions", audited.problem, aboutNamed(desk.history, audited.problem));
+    return violated(
+      world,
+      "versions",
+      audited.problem,
+      aboutNamed(workloadState.history, audited.problem),
+    );
   }
   passed(world, "versions", versions.length);
   const { history } = audited;
   judge(world, "isolation by timestamps", history, checkSnapshots(history));
   judge(world, "isolation by data", history, checkIsolation(history, STRONG));
-  const looks = checkCommittedReads(history, desk.looks);
-  judge(world, "committed reads", history, looks, desk.looks);
+  const looks = checkCommittedReads(history, workloadState.looks);
+  judge(world, "committed reads", history, looks, workloadState.looks);
   const locking = only(history, "locking skew");
   judge(world, "locked reads", locking, checkIsolation(locking, SERIALIZABLE));
   const timelines = timelinesOf(history);
-  checkCounters(world, desk, timelines);
-  checkRefusals(world, desk, timelines);
+  checkCounters(world, workloadState, timelines);
+  checkRefusals(world, workloadState, timelines);
   const skews = checkIsolation(only(history, "skew"), SERIALIZABLE).length;
   for (let i = 0; i < skews; i++) countOutcome(world, "", "write skew", "ok");
 }
 
-const only = (history: readonly Recorded[], errand: Errand): readonly Recorded[] =>
-  history.filter((one) => one.errand === errand);
+const only = (
+  history: readonly Recorded[],
+  transactionKind: TransactionKind,
+): readonly Recorded[] => history.filter((one) => one.transactionKind === transactionKind);
 
 /** What has a name in a history. */
 type Named = Pick<Recorded, "name" | "client" | "begin" | "end">;
@@ -66,21 +77,25 @@ function judge(
   const all = [...told, ...more].join("\n");
   const who = namedIn(history, all).map((one) => {
     const reason = one.reason === "" ? "" : ` (${one.reason})`;
-    return `  ${one.errand}, ${one.how}${reason}: ${describeTransaction(one)}`;
+    return `  ${one.transactionKind}, ${one.how}${reason}: ${describeTransaction(one)}`;
   });
   const text = [all, "whole transactions:", ...who].join("\n");
   violated(world, check, text, aboutNamed([...history, ...others], first.text));
 }
 
 /** In the order of their commits counters go up by one. */
-function checkCounters(world: World, desk: Desk, timelines: ReadonlyMap<string, Timeline>): void {
+function checkCounters(
+  world: World,
+  workloadState: WorkloadState,
+  timelines: ReadonlyMap<string, Timeline>,
+): void {
   for (const { key, versions, elements } of timelines.values()) {
-    if (!key.startsWith(`${desk.counters.prefix}/`)) continue;
+    if (!key.startsWith(`${workloadState.counters.prefix}/`)) continue;
     let count = 0;
     for (const { isLock, from, transaction, commitTs } of versions) {
       if (isLock) continue;
       count += 1;
-      const stands = desk.counts.get(elements[from] ?? 0);
+      const stands = workloadState.counts.get(elements[from] ?? 0);
       if (stands === count) continue;
       const text = `${transaction.name} sets ${key} to ${stands} at ${commitTs}, after ${count - 1} others`;
       return violated(world, "counters", text, aboutNamed([transaction], text));
@@ -90,8 +105,12 @@ function checkCounters(world: World, desk: Desk, timelines: ReadonlyMap<string, 
 }
 
 /** An insert is refused only where the key was there at some time since the transaction began. */
-function checkRefusals(world: World, desk: Desk, timelines: ReadonlyMap<string, Timeline>): void {
-  for (const { name, key, startTs, end } of desk.refusals) {
+function checkRefusals(
+  world: World,
+  workloadState: WorkloadState,
+  timelines: ReadonlyMap<string, Timeline>,
+): void {
+  for (const { name, key, startTs, end } of workloadState.refusals) {
     const timeline = timelines.get(key);
     const before = timeline === undefined ? undefined : newestAt(timeline, startTs);
     const later = timeline?.versions.filter(
@@ -100,7 +119,7 @@ function checkRefusals(world: World, desk: Desk, timelines: ReadonlyMap<string, 
     const found = [before, ...(later ?? [])].some((one) => one !== undefined && one.from < one.to);
     if (!found) {
       const text = `${name}, begun at ${startTs}, is told that ${key} exists, which it never did`;
-      return violated(world, "inserts", text, aboutNamed(desk.history, text));
+      return violated(world, "inserts", text, aboutNamed(workloadState.history, text));
     }
     passed(world, "inserts");
   }

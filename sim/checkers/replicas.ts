@@ -14,7 +14,7 @@ import { maxTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/
 import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import { type Garbage, garbageOf, passGarbage } from "./garbage.ts";
 import { isExplained } from "./named-tables.ts";
-import { reached } from "../search/marks.ts";
+import { reached } from "../search/coverage.ts";
 import { passed, violated } from "./verdict.ts";
 
 /** One region's data at one applied index, on one store. */

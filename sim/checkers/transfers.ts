@@ -26,7 +26,7 @@ export interface Transfer {
   /** How it is committed, in words. */
   readonly how: string;
   /** `open` while nobody has been told what became of it. */
-  fate: "open" | "acknowledged" | "refused" | "unknown";
+  txnStatus: "open" | "acknowledged" | "refused" | "unknown";
   /** Of its last attempt. */
   startTs: bigint;
   /** True time at which its client was told, and the reason, where it was refused or unknown. */
@@ -71,10 +71,10 @@ interface Problem {
   readonly transfers?: readonly Transfer[];
 }
 
-const operationOf = ({ client, beginUs, fate, settledUs }: Transfer): ClientOperation => ({
+const operationOf = ({ client, beginUs, txnStatus, settledUs }: Transfer): ClientOperation => ({
   client,
   beginUs,
-  endUs: fate === "acknowledged" || fate === "refused" ? settledUs : Infinity,
+  endUs: txnStatus === "acknowledged" || txnStatus === "refused" ? settledUs : Infinity,
 });
 
 /** Notes what a client was told. What it was told does not happen must not have been seen. */
@@ -82,14 +82,14 @@ export function settleTransfer(
   world: World,
   ledger: Ledger,
   transfer: Transfer,
-  fate: Exclude<Transfer["fate"], "open">,
+  txnStatus: Exclude<Transfer["txnStatus"], "open">,
   reason: string,
 ): void {
-  transfer.fate = fate;
+  transfer.txnStatus = txnStatus;
   transfer.settledUs = world.timeUs;
   transfer.reason = reason;
-  if (fate === "acknowledged") ledger.acknowledged.push(transfer);
-  if (fate !== "refused" || transfer.shown === undefined) return;
+  if (txnStatus === "acknowledged") ledger.acknowledged.push(transfer);
+  if (txnStatus !== "refused" || transfer.shown === undefined) return;
   const { shown } = transfer;
   const text = `${describe(transfer)} was shown to ${shown.client} at timestamp ${shown.timestamp}`;
   violated(world, "whole transfers", text, { operations: [shown, operationOf(transfer)] });
@@ -111,7 +111,7 @@ function wrongEntries(ledger: Ledger, snapshot: Snapshot): Problem | undefined {
   for (const entry of entries) {
     const transfer = ledger.transfers.get(entry);
     if (transfer === undefined) return { text: `nobody wrote the entry ${entry}` };
-    if (transfer.fate === "refused") {
+    if (transfer.txnStatus === "refused") {
       return { text: `it shows ${describe(transfer)}`, transfers: [transfer] };
     }
     transfer.shown ??= snapshot;
@@ -142,10 +142,10 @@ function lastOf(ledger: Ledger, account: number, shown: ReadonlySet<string>): st
 }
 
 function describe(transfer: Transfer): string {
-  const { entry, client, from, to, amount, how, startTs, fate, settledUs, reason } = transfer;
+  const { entry, client, from, to, amount, how, startTs, txnStatus, settledUs, reason } = transfer;
   const told =
-    fate === "open"
+    txnStatus === "open"
       ? "under way"
-      : `${fate} at ${seconds(settledUs)}${reason === "" ? "" : ` (${reason})`}`;
+      : `${txnStatus} at ${seconds(settledUs)}${reason === "" ? "" : ` (${reason})`}`;
   return `${entry}: ${amount} from ${from} to ${to} by ${client}, ${how}, begun at ${startTs}, ${told}`;
 }

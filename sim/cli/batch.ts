@@ -1,7 +1,13 @@
 /** Many runs on worker processes: progress, a summary table, and a file for machines. */
 import type { Host } from "./host.ts";
 import type { Job, Summary } from "./summary.ts";
-import { coverageJson, coverageText, marksOf, noveltyText, undecidedText } from "./coverage.ts";
+import {
+  coverageJson,
+  coverageText,
+  coverageCountsOf,
+  noveltyText,
+  undecidedText,
+} from "./coverage.ts";
 import { repeat } from "./determinism.ts";
 import { type Batch, runRounds } from "./rounds.ts";
 import { progressOf } from "./progress.ts";
@@ -32,7 +38,9 @@ export async function runBatch(command: Batch, host: Host): Promise<number> {
   const ordered = inOrder(summaries, command.scenarios);
   host.write(`\n${summaryTable(ordered, command.scenarios)}\n`);
   const undecided = ordered.reduce((sum, one) => sum + one.undecided, 0);
-  host.write(coverageText(marksOf(ordered)) + undecidedText(undecided) + noveltyText(ordered));
+  host.write(
+    coverageText(coverageCountsOf(ordered)) + undecidedText(undecided) + noveltyText(ordered),
+  );
   const { repeated, differing } = await repeat(jobs, ordered, command.jobs, host);
   if (repeated > 0 && differing === 0) {
     host.write(`${repeatedText(repeated)} the same, event by event\n`);
@@ -92,7 +100,7 @@ function row(scenario: string, summaries: readonly Summary[]): (string | number)
     scenario,
     own.length,
     own.filter(({ passed }) => !passed).length,
-    own.filter(isExcused).length,
+    own.filter(hasExemption).length,
     sum((one) => one.operations),
     events,
     wall > 0 ? Math.round(events / wall) : 0,
@@ -100,7 +108,7 @@ function row(scenario: string, summaries: readonly Summary[]): (string | number)
   ];
 }
 
-const isExcused = ({ excused }: Summary): boolean => excused.length > 0;
+const hasExemption = ({ excused }: Summary): boolean => excused.length > 0;
 
 function jsonText(command: Batch, summaries: readonly Summary[], wallSeconds: number): string {
   const runs = summaries.map((one) => ({
@@ -110,17 +118,17 @@ function jsonText(command: Batch, summaries: readonly Summary[], wallSeconds: nu
     replay: replayCommand(one),
   }));
   const failed = summaries.filter(({ passed }) => !passed).length;
-  const excused = summaries.filter(isExcused).length;
+  const excused = summaries.filter(hasExemption).length;
   const { first, last, jobs } = command;
   const head = { first, last, jobs, runs: summaries.length, failed, excused, wallSeconds };
-  const marks = coverageJson(marksOf(summaries));
+  const marks = coverageJson(coverageCountsOf(summaries));
   return `${JSON.stringify({ ...head, marks, results: runs }, undefined, 1)}\n`;
 }
 
 function lastLine(summaries: readonly Summary[], differing: number, wallSeconds: number): string {
   const failed = summaries.filter(({ passed }) => !passed).length + differing;
   const wall = `wall=${wallSeconds.toFixed(1)}s`;
-  const excused = summaries.filter(isExcused).length;
+  const excused = summaries.filter(hasExemption).length;
   const told = excused > 0 ? ` excused=${excused}` : "";
   const counts = `runs=${summaries.length} failed=${failed}${told}`;
   return `${failed === 0 ? "PASS" : "FAIL"} ${counts} ${wall}\n`;

@@ -1,17 +1,23 @@
 /** What the runs of a batch have met between them. */
-import { addMarks, markNames, type MarkName, type Marks, neverReached } from "../search/marks.ts";
+import {
+  addCoverage,
+  coveragePointNames,
+  type CoveragePoint,
+  type CoverageCounts,
+  neverReached,
+} from "../search/coverage.ts";
 import type { Summary } from "./summary.ts";
 import { formatNumber } from "./table.ts";
 
-export function marksOf(summaries: readonly Summary[]): Marks {
-  const sum: Marks = new Map();
-  for (const { marks } of summaries) addMarks(sum, new Map(marks));
+export function coverageCountsOf(summaries: readonly Summary[]): CoverageCounts {
+  const sum: CoverageCounts = new Map();
+  for (const { marks } of summaries) addCoverage(sum, new Map(marks));
   return sum;
 }
 
 /** Says how many marks were reached, and names those that were not. */
-export function coverageText(marks: ReadonlyMap<MarkName, number>): string {
-  const all = markNames().length;
+export function coverageText(marks: ReadonlyMap<CoveragePoint, number>): string {
+  const all = coveragePointNames().length;
   const missing = neverReached(marks);
   const head = `${all - missing.length} of ${all} marks reached`;
   return missing.length === 0 ? `${head}\n` : `${head}; never: ${missing.join(", ")}\n`;
@@ -19,8 +25,11 @@ export function coverageText(marks: ReadonlyMap<MarkName, number>): string {
 
 /** The same for machines. */
 export const coverageJson = (
-  marks: ReadonlyMap<MarkName, number>,
-): { readonly reached: Readonly<Record<string, number>>; readonly never: readonly MarkName[] } => ({
+  marks: ReadonlyMap<CoveragePoint, number>,
+): {
+  readonly reached: Readonly<Record<string, number>>;
+  readonly never: readonly CoveragePoint[];
+} => ({
   reached: Object.fromEntries(marks),
   never: neverReached(marks),
 });

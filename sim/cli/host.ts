@@ -39,7 +39,7 @@ export interface Host {
   /** What is wrong, where the file cannot be written. */
   writeFile(path: string, content: string | Uint8Array): string | undefined;
   /** Writes a page that shows a film (`film/codec.ts`); gives its size in bytes. */
-  writePicture(path: string, title: string, film: Uint8Array): PictureWritten;
+  writePicture(path: string, title: string, timeline: Uint8Array): PictureWritten;
   /** Writes the live page as one file. */
   writeWeb(path: string): PictureWritten;
   /**

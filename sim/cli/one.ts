@@ -4,10 +4,10 @@ import { DEFAULT_OPTIONS } from "../build.ts";
 import { laidDown } from "../decisions/laid-down.ts";
 import { encodeSchedule } from "../decisions/file.ts";
 import { type Schedule, searchedBy } from "../decisions/schedule.ts";
-import { takesOf } from "../decisions/takes.ts";
-import { encodeFilm } from "../film/codec.ts";
-import { develop } from "../film/develop.ts";
-import { recorderOf } from "../film/recorder.ts";
+import { createDecisionLog } from "../decisions/decision-log.ts";
+import { encodeTimeline } from "../timeline/codec.ts";
+import { develop } from "../timeline/assemble.ts";
+import { recorderOf } from "../timeline/recorder.ts";
 import type { World } from "../model.ts";
 import { type RunResult, runSeed } from "../run.ts";
 import { byName, type Scenario } from "../scenario.ts";
@@ -17,7 +17,7 @@ import { divergenceText } from "./determinism.ts";
 import { clearLine, passingLine } from "./progress.ts";
 import {
   type Next,
-  tellExcuses,
+  describeExemptions,
   tellRepeated,
   tellStory,
   tellViolation,
@@ -36,7 +36,7 @@ export interface Source {
 }
 
 /** How a run is told. */
-export interface Telling {
+export interface OutputOptions {
   readonly scenario: string;
   readonly seed: string;
   /** Runs the seed twice and compares the traces event by event. */
@@ -48,7 +48,7 @@ export interface Telling {
   readonly save: string | undefined;
 }
 
-export interface One extends Telling {
+export interface One extends OutputOptions {
   readonly strategy: Strategy;
   readonly byReference: boolean;
 }
@@ -63,25 +63,27 @@ export function runOne(one: One, scenarios: readonly Scenario[], host: Host): Pr
 
 /** The same for what is run by a schedule. */
 export async function tellRun(
-  one: Telling,
+  one: OutputOptions,
   scenario: Scenario,
   { schedule, next, recorded }: Source,
   host: Host,
 ): Promise<number> {
   const { seed, twice, verbose } = one;
-  const takes = one.save === undefined && recorded === undefined ? undefined : takesOf();
+  const decisionLog =
+    one.save === undefined && recorded === undefined ? undefined : createDecisionLog();
   const options = { ...DEFAULT_OPTIONS, schedule, recorded: twice };
   const startMs = host.elapsedMs();
   let picture: Uint8Array | undefined;
-  const film = one.html === undefined ? undefined : recorderOf();
+  const timeline = one.html === undefined ? undefined : recorderOf();
   const inspect = (world: World): void => {
-    if (film !== undefined) picture = encodeFilm(develop(world, film, scenario.name));
+    if (timeline !== undefined) picture = encodeTimeline(develop(world, timeline, scenario.name));
   };
-  const how = { ...options, takes, film, inspect, onLine: passingLine(host) };
+  const how = { ...options, decisionLog, timeline, inspect, onLine: passingLine(host) };
   const result = await runSeed(scenario, seed, host.drain, how);
   if (host.isTerminal) clearLine(host);
   const wallSeconds = (host.elapsedMs() - startMs) / 1000;
-  const told = recorded === undefined ? result : withOperations(result, takes?.operations ?? []);
+  const told =
+    recorded === undefined ? result : withOperations(result, decisionLog?.operations ?? []);
   host.write(tellStory(scenario, told, verbose));
   if (twice) {
     const again = await runSeed(scenario, seed, host.drain, options);
@@ -93,15 +95,15 @@ export async function tellRun(
     }
     host.write("\na second run did the same, event by event\n");
   }
-  host.write(tellExcuses(result));
+  host.write(describeExemptions(result));
   host.write(tellViolation(result, next));
   const drawn = picture === undefined || writePicture(one, picture, host);
   const saved =
     one.save === undefined ||
-    takes === undefined ||
-    save(one, laidDown(takes, result.virtualUs, schedule), result, host);
-  if (recorded !== undefined && takes !== undefined) {
-    host.write(tellRepeated(recorded, result, schedule, takes));
+    decisionLog === undefined ||
+    save(one, laidDown(decisionLog, result.virtualUs, schedule), result, host);
+  if (recorded !== undefined && decisionLog !== undefined) {
+    host.write(tellRepeated(recorded, result, schedule, decisionLog));
   }
   host.write(verdictLine(result, wallSeconds));
   return result.violation === undefined && drawn && saved ? 0 : 1;
@@ -109,11 +111,11 @@ export async function tellRun(
 
 /** Writes the picture and says so; false where that failed. */
 function writePicture(
-  { html = "", scenario, seed }: Telling,
-  film: Uint8Array,
+  { html = "", scenario, seed }: OutputOptions,
+  timeline: Uint8Array,
   host: Host,
 ): boolean {
-  const written = host.writePicture(html, `${scenario}, seed ${seed}`, film);
+  const written = host.writePicture(html, `${scenario}, seed ${seed}`, timeline);
   if (written.ok) host.write(`\npicture: ${html}, ${formatNumber(written.bytes)} bytes\n`);
   else host.writeError(`sim: cannot write ${html}: ${written.problem}\n`);
   return written.ok;
@@ -121,7 +123,7 @@ function writePicture(
 
 /** Writes the schedule of the run and says so; false where that failed. */
 function save(
-  { save: path = "" }: Telling,
+  { save: path = "" }: OutputOptions,
   schedule: Schedule,
   run: RunResult,
   host: Host,

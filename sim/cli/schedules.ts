@@ -2,14 +2,14 @@
 import { decodeSchedule, type ScheduleFile } from "../decisions/file.ts";
 import { wordsOfKind } from "../decisions/laid-down.ts";
 import { searchedBy } from "../decisions/schedule.ts";
-import { wordsOfFate, wordsOfOperation, wordsOfSetting } from "../decisions/words.ts";
+import { wordsOfDelivery, wordsOfOperation, wordsOfSetting } from "../decisions/words.ts";
 import { wordsOf } from "../faults/words.ts";
 import { byName, type Scenario } from "../scenario.ts";
 import { sizeOf } from "../shrink/shrink.ts";
 import { type Strategy, strategyText } from "../search/strategy.ts";
 import { seconds } from "../trace/trace.ts";
 import type { Host } from "./host.ts";
-import { type Telling, tellRun } from "./one.ts";
+import { type OutputOptions, tellRun } from "./one.ts";
 
 /** The run that a command is about: a schedule's, where there is a file, or else a seed's. */
 export interface Subject {
@@ -20,7 +20,7 @@ export interface Subject {
   readonly byReference: boolean;
 }
 
-export interface Replay extends Pick<Telling, "verbose" | "html"> {
+export interface Replay extends Pick<OutputOptions, "verbose" | "html"> {
   readonly file: string;
 }
 
@@ -92,15 +92,17 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
   const {
     drawn,
     settings = {},
-    strikes,
+    strikes: faultEvents,
     operations,
-    fates,
+    fates: deliveries,
     safetyUs,
     strategy,
     byReference,
   } = schedule;
   const timed = [
-    ...strikes.map(({ atUs, lastsUs, strike }) => [atUs, wordsOf(strike, lastsUs)] as const),
+    ...faultEvents.map(
+      ({ atUs, lastsUs, strike: faultEvent }) => [atUs, wordsOf(faultEvent, lastsUs)] as const,
+    ),
     ...operations.map((one) => [one.atUs, wordsOfOperation(one)] as const),
   ].sort(([a], [b]) => a - b);
   const lines = [
@@ -110,7 +112,7 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
     `${sizeOf(schedule)} decisions:`,
     ...Object.entries(settings).map(([name, one]) => `            ${wordsOfSetting(name, one)}`),
     ...timed.map(([atUs, what]) => `${seconds(atUs).padStart(10)}  ${what}`),
-    ...fates.map((fate) => `            ${wordsOfFate(fate)}`),
+    ...deliveries.map((delivery) => `            ${wordsOfDelivery(delivery)}`),
     ...drawn.map((name) => {
       const words = wordsOfKind(name);
       return `            drawn by the seed: ${name}${words === undefined ? "" : ` (${words})`}`;

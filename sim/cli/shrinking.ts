@@ -4,7 +4,7 @@ import type { Violation } from "../checkers/verdict.ts";
 import { encodeSchedule, type ScheduleFile } from "../decisions/file.ts";
 import { kindsOf, laidDown, spelledOut, wordsOfKind } from "../decisions/laid-down.ts";
 import type { Schedule } from "../decisions/schedule.ts";
-import { type Takes, takesOf } from "../decisions/takes.ts";
+import { type DecisionLog, createDecisionLog } from "../decisions/decision-log.ts";
 import { type RunResult, runSeed } from "../run.ts";
 import { byName, type Scenario } from "../scenario.ts";
 import { shrink, sizeOf } from "../shrink/shrink.ts";
@@ -58,9 +58,9 @@ export async function runShrink(
   const { best, trials } = await search(failed, command, host, (schedule) => {
     write(schedule, violation);
   });
-  const takes = takesOf();
-  const { violation: last = violation } = await run(failed, host, best, takes);
-  const schedule = spelledOut(best, takes);
+  const decisionLog = createDecisionLog();
+  const { violation: last = violation } = await run(failed, host, best, decisionLog);
+  const schedule = spelledOut(best, decisionLog);
   write(schedule, last);
   host.write(`\n${tellSchedule(fileOf(failed, schedule, last))}\n`);
   const wall = ((host.elapsedMs() - startMs) / 1000).toFixed(1);
@@ -86,8 +86,8 @@ async function runFirst(
   if (given === undefined) return undefined;
   const { seed, schedule: whole } = given;
   const scenario = byName(scenarios, given.scenario);
-  const takes = takesOf();
-  const { violation } = await run({ scenario, seed }, host, whole, takes);
+  const decisionLog = createDecisionLog();
+  const { violation } = await run({ scenario, seed }, host, whole, decisionLog);
   const name = `${scenario.name}, seed ${seed}`;
   if (violation === undefined) {
     host.writeError(`sim: ${name}, does not fail: there is nothing to shrink\n`);
@@ -96,8 +96,8 @@ async function runFirst(
   host.write(`${name}: ${violation.check}: ${violation.text.split("\n")[0]}\n`);
   const laid =
     command.file === undefined
-      ? laidDown(takes, violation.timeUs, whole)
-      : spelledOut(whole, takes);
+      ? laidDown(decisionLog, violation.timeUs, whole)
+      : spelledOut(whole, decisionLog);
   return { scenario, seed, violation, whole, laid };
 }
 
@@ -105,8 +105,9 @@ const run = (
   { scenario, seed }: Pick<Failed, "scenario" | "seed">,
   { drain }: Host,
   schedule: Schedule,
-  takes: Takes,
-): Promise<RunResult> => runSeed(scenario, seed, drain, { ...DEFAULT_OPTIONS, schedule, takes });
+  decisionLog: DecisionLog,
+): Promise<RunResult> =>
+  runSeed(scenario, seed, drain, { ...DEFAULT_OPTIONS, schedule, decisionLog });
 
 const fileOf = (
   { scenario, seed }: Failed,
@@ -135,10 +136,13 @@ async function search(
   host.campaigns.onInterrupt(() => trials.stop());
   const isEarly = violation.timeUs < scenario.safetyMs * 1000;
   if (isEarly) trials.untilUs = violation.timeUs + PATIENCE_US;
-  const take = async (schedule: Schedule, wanted: (lane: string) => boolean): Promise<Takes> => {
-    const takes = takesOf(wanted);
-    await run(failed, host, schedule, takes);
-    return takes;
+  const take = async (
+    schedule: Schedule,
+    wanted: (lane: string) => boolean,
+  ): Promise<DecisionLog> => {
+    const decisionLog = createDecisionLog(wanted);
+    await run(failed, host, schedule, decisionLog);
+    return decisionLog;
   };
   const start = await startingPoint(trials, failed);
   const best = await shrink({ trials, take, onStep: bar.step }, start);

@@ -3,7 +3,7 @@
  * verdict.
  */
 import type { PlannedOperation, Schedule } from "../decisions/schedule.ts";
-import type { Takes } from "../decisions/takes.ts";
+import type { DecisionLog } from "../decisions/decision-log.ts";
 import { wordsOfOperation } from "../decisions/words.ts";
 import type { RunResult } from "../run.ts";
 import type { Scenario } from "../scenario.ts";
@@ -78,8 +78,8 @@ function tellChecks(result: RunResult): string {
 }
 
 /** What could not converge, and the proof that it could not. */
-export const tellExcuses = ({ excuses }: RunResult): string =>
-  excuses.map((excuse) => `\nexcused: ${excuse}\n`).join("");
+export const describeExemptions = ({ exemptions }: RunResult): string =>
+  exemptions.map((exemption) => `\nexcused: ${exemption}\n`).join("");
 
 /** What went wrong and what to type next, or nothing. */
 export function tellViolation({ violation }: Pick<RunResult, "violation">, next: Next): string {
@@ -98,21 +98,21 @@ export function tellViolation({ violation }: Pick<RunResult, "violation">, next:
 export function tellRepeated(
   recorded: Failure,
   { violation, virtualUs }: RunResult,
-  { strikes, operations }: Schedule,
-  takes: Takes,
+  { strikes: faultEvents, operations }: Schedule,
+  decisionLog: DecisionLog,
 ): string {
   const told = (check: string | undefined): string => `${check || "nothing"} is violated`;
   const again = violation !== undefined && signatureOf(violation) === signatureOf(recorded);
   const now = again ? "the same" : told(violation?.check);
-  const struck = strikes.filter(({ name, atUs }) =>
-    takes.strikes.some((one) => one.name === name && one.atUs === atUs),
+  const struck = faultEvents.filter(({ name, atUs }) =>
+    decisionLog.strikes.some((one) => one.name === name && one.atUs === atUs),
   );
   const done = operations.filter(({ client, number }) =>
-    takes.operations.some(
+    decisionLog.operations.some(
       (one) => one.client === client && one.number === number && one.atUs <= virtualUs,
     ),
   );
-  const happened = `${struck.length + done.length} of ${strikes.length + operations.length}`;
+  const happened = `${struck.length + done.length} of ${faultEvents.length + operations.length}`;
   return (
     `\nrecorded: ${told(recorded.check)}; now: ${now}; ` +
     `${happened} faults and operations have happened\n`
@@ -123,7 +123,7 @@ export function tellRepeated(
 export function verdictLine(result: RunResult, wallSeconds: number): string {
   const verdict = result.violation === undefined ? "PASS" : "FAIL";
   const virtual = (result.virtualUs / 1_000_000).toFixed(1);
-  const excused = result.excuses.length > 0 ? ` excused=${result.excuses.length}` : "";
+  const excused = result.exemptions.length > 0 ? ` excused=${result.exemptions.length}` : "";
   return (
     `${verdict}${excused} seed=${result.seed} trace=${result.trace} events=${result.events} ` +
     `virtual=${virtual}s wall=${wallSeconds.toFixed(2)}s\n`

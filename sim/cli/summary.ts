@@ -5,7 +5,7 @@ import { type Tally, tallyOf } from "../campaign/tally.ts";
 import { type Schedule, WHOLE } from "../decisions/schedule.ts";
 import type { RunResult } from "../run.ts";
 import { RANDOM, strategyText } from "../search/strategy.ts";
-import type { MarkName } from "../search/marks.ts";
+import type { CoveragePoint } from "../search/coverage.ts";
 import type { Recording } from "../trace/trace.ts";
 
 /** The check that fails where a run has ended its process, or has no end. */
@@ -65,7 +65,7 @@ export interface Summary extends RunName {
   /** Key histories whose linearizability could not be decided. */
   readonly undecided: number;
   /** By situation, how often it was met (`search/marks.ts`). */
-  readonly marks: readonly (readonly [MarkName, number])[];
+  readonly marks: readonly (readonly [CoveragePoint, number])[];
   /** The first violated check, and what is wrong in words; empty where all passed. */
   readonly check: string;
   readonly text: string;
@@ -85,7 +85,7 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
     operations,
     virtualSeconds: result.virtualUs / 1_000_000,
     wallSeconds,
-    excused: result.excuses,
+    excused: result.exemptions,
     undecided: result.undecided,
     marks: [...result.marks],
     ...(job.novelty === true ? { novelty: [...result.novelty] } : {}),

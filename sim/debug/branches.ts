@@ -3,16 +3,16 @@
  * with something changed means the same seed again up to that event, then the change, then another
  * timeline: clients are asynchronous functions, whose progress nobody can copy.
  */
-import { type Deed, describeDeed, type Operation } from "../live/deed.ts";
+import { type UserAction, describeUserAction, type Operation } from "../live/user-action.ts";
 import { perform } from "../live/perform.ts";
 import { narrate } from "../trace/trace.ts";
-import { type Chronicle, takeStock } from "./chronicle.ts";
+import { type EventLog, takeStock } from "./event-log.ts";
 import { isAtEnd, type Session } from "./session.ts";
 
 /** What was done to a run, and after how many events. */
 export interface Change {
   readonly event: number;
-  readonly deed: Exclude<Deed, Operation>;
+  readonly deed: Exclude<UserAction, Operation>;
 }
 
 export interface Branch {
@@ -44,7 +44,7 @@ export type Turnout = "made" | "diverged" | "over" | "pointless" | "interrupted"
 /**
  * Begins a timeline that is the current one up to where one looks, with `deed` done to it there.
  */
-export async function branchOff(debug: Debugger, deed: Change["deed"]): Promise<Turnout> {
+export async function branchOff(debug: Debugger, userAction: Change["deed"]): Promise<Turnout> {
   const { session: before, changes: earlier } = branchOf(debug);
   const { at } = before;
   if (isAtEnd(before)) return "over";
@@ -55,22 +55,22 @@ export async function branchOff(debug: Debugger, deed: Change["deed"]): Promise<
     carryOut(session, change.deed);
   }
   if (!(await session.reach(at))) return "interrupted";
-  if (!carryOut(session, deed)) return "pointless";
+  if (!carryOut(session, userAction)) return "pointless";
   session.at = at;
-  debug.branches.push({ session, changes: [...changes, { event: at, deed }] });
+  debug.branches.push({ session, changes: [...changes, { event: at, deed: userAction }] });
   debug.current = debug.branches.length - 1;
-  return hashAt(session.chronicle, at) === hashAt(before.chronicle, at) ? "made" : "diverged";
+  return hashAt(session.eventLog, at) === hashAt(before.eventLog, at) ? "made" : "diverged";
 }
 
 /** False where that changes nothing. */
-function carryOut({ world, chronicle }: Session, deed: Change["deed"]): boolean {
-  if (!perform(world, deed)) return false;
-  narrate(world.trace, world.timeUs, "fault", describeDeed(deed));
-  takeStock(chronicle, world);
+function carryOut({ world, eventLog }: Session, userAction: Change["deed"]): boolean {
+  if (!perform(world, userAction)) return false;
+  narrate(world.trace, world.timeUs, "fault", describeUserAction(userAction));
+  takeStock(eventLog, world);
   return true;
 }
 
-const hashAt = ({ lows, highs }: Chronicle, event: number): string =>
+const hashAt = ({ lows, highs }: EventLog, event: number): string =>
   `${highs[event - 1]} ${lows[event - 1]}`;
 
 /** A line for each timeline; the current one is marked. */
@@ -78,7 +78,9 @@ export const tellBranches = ({ branches, current }: Debugger): string =>
   branches
     .map(({ changes, session }, i) => {
       const mark = i === current ? "*" : " ";
-      const what = changes.map(({ event, deed }) => `#${event} ${describeDeed(deed)}`).join("; ");
+      const what = changes
+        .map(({ event, deed: userAction }) => `#${event} ${describeUserAction(userAction)}`)
+        .join("; ");
       return `${mark} ${i + 1}  at #${session.at}  ${what === "" ? "the run as it is" : what}\n`;
     })
     .join("");

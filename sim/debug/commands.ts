@@ -1,10 +1,10 @@
 /** The commands of a debugger: a line in, text out. */
 import { unreachable } from "../../engine/base/assert.ts";
 import { seconds, formatLine } from "../trace/trace.ts";
-import { describeDeed } from "../live/deed.ts";
+import { describeUserAction } from "../live/user-action.ts";
 import { wordsOfEvent } from "../trace/label.ts";
 import { branchOf, branchOff, type Debugger, tellBranches } from "./branches.ts";
-import { timeAt } from "./chronicle.ts";
+import { timeAt } from "./event-log.ts";
 import { diff, node, nodes } from "./nodes.ts";
 import { ORDERS, readOrder } from "./orders.ts";
 import { pendingAt } from "./pending.ts";
@@ -49,9 +49,9 @@ const SHORT: Readonly<Record<string, string>> = {
 };
 
 export function promptOf(debug: Debugger): string {
-  const { at, chronicle } = branchOf(debug).session;
+  const { at, eventLog } = branchOf(debug).session;
   const timeline = debug.branches.length === 1 ? "" : ` (${debug.current + 1})`;
-  return `${seconds(timeAt(chronicle, at))} #${at}${timeline}> `;
+  return `${seconds(timeAt(eventLog, at))} #${at}${timeline}> `;
 }
 
 /** The command that begins like a word that is none, as a guess. */
@@ -116,8 +116,8 @@ export async function answer(
  * calls are left out and counted: most of them come to calls that were answered long ago.
  */
 function pending(session: Session, text: string, columns: number): string {
-  const { chronicle, world, at } = session;
-  const all = pendingAt(chronicle, world, at);
+  const { eventLog, world, at } = session;
+  const all = pendingAt(eventLog, world, at);
   const told = text === "" ? all.filter(({ event }) => event.type !== "deadline") : all;
   const lines = told
     .map(({ timeUs, event }) => `${seconds(timeUs)} ${wordsOfEvent(world, event)}`)
@@ -133,21 +133,21 @@ async function change(debug: Debugger, words: string): Promise<string> {
   const { servers, clients } = branchOf(debug).session.world;
   const namesOf = (nodes: readonly { readonly name: string }[]): string[] =>
     nodes.map(({ name }) => name);
-  const deed = readOrder(words, namesOf(servers), namesOf(clients));
-  if (typeof deed === "string") return `do: ${deed}\n${ORDERS}`;
-  const turnout = await branchOff(debug, deed);
+  const userAction = readOrder(words, namesOf(servers), namesOf(clients));
+  if (typeof userAction === "string") return `do: ${userAction}\n${ORDERS}`;
+  const turnout = await branchOff(debug, userAction);
   switch (turnout) {
     case "over":
       return 'do: the run is over here; go back first, as in "back 1s"\n';
     case "pointless":
-      return `do: nothing to change here: ${describeDeed(deed)}\n`;
+      return `do: nothing to change here: ${describeUserAction(userAction)}\n`;
     case "interrupted":
       return "interrupted: nothing is changed\n";
     case "made":
     case "diverged": {
       const isSame = turnout === "made";
       const warning = isSame ? "" : "the run has not repeated itself: it is not deterministic\n";
-      return `${warning}timeline ${debug.branches.length}: ${describeDeed(deed)}\n`;
+      return `${warning}timeline ${debug.branches.length}: ${describeUserAction(userAction)}\n`;
     }
     default:
       return unreachable(turnout);
@@ -162,8 +162,8 @@ function turnTo(debug: Debugger, number: number | undefined): string {
   return where(branchOf(debug).session);
 }
 
-function log({ world, chronicle, at }: Session, count: number): string {
-  const untilUs = chronicle.timesUs[at - 1] ?? 0;
+function log({ world, eventLog, at }: Session, count: number): string {
+  const untilUs = eventLog.timesUs[at - 1] ?? 0;
   const lines = world.trace.lines.filter(({ timeUs }) => timeUs <= untilUs);
   return lines
     .slice(Math.max(0, lines.length - count))

@@ -4,9 +4,9 @@ import { leaseValid } from "../../engine/raft/query.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import { type Clock, readClock, wallErrorUs } from "../clock/clock.ts";
 import { type DiskModel, HEALTHY_DISK } from "../disk/model.ts";
-import { rateText } from "../live/deed.ts";
+import { rateText } from "../live/user-action.ts";
 import { epochText, membersText, rangeText } from "../trace/region-text.ts";
-import type { Moment } from "./chronicle.ts";
+import type { Moment } from "./event-log.ts";
 
 /** By name, in order. */
 export type Fields = ReadonlyMap<string, string>;

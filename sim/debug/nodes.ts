@@ -2,7 +2,7 @@
 import type { Machine } from "../model.ts";
 import { callWords } from "../trace/label.ts";
 import { seconds } from "../trace/trace.ts";
-import { type Moment, momentAt, timeAt } from "./chronicle.ts";
+import { type Moment, momentAt, timeAt } from "./event-log.ts";
 import { type Look, lookAt, monotonicAt } from "./look.ts";
 import { openCallsOf } from "./pending.ts";
 import type { Session } from "./session.ts";
@@ -23,14 +23,14 @@ export const nodes = (session: Session): string =>
 
 /** A server, a part of its state, or a client: as the words name it. */
 export function node(session: Session, words: string, columns: number): string {
-  const { chronicle, at, world } = session;
+  const { eventLog, at, world } = session;
   const [machine, path] = serverIn(session, words);
   if (machine === undefined) {
     const client = world.clients.find(({ name }) => name === words);
     return client === undefined ? noNode(session, words) : waits(session, client.node, columns);
   }
   if (path === "") {
-    const nowMs = monotonicAt(momentOf(session, machine), timeAt(chronicle, at));
+    const nowMs = monotonicAt(momentOf(session, machine), timeAt(eventLog, at));
     const title = `${machine.name}, at ${nowMs} ms of its monotonic clock`;
     return linesText([title], columns) + tableOf(lookOf(session, machine), columns);
   }
@@ -46,8 +46,8 @@ export function node(session: Session, words: string, columns: number): string {
 }
 
 /** What a client, or whoever asks, waits for. */
-function waits({ chronicle, world, at }: Session, client: number, columns: number): string {
-  const calls = openCallsOf(chronicle, world, at, client);
+function waits({ eventLog, world, at }: Session, client: number, columns: number): string {
+  const calls = openCallsOf(eventLog, world, at, client);
   if (calls.length === 0) return "waits for no answer\n";
   const lines = calls.map(({ untilUs, call }) => {
     const asked = Object.entries(call.request.request).filter(([name]) => name !== "context");
@@ -62,13 +62,13 @@ function waits({ chronicle, world, at }: Session, client: number, columns: numbe
  * in all servers, in one, or in a part of its state.
  */
 export function diff(session: Session, words: string, columns: number): string {
-  const { chronicle, at, world } = session;
+  const { eventLog, at, world } = session;
   const [first = "", second = ""] = words.split(" ");
-  const from = eventCalled(chronicle, first);
-  const to = eventCalled(chronicle, second);
-  const known = chronicle.events.length;
+  const from = eventCalled(eventLog, first);
+  const to = eventCalled(eventLog, second);
+  const known = eventLog.events.length;
   if (from === undefined || from > known || (to ?? 0) > known) {
-    return `diff: events from 0 to ${known}, or times to ${seconds(timeAt(chronicle, known))}\n`;
+    return `diff: events from 0 to ${known}, or times to ${seconds(timeAt(eventLog, known))}\n`;
   }
   const name = words.slice(first.length + (to === undefined ? 0 : second.length + 1)).trim();
   const [machine, path] = serverIn(session, name);
@@ -118,11 +118,11 @@ function partOf(
   return { value: undefined, problem };
 }
 
-const momentOf = ({ chronicle, at }: Session, { node: number }: Machine, event = at): Moment =>
-  momentAt(chronicle, number, event) as Moment;
+const momentOf = ({ eventLog, at }: Session, { node: number }: Machine, event = at): Moment =>
+  momentAt(eventLog, number, event) as Moment;
 
 const lookOf = (session: Session, machine: Machine, event = session.at): Look =>
-  lookAt(momentOf(session, machine, event), timeAt(session.chronicle, event));
+  lookAt(momentOf(session, machine, event), timeAt(session.eventLog, event));
 
 /** The server whose name the words begin with, and what else they say. */
 function serverIn({ world }: Session, words: string): readonly [Machine | undefined, string] {

@@ -1,6 +1,6 @@
 /** Reads what is to be done to a run: `crash store 1`, `cut store 1 > store 2`. */
-import type { Deed, Operation } from "../live/deed.ts";
-import { readDeed } from "../live/read-deed.ts";
+import type { UserAction, Operation } from "../live/user-action.ts";
+import { readUserAction } from "../live/read-user-action.ts";
 
 export const ORDERS = `crash|power|start NAME     a process ends, loses power, starts
 pause|resume NAME          it stands still, goes on
@@ -18,21 +18,21 @@ export function readOrder(
   words: string,
   servers: readonly string[],
   clients: readonly string[],
-): Exclude<Deed, Operation> | string {
+): Exclude<UserAction, Operation> | string {
   const [verb = "", ...rest] = words.trim().split(/\s+/);
   const value = valueOf(verb, rest.join(" "));
   if (value === undefined) return `unknown order "${verb}"`;
-  const deed = readDeed(value);
-  if (typeof deed === "string") return deed;
-  if ("machine" in deed && !servers.includes(deed.machine)) {
-    return `no server "${deed.machine}": ${servers.join(", ")}`;
+  const userAction = readUserAction(value);
+  if (typeof userAction === "string") return userAction;
+  if ("machine" in userAction && !servers.includes(userAction.machine)) {
+    return `no server "${userAction.machine}": ${servers.join(", ")}`;
   }
-  const [from, to] = ("links" in deed ? deed.links[0] : undefined) ?? [];
+  const [from, to] = ("links" in userAction ? userAction.links[0] : undefined) ?? [];
   if (from !== undefined && from === to) return `${from} has no link to itself`;
   const nodes = [...servers, ...clients];
   const unknown = [from, to].find((name) => name !== undefined && !nodes.includes(name));
   if (unknown !== undefined) return `no node "${unknown}": ${nodes.join(", ")}`;
-  return deed as Exclude<Deed, Operation>;
+  return userAction as Exclude<UserAction, Operation>;
 }
 
 function valueOf(verb: string, rest: string): unknown {

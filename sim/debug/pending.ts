@@ -1,6 +1,6 @@
 /** What is on its way at a moment: scheduled by then, and not taken yet. */
 import type { Call, World, WorldEvent } from "../model.ts";
-import type { Chronicle } from "./chronicle.ts";
+import type { EventLog } from "./event-log.ts";
 
 export interface Pending {
   readonly timeUs: number;
@@ -9,18 +9,18 @@ export interface Pending {
 }
 
 /** In the order in which it comes, after so many events. */
-export function pendingAt(chronicle: Chronicle, world: World, at: number): readonly Pending[] {
-  const below = chronicle.scheduled[at] as number;
+export function pendingAt(eventLog: EventLog, world: World, at: number): readonly Pending[] {
+  const below = eventLog.scheduled[at] as number;
   const pending: Pending[] = [];
   const add = (timeUs: number, sequence: number, event: WorldEvent): void => {
     if (sequence < below) pending.push({ timeUs, sequence, event });
   };
   // What has been taken since, and what the run as far as it has gone still waits for.
-  for (let i = at; i < chronicle.events.length; i++) {
+  for (let i = at; i < eventLog.events.length; i++) {
     add(
-      chronicle.timesUs[i] as number,
-      chronicle.sequences[i] as number,
-      chronicle.events[i] as WorldEvent,
+      eventLog.timesUs[i] as number,
+      eventLog.sequences[i] as number,
+      eventLog.events[i] as WorldEvent,
     );
   }
   const { times, sequences, events } = world.queue;
@@ -36,15 +36,15 @@ export interface OpenCall {
 
 /** What `node` waited for after so many events. */
 export function openCallsOf(
-  chronicle: Chronicle,
+  eventLog: EventLog,
   world: World,
   at: number,
   node: number,
 ): readonly OpenCall[] {
-  const pending = pendingAt(chronicle, world, at);
+  const pending = pendingAt(eventLog, world, at);
   const answered = new Set<Call>();
   for (let i = 0; i < at; i++) {
-    const event = chronicle.events[i] as WorldEvent;
+    const event = eventLog.events[i] as WorldEvent;
     if (event.type === "answer" && event.call.from === node) answered.add(event.call);
   }
   // An answer for who stands still comes again.

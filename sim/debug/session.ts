@@ -5,11 +5,11 @@ import type { Drain, World } from "../model.ts";
 import { type RunResult, runSeed } from "../run.ts";
 import type { Scenario } from "../scenario.ts";
 import type { Line } from "../trace/trace.ts";
-import { type Chronicle, chronicleOf, takeStock } from "./chronicle.ts";
+import { type EventLog, eventLogOf, takeStock } from "./event-log.ts";
 
 /** Mutable. */
 export interface Session {
-  readonly chronicle: Chronicle;
+  readonly eventLog: EventLog;
   /** As far as it has run; what it holds is of that moment, not of `at`. */
   readonly world: World;
   /** After how many events one looks at it. */
@@ -21,8 +21,8 @@ export interface Session {
 }
 
 /** Whether one looks at the end of the run, from where nothing goes on. */
-export const isAtEnd = ({ at, chronicle, result }: Session): boolean =>
-  result !== undefined && at === chronicle.events.length;
+export const isAtEnd = ({ at, eventLog, result }: Session): boolean =>
+  result !== undefined && at === eventLog.events.length;
 
 export interface SessionOptions {
   readonly schedule?: Schedule;
@@ -45,7 +45,7 @@ export async function sessionOf(
   let arrive: () => void = () => undefined;
   let release: () => void = () => undefined;
   let world: World | undefined;
-  const chronicle = chronicleOf(
+  const eventLog = eventLogOf(
     (held) =>
       new Promise((resolve) => {
         world = held;
@@ -54,19 +54,19 @@ export async function sessionOf(
       }),
   );
   const arrived = new Promise<void>((resolve) => (arrive = resolve));
-  const options = { ...DEFAULT_OPTIONS, chronicle, schedule, onLine };
+  const options = { ...DEFAULT_OPTIONS, eventLog, schedule, onLine };
   const run = runSeed(scenario, seed, drain, options);
   await Promise.race([arrived, run]);
   if (world === undefined) throw new Error("a run has events");
-  takeStock(chronicle, world);
-  const session: Session = { chronicle, world, at: 0, result: undefined, reach };
+  takeStock(eventLog, world);
+  const session: Session = { eventLog, world, at: 0, result: undefined, reach };
   const over = run.then((result) => void (session.result = result));
   return session;
 
   async function reach(event: number): Promise<boolean> {
-    const { events } = chronicle;
+    const { events } = eventLog;
     while (session.result === undefined && events.length < event && !isInterrupted()) {
-      chronicle.holdAt = Math.min(event, events.length + PIECE);
+      eventLog.holdAt = Math.min(event, events.length + PIECE);
       const held = new Promise<void>((resolve) => (arrive = resolve));
       release();
       await Promise.race([held, over]);

@@ -1,7 +1,7 @@
 /** Going through a run: by events, by virtual time, and to what somebody looks for. */
 import { wordsOfEvent } from "../trace/label.ts";
 import { seconds } from "../trace/trace.ts";
-import { type Chronicle, eventsUntil, timeAt } from "./chronicle.ts";
+import { type EventLog, eventsUntil, timeAt } from "./event-log.ts";
 import { isAtEnd, type Session } from "./session.ts";
 
 /** Events that are run before somebody looks whether it is enough. */
@@ -20,17 +20,17 @@ export const readCount = (text: string): number | undefined =>
   /^\d{1,9}$/.test(text) ? Number(text) : undefined;
 
 /** The event that `5000` or `2.5s` names; Infinity for a time to which the run has not come. */
-export function eventCalled(chronicle: Chronicle, text: string): number | undefined {
+export function eventCalled(eventLog: EventLog, text: string): number | undefined {
   const timeUs = readSpan(text);
   if (timeUs === undefined) return readCount(text);
-  const isKnown = timeUs <= timeAt(chronicle, chronicle.events.length);
-  return isKnown ? eventsUntil(chronicle, timeUs) : Infinity;
+  const isKnown = timeUs <= timeAt(eventLog, eventLog.events.length);
+  return isKnown ? eventsUntil(eventLog, timeUs) : Infinity;
 }
 
 /** To an event, or to the end of the run where there are fewer. */
 export async function go(session: Session, event: number): Promise<string> {
   const isThere = await session.reach(event);
-  session.at = Math.min(Math.max(event, 0), session.chronicle.events.length);
+  session.at = Math.min(Math.max(event, 0), session.eventLog.events.length);
   return `${isThere ? "" : "interrupted\n"}${where(session)}`;
 }
 
@@ -45,28 +45,28 @@ export async function goTo(session: Session, to: string): Promise<string> {
 
 /** So many events or so much time forwards, or backwards where `by` is -1; without `far`, one. */
 export async function stride(session: Session, far: string, by: 1 | -1): Promise<string> {
-  const { at, chronicle } = session;
+  const { at, eventLog } = session;
   const count = far === "" ? 1 : readCount(far);
   if (count !== undefined) return go(session, at + by * count);
   const us = readSpan(far);
   if (us === undefined) return `neither a number of events nor a time like 250ms: ${far}\n`;
-  const event = await eventAt(session, timeAt(chronicle, at) + by * us);
+  const event = await eventAt(session, timeAt(eventLog, at) + by * us);
   // Where nothing happens for so long, a step leads to what happens next.
   return go(session, by === 1 ? Math.max(event, at + 1) : event);
 }
 
 /** How many events are over at a virtual time: runs until then. */
 async function eventAt(session: Session, timeUs: number): Promise<number> {
-  const { events } = session.chronicle;
-  while (session.result === undefined && timeAt(session.chronicle, events.length) <= timeUs) {
+  const { events } = session.eventLog;
+  while (session.result === undefined && timeAt(session.eventLog, events.length) <= timeUs) {
     if (!(await session.reach(events.length + PIECE))) break;
   }
-  return eventsUntil(session.chronicle, timeUs);
+  return eventsUntil(session.eventLog, timeUs);
 }
 
 /** To the next event whose words contain `text`, or to the last one before. */
 export async function seek(session: Session, text: string, by: 1 | -1): Promise<string> {
-  const { events } = session.chronicle;
+  const { events } = session.eventLog;
   for (let at = session.at + by; at > 0; at += by) {
     if (at > events.length && !(await session.reach(events.length + PIECE))) {
       return `interrupted: no event with "${text}" up to #${events.length}\n`;
@@ -84,19 +84,19 @@ export async function toViolation(session: Session): Promise<string> {
 }
 
 /** The event that led to the violation; the last one where there is none. */
-function violatedAfter({ chronicle, result }: Session): number {
+function violatedAfter({ eventLog, result }: Session): number {
   const { timeUs = Infinity, happenedUs = Infinity } = result?.violation ?? {};
-  const last = eventsUntil(chronicle, happenedUs);
+  const last = eventsUntil(eventLog, happenedUs);
   if (timeUs === happenedUs) return last;
   // What was judged later is a wrong answer: one of the events of that instant.
-  const answer = chronicle.events.findLastIndex((one, i) => i < last && one.type === "answer") + 1;
-  return timeAt(chronicle, answer) === happenedUs ? answer : last;
+  const answer = eventLog.events.findLastIndex((one, i) => i < last && one.type === "answer") + 1;
+  return timeAt(eventLog, answer) === happenedUs ? answer : last;
 }
 
 /** The moment and its event, and what ends there. */
 export function where(session: Session): string {
-  const { at, chronicle } = session;
-  return `${seconds(timeAt(chronicle, at))} #${at} ${describe(session, at)}\n${verdict(session)}`;
+  const { at, eventLog } = session;
+  return `${seconds(timeAt(eventLog, at))} #${at} ${describe(session, at)}\n${verdict(session)}`;
 }
 
 function verdict(session: Session): string {
@@ -109,7 +109,7 @@ function verdict(session: Session): string {
   return isAtEnd(session) ? "the run ends here\n" : "";
 }
 
-function describe({ chronicle, world }: Session, at: number): string {
-  const event = chronicle.events[at - 1];
+function describe({ eventLog, world }: Session, at: number): string {
+  const event = eventLog.events[at - 1];
   return event === undefined ? "the beginning" : wordsOfEvent(world, event);
 }

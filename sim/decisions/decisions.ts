@@ -10,7 +10,7 @@
 import { MEDIAN, type Random, randomOf } from "../random.ts";
 import { textHash } from "../trace/hash.ts";
 import { type DrawnNames, drawnNames, type Schedule, WHOLE } from "./schedule.ts";
-import type { Takes } from "./takes.ts";
+import type { DecisionLog } from "./decision-log.ts";
 
 export interface Decisions {
   /** The scenario's name and the seed; another one after a turn (`search/turns.ts`). */
@@ -18,21 +18,21 @@ export interface Decisions {
   readonly schedule: Schedule;
   readonly drawn: DrawnNames;
   /** Writes down what is decided; undefined where nobody wants to know. */
-  readonly takes: Takes | undefined;
+  readonly decisionLog: DecisionLog | undefined;
 }
 
 export const decisionsOf = (
   seed: string,
   schedule: Schedule = WHOLE,
-  takes?: Takes,
-): Decisions => ({ seed, schedule, drawn: drawnNames(schedule.drawn), takes });
+  decisionLog?: DecisionLog,
+): Decisions => ({ seed, schedule, drawn: drawnNames(schedule.drawn), decisionLog });
 
 /** Whether this decision is left to the seed. */
 export const isDrawn = (decisions: Decisions, name: string): boolean => decisions.drawn.has(name);
 
 /** The generator of one decision, from its beginning. */
 export function drawsOf(decisions: Decisions, name: string): Random {
-  decisions.takes?.series.add(name);
+  decisions.decisionLog?.series.add(name);
   return isDrawn(decisions, name) ? seededDraws(decisions, name) : MEDIAN;
 }
 

@@ -4,10 +4,10 @@
  * left out.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import type { Strike } from "../faults/strike.ts";
+import type { FaultEvent } from "../faults/fault-event.ts";
 import { isStrategy } from "../search/strategy.ts";
 import type { Choice } from "./choices.ts";
-import type { PlannedFate, PlannedOperation, PlannedStrike, Schedule } from "./schedule.ts";
+import type { PlannedDelivery, PlannedOperation, PlannedFaultEvent, Schedule } from "./schedule.ts";
 
 export const SCHEDULE_VERSION = 1;
 
@@ -50,12 +50,12 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
   const problem = problemOf(value);
   if (problem !== undefined) return { ok: false, reason: problem };
   const { scenario, seed, check, text, schedule } = value as unknown as ScheduleFile;
-  const strikes = schedule.strikes.flatMap((planned) => {
-    const strike = knownStrike({ ...planned.strike });
-    return strike === undefined ? [] : [{ ...planned, strike }];
+  const faultEvents = schedule.strikes.flatMap((planned) => {
+    const faultEvent = knownFaultEvent({ ...planned.strike });
+    return faultEvent === undefined ? [] : [{ ...planned, strike: faultEvent }];
   });
-  const file = { scenario, seed, check, text, schedule: { ...schedule, strikes } };
-  return { ok: true, file, leftOut: schedule.strikes.length - strikes.length };
+  const file = { scenario, seed, check, text, schedule: { ...schedule, strikes: faultEvents } };
+  return { ok: true, file, leftOut: schedule.strikes.length - faultEvents.length };
 }
 
 function problemOf(value: Readonly<Record<string, unknown>>): string | undefined {
@@ -64,12 +64,21 @@ function problemOf(value: Readonly<Record<string, unknown>>): string | undefined
   }
   const { schedule } = value;
   if (!isRecord(schedule)) return "it has no decisions";
-  const { drawn, settings, strikes, operations, fates, safetyUs, strategy, byReference } = schedule;
+  const {
+    drawn,
+    settings,
+    strikes: faultEvents,
+    operations,
+    fates: deliveries,
+    safetyUs,
+    strategy,
+    byReference,
+  } = schedule;
   if (!isListOf(drawn, (name) => typeof name === "string")) return "its drawn names are no list";
   if (settings !== undefined && !isRecordOf(settings, isSetting)) return "its settings are none";
-  if (!isListOf(strikes, isPlannedStrike)) return "one of its strikes is none";
+  if (!isListOf(faultEvents, isPlannedFaultEvent)) return "one of its strikes is none";
   if (!isListOf(operations, isOperation)) return "one of its operations is none";
-  if (!isListOf(fates, isFate)) return "one of its messages is none";
+  if (!isListOf(deliveries, isDelivery)) return "one of its messages is none";
   if (safetyUs !== undefined && !isTime(safetyUs)) return "its end of the faults is no time";
   if (strategy !== undefined && !isStrategy(strategy)) return "its strategy is none";
   if (byReference !== undefined && byReference !== true) return "its by-reference is no flag";
@@ -81,7 +90,7 @@ type Field = "text" | "number" | "flag" | "list" | "any";
 const DAMAGE = { machine: "text", file: "text", offset: "number", bit: "number" } as const;
 
 /** What the strikes of each type are made of. */
-const STRIKES: Readonly<Record<Strike["type"], Readonly<Record<string, Field>>>> = {
+const FAULT_EVENTS: Readonly<Record<FaultEvent["type"], Readonly<Record<string, Field>>>> = {
   cut: { shape: "text", nodes: "list", links: "list" },
   clog: { nodes: "list", links: "list" },
   hold: { messageType: "text", millionths: "number", delay: "any", maxCopies: "number" },
@@ -123,7 +132,7 @@ const STRIKES: Readonly<Record<Strike["type"], Readonly<Record<string, Field>>>>
   log_rot: DAMAGE,
 };
 
-const isPlannedStrike = (value: unknown): value is PlannedStrike =>
+const isPlannedFaultEvent = (value: unknown): value is PlannedFaultEvent =>
   isRecord(value) &&
   typeof value["name"] === "string" &&
   isTime(value["atUs"]) &&
@@ -131,14 +140,17 @@ const isPlannedStrike = (value: unknown): value is PlannedStrike =>
   isRecord(value["strike"]);
 
 /** What a strike means to this version, if anything: flags that are new are not set. */
-function knownStrike(strike: Readonly<Record<string, unknown>>): Strike | undefined {
-  const type = String(strike["type"]);
-  if (!Object.hasOwn(STRIKES, type)) return undefined;
-  const fields = Object.entries(STRIKES[type as Strike["type"]]);
+function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEvent | undefined {
+  const type = String(faultEvent["type"]);
+  if (!Object.hasOwn(FAULT_EVENTS, type)) return undefined;
+  const fields = Object.entries(FAULT_EVENTS[type as FaultEvent["type"]]);
   const unset = fields.filter(([, kind]) => kind === "flag").map(([field]) => [field, false]);
-  const whole = { ...(Object.fromEntries(unset) as Readonly<Record<string, unknown>>), ...strike };
+  const whole = {
+    ...(Object.fromEntries(unset) as Readonly<Record<string, unknown>>),
+    ...faultEvent,
+  };
   return fields.every(([field, kind]) => isOfKind(whole[field], kind))
-    ? (whole as unknown as Strike)
+    ? (whole as unknown as FaultEvent)
     : undefined;
 }
 
@@ -171,7 +183,7 @@ const isChoice = (value: unknown): value is Choice =>
 /** A network is believed to be one. */
 const isSetting = (value: unknown): boolean => isChoice(value) || isRecord(value);
 
-const isFate = (value: unknown): value is PlannedFate =>
+const isDelivery = (value: unknown): value is PlannedDelivery =>
   isRecord(value) &&
   typeof value["lane"] === "string" &&
   isTime(value["number"]) &&

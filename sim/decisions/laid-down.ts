@@ -1,7 +1,7 @@
 /** Turns what was decided in a run into a schedule that says it outright. */
 import type { Strategy } from "../search/strategy.ts";
 import { type Schedule, WHOLE } from "./schedule.ts";
-import type { Takes } from "./takes.ts";
+import type { DecisionLog } from "./decision-log.ts";
 
 /** What is left to the seed of a run that is laid down, and what it decides in words. */
 const WORDS: ReadonlyMap<string, string> = new Map([
@@ -25,13 +25,13 @@ export const wordsOfKind = (name: string): string | undefined => WORDS.get(name)
 
 /** The same run, whose settings, strikes and operations no longer depend on the seed. */
 export const laidDown = (
-  { settings, strikes, operations }: Takes,
+  { settings, strikes: faultEvents, operations }: DecisionLog,
   beforeUs: number = Infinity,
   { strategy, byReference }: Pick<Schedule, "strategy" | "byReference"> = WHOLE,
 ): Schedule => ({
   drawn: kindsOf(strategy),
   settings,
-  strikes: strikes.filter(({ atUs }) => atUs <= beforeUs),
+  strikes: faultEvents.filter(({ atUs }) => atUs <= beforeUs),
   operations: operations.filter(({ atUs }) => atUs <= beforeUs),
   fates: [],
   ...(strategy === undefined ? {} : { strategy }),
@@ -42,7 +42,7 @@ export const laidDown = (
  * The same schedule, which says outright what its settings are and what its operations do, as they
  * did when it was run.
  */
-export function spelledOut(schedule: Schedule, { settings, operations }: Takes): Schedule {
+export function spelledOut(schedule: Schedule, { settings, operations }: DecisionLog): Schedule {
   const done = new Map(operations.map((one) => [`${one.client}/${one.number}`, one]));
   return {
     ...schedule,

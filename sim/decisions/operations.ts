@@ -25,7 +25,7 @@ export function nextOperation(
   thinkUs: number,
 ): Operation | undefined {
   const { decisions, timeUs } = world;
-  const { takes } = decisions;
+  const { decisionLog } = decisions;
   const drawn = isDrawn(decisions, `operation/${client}`);
   const planned = drawn ? undefined : plannedFrom(decisions, client, number);
   if (!drawn && planned === undefined) return undefined;
@@ -37,7 +37,7 @@ export function nextOperation(
   const made = {};
   const choosing = { said: planned?.choices ?? {}, made };
   const atUs = timeUs + waitUs;
-  takes?.operations.push({ client, number: taken, atUs, choices: made, outcomes: [] });
+  decisionLog?.operations.push({ client, number: taken, atUs, choices: made, outcomes: [] });
   return {
     number: taken,
     waitUs,
@@ -47,8 +47,13 @@ export function nextOperation(
 }
 
 /** Notes how a part of what `client` is doing has ended. */
-export function noteOutcome({ takes }: Decisions, client: string, kind: string, end: string): void {
-  const operation = takes?.operations.findLast((one) => one.client === client);
+export function noteOutcome(
+  { decisionLog }: Decisions,
+  client: string,
+  kind: string,
+  end: string,
+): void {
+  const operation = decisionLog?.operations.findLast((one) => one.client === client);
   if (operation === undefined) return;
   operation.choices["kind"] ??= kind;
   if (!operation.outcomes.includes(end)) operation.outcomes.push(end);

@@ -2,7 +2,7 @@
  * What a run is made of, apart from its scenario and seed: which decisions are left to the seed,
  * and which are laid down. Plain data, kept in files (`file.ts`).
  */
-import type { Strike } from "../faults/strike.ts";
+import type { FaultEvent } from "../faults/fault-event.ts";
 import type { NetworkProfile } from "../network/network.ts";
 import type { Strategy } from "../search/strategy.ts";
 import type { Choice, Choices } from "./choices.ts";
@@ -15,11 +15,11 @@ export interface Schedule {
   readonly drawn: readonly string[];
   /** Settings of the cluster, by name (`knobs.ts`), and `network`: how links behave. */
   readonly settings?: Readonly<Record<string, Setting>> | undefined;
-  readonly strikes: readonly PlannedStrike[];
+  readonly strikes: readonly PlannedFaultEvent[];
   /** What clients do whose operations are not drawn: these, and nothing else. */
   readonly operations: readonly PlannedOperation[];
   /** What becomes of single messages, drawn or not. */
-  readonly fates: readonly PlannedFate[];
+  readonly fates: readonly PlannedDelivery[];
   /** When faults and clients end, where that is earlier than the scenario says. */
   readonly safetyUs?: number | undefined;
   /** How it is searched, where not at random. */
@@ -34,11 +34,11 @@ export interface Schedule {
 export type Setting = Choice | NetworkProfile;
 
 /** A strike and when it falls. Times in virtual microseconds. */
-export interface PlannedStrike {
+export interface PlannedFaultEvent {
   readonly name: string;
   readonly atUs: number;
   readonly lastsUs: number;
-  readonly strike: Strike;
+  readonly strike: FaultEvent;
 }
 
 /** The operation of a client with this number, begun then or when the one before it has ended. */
@@ -53,7 +53,7 @@ export interface PlannedOperation {
 }
 
 /** How long the copies of a message are on the way, and whether the link's order counts. */
-export interface PlannedFate {
+export interface PlannedDelivery {
   /** Its lane (`net/FROM>TO/TYPE`) and its number in it. */
   readonly lane: string;
   readonly number: number;

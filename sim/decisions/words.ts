@@ -2,7 +2,7 @@
 import { describeLatency } from "../network/latency.ts";
 import { seconds } from "../trace/trace.ts";
 import { isKey } from "./choices.ts";
-import type { PlannedFate, PlannedOperation, Setting } from "./schedule.ts";
+import type { PlannedDelivery, PlannedOperation, Setting } from "./schedule.ts";
 
 /** Who does what to which keys, how, and what came of it. */
 export function wordsOfOperation(operation: PlannedOperation): string {
@@ -19,7 +19,7 @@ export function wordsOfOperation(operation: PlannedOperation): string {
   return `${client} does its operation ${number}${told}${end}`;
 }
 
-export function wordsOfFate({ lane, number, held, delays }: PlannedFate): string {
+export function wordsOfDelivery({ lane, number, held, delays }: PlannedDelivery): string {
   const [, link = "", type = ""] = /^net\/([^/]*)\/(.*)$/.exec(lane) ?? [];
   const late = delays.map((us) => `${us / 1000} ms`).join(" and ");
   const what = delays.length === 0 ? "is lost" : `comes after ${late}${held ? ", held back" : ""}`;

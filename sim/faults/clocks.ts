@@ -1,20 +1,24 @@
 /** Faults of clocks: a wrong rate, steps of the wall clock, a wall clock that stands still. */
 import type { World } from "../model.ts";
 import type { Random } from "../random.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { freezeWall, setDrift, stepWall, thawWall } from "../clock/clock.ts";
 import { MAX_DRIFT } from "../knobs.ts";
 import { between, chance, pick } from "../random.ts";
 import { clocksOf } from "./targets.ts";
 
-export type ClockStrike =
+export type ClockFaultEvent =
   | { readonly type: "clock_drift"; readonly machine: string; readonly millionths: number }
   | { readonly type: "clock_step"; readonly machine: string; readonly us: number }
   /** It then runs on from where it stood, or from where it would be. */
   | { readonly type: "clock_freeze"; readonly machine: string; readonly caughtUp: boolean };
 
-export function drawClock(world: World, type: ClockStrike["type"], random: Random): ClockStrike {
+export function drawClock(
+  world: World,
+  type: ClockFaultEvent["type"],
+  random: Random,
+): ClockFaultEvent {
   const machine = pick(random, clocksOf(world)).name;
   switch (type) {
     case "clock_drift":
@@ -31,20 +35,20 @@ export function drawClock(world: World, type: ClockStrike["type"], random: Rando
   }
 }
 
-export function disturbClock(world: World, strike: ClockStrike): Struck | undefined {
-  const clock = clocksOf(world).find(({ name }) => name === strike.machine)?.clock;
+export function disturbClock(world: World, faultEvent: ClockFaultEvent): InjectedFault | undefined {
+  const clock = clocksOf(world).find(({ name }) => name === faultEvent.machine)?.clock;
   if (clock === undefined) return undefined;
-  switch (strike.type) {
+  switch (faultEvent.type) {
     case "clock_drift":
-      setDrift(clock, world.timeUs, strike.millionths);
+      setDrift(clock, world.timeUs, faultEvent.millionths);
       return { end: undefined };
     case "clock_step":
-      stepWall(clock, strike.us);
+      stepWall(clock, faultEvent.us);
       return { end: undefined };
     case "clock_freeze":
       freezeWall(clock, world.timeUs);
-      return { end: () => thawWall(clock, world.timeUs, strike.caughtUp) };
+      return { end: () => thawWall(clock, world.timeUs, faultEvent.caughtUp) };
     default:
-      return unreachable(strike);
+      return unreachable(faultEvent);
   }
 }

@@ -8,7 +8,7 @@ import type { DiskModel } from "../disk/model.ts";
 import type { Machine, World } from "../model.ts";
 import type { Random } from "../random.ts";
 import type { Fault } from "../scenario.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { HEALTHY_DISK } from "../disk/model.ts";
 import { between, chance, pick } from "../random.ts";
@@ -19,7 +19,7 @@ type DiskFault = Extract<
   { type: "slow_disk" | "sticking_disk" | "failing_disk" | "full_disk" }
 >;
 
-export type DiskStrike = { readonly machine: string } & (
+export type DiskFaultEvent = { readonly machine: string } & (
   | { readonly type: "slow_disk"; readonly times: number }
   | { readonly type: "sticking_disk"; readonly stuckUs: number; readonly percent: number }
   /** The next sync fails, and no other. */
@@ -30,7 +30,11 @@ export type DiskStrike = { readonly machine: string } & (
   | { readonly type: "full_disk"; readonly roomBytes: number }
 );
 
-export function drawDisk(world: World, fault: DiskFault, random: Random): DiskStrike | undefined {
+export function drawDisk(
+  world: World,
+  fault: DiskFault,
+  random: Random,
+): DiskFaultEvent | undefined {
   const machine = (fault.of === "one" ? world.stores[0] : pick(random, world.servers))?.name;
   if (machine === undefined) return undefined;
   switch (fault.type) {
@@ -55,33 +59,33 @@ export function drawDisk(world: World, fault: DiskFault, random: Random): DiskSt
   }
 }
 
-export function disturbDisk(world: World, strike: DiskStrike): Struck | undefined {
-  const machine = machineCalled(world, strike.machine);
+export function disturbDisk(world: World, faultEvent: DiskFaultEvent): InjectedFault | undefined {
+  const machine = machineCalled(world, faultEvent.machine);
   if (machine === undefined) return undefined;
   const { disk } = machine;
-  switch (strike.type) {
+  switch (faultEvent.type) {
     case "slow_disk":
-      return afflict(machine, { slowdown: strike.times });
+      return afflict(machine, { slowdown: faultEvent.times });
     case "sticking_disk":
-      return afflict(machine, { sticking: strike.percent / 100, stuckUs: strike.stuckUs });
+      return afflict(machine, { sticking: faultEvent.percent / 100, stuckUs: faultEvent.stuckUs });
     case "failing_sync":
       disk.failSyncs(1);
       return { end: undefined };
     case "failing_disk": {
-      const { percent } = strike;
+      const { percent } = faultEvent;
       return afflict(machine, { syncFailure: percent / 100, writeFailure: percent / 1000 });
     }
     case "refusing_disk":
-      return afflict(machine, { spaceFailure: strike.percent / 100 });
+      return afflict(machine, { spaceFailure: faultEvent.percent / 100 });
     case "full_disk":
-      return afflict(machine, { capacityBytes: disk.usedBytes + strike.roomBytes });
+      return afflict(machine, { capacityBytes: disk.usedBytes + faultEvent.roomBytes });
     default:
-      return unreachable(strike);
+      return unreachable(faultEvent);
   }
 }
 
 /** The disk is like this until the fault ends. Other faults of the same disk stay as they are. */
-function afflict({ disk }: Machine, change: Partial<DiskModel>): Struck {
+function afflict({ disk }: Machine, change: Partial<DiskModel>): InjectedFault {
   disk.become({ ...disk.model, ...change });
   const end = (): void => {
     const healthy = Object.entries(HEALTHY_DISK).filter(([property]) => property in change);

@@ -6,7 +6,7 @@ import { drawCut, type Shape } from "../network/topology.ts";
 import { below, between, pick, type Random, sample, shuffled } from "../random.ts";
 import type { Among } from "../scenario.ts";
 import { later } from "./later.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { linksCalled, type NamedLink, namedLinks, nodesOf } from "./targets.ts";
 
 /** The links are cut for `cutUs`, whole for `wholeUs`, and so on. */
@@ -37,19 +37,23 @@ export function drawFlapping(world: World, among: Among, random: Random): Flappi
   const { links, nodes: order } = drawCut(pick(random, SHAPES), nodes, random);
   const { electionMs, heartbeatMs } = world.knobs;
   // From less than a heartbeat, which hides most of it, to more than an election, which is one cut.
-  const rhythms = [heartbeatMs / 2, heartbeatMs, electionMs / 2, electionMs].map((ms) => ms * 1000);
+  const pacings = [heartbeatMs / 2, heartbeatMs, electionMs / 2, electionMs].map((ms) => ms * 1000);
   return {
     type: "flap",
     nodes: order.map((node) => nameOf(world, node)),
     links: namedLinks(world, links),
-    cutUs: Math.round(pick(random, rhythms)),
-    wholeUs: Math.round(pick(random, rhythms)),
+    cutUs: Math.round(pick(random, pacings)),
+    wholeUs: Math.round(pick(random, pacings)),
   };
 }
 
-export function flap(world: World, strike: Flapping, lastsUs: number): Struck | undefined {
-  const { cutUs, wholeUs } = strike;
-  const links = linksCalled(world, strike.links);
+export function flap(
+  world: World,
+  faultEvent: Flapping,
+  lastsUs: number,
+): InjectedFault | undefined {
+  const { cutUs, wholeUs } = faultEvent;
+  const links = linksCalled(world, faultEvent.links);
   if (links.length === 0 || cutUs < 1 || wholeUs < 1) return undefined;
   const endUs = world.timeUs + lastsUs;
   const open = (): void => {
@@ -89,7 +93,7 @@ export function drawSwizzle(
   };
 }
 
-export function swizzle(world: World, { nodes, links }: Swizzle): Struck {
+export function swizzle(world: World, { nodes, links }: Swizzle): InjectedFault {
   const { timeUs } = world;
   for (const { name, fromUs, untilUs } of nodes) {
     const own = linksCalled(

@@ -8,12 +8,12 @@ import type { World } from "../model.ts";
 import type { Hold } from "../network/hold.ts";
 import type { Random } from "../random.ts";
 import type { Fault } from "../scenario.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { chance, pick } from "../random.ts";
 import { machineCalled } from "./targets.ts";
 
 /** Only messages from one server are held, where `sender` names one. */
-export type HoldStrike = Omit<Hold, "from" | "to"> & {
+export type HoldFaultEvent = Omit<Hold, "from" | "to"> & {
   readonly type: "hold";
   readonly sender?: string;
 };
@@ -80,7 +80,7 @@ const BEYOND_LOCKS = [
 export function drawTransactionalHold(
   { kinds = TRANSACTIONAL }: Extract<Fault, { type: "hold_transactions" }>,
   random: Random,
-): HoldStrike {
+): HoldFaultEvent {
   return {
     type: "hold",
     messageType: pick(random, kinds),
@@ -103,7 +103,7 @@ export function drawHold(
   world: World,
   { types = TYPES }: Extract<Fault, { type: "hold" }>,
   random: Random,
-): HoldStrike {
+): HoldFaultEvent {
   const messageType = pick(random, types);
   const oneSender = messageType !== RAW_CALLS && chance(random, 500_000);
   return {
@@ -117,8 +117,8 @@ export function drawHold(
   };
 }
 
-export function hold(world: World, strike: HoldStrike): Struck | undefined {
-  const { sender, messageType, millionths, delay, maxCopies, repeatsCalls } = strike;
+export function hold(world: World, faultEvent: HoldFaultEvent): InjectedFault | undefined {
+  const { sender, messageType, millionths, delay, maxCopies, repeatsCalls } = faultEvent;
   const from = sender === undefined ? undefined : machineCalled(world, sender)?.node;
   if (sender !== undefined && from === undefined) return undefined;
   const { network } = world;

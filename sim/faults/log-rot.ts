@@ -17,7 +17,7 @@ import { readClock } from "../clock/clock.ts";
 import { crash, loseDisk, startLater } from "../machines/process.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { below, pick, type Random } from "../random.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { storeCalled } from "./targets.ts";
 import { wipeable } from "./wipes.ts";
 
@@ -43,15 +43,19 @@ export function drawLogRot(world: World, random: Random): LogRot | undefined {
 }
 
 /** The store is back, empty, after `lastsUs`. */
-export function rotLog(world: World, strike: LogRot, lastsUs: number): Struck | undefined {
-  const machine = storeCalled(world, strike.machine);
+export function rotLog(
+  world: World,
+  faultEvent: LogRot,
+  lastsUs: number,
+): InjectedFault | undefined {
+  const machine = storeCalled(world, faultEvent.machine);
   if (machine === undefined || !wipeable(world, false).includes(machine)) return undefined;
-  if (!isPlace(machine, strike)) return undefined;
+  if (!isPlace(machine, faultEvent)) return undefined;
   crash(world, machine, "process");
   // What was under way in the crash may have taken the file away, or be in it and not synced.
-  if (isPlace(machine, strike) && machine.disk.synced(strike.file)) {
-    machine.disk.flip(strike.file, strike.offset, 1 << strike.bit);
-    checkRefusal(world, machine, strike);
+  if (isPlace(machine, faultEvent) && machine.disk.synced(faultEvent.file)) {
+    machine.disk.flip(faultEvent.file, faultEvent.offset, 1 << faultEvent.bit);
+    checkRefusal(world, machine, faultEvent);
   }
   loseDisk(world, machine, "its log was damaged");
   startLater(world, machine, lastsUs);

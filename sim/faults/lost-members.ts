@@ -14,7 +14,7 @@ import type { PlacementMachine, World } from "../model.ts";
 import { between, pick, type Random } from "../random.ts";
 import { later } from "./later.ts";
 import { leaderOf, order } from "./orders.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 
 export interface MemberWipe {
   readonly type: "wipe_member";
@@ -34,8 +34,12 @@ export function drawMemberWipe(world: World, random: Random): MemberWipe | undef
 }
 
 /** It is back, empty, after `lastsUs`. */
-export function wipeMember(world: World, strike: MemberWipe, lastsUs: number): Struck | undefined {
-  const machine = wipeable(world).find(({ name }) => name === strike.machine);
+export function wipeMember(
+  world: World,
+  faultEvent: MemberWipe,
+  lastsUs: number,
+): InjectedFault | undefined {
+  const machine = wipeable(world).find(({ name }) => name === faultEvent.machine);
   if (machine === undefined) return undefined;
   crash(world, machine, "power");
   machine.disk.erase();
@@ -46,7 +50,7 @@ export function wipeMember(world: World, strike: MemberWipe, lastsUs: number): S
   const tell = (): void => {
     if (!isReplaced(world, machine)) later(world, AGAIN_US, "operator", tell);
   };
-  later(world, strike.toldUs, "operator", tell);
+  later(world, faultEvent.toldUs, "operator", tell);
   return { end: undefined };
 }
 

@@ -8,10 +8,10 @@ import type { World } from "../model.ts";
 import type { Random } from "../random.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
 import { below, between, chance, pickWeighted } from "../random.ts";
-import { lieInWait } from "./ambush.ts";
-import { lieInWaitForHeirs } from "./detention.ts";
+import { lieInWait } from "./triggered.ts";
+import { watchTransferees } from "./transfer-stall.ts";
 import { later } from "./later.ts";
-import { deal, drawStrike } from "./strike.ts";
+import { deal, drawFaultEvent } from "./fault-event.ts";
 
 /** How much more often than its scenario says a fault of this seed strikes, in quarters. */
 const HASTE: readonly (readonly [weight: number, quarters: number])[] = [
@@ -26,13 +26,15 @@ const HASTE: readonly (readonly [weight: number, quarters: number])[] = [
  * leaves the safety phase.
  */
 export function unleash(world: World, scenario: Scenario): readonly string[] {
-  const { strikes } = world.decisions.schedule;
-  const chosen: string[] = [...new Set(strikes.map(({ strike }) => strike.type))];
+  const { strikes: faultEvents } = world.decisions.schedule;
+  const chosen: string[] = [
+    ...new Set(faultEvents.map(({ strike: faultEvent }) => faultEvent.type)),
+  ];
   const seen = new Map<string, number>();
-  for (const { name, atUs, lastsUs, strike } of strikes) {
+  for (const { name, atUs, lastsUs, strike: faultEvent } of faultEvents) {
     // A program's setup may have taken longer than when the strike was noted.
     const waitUs = Math.max(0, atUs - world.timeUs);
-    later(world, waitUs, strike.type, () => deal(world, name, strike, lastsUs));
+    later(world, waitUs, faultEvent.type, () => deal(world, name, faultEvent, lastsUs));
   }
   for (const fault of scenario.faults) {
     const nth = (seen.get(fault.type) ?? 0) + 1;
@@ -42,7 +44,7 @@ export function unleash(world: World, scenario: Scenario): readonly string[] {
     if (!isDrawn(world.decisions, name) || !chance(random, fault.chance)) continue;
     chosen.push(fault.type);
     if (fault.type === "ambush") lieInWait(world, fault, name);
-    else if (fault.type === "detain") lieInWaitForHeirs(world, fault, name);
+    else if (fault.type === "detain") watchTransferees(world, fault, name);
     else plan(world, fault, name, fault.steady === true ? 4 : pickWeighted(random, HASTE), 1);
   }
   return [...chosen, ...world.sites.keys()];
@@ -57,8 +59,8 @@ function plan(world: World, fault: TimedFault, name: string, quarters: number, n
   const waitUs = isFirst ? usualUs >> below(random, 12) : Math.floor((usualUs * 4) / quarters);
   later(world, Math.max(1000, waitUs), fault.type, () => {
     const lastsUs = drawUs(fault.lasts, random);
-    const strike = drawStrike(world, fault, lastsUs, random);
-    if (strike !== undefined) deal(world, decision, strike, lastsUs);
+    const faultEvent = drawFaultEvent(world, fault, lastsUs, random);
+    if (faultEvent !== undefined) deal(world, decision, faultEvent, lastsUs);
     plan(world, fault, name, quarters, nth + 1);
   });
 }

@@ -8,8 +8,8 @@ import type { AdminOrder } from "../../engine/placement/types.ts";
 import { PeerRole, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import type { PlacementMachine, World } from "../model.ts";
 import type { Random } from "../random.ts";
-import { isMostlyWell } from "./atlas.ts";
-import type { Struck } from "./strike.ts";
+import { isMostlyWell } from "./damage-budget.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { replicasOf } from "../checkers/look.ts";
 import { givePlacement } from "../machines/inbox.ts";
 import { chance, pick } from "../random.ts";
@@ -40,18 +40,18 @@ export function drawTransfer(world: World, random: Random): Order | undefined {
 
 export function transfer(
   world: World,
-  strike: Extract<Order, { type: "transfer_placement" | "transfer_region" }>,
-): Struck | undefined {
+  faultEvent: Extract<Order, { type: "transfer_placement" | "transfer_region" }>,
+): InjectedFault | undefined {
   const leader = leaderOf(world);
   if (leader === undefined) return undefined;
-  if (strike.type === "transfer_placement") {
-    const to = world.members.find(({ name }) => name === strike.member);
+  if (faultEvent.type === "transfer_placement") {
+    const to = world.members.find(({ name }) => name === faultEvent.member);
     if (to === undefined) return undefined;
     order(world, leader, { type: "transfer_leadership", to: to.id });
     return { end: undefined };
   }
-  const { region } = strike;
-  const store = storeCalled(world, strike.store);
+  const { region } = faultEvent;
+  const store = storeCalled(world, faultEvent.store);
   if (store === undefined) return undefined;
   order(world, leader, { type: "transfer_region_leader", region, store: store.id });
   return { end: undefined };
@@ -91,7 +91,7 @@ export function drawRearrangement(world: World, random: Random): Order | undefin
 export function rearrange(
   world: World,
   { region, voters, learners }: Extract<Order, { type: "rearrange_region" }>,
-): Struck | undefined {
+): InjectedFault | undefined {
   const leader = leaderOf(world);
   const ids = (names: readonly string[]): number[] =>
     names.flatMap((name) => storeCalled(world, name)?.id ?? []).filter((id) => id !== 0);
@@ -110,10 +110,10 @@ export const drawDrain = (world: World, random: Random): Order => ({
 
 export function drain(
   world: World,
-  strike: Extract<Order, { type: "drain_store" }>,
-): Struck | undefined {
+  faultEvent: Extract<Order, { type: "drain_store" }>,
+): InjectedFault | undefined {
   const leader = leaderOf(world);
-  const store = storeCalled(world, strike.store);
+  const store = storeCalled(world, faultEvent.store);
   if (leader === undefined || store === undefined || store.id === 0) return undefined;
   order(world, leader, { type: "set_store_state", store: store.id, state: "offline" });
   const end = (): void => refill(world, store.id);

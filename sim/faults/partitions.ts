@@ -5,10 +5,10 @@ import { clog, cut, mend } from "../network/network.ts";
 import { drawCut, drawLinks, type Shape } from "../network/topology.ts";
 import { below, between, pick, type Random, sample } from "../random.ts";
 import type { Among, Fault } from "../scenario.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { linksCalled, type NamedLink, namedLinks, nodesOf } from "./targets.ts";
 
-export interface CutStrike {
+export interface CutFaultEvent {
   readonly type: "cut";
   readonly shape: Shape | "links";
   /** In the order that gives the shape its meaning. */
@@ -17,7 +17,7 @@ export interface CutStrike {
 }
 
 /** Links from some nodes stall one after another; each is freed at a time of its own. */
-export interface ClogStrike {
+export interface ClogFaultEvent {
   readonly type: "clog";
   readonly nodes: readonly { readonly name: string; readonly us: number }[];
   readonly links: readonly NamedLink[];
@@ -27,7 +27,7 @@ export function drawPartition(
   world: World,
   fault: Extract<Fault, { type: "partition" | "links" }>,
   random: Random,
-): CutStrike | undefined {
+): CutFaultEvent | undefined {
   const nodes = nodesOf(world, fault.among);
   if (nodes.length < 2) return undefined;
   if (fault.type === "links") {
@@ -39,7 +39,7 @@ export function drawPartition(
   return { type: "cut", shape, nodes: names, links: namedLinks(world, links) };
 }
 
-export function cutLinks(world: World, { links: named }: CutStrike): Struck | undefined {
+export function cutLinks(world: World, { links: named }: CutFaultEvent): InjectedFault | undefined {
   const links = linksCalled(world, named);
   if (links.length === 0) return undefined;
   cut(world.network, links);
@@ -51,7 +51,7 @@ export function drawClog(
   among: Among,
   lastsUs: number,
   random: Random,
-): ClogStrike | undefined {
+): ClogFaultEvent | undefined {
   const nodes = nodesOf(world, among);
   if (nodes.length < 2) return undefined;
   const chosen = sample(random, nodes, 1 + below(random, nodes.length - 1));
@@ -68,7 +68,7 @@ export function drawClog(
   };
 }
 
-export function clogLinks(world: World, { nodes, links }: ClogStrike): Struck {
+export function clogLinks(world: World, { nodes, links }: ClogFaultEvent): InjectedFault {
   for (const { name, us } of nodes) {
     const own = linksCalled(
       world,

@@ -1,14 +1,14 @@
 /** Faults of processes: crashes, losses of power, standstills. */
-import { excuseHearts } from "../checkers/heartbeats.ts";
+import { exemptHeartbeats } from "../checkers/heartbeats.ts";
 import { isAlive } from "../machines/inbox.ts";
 import { crash, pause, resume, startLater } from "../machines/process.ts";
 import type { World } from "../model.ts";
 import { between, chance, pick, type Random } from "../random.ts";
 import type { Among, Fault } from "../scenario.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { clientCalled, isGone, machineCalled, machinesOf } from "./targets.ts";
 
-export type ProcessStrike = Crash | Blackout | Pause | PausedClient | CrashedClient;
+export type ProcessFaultEvent = Crash | Blackout | Pause | PausedClient | CrashedClient;
 
 interface Crash {
   readonly type: "crash";
@@ -54,7 +54,7 @@ export function crashOne(
   world: World,
   { machine: name, power }: Crash,
   lastsUs: number,
-): Struck | undefined {
+): InjectedFault | undefined {
   const machine = machineCalled(world, name);
   if (machine === undefined || !isAlive(machine)) return undefined;
   crash(world, machine, power ? "power" : "process");
@@ -70,7 +70,7 @@ export const drawBlackout = (world: World, lastsUs: number, random: Random): Bla
   })),
 });
 
-export function blackOut(world: World, { starts }: Blackout): Struck {
+export function blackOut(world: World, { starts }: Blackout): InjectedFault {
   for (const { machine: name, afterUs } of starts) {
     const machine = machineCalled(world, name);
     if (machine === undefined) continue;
@@ -86,8 +86,8 @@ export function drawPause(world: World, of: Among, random: Random): Pause | unde
   return { type: "pause", machine: pick(random, candidates).name };
 }
 
-export function pauseOne(world: World, strike: Pause): Struck | undefined {
-  const machine = machineCalled(world, strike.machine);
+export function pauseOne(world: World, faultEvent: Pause): InjectedFault | undefined {
+  const machine = machineCalled(world, faultEvent.machine);
   if (machine?.status !== "up") return undefined;
   pause(machine);
   const { incarnation } = machine;
@@ -107,12 +107,12 @@ export function pauseClient(
   world: World,
   { client: name }: PausedClient,
   lastsUs: number,
-): Struck | undefined {
+): InjectedFault | undefined {
   const client = clientCalled(world, name);
   if (client === undefined || isGone(world, client)) return undefined;
   const until = world.timeUs + lastsUs;
   world.still.set(client, Math.max(until, world.still.get(client) ?? 0));
-  excuseHearts(world, client, until);
+  exemptHeartbeats(world, client, until);
   return { end: undefined };
 }
 
@@ -127,7 +127,7 @@ export function crashClient(
   world: World,
   { client: name }: CrashedClient,
   lastsUs: number,
-): Struck | undefined {
+): InjectedFault | undefined {
   const crash = clientCalled(world, name)?.guest?.crash;
   if (crash === undefined) return undefined;
   crash(lastsUs);

@@ -9,10 +9,10 @@ import type { Machine, World } from "../model.ts";
 import { cut, mend } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
 import { between, chance, pick, type Random } from "../random.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { machineCalled } from "./targets.ts";
 
-export interface RackStrike {
+export interface RackFaultEvent {
   readonly type: "rack";
   /** What it is called, as `rack 2`. */
   readonly rack: string;
@@ -21,7 +21,7 @@ export interface RackStrike {
   readonly servers: readonly { readonly machine: string; readonly afterUs: number }[];
 }
 
-export function drawRack(world: World, random: Random): RackStrike {
+export function drawRack(world: World, random: Random): RackFaultEvent {
   const racks = Math.min(RACKS, Math.max(world.stores.length, world.members.length));
   const number = pick(
     random,
@@ -40,11 +40,11 @@ export function drawRack(world: World, random: Random): RackStrike {
   };
 }
 
-export function strikeRack(
+export function failRack(
   world: World,
-  { servers, loses }: RackStrike,
+  { servers, loses }: RackFaultEvent,
   lastsUs: number,
-): Struck | undefined {
+): InjectedFault | undefined {
   const inside = servers.flatMap(({ machine: name, afterUs }) => {
     const machine = machineCalled(world, name);
     return machine === undefined ? [] : { machine, afterUs };

@@ -10,7 +10,7 @@ import { crash, startLater } from "../machines/process.ts";
 import type { Machine, World } from "../model.ts";
 import { below, pick, type Random, sample } from "../random.ts";
 import type { Among } from "../scenario.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { machineCalled, machinesOf } from "./targets.ts";
 
 /** Settings that may change while the data stay. */
@@ -100,7 +100,7 @@ export function reconfigure(
   world: World,
   { machine: name, settings }: Reconfiguration,
   lastsUs: number,
-): Struck | undefined {
+): InjectedFault | undefined {
   const machine = machineCalled(world, name);
   if (machine === undefined || !isAlive(machine)) return undefined;
   crash(world, machine, "process");

@@ -4,17 +4,17 @@
  */
 import type { StoreMachine, World } from "../model.ts";
 import type { Random } from "../random.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { below, chance, pick } from "../random.ts";
 import { tablesOf } from "../checkers/named-tables.ts";
-import { expendable } from "./atlas.ts";
+import { expendable } from "./damage-budget.ts";
 
 export type Damage = "rot" | "bad_sector" | "stray_write";
 
-export interface DamageStrike {
+export interface DamageFaultEvent {
   readonly type: Damage;
   readonly machine: string;
   readonly file: string;
@@ -30,7 +30,7 @@ export function drawDamage(
   kinds: readonly Damage[],
   regardless: boolean,
   random: Random,
-): DamageStrike | undefined {
+): DamageFaultEvent | undefined {
   const candidates = damageable(world, regardless).flatMap((machine) => {
     const files = wholeFilesOf(machine);
     return files.length > 0 ? [{ machine, files }] : [];
@@ -51,14 +51,14 @@ const damageable = (world: World, regardless: boolean): readonly StoreMachine[] 
   regardless ? world.stores.filter(({ status }) => status === "up") : expendable(world);
 
 /** Does it where that is still allowed. */
-export function damage(world: World, strike: DamageStrike): Struck | undefined {
-  const { regardless } = strike;
-  const machine = damageable(world, regardless).find(({ name }) => name === strike.machine);
+export function damage(world: World, faultEvent: DamageFaultEvent): InjectedFault | undefined {
+  const { regardless } = faultEvent;
+  const machine = damageable(world, regardless).find(({ name }) => name === faultEvent.machine);
   if (machine === undefined) return undefined;
-  const whole = wholeFilesOf(machine).find(({ file }) => file === strike.file);
-  if (whole === undefined || strike.offset >= whole.size) return undefined;
+  const whole = wholeFilesOf(machine).find(({ file }) => file === faultEvent.file);
+  if (whole === undefined || faultEvent.offset >= whole.size) return undefined;
   const { file } = whole;
-  const { type, offset, bit } = strike;
+  const { type, offset, bit } = faultEvent;
   const { disk } = machine;
   switch (type) {
     case "rot":

@@ -7,7 +7,7 @@ import { isAlive } from "../machines/inbox.ts";
 import type { Machine, World } from "../model.ts";
 import { below, between, chance, pick, type Random } from "../random.ts";
 import type { Among } from "../scenario.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { machineCalled, machinesOf } from "./targets.ts";
 
 /** Effects behind which a step may be cut short. */
@@ -21,7 +21,7 @@ export interface Trap {
   readonly downUs: number;
 }
 
-export interface TrapStrike {
+export interface TrapFaultEvent {
   readonly type: "trap";
   readonly machine: string;
   readonly after: Boundary;
@@ -32,7 +32,7 @@ export interface TrapStrike {
 
 const BOUNDARIES: readonly Boundary[] = ["send", "send", "write", "write", "reply", "job"];
 
-export function drawTrap(world: World, of: Among, random: Random): TrapStrike | undefined {
+export function drawTrap(world: World, of: Among, random: Random): TrapFaultEvent | undefined {
   const candidates = machinesOf(world, of).filter(isAlive);
   if (candidates.length === 0) return undefined;
   return {
@@ -47,8 +47,8 @@ export function drawTrap(world: World, of: Among, random: Random): TrapStrike | 
 
 export function layTrap(
   world: World,
-  { machine: name, after, skip, power, downUs }: TrapStrike,
-): Struck | undefined {
+  { machine: name, after, skip, power, downUs }: TrapFaultEvent,
+): InjectedFault | undefined {
   const machine = machineCalled(world, name);
   if (machine === undefined || !isAlive(machine)) return undefined;
   const trap: Trap = { after, skip, power, downUs };

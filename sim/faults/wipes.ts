@@ -9,7 +9,7 @@ import { isAlive } from "../machines/inbox.ts";
 import { loseDisk, startLater } from "../machines/process.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { pick, type Random } from "../random.ts";
-import type { Struck } from "./strike.ts";
+import type { InjectedFault } from "./fault-event.ts";
 import { storeCalled } from "./targets.ts";
 
 export interface Wipe {
@@ -26,9 +26,9 @@ export function drawWipe(world: World, regardless: boolean, random: Random): Wip
 }
 
 /** It is back, empty, after `lastsUs`. */
-export function wipe(world: World, strike: Wipe, lastsUs: number): Struck | undefined {
-  const machine = storeCalled(world, strike.machine);
-  if (machine === undefined || !wipeable(world, strike.regardless).includes(machine)) {
+export function wipe(world: World, faultEvent: Wipe, lastsUs: number): InjectedFault | undefined {
+  const machine = storeCalled(world, faultEvent.machine);
+  if (machine === undefined || !wipeable(world, faultEvent.regardless).includes(machine)) {
     return undefined;
   }
   loseDisk(world, machine);

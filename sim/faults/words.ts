@@ -2,114 +2,116 @@
 import { unreachable } from "../../engine/base/assert.ts";
 import { describeLatency } from "../network/latency.ts";
 import { seconds } from "../trace/trace.ts";
-import type { HoldStrike } from "./holds.ts";
-import type { CutStrike } from "./partitions.ts";
-import type { Strike } from "./strike.ts";
+import type { HoldFaultEvent } from "./holds.ts";
+import type { CutFaultEvent } from "./partitions.ts";
+import type { FaultEvent } from "./fault-event.ts";
 import type { NamedLink } from "./targets.ts";
 
 /** What happens to whom, and for how long. */
-export function wordsOf(strike: Strike, lastsUs: number): string {
+export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
   const lasts = `for ${seconds(lastsUs)}`;
-  switch (strike.type) {
+  switch (faultEvent.type) {
     case "cut":
-      return severed(strike, lasts);
+      return severed(faultEvent, lasts);
     case "clog":
-      return `the links from ${listed(strike.nodes.map(({ name }) => name))} stall`;
+      return `the links from ${listed(faultEvent.nodes.map(({ name }) => name))} stall`;
     case "flap": {
-      const rhythm = `${seconds(strike.cutUs)} cut, ${seconds(strike.wholeUs)} whole`;
-      return `links of ${listed(strike.nodes)} flap ${lasts}: ${rhythm}`;
+      const pacing = `${seconds(faultEvent.cutUs)} cut, ${seconds(faultEvent.wholeUs)} whole`;
+      return `links of ${listed(faultEvent.nodes)} flap ${lasts}: ${pacing}`;
     }
     case "swizzle":
-      return `the links from ${listed(strike.nodes.map(({ name }) => name))} stall in turn ${lasts}`;
+      return `the links from ${listed(faultEvent.nodes.map(({ name }) => name))} stall in turn ${lasts}`;
     case "rack": {
-      const names = strike.servers.map(({ machine }) => machine).join(", ");
-      return `${strike.rack} (${names}) loses its ${strike.loses} ${lasts}`;
+      const names = faultEvent.servers.map(({ machine }) => machine).join(", ");
+      return `${faultEvent.rack} (${names}) loses its ${faultEvent.loses} ${lasts}`;
     }
     case "trap": {
-      const skipped = strike.skip === 0 ? "the first" : `${strike.skip} others and a`;
-      return `${strike.machine} is to crash in a step, behind ${skipped} ${strike.after}`;
+      const skipped = faultEvent.skip === 0 ? "the first" : `${faultEvent.skip} others and a`;
+      return `${faultEvent.machine} is to crash in a step, behind ${skipped} ${faultEvent.after}`;
     }
     case "reconfigure": {
-      const settings = Object.entries(strike.settings).map(([name, value]) => `${name} ${value}`);
-      return `${strike.machine} is restarted in ${seconds(lastsUs)} with ${settings.join(", ")}`;
+      const settings = Object.entries(faultEvent.settings).map(
+        ([name, value]) => `${name} ${value}`,
+      );
+      return `${faultEvent.machine} is restarted in ${seconds(lastsUs)} with ${settings.join(", ")}`;
     }
     case "hold":
-      return `${heldMessages(strike)} ${lasts}`;
+      return `${heldMessages(faultEvent)} ${lasts}`;
     case "crash":
-      return `${strike.machine} ${strike.power ? "loses power" : "crashes"} ${lasts}`;
+      return `${faultEvent.machine} ${faultEvent.power ? "loses power" : "crashes"} ${lasts}`;
     case "wipe":
-      return `${strike.machine} loses its disk and comes back empty in ${seconds(lastsUs)}`;
+      return `${faultEvent.machine} loses its disk and comes back empty in ${seconds(lastsUs)}`;
     case "wipe_member":
       return (
-        `${strike.machine} loses its disk and is started with an empty one in ${seconds(lastsUs)}; ` +
-        `the operator removes the old one in ${seconds(strike.toldUs)}`
+        `${faultEvent.machine} loses its disk and is started with an empty one in ${seconds(lastsUs)}; ` +
+        `the operator removes the old one in ${seconds(faultEvent.toldUs)}`
       );
     case "log_rot": {
-      const place = `${strike.file} at ${strike.offset}`;
-      return `${strike.machine}: ${place} rots, and it comes back empty in ${seconds(lastsUs)}`;
+      const place = `${faultEvent.file} at ${faultEvent.offset}`;
+      return `${faultEvent.machine}: ${place} rots, and it comes back empty in ${seconds(lastsUs)}`;
     }
     case "blackout":
       return `all servers lose power ${lasts}`;
     case "pause":
-      return `${strike.machine} stands still ${lasts}`;
+      return `${faultEvent.machine} stands still ${lasts}`;
     case "pause_client":
-      return `${strike.client} stands still ${lasts}`;
+      return `${faultEvent.client} stands still ${lasts}`;
     case "crash_client":
-      return `${strike.client} crashes ${strike.restarts ? lasts : "for good"}`;
+      return `${faultEvent.client} crashes ${faultEvent.restarts ? lasts : "for good"}`;
     case "betray": {
-      const friends = strike.friends.map(({ machine }) => machine).join(", ");
+      const remainingFollowers = faultEvent.friends.map(({ machine }) => machine).join(", ");
       return (
-        `${strike.leader} and ${strike.heirs.join(", ")} are cut apart; ${friends} will be restarted ` +
-        `in ${seconds(strike.waitUs)} and be cut off from it too, ${lasts}`
+        `${faultEvent.leader} and ${faultEvent.heirs.join(", ")} are cut apart; ${remainingFollowers} will be restarted ` +
+        `in ${seconds(faultEvent.waitUs)} and be cut off from it too, ${lasts}`
       );
     }
     case "transfer_placement":
-      return `the operator wants ${strike.member} to lead the placement driver`;
+      return `the operator wants ${faultEvent.member} to lead the placement driver`;
     case "transfer_region":
-      return `the operator wants ${strike.store} to lead region ${strike.region}`;
+      return `the operator wants ${faultEvent.store} to lead region ${faultEvent.region}`;
     case "rearrange_region": {
-      const { region, voters, learners } = strike;
+      const { region, voters, learners } = faultEvent;
       const others = learners.length === 0 ? "" : `, learners on ${learners.join(", ")}`;
       return `the operator wants region ${region} to have voters on ${voters.join(", ")}${others}`;
     }
     case "drain_store":
-      return `the operator drains ${strike.store} ${lasts}`;
+      return `the operator drains ${faultEvent.store} ${lasts}`;
     case "clock_drift": {
-      const { machine, millionths } = strike;
+      const { machine, millionths } = faultEvent;
       const rate = `${millionths < 0 ? "slow" : "fast"} by ${Math.abs(millionths) / 10_000} %`;
       return `the clocks of ${machine} run ${rate}`;
     }
     case "clock_step":
-      return `the wall clock of ${strike.machine} steps by ${seconds(strike.us)}`;
+      return `the wall clock of ${faultEvent.machine} steps by ${seconds(faultEvent.us)}`;
     case "clock_freeze":
-      return `the wall clock of ${strike.machine} stands still ${lasts}`;
+      return `the wall clock of ${faultEvent.machine} stands still ${lasts}`;
     case "slow_disk":
-      return `the disk of ${strike.machine} is ${strike.times} times slower ${lasts}`;
+      return `the disk of ${faultEvent.machine} is ${faultEvent.times} times slower ${lasts}`;
     case "sticking_disk": {
-      const stuck = `${seconds(strike.stuckUs)} in ${strike.percent} % of its operations`;
-      return `the disk of ${strike.machine} is stuck for ${stuck} ${lasts}`;
+      const stuck = `${seconds(faultEvent.stuckUs)} in ${faultEvent.percent} % of its operations`;
+      return `the disk of ${faultEvent.machine} is stuck for ${stuck} ${lasts}`;
     }
     case "failing_sync":
-      return `the disk of ${strike.machine} fails its next sync`;
+      return `the disk of ${faultEvent.machine} fails its next sync`;
     case "failing_disk":
-      return `the disk of ${strike.machine} fails ${strike.percent} % of its syncs ${lasts}`;
+      return `the disk of ${faultEvent.machine} fails ${faultEvent.percent} % of its syncs ${lasts}`;
     case "refusing_disk":
-      return `the disk of ${strike.machine} has no room for ${strike.percent} % of operations ${lasts}`;
+      return `the disk of ${faultEvent.machine} has no room for ${faultEvent.percent} % of operations ${lasts}`;
     case "full_disk":
-      return `the disk of ${strike.machine} has room for ${strike.roomBytes} bytes ${lasts}`;
+      return `the disk of ${faultEvent.machine} has room for ${faultEvent.roomBytes} bytes ${lasts}`;
     case "rot":
-      return `${strike.machine}: a bit of ${strike.file} rots at ${strike.offset}`;
+      return `${faultEvent.machine}: a bit of ${faultEvent.file} rots at ${faultEvent.offset}`;
     case "bad_sector":
-      return `${strike.machine}: the sector of ${strike.file} at ${strike.offset} cannot be read any more`;
+      return `${faultEvent.machine}: the sector of ${faultEvent.file} at ${faultEvent.offset} cannot be read any more`;
     case "stray_write":
-      return `${strike.machine}: the next write to a table lands in ${strike.file} at ${strike.offset}`;
+      return `${faultEvent.machine}: the next write to a table lands in ${faultEvent.file} at ${faultEvent.offset}`;
     default:
-      return unreachable(strike);
+      return unreachable(faultEvent);
   }
 }
 
 /** Who does not reach whom. */
-function severed({ shape, nodes, links }: CutStrike, lasts: string): string {
+function severed({ shape, nodes, links }: CutFaultEvent, lasts: string): string {
   const [first = "", ...others] = nodes;
   const kind = kindOf(nodes);
   switch (shape) {
@@ -152,7 +154,13 @@ function kindOf(nodes: readonly string[]): string {
   return kinds.size > 1 ? "server" : kinds.has("pd") ? "placement member" : "store";
 }
 
-function heldMessages({ messageType, sender, millionths, delay, maxCopies }: HoldStrike): string {
+function heldMessages({
+  messageType,
+  sender,
+  millionths,
+  delay,
+  maxCopies,
+}: HoldFaultEvent): string {
   const from = sender === undefined ? "" : ` from ${sender}`;
   const part = millionths === 1_000_000 ? "" : `${millionths / 10_000} % of `;
   const copies = maxCopies === 1 ? "" : `, up to ${maxCopies} times`;

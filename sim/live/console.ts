@@ -12,7 +12,7 @@ import { readUtf8 } from "../../engine/protocol/utf8.ts";
 import { keyToBytes } from "../../engine/base/bytes.ts";
 import type { World } from "../model.ts";
 import { endpointsOf, join } from "../workloads/async-client.ts";
-import { describeDeed, type Mode, type Operation } from "./deed.ts";
+import { describeUserAction, type Mode, type Operation } from "./user-action.ts";
 
 export const CONSOLE_NAME = "console";
 
@@ -62,8 +62,8 @@ export function begin(world: World, console: Console, operation: Operation): voi
     told.end = end;
     told.text = text;
     const { timeUs } = world;
-    const whole = `${describeDeed(operation)}${text === "" ? "" : `: ${text}`}`;
-    world.film?.operations.push({
+    const whole = `${describeUserAction(operation)}${text === "" ? "" : `: ${text}`}`;
+    world.timeline?.operations.push({
       client: CONSOLE_NAME,
       beginUs: told.beginUs,
       endUs: timeUs,

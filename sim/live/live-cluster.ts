@@ -8,14 +8,14 @@ import { nextTime } from "../event-queue.ts";
 import { NETWORKS } from "../knobs.ts";
 import type { Drain, World } from "../model.ts";
 import { NO_WORKLOAD, type Scenario } from "../scenario.ts";
-import { look, type Recorder, recorderOf } from "../film/recorder.ts";
+import { look, type Recorder, recorderOf } from "../timeline/recorder.ts";
 import { startServers } from "../run.ts";
 import { mix, mixNumber } from "../trace/hash.ts";
 import { narrate } from "../trace/trace.ts";
 import { runUntil } from "../world.ts";
 import { begin, type Console, consoleOf } from "./console.ts";
-import { type Deed, describeDeed, isOperation } from "./deed.ts";
-import { faultsAfter } from "./marks.ts";
+import { type UserAction, describeUserAction, isOperation } from "./user-action.ts";
+import { faultsAfter } from "./active-faults.ts";
 import { perform } from "./perform.ts";
 import type { Action, ClusterPlan, Play } from "./play.ts";
 
@@ -23,7 +23,7 @@ import type { Action, ClusterPlan, Play } from "./play.ts";
 export interface LiveCluster {
   readonly cluster: ClusterPlan;
   readonly world: World;
-  readonly film: Recorder;
+  readonly timeline: Recorder;
   readonly console: Console;
   /** What was done so far. */
   readonly actions: Action[];
@@ -31,13 +31,13 @@ export interface LiveCluster {
 
 /** A cluster at time 0. Its servers start within a fifth of a second. */
 export function liveClusterOf(cluster: ClusterPlan, drain: Drain): LiveCluster {
-  const film = recorderOf();
-  const options = { ...DEFAULT_OPTIONS, film, guests: 1 };
+  const timeline = recorderOf();
+  const options = { ...DEFAULT_OPTIONS, timeline, guests: 1 };
   const { world } = build(scenarioOf(cluster), String(cluster.seed), drain, options);
   world.network.profile = NETWORKS[cluster.network - 1] ?? CALM;
   startServers(world);
   for (const client of world.clients) client.start();
-  return { cluster, world, film, console: consoleOf(world), actions: [] };
+  return { cluster, world, timeline, console: consoleOf(world), actions: [] };
 }
 
 export const playOf = ({ cluster, actions }: LiveCluster): Play => ({ cluster, actions });
@@ -46,20 +46,20 @@ export const playOf = ({ cluster, actions }: LiveCluster): Play => ({ cluster, a
  * Does something now. It counts as an event, and shows in the trace. Whoever goes on by it has gone
  * on when this is over, so that deeds of one moment come one after another in every course.
  */
-export async function act(live: LiveCluster, deed: Deed): Promise<void> {
-  const { world, film, actions, console } = live;
-  actions.push({ atUs: world.timeUs, after: world.events, deed });
+export async function act(live: LiveCluster, userAction: UserAction): Promise<void> {
+  const { world, timeline, actions, console } = live;
+  actions.push({ atUs: world.timeUs, after: world.events, deed: userAction });
   world.events += 1;
   mixNumber(world.trace.hash, world.timeUs);
   mix(world.trace.hash, ACTION);
-  if (isOperation(deed)) {
-    begin(world, console, deed);
+  if (isOperation(userAction)) {
+    begin(world, console, userAction);
   } else {
-    perform(world, deed);
-    narrate(world.trace, world.timeUs, "fault", describeDeed(deed));
+    perform(world, userAction);
+    narrate(world.trace, world.timeUs, "fault", describeUserAction(userAction));
   }
-  film.faults.splice(0, film.faults.length, ...faultsAfter(actions));
-  look(film, world, { type: "action", name: "deed", run: () => undefined });
+  timeline.faults.splice(0, timeline.faults.length, ...faultsAfter(actions));
+  look(timeline, world, { type: "action", name: "deed", run: () => undefined });
   await runUntil(world, world.timeUs, world.events);
 }
 

@@ -8,21 +8,21 @@ import { crash, pause, resume, startLater } from "../machines/process.ts";
 import type { Machine, World } from "../model.ts";
 import { cut, healNetwork, isCut, mend } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
-import type { Deed, Operation } from "./deed.ts";
+import type { UserAction, Operation } from "./user-action.ts";
 
 /**
  * False where the deed makes no sense at that moment, and nothing was done: a crash of what is
  * down, a cut of what is cut.
  */
-export function perform(world: World, deed: Exclude<Deed, Operation>): boolean {
-  switch (deed.type) {
+export function perform(world: World, userAction: Exclude<UserAction, Operation>): boolean {
+  switch (userAction.type) {
     case "cut": {
-      const links = linksThat(world, deed.links, false);
+      const links = linksThat(world, userAction.links, false);
       cut(world.network, links);
       return links.length > 0;
     }
     case "mend": {
-      const links = linksThat(world, deed.links, true);
+      const links = linksThat(world, userAction.links, true);
       mend(world.network, links);
       return links.length > 0;
     }
@@ -30,19 +30,19 @@ export function perform(world: World, deed: Exclude<Deed, Operation>): boolean {
       healAll(world);
       return true;
     default: {
-      const machine = machineCalled(world, deed.machine);
-      if (machine === undefined || !makesSense(machine, deed)) return false;
-      performOn(world, machine, deed);
+      const machine = machineCalled(world, userAction.machine);
+      if (machine === undefined || !makesSense(machine, userAction)) return false;
+      performOn(world, machine, userAction);
       return true;
     }
   }
 }
 
-type DeedOnOne = Extract<Deed, { readonly machine: string }>;
+type UserActionOnOne = Extract<UserAction, { readonly machine: string }>;
 
-function makesSense(machine: Machine, deed: DeedOnOne): boolean {
+function makesSense(machine: Machine, userAction: UserActionOnOne): boolean {
   const { status, clock, disk } = machine;
-  switch (deed.type) {
+  switch (userAction.type) {
     case "crash":
       return isAlive(machine);
     case "start":
@@ -52,37 +52,37 @@ function makesSense(machine: Machine, deed: DeedOnOne): boolean {
     case "resume":
       return status === "paused";
     case "clock_drift":
-      return clock.driftMillionths !== deed.millionths;
+      return clock.driftMillionths !== userAction.millionths;
     case "clock_step":
-      return deed.us !== 0;
+      return userAction.us !== 0;
     case "clock_freeze":
       return clock.frozenWallUs === undefined;
     case "clock_thaw":
       return clock.frozenWallUs !== undefined;
     case "slow_disk":
-      return disk.model.slowdown !== deed.times;
+      return disk.model.slowdown !== userAction.times;
     case "failing_sync":
     case "full_disk":
     case "mend_disk":
       return true;
     default:
-      return unreachable(deed);
+      return unreachable(userAction);
   }
 }
 
 /** The links that are cut, or that are not. */
 const linksThat = (
   world: World,
-  links: Extract<Deed, { type: "cut" }>["links"],
+  links: Extract<UserAction, { type: "cut" }>["links"],
   cutNow: boolean,
 ): Link[] =>
   linksCalled(world, links).filter(([from, to]) => isCut(world.network, from, to) === cutNow);
 
-function performOn(world: World, machine: Machine, deed: DeedOnOne): void {
+function performOn(world: World, machine: Machine, userAction: UserActionOnOne): void {
   const { clock, disk } = machine;
-  switch (deed.type) {
+  switch (userAction.type) {
     case "crash":
-      crash(world, machine, deed.power ? "power" : "process");
+      crash(world, machine, userAction.power ? "power" : "process");
       return;
     case "start":
       startLater(world, machine, 0);
@@ -94,10 +94,10 @@ function performOn(world: World, machine: Machine, deed: DeedOnOne): void {
       resume(world, machine);
       return;
     case "clock_drift":
-      setDrift(clock, world.timeUs, deed.millionths);
+      setDrift(clock, world.timeUs, userAction.millionths);
       return;
     case "clock_step":
-      stepWall(clock, deed.us);
+      stepWall(clock, userAction.us);
       return;
     case "clock_freeze":
       freezeWall(clock, world.timeUs);
@@ -106,7 +106,7 @@ function performOn(world: World, machine: Machine, deed: DeedOnOne): void {
       thawWall(clock, world.timeUs, false);
       return;
     case "slow_disk":
-      disk.become({ ...disk.model, slowdown: deed.times });
+      disk.become({ ...disk.model, slowdown: userAction.times });
       return;
     case "failing_sync":
       disk.failSyncs(1);
@@ -118,7 +118,7 @@ function performOn(world: World, machine: Machine, deed: DeedOnOne): void {
       mendDisk(machine);
       return;
     default:
-      unreachable(deed);
+      unreachable(userAction);
   }
 }
 

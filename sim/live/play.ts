@@ -3,8 +3,8 @@
  * of events, wherever it is played: so it is what people share, and what going back is made of.
  */
 import { NETWORKS } from "../knobs.ts";
-import type { Deed } from "./deed.ts";
-import { isRecord, isWhole, readDeed } from "./read-deed.ts";
+import type { UserAction } from "./user-action.ts";
+import { isRecord, isWhole, readUserAction } from "./read-user-action.ts";
 
 /** Raised where old plays would go another way or say something else. */
 export const PLAY_VERSION = 1;
@@ -30,7 +30,7 @@ export interface Action {
    * count that is too large, as one written by hand, leaves it to the time.
    */
   readonly after: number;
-  readonly deed: Deed;
+  readonly deed: UserAction;
 }
 
 export interface Play {
@@ -112,8 +112,8 @@ function readAction(value: unknown, last: Action | undefined): Action | string {
   const { atUs, after, deed: said } = value as { [Name in string]?: unknown };
   if (!isWhole(atUs) || atUs < (last?.atUs ?? 0)) return "atUs must be a time that grows";
   if (!isWhole(after) || after < (last?.after ?? 0)) return "after must be a count that grows";
-  const deed = readDeed(said);
-  return typeof deed === "string" ? deed : { atUs, after, deed };
+  const userAction = readUserAction(said);
+  return typeof userAction === "string" ? userAction : { atUs, after, deed: userAction };
 }
 
 const wrong = (problem: string): ReadPlay => ({ ok: false, problem });

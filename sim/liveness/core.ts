@@ -9,15 +9,15 @@ import { isInitialized } from "../../engine/region/descriptor.ts";
 import { isUnconfirmed } from "../../engine/store/registration.ts";
 import { placedReplicas, type Placed } from "../checkers/look.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
-import { isSick } from "../faults/atlas.ts";
+import { isSick } from "../faults/damage-budget.ts";
 import type { Machine, World } from "../model.ts";
 import { below, chance, pickWeighted, shuffled } from "../random.ts";
 import { configurationsOf, latestOf } from "./configurations.ts";
 import { wholeMembers } from "./members.ts";
-import { wishesOf } from "./wishes.ts";
+import { pendingChangesOf } from "./pending-changes.ts";
 
 /** What is wrong for good with a server that is left out. */
-export type Plight =
+export type PermanentFault =
   /** Whatever the faults have left it with: down, still, cut off, on a slow disk, or nothing. */
   | "as it is"
   | "down"
@@ -29,7 +29,7 @@ export type Plight =
   | "deaf"
   | "slow disk";
 
-export type LeftOut = ReadonlyMap<Machine, Plight>;
+export type LeftOut = ReadonlyMap<Machine, PermanentFault>;
 
 /** Nobody is left out. */
 export const EVERYBODY: LeftOut = new Map();
@@ -37,7 +37,7 @@ export const EVERYBODY: LeftOut = new Map();
 /** Of seeds that heal no more than a core, in millionths. */
 const CORE_ONLY = 500_000;
 
-const PLIGHTS: readonly (readonly [weight: number, plight: Plight])[] = [
+const PERMANENT_FAULTS: readonly (readonly [weight: number, permanentFault: PermanentFault])[] = [
   [3, "as it is"],
   [4, "down"],
   [1, "still"],
@@ -52,12 +52,16 @@ export function drawLeftOut(world: World): LeftOut {
   const { decisions, servers } = world;
   const random = drawsOf(decisions, "liveness/core");
   if (!isDrawn(decisions, "liveness/core") || !chance(random, CORE_ONLY)) return EVERYBODY;
-  const leftOut = new Map<Machine, Plight>();
+  const leftOut = new Map<Machine, PermanentFault>();
   const most = 1 + below(random, servers.length);
   for (const machine of shuffled(random, servers)) {
     if (leftOut.size === most) break;
-    const plight = pickWeighted(drawsOf(decisions, `liveness/${machine.name}`), PLIGHTS);
-    if (keepsQuorums(world, new Set(leftOut.keys()).add(machine))) leftOut.set(machine, plight);
+    const permanentFault = pickWeighted(
+      drawsOf(decisions, `liveness/${machine.name}`),
+      PERMANENT_FAULTS,
+    );
+    if (keepsQuorums(world, new Set(leftOut.keys()).add(machine)))
+      leftOut.set(machine, permanentFault);
   }
   return leftOut;
 }
@@ -71,13 +75,13 @@ export function keepsQuorums(world: World, without: ReadonlySet<Machine>): boole
   const isBegun = [...regions.values()].flat().some(({ replica }) => !isUnconfirmed(replica));
   if (!isBegun) return world.stores.every((store) => !without.has(store));
   const wanted = wantedReplicas(world);
-  const wishes = wishesOf(world);
+  const pendingChanges = pendingChangesOf(world);
   const staying = world.stores.filter((store) => !without.has(store) && !isSick(store));
   const stays = (id: number): boolean => staying.some((store) => store.id === id);
   for (const [region, placed] of regions) {
-    const isWishSafe = (wish: Arrangement): boolean =>
-      isSafe(onTheWayTo(wish, placed), wanted, stays);
-    if (wishes.get(region)?.every(isWishSafe) === false) return false;
+    const isPendingChangeSafe = (pendingChange: Arrangement): boolean =>
+      isSafe(onTheWayTo(pendingChange, placed), wanted, stays);
+    if (pendingChanges.get(region)?.every(isPendingChangeSafe) === false) return false;
     const isKept = (peer: number): boolean =>
       placed.some(({ machine, replica }) => {
         if (replica.peer.id !== peer || !staying.includes(machine)) return false;

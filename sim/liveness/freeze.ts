@@ -22,7 +22,7 @@ import type { Machine, World } from "../model.ts";
 import { CALM, cut, healNetwork, isCut, isStopped } from "../network/network.ts";
 import type { Link } from "../network/topology.ts";
 import { narrate } from "../trace/trace.ts";
-import type { LeftOut, Plight } from "./core.ts";
+import type { LeftOut, PermanentFault } from "./core.ts";
 
 /** How much slower a disk is that is chosen to stay slow. */
 const SLOWDOWN = 50;
@@ -42,12 +42,12 @@ export function freeze(world: World, leftOut: LeftOut): void {
   healNetwork(world.network, CALM);
   cut(world.network, links);
   for (const machine of world.servers) {
-    const plight = leftOut.get(machine);
+    const permanentFault = leftOut.get(machine);
     machine.disk.straighten();
     machine.trap = undefined;
     thawWall(machine.clock, world.timeUs, false);
-    if (plight === undefined) recover(world, machine);
-    else leave(world, machine, plight);
+    if (permanentFault === undefined) recover(world, machine);
+    else leave(world, machine, permanentFault);
   }
   for (const { guest } of world.clients) {
     if (guest === undefined) continue;
@@ -65,12 +65,12 @@ function recover(world: World, machine: Machine): void {
   if (machine.status === "down") startLater(world, machine, 100_000);
 }
 
-function leave(world: World, machine: Machine, plight: Plight): void {
+function leave(world: World, machine: Machine, permanentFault: PermanentFault): void {
   const { slowdown, sticking, stuckUs } = machine.disk.model;
-  const slow = plight === "slow disk" ? Math.max(slowdown, SLOWDOWN) : slowdown;
+  const slow = permanentFault === "slow disk" ? Math.max(slowdown, SLOWDOWN) : slowdown;
   machine.disk.become({ ...HEALTHY_DISK, slowdown: slow, sticking, stuckUs });
-  if (plight === "still") pause(machine);
-  else if (plight === "down" && isAlive(machine)) crash(world, machine, "process");
+  if (permanentFault === "still") pause(machine);
+  else if (permanentFault === "down" && isAlive(machine)) crash(world, machine, "process");
   // Whoever was about to start it again does not.
   if (machine.status === "down") machine.incarnation += 1;
   narrate(
@@ -93,10 +93,10 @@ function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {
     isStopped(network, from.node, to.node, timeUs);
   const core = servers.filter((machine) => !leftOut.has(machine));
   const severed = new Map<Machine, Severed>();
-  for (const [machine, plight] of leftOut) {
+  for (const [machine, permanentFault] of leftOut) {
     const out = core.some((other) => stops(machine, other));
     const into = core.some((other) => stops(other, machine));
-    const ways = severedBy(plight, { out, into });
+    const ways = severedBy(permanentFault, { out, into });
     if (ways.out || ways.into) severed.set(machine, ways);
   }
   const connected = servers.filter((machine) => !severed.has(machine));
@@ -121,8 +121,8 @@ function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {
   return links;
 }
 
-function severedBy(plight: Plight, now: Severed): Severed {
-  switch (plight) {
+function severedBy(permanentFault: PermanentFault, now: Severed): Severed {
+  switch (permanentFault) {
     case "cut off":
       return { out: true, into: true };
     case "mute":
@@ -135,7 +135,7 @@ function severedBy(plight: Plight, now: Severed): Severed {
     case "slow disk":
       return now;
     default:
-      return unreachable(plight);
+      return unreachable(permanentFault);
   }
 }
 

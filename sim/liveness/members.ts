@@ -2,7 +2,7 @@
 import type { PeerId } from "../../engine/base/ids.ts";
 import { memberOf } from "../../engine/placement/catalog/peers.ts";
 import type { PlacementMachine, World } from "../model.ts";
-import { committedConfiguration } from "../excuses/lost-quorum.ts";
+import { committedConfiguration } from "../exemptions/lost-quorum.ts";
 
 /** The voters that have not lost their disks since. None before the cluster is founded. */
 export function wholeMembers(world: World): readonly PlacementMachine[] {

@@ -5,8 +5,8 @@
  */
 import { aboutLack, type Lack, lacks, missing, noteProgress } from "../checkers/convergence.ts";
 import { passed, violated } from "../checkers/verdict.ts";
-import { excuseOf } from "../excuses/excuse.ts";
-import { lostRanges } from "../excuses/lost-ranges.ts";
+import { exemptionOf } from "../exemptions/exemption.ts";
+import { lostRanges } from "../exemptions/lost-ranges.ts";
 import { replaceLostMembers } from "../faults/lost-members.ts";
 import { refillAll } from "../faults/orders.ts";
 import type { World } from "../model.ts";
@@ -38,10 +38,10 @@ export async function recover(
     await untilNextLook(world);
     // The auditor reads what nobody has read since: damage that lay hidden may come to light.
     if (isOver(world) || audit.done) break;
-    const known = world.checks.excuses.size;
+    const known = world.checks.exemptions.size;
     excused(world, besidesClients(world));
     // It has waited in vain for each region that is lost.
-    if (world.checks.excuses.size > known) deadlineUs = world.timeUs + withinMs * 1000;
+    if (world.checks.exemptions.size > known) deadlineUs = world.timeUs + withinMs * 1000;
   }
   if (!isOver(world) && !audit.done) {
     const text = `${withinMs / 1000} s after the faults ended the auditor still ${audit.doing}`;
@@ -107,15 +107,15 @@ async function untilNextLook(world: World): Promise<void> {
 function excused(world: World, left: Iterable<Lack> = lacks(world)): boolean {
   const found = new Map<number, string>();
   for (const lack of left) {
-    const excuse = excuseOf(world, lack);
-    if (excuse === undefined) return false;
-    found.set(excuse.group, excuse.text);
+    const exemption = exemptionOf(world, lack);
+    if (exemption === undefined) return false;
+    found.set(exemption.group, exemption.text);
   }
   const { checks } = world;
-  const news = [...found].filter(([group]) => !checks.excuses.has(group));
+  const news = [...found].filter(([group]) => !checks.exemptions.has(group));
   for (const [group, text] of news) {
     narrate(world.trace, world.timeUs, "check", `excused: ${text}`);
-    checks.excuses.set(group, text);
+    checks.exemptions.set(group, text);
   }
   if (news.length > 0) checks.lost = lostRanges(world);
   return found.size > 0;

@@ -14,8 +14,8 @@ import * as codec from "../../engine/placement/codec.ts";
 import * as engine from "../../engine/placement/index.ts";
 import { afterPlacementStep, lookAtPlacement } from "../checkers/look.ts";
 import { readClock } from "../clock/clock.ts";
-import { markPlacement, markRefusal } from "../search/placement-marks.ts";
-import { markStart } from "../search/store-marks.ts";
+import { coverPlacement, coverRefusal } from "../search/placement-coverage.ts";
+import { coverStart } from "../search/store-coverage.ts";
 import { buggify } from "../faults/buggify.ts";
 import { springs } from "../faults/traps.ts";
 import { sendMessage } from "../transport.ts";
@@ -32,7 +32,7 @@ export function open(world: World, machine: PlacementMachine): void {
   }
   machine.state = opened.state;
   lookAtPlacement(world, machine);
-  markStart(world, opened.effects);
+  coverStart(world, opened.effects);
   perform(world, machine, opened.effects);
 }
 
@@ -43,7 +43,7 @@ export function turn(world: World, machine: PlacementMachine): void {
   const result = engine.step(state, readClock(machine.clock, world.timeUs), inbox);
   machine.state = result.state;
   afterPlacementStep(world, machine, result.effects);
-  markPlacement(world, state, result.state);
+  coverPlacement(world, state, result.state);
   perform(world, machine, result.effects);
 }
 
@@ -81,7 +81,7 @@ function perform(
         break;
       case "refuse": {
         const { code, message } = effect;
-        markRefusal(world, machine.serving.get(effect.ticket)?.request.method);
+        coverRefusal(world, machine.serving.get(effect.ticket)?.request.method);
         answer(world, machine, effect.ticket, { type: "refused", code, message });
         break;
       }

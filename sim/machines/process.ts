@@ -8,14 +8,14 @@ import type { DiskInput, Lane, WriteEffect } from "../../engine/storage/disk.ts"
 import type { Machine, Outcome, StoreMachine, World } from "../model.ts";
 import type { Crash } from "../disk/disk.ts";
 import { drawsOf } from "../decisions/decisions.ts";
-import { onBeginning, onEnding } from "../disk/luck.ts";
+import { onBeginning, onEnding } from "../disk/randomness.ts";
 import { schedule } from "../event-queue.ts";
 import type { Trap } from "../faults/traps.ts";
 import { nameOf } from "../names.ts";
 import { below, chance } from "../random.ts";
 import { forgetStates } from "../checkers/replicas.ts";
 import { violated } from "../checkers/verdict.ts";
-import { markLine } from "../search/store-marks.ts";
+import { coverLine } from "../search/store-coverage.ts";
 import { narrate, seconds } from "../trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "./inbox.ts";
@@ -35,7 +35,7 @@ export function write(world: World, machine: Machine, effect: WriteEffect): void
 }
 
 function startWrite(world: World, machine: Machine, track: Lane): void {
-  const durationUs = machine.disk.start(onBeginning(machine.diskLuck, track), track);
+  const durationUs = machine.disk.start(onBeginning(machine.diskRandomness, track), track);
   if (durationUs === undefined) return;
   const { incarnation } = machine;
   schedule(world.queue, world.timeUs + durationUs, { type: "disk", machine, incarnation, track });
@@ -43,7 +43,7 @@ function startWrite(world: World, machine: Machine, track: Lane): void {
 
 /** The disk has finished a write. A paused process hears of it when it goes on. */
 export function finishWrite(world: World, machine: Machine, track: Lane): void {
-  const input: DiskInput = machine.disk.finish(onEnding(machine.diskLuck, track), track);
+  const input: DiskInput = machine.disk.finish(onEnding(machine.diskRandomness, track), track);
   machine.inbox.push(input);
   startWrite(world, machine, track);
   wake(world, machine);
@@ -161,7 +161,7 @@ export function stopped(world: World, machine: Machine, reason: string): void {
 
 /** What a node logs above debug level becomes part of the story, up to a limit. */
 export function logged(world: World, machine: Machine, effect: LogEffect): void {
-  markLine(world, effect);
+  coverLine(world, effect);
   if (effect.level !== "error" && effect.level !== "warn") return;
   const fields = Object.entries(effect.fields).map(([name, value]) => `${name}=${value}`);
   const text = `${machine.name}: ${[effect.message, ...fields].join(" ")}`;

@@ -14,8 +14,8 @@ import { readClock } from "../clock/clock.ts";
 import { drawsOf } from "../decisions/decisions.ts";
 import { schedule } from "../event-queue.ts";
 import { below } from "../random.ts";
-import { markReply } from "../search/reply-marks.ts";
-import { markJob, markStart, markStore } from "../search/store-marks.ts";
+import { coverReply } from "../search/reply-coverage.ts";
+import { coverJob, coverStart, coverStore } from "../search/store-coverage.ts";
 import { narrate } from "../trace/trace.ts";
 import { buggify } from "../faults/buggify.ts";
 import { springs } from "../faults/traps.ts";
@@ -45,7 +45,7 @@ export function open(world: World, machine: StoreMachine): void {
   machine.seenReplicas = undefined;
   noteIdentity(machine);
   lookAtStore(world, machine);
-  markStart(world, opened.effects);
+  coverStart(world, opened.effects);
   perform(world, machine, opened.effects);
 }
 
@@ -60,13 +60,17 @@ export function turn(world: World, machine: StoreMachine): void {
   machine.state = result.state;
   noteIdentity(machine);
   afterStoreStep(world, machine, result.effects);
-  markStore(world, state, result.state, result.effects);
+  coverStore(world, state, result.state, result.effects);
   perform(world, machine, result.effects);
-  restartTroubled(world, machine, state);
+  restartAfterDiskFailure(world, machine, state);
 }
 
 /** A store whose disk has refused stays up to say so; an operator notices and starts it again. */
-function restartTroubled(world: World, machine: StoreMachine, before: engine.StoreState): void {
+function restartAfterDiskFailure(
+  world: World,
+  machine: StoreMachine,
+  before: engine.StoreState,
+): void {
   if (machine.state === undefined || engine.diskFailure(before) !== undefined) return;
   const trouble = engine.diskFailure(machine.state);
   if (trouble === undefined) return;
@@ -117,11 +121,11 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
         write(world, machine, effect);
         break;
       case "job":
-        markJob(world, effect.job);
+        coverJob(world, effect.job);
         beginJob(world, machine, effect.ticket, effect.job);
         break;
       case "reply":
-        markReply(world, machine.serving.get(effect.ticket)?.request, effect.reply);
+        coverReply(world, machine.serving.get(effect.ticket)?.request, effect.reply);
         answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
         break;
       case "refuse": {

@@ -4,10 +4,10 @@
  * more or less of another type or on another link changes nothing here.
  */
 import type { Decisions } from "../decisions/decisions.ts";
-import type { PlannedFate } from "../decisions/schedule.ts";
+import type { PlannedDelivery } from "../decisions/schedule.ts";
 import { baseOf, isDrawn } from "../decisions/decisions.ts";
 import { MEDIAN, type QuickRandom, quickRandom } from "../random.ts";
-import { clear, drawFate, type Fate } from "./fate.ts";
+import { clear, drawDelivery, type Delivery } from "./delivery.ts";
 import type { Network, Packet } from "./network.ts";
 
 /** Messages between servers, and the parts of a call. */
@@ -27,7 +27,7 @@ interface Lane {
   base: number;
   readonly drawn: boolean;
   /** Fates that are laid down, by number. */
-  readonly planned: ReadonlyMap<number, PlannedFate> | undefined;
+  readonly planned: ReadonlyMap<number, PlannedDelivery> | undefined;
   /** Whether its fates are written down. */
   readonly taken: boolean;
   sent: number;
@@ -39,7 +39,7 @@ export interface Lanes {
   readonly nameOf: (node: number) => string;
   readonly types: Readonly<Record<Family, Map<string, MessageType>>>;
   readonly random: QuickRandom;
-  readonly planned: ReadonlyMap<string, ReadonlyMap<number, PlannedFate>>;
+  readonly planned: ReadonlyMap<string, ReadonlyMap<number, PlannedDelivery>>;
 }
 
 export const lanesOf = (decisions: Decisions, nameOf: (node: number) => string): Lanes => ({
@@ -60,7 +60,12 @@ export function messageType({ types }: Lanes, family: Family, name: string): Mes
 }
 
 /** Decides what becomes of a message that is sent at `timeUs`, in `fate`, which it returns. */
-export function nextFate(network: Network, timeUs: number, packet: Packet, fate: Fate): Fate {
+export function nextDelivery(
+  network: Network,
+  timeUs: number,
+  packet: Packet,
+  delivery: Delivery,
+): Delivery {
   const { lanes, size } = network;
   const { from, to, type } = packet;
   const link = from * size + to;
@@ -70,25 +75,25 @@ export function nextFate(network: Network, timeUs: number, packet: Packet, fate:
   const planned = lane.planned?.get(number);
   if (planned === undefined) {
     const random = lane.drawn ? lanes.random.reseed(lane.base, number) : MEDIAN;
-    drawFate(network, packet, random, fate);
+    drawDelivery(network, packet, random, delivery);
   } else {
-    fate.held = planned.held;
-    clear(fate.delays);
-    fate.delays.push(...planned.delays);
+    delivery.held = planned.held;
+    clear(delivery.delays);
+    delivery.delays.push(...planned.delays);
   }
   if (lane.taken) {
-    const { held, delays } = fate;
+    const { held, delays } = delivery;
     const taken = { lane: lane.name, number, atUs: timeUs, held, delays: [...delays] };
-    lanes.decisions.takes?.fates.push(taken);
+    lanes.decisions.decisionLog?.fates.push(taken);
   }
-  return fate;
+  return delivery;
 }
 
-function byLane(fates: readonly PlannedFate[]): Map<string, Map<number, PlannedFate>> {
-  const lanes = new Map<string, Map<number, PlannedFate>>();
-  for (const fate of fates) {
-    const lane = lanes.get(fate.lane) ?? new Map<number, PlannedFate>();
-    lanes.set(fate.lane, lane.set(fate.number, fate));
+function byLane(deliveries: readonly PlannedDelivery[]): Map<string, Map<number, PlannedDelivery>> {
+  const lanes = new Map<string, Map<number, PlannedDelivery>>();
+  for (const delivery of deliveries) {
+    const lane = lanes.get(delivery.lane) ?? new Map<number, PlannedDelivery>();
+    lanes.set(delivery.lane, lane.set(delivery.number, delivery));
   }
   return lanes;
 }
@@ -96,13 +101,13 @@ function byLane(fates: readonly PlannedFate[]): Map<string, Map<number, PlannedF
 function laneOf(lanes: Lanes, from: number, to: number, type: MessageType): Lane {
   const { decisions, nameOf } = lanes;
   const name = `net/${nameOf(from)}>${nameOf(to)}/${type.name}`;
-  decisions.takes?.series.add(name);
+  decisions.decisionLog?.series.add(name);
   return {
     name,
     base: baseOf(decisions, name),
     drawn: isDrawn(decisions, name),
     planned: lanes.planned.get(name),
-    taken: decisions.takes?.wanted(name) === true,
+    taken: decisions.decisionLog?.wanted(name) === true,
     sent: 0,
   };
 }

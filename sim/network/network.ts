@@ -3,14 +3,14 @@
  * kept by directed link in flat arrays; the cuts of overlapping partitions are counted, so that
  * healing one leaves the others.
  */
-import type { Fate } from "./fate.ts";
+import type { Delivery } from "./delivery.ts";
 import type { Hold } from "./hold.ts";
 import type { Lanes, MessageType } from "./lanes.ts";
 import type { Latency } from "./latency.ts";
 import type { Link } from "./topology.ts";
 import { assert } from "../../engine/base/assert.ts";
-import { clear, freshFate } from "./fate.ts";
-import { nextFate } from "./lanes.ts";
+import { clear, freshDelivery } from "./delivery.ts";
+import { nextDelivery } from "./lanes.ts";
 
 /** How the links behave while nobody cuts them. Chances in millionths of a message. */
 export interface NetworkProfile {
@@ -52,7 +52,7 @@ export interface Network {
   /** When the last message arrives that was held back. */
   heldUntilUs: number;
   /** Scratch: what becomes of the last packet, and the times at which its copies arrive. */
-  readonly fate: Fate;
+  readonly delivery: Delivery;
   readonly copies: number[];
   lost: number;
   duplicated: number;
@@ -78,7 +78,7 @@ export const networkOf = (size: number, profile: NetworkProfile, lanes: Lanes): 
   busy: new Float64Array(size * size),
   holds: [],
   heldUntilUs: 0,
-  fate: freshFate(),
+  delivery: freshDelivery(),
   copies: [],
   lost: 0,
   duplicated: 0,
@@ -92,13 +92,13 @@ export function transmit(network: Network, timeUs: number, packet: Packet): read
   const { copies } = network;
   clear(copies);
   const link = packet.from * network.size + packet.to;
-  const fate = nextFate(network, timeUs, packet, network.fate);
-  if ((network.cuts[link] as number) > 0) clear(fate.delays);
-  if (fate.delays.length === 0) network.lost += 1;
-  if (fate.delays.length > 1 && !fate.held) network.duplicated += 1;
-  for (const delayUs of fate.delays) {
+  const delivery = nextDelivery(network, timeUs, packet, network.delivery);
+  if ((network.cuts[link] as number) > 0) clear(delivery.delays);
+  if (delivery.delays.length === 0) network.lost += 1;
+  if (delivery.delays.length > 1 && !delivery.held) network.duplicated += 1;
+  for (const delayUs of delivery.delays) {
     // What is held back goes by no rule of the link.
-    if (fate.held) {
+    if (delivery.held) {
       copies.push(timeUs + delayUs);
       network.heldUntilUs = Math.max(network.heldUntilUs, timeUs + delayUs);
     } else {

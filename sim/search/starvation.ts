@@ -79,7 +79,7 @@ function begin(world: World, scenario: Scenario, random: Random): void {
 
 /** Gives the lane when it comes to that; undefined where a follower is meant and there is none. */
 function drawLane(world: World, { workload }: Scenario, random: Random): () => Hold | undefined {
-  const isTransactional = workload.bank + workload.recorded + workload.graves > 0;
+  const isTransactional = workload.bank + workload.recorded + workload.deleters > 0;
   const repeatsCalls = isTransactional && chance(random, 500_000);
   const peers = shuffled(random, peered(world));
   const caller = pick(random, world.clients);

@@ -3,7 +3,7 @@
  * run that came to a rare place can be sent from there to many ends.
  */
 import { isDrawn } from "../decisions/decisions.ts";
-import { reseedDisk } from "../disk/luck.ts";
+import { reseedDisk } from "../disk/randomness.ts";
 import { later } from "../faults/later.ts";
 import type { World } from "../model.ts";
 import { reseedLanes } from "../network/lanes.ts";
@@ -23,6 +23,6 @@ export function takeTurns(world: World, turns: readonly Turn[]): void {
 function turn(world: World, seed: number): void {
   world.decisions.seed = `${world.decisions.seed}/turn/${seed}`;
   reseedLanes(world.network.lanes);
-  for (const { diskLuck } of world.servers) reseedDisk(diskLuck);
+  for (const { diskRandomness } of world.servers) reseedDisk(diskRandomness);
   for (const { draws } of world.sites.values()) draws.clear();
 }

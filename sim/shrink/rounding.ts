@@ -9,21 +9,21 @@ const GRAINS: readonly number[] = [1_000_000, 100_000, 10_000, 1000];
  * place. Places are the times and lengths of strikes, then the times of operations and delays.
  */
 export function roundings(schedule: Schedule, at: number): readonly Schedule[] | undefined {
-  const { strikes, operations, fates } = schedule;
-  if (at < strikes.length) {
-    return rounded(strikes[at]?.atUs ?? 0).map((atUs) => ({
+  const { strikes: faultEvents, operations, fates: deliveries } = schedule;
+  if (at < faultEvents.length) {
+    return rounded(faultEvents[at]?.atUs ?? 0).map((atUs) => ({
       ...schedule,
-      strikes: strikes.map((one, i) => (i === at ? { ...one, atUs } : one)),
+      strikes: faultEvents.map((one, i) => (i === at ? { ...one, atUs } : one)),
     }));
   }
-  const length = at - strikes.length;
-  if (length < strikes.length) {
-    return rounded(strikes[length]?.lastsUs ?? 0).map((lastsUs) => ({
+  const length = at - faultEvents.length;
+  if (length < faultEvents.length) {
+    return rounded(faultEvents[length]?.lastsUs ?? 0).map((lastsUs) => ({
       ...schedule,
-      strikes: strikes.map((one, i) => (i === length ? { ...one, lastsUs } : one)),
+      strikes: faultEvents.map((one, i) => (i === length ? { ...one, lastsUs } : one)),
     }));
   }
-  const operation = length - strikes.length;
+  const operation = length - faultEvents.length;
   if (operation < operations.length) {
     return rounded(operations[operation]?.atUs ?? 0).map((atUs) => ({
       ...schedule,
@@ -31,13 +31,14 @@ export function roundings(schedule: Schedule, at: number): readonly Schedule[] |
     }));
   }
   const message = operation - operations.length;
-  const fate = fates[message];
-  if (fate === undefined) return undefined;
+  const delivery = deliveries[message];
+  if (delivery === undefined) return undefined;
   const isRounder = (grain: number): boolean =>
-    fate.delays.some((us) => us % grain !== 0) && fate.delays.every((us) => us >= grain / 2);
+    delivery.delays.some((us) => us % grain !== 0) &&
+    delivery.delays.every((us) => us >= grain / 2);
   return GRAINS.filter(isRounder).map((grain) => ({
     ...schedule,
-    fates: fates.map((one, i) =>
+    fates: deliveries.map((one, i) =>
       i === message ? { ...one, delays: one.delays.map((us) => round(us, grain)) } : one,
     ),
   }));

@@ -5,14 +5,14 @@
  * same way.
  */
 import type { Schedule } from "../decisions/schedule.ts";
-import type { Takes } from "../decisions/takes.ts";
+import type { DecisionLog } from "../decisions/decision-log.ts";
 import { needed } from "./ddmin.ts";
 import { familiesOf, moved } from "./keys.ts";
 import { roundings } from "./rounding.ts";
 import type { Trials } from "./trials.ts";
 
 /** Runs a schedule in this process and writes down what it decides. */
-export type Take = (schedule: Schedule, wanted: (lane: string) => boolean) => Promise<Takes>;
+export type Take = (schedule: Schedule, wanted: (lane: string) => boolean) => Promise<DecisionLog>;
 
 export interface Shrinker {
   readonly trials: Trials;
@@ -22,12 +22,18 @@ export interface Shrinker {
 }
 
 /** Decisions that a person would have to look at. */
-export const sizeOf = ({ drawn, settings, strikes, operations, fates }: Schedule): number =>
+export const sizeOf = ({
+  drawn,
+  settings,
+  strikes: faultEvents,
+  operations,
+  fates: deliveries,
+}: Schedule): number =>
   drawn.length +
   Object.keys(settings ?? {}).length +
-  strikes.length +
+  faultEvents.length +
   operations.length +
-  fates.length;
+  deliveries.length;
 
 /** The smallest schedule found. `schedule` itself fails. */
 export async function shrink(shrinker: Shrinker, schedule: Schedule): Promise<Schedule> {
@@ -49,7 +55,7 @@ type Step = (shrinker: Shrinker, schedule: Schedule) => Promise<Schedule>;
 const STEPS: readonly (readonly [name: string, step: Step])[] = [
   ["an earlier end", endEarly],
   ["fewer kinds of decisions", fewerKinds],
-  ["fewer faults", fewerStrikes],
+  ["fewer faults", fewerFaultEvents],
   ["fewer clients", fewerClients],
   ["fewer operations", fewerOperations],
   ["fewer settings", fewerSettings],
@@ -74,9 +80,9 @@ async function endEarly({ trials }: Shrinker, schedule: Schedule): Promise<Sched
   return candidates[await trials.firstFailing(candidates)] ?? schedule;
 }
 
-function fewerStrikes({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
-  const { strikes } = schedule;
-  return fewer(trials, schedule, strikes, (left) => ({ ...schedule, strikes: left }));
+function fewerFaultEvents({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
+  const { strikes: faultEvents } = schedule;
+  return fewer(trials, schedule, faultEvents, (left) => ({ ...schedule, strikes: left }));
 }
 
 function fewerOperations({ trials }: Shrinker, schedule: Schedule): Promise<Schedule> {
@@ -154,11 +160,11 @@ const MOST_MESSAGES = 3;
 async function singleMessages(shrinker: Shrinker, schedule: Schedule): Promise<Schedule> {
   const lanes = schedule.drawn.filter((name) => name.startsWith("net/"));
   if (lanes.length === 0) return schedule;
-  const { fates } = await shrinker.take(schedule, (lane) => lanes.includes(lane));
+  const { fates: deliveries } = await shrinker.take(schedule, (lane) => lanes.includes(lane));
   let best = schedule;
   for (const lane of lanes) {
-    const own = fates
-      .filter((fate) => fate.lane === lane)
+    const own = deliveries
+      .filter((delivery) => delivery.lane === lane)
       .map(({ number, held, delays }) => ({ lane, number, held, delays }));
     const { fates: others } = best;
     const drawn = best.drawn.filter((name) => name !== lane);

@@ -95,10 +95,13 @@ export function historyOf<V extends Held>(world: World): History<V> {
 
 function describe(one: Record, values: readonly unknown[]): string {
   const end = one.endUs === Infinity ? "and never got an answer" : `until ${seconds(one.endUs)}`;
-  return `${one.client} ${deedOf(one, values)}, from ${seconds(one.startUs)} ${end}`;
+  return `${one.client} ${userActionOf(one, values)}, from ${seconds(one.startUs)} ${end}`;
 }
 
-function deedOf({ type, value, expected, seen }: Operation, values: readonly unknown[]): string {
+function userActionOf(
+  { type, value, expected, seen }: Operation,
+  values: readonly unknown[],
+): string {
   const text = (number: number): string => (number === 0 ? "nothing" : String(values[number]));
   switch (type) {
     case "read":

@@ -1,12 +1,12 @@
 /** The picture of a simulation that has failed, up to now, with the failure marked in it. */
 import { violated } from "../checkers/verdict.ts";
-import { encodeFilm } from "../film/codec.ts";
-import { develop } from "../film/develop.ts";
-import type { Recorder } from "../film/recorder.ts";
+import { encodeTimeline } from "../timeline/codec.ts";
+import { develop } from "../timeline/assemble.ts";
+import type { Recorder } from "../timeline/recorder.ts";
 import type { World } from "../model.ts";
 
 /** `problem` is what the program has found; what the engine has broken is marked by itself. */
-export function pictureOf(world: World, film: Recorder, problem: string): Uint8Array {
+export function pictureOf(world: World, timeline: Recorder, problem: string): Uint8Array {
   const { trace, checks } = world;
   // For the engine nothing is violated, and the run goes on.
   const marked = {
@@ -15,5 +15,5 @@ export function pictureOf(world: World, film: Recorder, problem: string): Uint8A
     checks: { ...checks },
   };
   violated(marked, "a check of the program", problem, {});
-  return encodeFilm(develop(marked, film, "simulation"));
+  return encodeTimeline(develop(marked, timeline, "simulation"));
 }

@@ -2,13 +2,13 @@
 import type { Workers } from "../cli/workers.ts";
 import { lostJob } from "../cli/summary.ts";
 import { type Schedule, WHOLE } from "../decisions/schedule.ts";
-import { type Takes, takesOf } from "../decisions/takes.ts";
+import { type DecisionLog, createDecisionLog } from "../decisions/decision-log.ts";
 import { shrink } from "../shrink/shrink.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { Trials } from "../shrink/trials.ts";
 
 /** Runs the program by a schedule, writes down what is decided, and says what is wrong, if so. */
-export type Attempt = (schedule: Schedule, takes: Takes) => Promise<string | undefined>;
+export type Attempt = (schedule: Schedule, decisionLog: DecisionLog) => Promise<string | undefined>;
 
 /** The smallest schedule found in `runs` attempts that fails with `problem`, as `schedule` does. */
 export async function smallest(
@@ -20,7 +20,7 @@ export async function smallest(
   const workers: Workers = {
     count: 1,
     run(job, done) {
-      void attempt(job.schedule ?? WHOLE, takesOf()).then((text) =>
+      void attempt(job.schedule ?? WHOLE, createDecisionLog()).then((text) =>
         done({ ...lostJob(job, ""), passed: text === undefined, ...failureBy(text ?? "") }),
       );
     },
@@ -32,10 +32,10 @@ export async function smallest(
   const trials = new Trials(workers, subject, () => undefined);
   // A program ends by itself, and not sooner because its faults do.
   trials.untilUs = Number.POSITIVE_INFINITY;
-  const take = async (by: Schedule, wanted: (lane: string) => boolean): Promise<Takes> => {
-    const takes = takesOf(wanted);
-    await attempt(by, takes);
-    return takes;
+  const take = async (by: Schedule, wanted: (lane: string) => boolean): Promise<DecisionLog> => {
+    const decisionLog = createDecisionLog(wanted);
+    await attempt(by, decisionLog);
+    return decisionLog;
   };
   return shrink({ trials, take, onStep: () => undefined }, schedule);
 }

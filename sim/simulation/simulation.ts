@@ -4,10 +4,10 @@
  */
 import { build, DEFAULT_OPTIONS } from "../build.ts";
 import type { Violation } from "../checkers/verdict.ts";
-import type { Takes } from "../decisions/takes.ts";
+import type { DecisionLog } from "../decisions/decision-log.ts";
 import { unleash } from "../faults/nemesis.ts";
 import { isGone } from "../faults/targets.ts";
-import type { Recorder } from "../film/recorder.ts";
+import type { Recorder } from "../timeline/recorder.ts";
 import { EVERYBODY } from "../liveness/core.ts";
 import { converge, heal } from "../liveness/phase.ts";
 import type { World } from "../model.ts";
@@ -56,9 +56,9 @@ export interface SimulationRun<T> {
 /** Who takes down what. */
 export interface Witnesses {
   /** What is decided. */
-  readonly takes: Takes;
+  readonly decisionLog: DecisionLog;
   /** What happens, for a picture. */
-  readonly film: Recorder | undefined;
+  readonly timeline: Recorder | undefined;
 }
 
 /** How the code has ended. */
@@ -170,14 +170,14 @@ export async function runSimulation<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: Required<SimulationOptions>,
   watch: Watch,
-  { takes, film }: Witnesses,
+  { decisionLog, timeline }: Witnesses,
 ): Promise<SimulationRun<T>> {
   const scenario = scenarioOf(options);
   const { seed, schedule, processes, ttl } = options;
   let isOver = false;
   const steps = (): number => (isOver ? 0 : world.queue.nextSequence + world.clients.length);
   const drain = (): Promise<void> => watch.drain(steps);
-  const how = { ...DEFAULT_OPTIONS, guests: processes + 1, schedule, takes, film };
+  const how = { ...DEFAULT_OPTIONS, guests: processes + 1, schedule, decisionLog, timeline };
   const { world } = build(scenario, String(seed), drain, how);
   for (const store of world.stores) {
     const { config } = store;
@@ -204,7 +204,7 @@ export async function runSimulation<T>(
   const { length } = trace.lines;
   const endUs = world.timeUs;
   const draw = (text: string | undefined): Uint8Array | undefined =>
-    film === undefined || text === undefined ? undefined : pictureOf(world, film, text);
+    timeline === undefined || text === undefined ? undefined : pictureOf(world, timeline, text);
   const atEnd = draw(problemOf(end));
   const violation = await conclude(world);
   const failed = (end.type !== "returned" || watch.isSpoilt()) && violation === undefined;

@@ -121,9 +121,9 @@ export function asyncClient(
       await sleep(operation.waitUs / 1000, undefined);
       if (!world.clientsActive) return;
       ({ way } = operation);
-      world.errands += 1;
+      world.operationsInFlight += 1;
       await body(operation.random, operation.number);
-      world.errands -= 1;
+      world.operationsInFlight -= 1;
       operation = nextOperation(world, name, operation.number + 1, thinkUs);
     }
   };

@@ -16,7 +16,7 @@ import { EMPTY_KEY, escaped, inRange, keyAfter } from "../../engine/base/bytes.t
 import { RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { schedule } from "../event-queue.ts";
-import { lostAt } from "../excuses/lost-ranges.ts";
+import { lostAt } from "../exemptions/lost-ranges.ts";
 import { PROBE_PUTS, slowness } from "../liveness/pace.ts";
 import { freshValue, invoke } from "./history.ts";
 import * as requests from "./requests.ts";

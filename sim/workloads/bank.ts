@@ -132,7 +132,7 @@ function drawTransfer(
     to: other(pickKey(random, accounts - 1, (nth) => accountKey(other(nth)))),
     amount: decide(random, "amount", between(random, 1, 20), (said) => said > 0),
     how: mode.how,
-    fate: "open",
+    txnStatus: "open",
     startTs: 0n,
     settledUs: 0,
     reason: "",
@@ -182,9 +182,9 @@ async function transfer(
     const text = `${one.client} is told of ${one.entry}: ${reason}: ${message}`;
     violated(world, "answers", text, { nodes: [one.client] });
   }
-  const fate = reason === "undetermined" ? "unknown" : "refused";
-  settleTransfer(world, ledger, one, fate, `${reason}: ${message}`);
-  countOutcome(world, one.client, mode.how, fate);
+  const txnStatus = reason === "undetermined" ? "unknown" : "refused";
+  settleTransfer(world, ledger, one, txnStatus, `${reason}: ${message}`);
+  countOutcome(world, one.client, mode.how, txnStatus);
 }
 
 /** A timestamp, and how many transfers had been acknowledged when it was asked for. */

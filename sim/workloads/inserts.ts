@@ -8,7 +8,7 @@ import type { Session } from "./session.ts";
 import { firstGuess, type Operation } from "../decisions/operations.ts";
 import { countOutcome, freshValue } from "./history.ts";
 import * as requests from "./requests.ts";
-import { type Rhythm, rhythmOf } from "./rhythm.ts";
+import { type Pacing, pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
 
 /** What all clients of one workload share. */
@@ -26,11 +26,11 @@ interface State {
   readonly shared: Inserts;
   readonly session: Session;
   readonly client: Client;
-  readonly rhythm: Rhythm;
+  readonly pacing: Pacing;
 }
 
 export function insertClient(world: World, node: number, name: string, shared: Inserts): Client {
-  const rhythm = rhythmOf(
+  const pacing = pacingOf(
     world,
     () => client,
     shared.thinkUs,
@@ -40,14 +40,14 @@ export function insertClient(world: World, node: number, name: string, shared: I
     node,
     name,
     leader: firstGuess(world, name),
-    start: rhythm.rest,
+    start: pacing.rest,
     wake: (tag) => {
-      if (!onPause(session, tag)) rhythm.wake(tag);
+      if (!onPause(session, tag)) pacing.wake(tag);
     },
     answered: (tag: number, outcome: Outcome) => void onAnswer(session, tag, outcome),
   };
   const session = sessionOf(world, () => client);
-  const state: State = { world, shared, session, client, rhythm };
+  const state: State = { world, shared, session, client, pacing };
   return client;
 }
 
@@ -66,7 +66,7 @@ function insert(state: State, { number, way }: Operation): void {
       countOutcome(world, client.name, "insert", result.type === "reply" ? "ok" : result.type);
       if (result.type === "reply") shared.acknowledged.set(key, value);
       if (result.type === "unknown") shared.unknown.set(key, value);
-      state.rhythm.rest();
+      state.pacing.rest();
     },
   });
 }

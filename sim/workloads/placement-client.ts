@@ -8,7 +8,7 @@ import { firstGuess } from "../decisions/operations.ts";
 import type { Client, Outcome, World } from "../model.ts";
 import type { Random } from "../random.ts";
 import { askPlacement } from "../transport.ts";
-import { rhythmOf } from "./rhythm.ts";
+import { pacingOf } from "./pacing.ts";
 
 const PATIENCE_US = 3_000_000;
 
@@ -27,7 +27,7 @@ export function placementClient(
 ): Client {
   let clusterId = 0n;
   let tag = 0;
-  const rhythm = rhythmOf(
+  const pacing = pacingOf(
     world,
     () => client,
     thinkUs,
@@ -43,14 +43,14 @@ export function placementClient(
     node,
     name,
     leader: firstGuess(world, name),
-    start: rhythm.rest,
-    wake: rhythm.wake,
+    start: pacing.rest,
+    wake: pacing.wake,
     answered(about: number, outcome: Outcome) {
       if (about !== tag) return;
       const reply = outcome.type === "reply" ? (outcome.reply as PdReply) : undefined;
       if (reply?.method === "GetMembers") clusterId = reply.response.header?.clusterId ?? 0n;
       else answered(reply);
-      rhythm.rest();
+      pacing.rest();
     },
   };
   return client;

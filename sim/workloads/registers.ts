@@ -21,7 +21,7 @@ import { below, chance } from "../random.ts";
 import { violated } from "../checkers/verdict.ts";
 import * as requests from "./requests.ts";
 import { countOutcome, freshValue, invoke } from "./history.ts";
-import { type Rhythm, rhythmOf } from "./rhythm.ts";
+import { type Pacing, pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
 
 export type Kind = "put" | "get" | "delete" | "swap" | "batch_put" | "batch_get" | "scan";
@@ -67,7 +67,7 @@ interface State {
   readonly history: History;
   readonly session: Session;
   readonly client: Client;
-  readonly rhythm: Rhythm;
+  readonly pacing: Pacing;
 }
 
 /** One client of the workload. It runs until the world stops its clients. */
@@ -77,7 +77,7 @@ export function registerClient(
   name: string,
   shared: Registers,
 ): Client {
-  const rhythm = rhythmOf(
+  const pacing = pacingOf(
     world,
     () => client,
     shared.thinkUs,
@@ -87,15 +87,15 @@ export function registerClient(
     node,
     name,
     leader: firstGuess(world, name),
-    start: rhythm.rest,
+    start: pacing.rest,
     wake: (tag) => {
-      if (!onPause(session, tag)) rhythm.wake(tag);
+      if (!onPause(session, tag)) pacing.wake(tag);
     },
     answered: (tag: number, outcome: Outcome) => void onAnswer(session, tag, outcome),
   };
   const session = sessionOf(world, () => client);
   const { history } = world.checks;
-  const state: State = { world, shared, history, session, client, rhythm };
+  const state: State = { world, shared, history, session, client, pacing };
   return client;
 }
 
@@ -153,7 +153,7 @@ function single(
       if (record !== undefined && result.type === "reply") {
         answerSingle(state, key, record, result.reply);
       }
-      state.rhythm.rest();
+      state.pacing.rest();
     },
   });
 }
@@ -218,7 +218,7 @@ function several(
         if (seen.type === "error") broken(state, first, seen.text);
         else records.forEach((one, i) => (one.seen = seen.values.get(keys[i] as Key) ?? 0));
       }
-      state.rhythm.rest();
+      state.pacing.rest();
     },
   });
 }

@@ -24,7 +24,7 @@ import { below, MEDIAN, pick } from "../random.ts";
 import { askPlacement, beginCall } from "../transport.ts";
 
 /** What to do in the region of `key`. */
-export interface Errand {
+export interface TransactionKind {
   readonly key: Key;
   readonly writes: boolean;
   /** A read that any replica may answer. */
@@ -55,7 +55,7 @@ export interface Session {
   clusterId: bigint;
   readonly regions: Located[];
   /** The operation under way, and the number of the answer it waits for. */
-  errand: Errand | undefined;
+  transactionKind: TransactionKind | undefined;
   tag: number;
   waiting: "members" | "region" | "store" | "pause" | "nothing";
   located: Located | undefined;
@@ -73,7 +73,7 @@ export const sessionOf = (world: World, client: () => Client): Session => ({
   random: MEDIAN,
   clusterId: 0n,
   regions: [],
-  errand: undefined,
+  transactionKind: undefined,
   tag: 0,
   waiting: "nothing",
   located: undefined,
@@ -82,10 +82,10 @@ export const sessionOf = (world: World, client: () => Client): Session => ({
 });
 
 /** Begins an errand, drawing from `random`; the one before it must be over. */
-export function begin(session: Session, random: Random, errand: Errand): void {
+export function begin(session: Session, random: Random, transactionKind: TransactionKind): void {
   session.random = random;
-  session.errand = errand;
-  session.world.errands += 1;
+  session.transactionKind = transactionKind;
+  session.world.operationsInFlight += 1;
   session.expiresUs = session.world.timeUs + PATIENCE_US;
   session.attempts = 0;
   proceed(session);
@@ -93,7 +93,7 @@ export function begin(session: Session, random: Random, errand: Errand): void {
 
 /** The client's answers and timers with tags of this session come here; true where this was one. */
 export function onAnswer(session: Session, tag: number, outcome: Outcome): boolean {
-  if (tag !== session.tag || session.errand === undefined) return false;
+  if (tag !== session.tag || session.transactionKind === undefined) return false;
   switch (session.waiting) {
     case "members":
       onMembers(session, outcome);
@@ -102,7 +102,7 @@ export function onAnswer(session: Session, tag: number, outcome: Outcome): boole
       onRegion(session, outcome);
       return true;
     case "store":
-      onStore(session, session.errand, outcome);
+      onStore(session, session.transactionKind, outcome);
       return true;
     default:
       return false;
@@ -117,21 +117,21 @@ export function onPause(session: Session, tag: number): boolean {
 
 /** The next thing to do for the errand: learn the cluster, find the region, or call a store. */
 function proceed(session: Session): void {
-  const { world, errand } = session;
-  if (errand === undefined) return;
+  const { world, transactionKind } = session;
+  if (transactionKind === undefined) return;
   if (world.timeUs >= session.expiresUs) return finish(session, { type: "refused" });
   if (session.clusterId === 0n) {
     return ask(session, "members", { method: "GetMembers", request: GetMembersRequest.make() });
   }
   const located = session.regions.find(({ region }) =>
-    inRange(errand.key, region.startKey, region.endKey),
+    inRange(transactionKind.key, region.startKey, region.endKey),
   );
   if (located === undefined) {
     const header = RequestHeader.make({ clusterId: session.clusterId });
-    const request = GetRegionRequest.make({ header, regionKey: errand.key });
+    const request = GetRegionRequest.make({ header, regionKey: transactionKind.key });
     return ask(session, "region", { method: "GetRegion", request });
   }
-  call(session, errand, located);
+  call(session, transactionKind, located);
 }
 
 function ask(
@@ -178,11 +178,11 @@ function forget(session: Session, region: Region): void {
   }
 }
 
-function call(session: Session, errand: Errand, located: Located): void {
+function call(session: Session, transactionKind: TransactionKind, located: Located): void {
   const { world, random } = session;
   const { region } = located;
   const voters = region.peers;
-  const anywhere = errand.anyReplica && session.attempts < 4;
+  const anywhere = transactionKind.anyReplica && session.attempts < 4;
   const peer = anywhere ? pick(random, voters) : (located.leader ?? pick(random, voters));
   const store = world.stores.find(({ id }) => id === peer.storeId);
   const context = Context.make({
@@ -191,7 +191,7 @@ function call(session: Session, errand: Errand, located: Located): void {
     peer,
     replicaRead: anywhere,
   });
-  const request = errand.prepare(region, context);
+  const request = transactionKind.prepare(region, context);
   if (request === undefined) return finish(session, { type: "refused" });
   session.attempts += 1;
   if (store === undefined) {
@@ -206,17 +206,17 @@ function call(session: Session, errand: Errand, located: Located): void {
   beginCall(world, session.client().node, store, request, CALL_US, owner);
 }
 
-function onStore(session: Session, errand: Errand, outcome: Outcome): void {
+function onStore(session: Session, transactionKind: TransactionKind, outcome: Outcome): void {
   if (outcome.type !== "reply") {
     // Whoever was called may have carried it out; it is also worth asking somebody else.
     if (session.located !== undefined) session.located.leader = undefined;
-    if (errand.writes) return finish(session, { type: "unknown" });
+    if (transactionKind.writes) return finish(session, { type: "unknown" });
     return pause(session, 50_000);
   }
   const reply = outcome.reply as TikvReply;
   const error = (reply.response as { readonly regionError?: RegionError | undefined }).regionError;
   if (error === undefined) return finish(session, { type: "reply", reply });
-  if (error.undeterminedResult !== undefined && errand.writes) {
+  if (error.undeterminedResult !== undefined && transactionKind.writes) {
     return finish(session, { type: "unknown" });
   }
   onRegionError(session, error);
@@ -260,10 +260,10 @@ function pause(session: Session, us: number): void {
 }
 
 function finish(session: Session, result: Result): void {
-  const { errand } = session;
-  session.errand = undefined;
-  session.world.errands -= 1;
+  const { transactionKind } = session;
+  session.transactionKind = undefined;
+  session.world.operationsInFlight -= 1;
   session.waiting = "nothing";
   session.located = undefined;
-  errand?.done(result);
+  transactionKind?.done(result);
 }

@@ -10,7 +10,7 @@ import { firstGuess, type Operation } from "../decisions/operations.ts";
 import { below } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { countOutcome } from "./history.ts";
-import { rhythmOf } from "./rhythm.ts";
+import { pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
 
 export function splitClient(
@@ -41,18 +41,18 @@ export function splitClient(
           done += 1;
           narrate(world.trace, world.timeUs, "cluster", `a region is split at ${key}`);
         }
-        if (done < options.most) rhythm.rest();
+        if (done < options.most) pacing.rest();
       },
     });
   };
-  const rhythm = rhythmOf(world, () => client, options.thinkUs, split);
+  const pacing = pacingOf(world, () => client, options.thinkUs, split);
   const client: Client = {
     node,
     name,
     leader: firstGuess(world, name),
-    start: rhythm.rest,
+    start: pacing.rest,
     wake: (tag) => {
-      if (!onPause(session, tag)) rhythm.wake(tag);
+      if (!onPause(session, tag)) pacing.wake(tag);
     },
     answered: (tag: number, outcome: Outcome) => void onAnswer(session, tag, outcome),
   };

@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { type Job, lostJob, type Summary, type Workers } from "../../sim/cli.ts";
-import { type Limits, LIMITS, Patience } from "./patience.ts";
+import { type Limits, LIMITS, Watchdog } from "./watchdog.ts";
 
 /** Told to a worker as its first argument. */
 export const WORKER = "--sim-worker";
@@ -47,7 +47,7 @@ interface Worker {
   readonly child: ChildProcess;
   /** What it is doing, and how long that may take. */
   task: Task | undefined;
-  patience: Patience;
+  patience: Watchdog;
   /** What it has done before, the latest jobs. */
   before: readonly Job[];
   said: string;
@@ -65,7 +65,7 @@ export function startWorkers(count: number, limits: Limits = LIMITS): Workers {
   const give = (worker: Worker): void => {
     const { child } = worker;
     worker.task = waiting.shift();
-    worker.patience = new Patience(child.pid ?? 0, limits);
+    worker.patience = new Watchdog(child.pid ?? 0, limits);
     if (worker.task !== undefined) child.send(worker.task.job);
     else if (ended) child.disconnect();
   };
@@ -85,7 +85,7 @@ export function startWorkers(count: number, limits: Limits = LIMITS): Workers {
       serialization: "advanced",
       stdio: ["ignore", "inherit", "pipe", "ipc"],
     });
-    const patience = new Patience(child.pid ?? 0, limits);
+    const patience = new Watchdog(child.pid ?? 0, limits);
     const worker: Worker = { child, task: undefined, patience, before: [], said: "" };
     alive.add(worker);
     let end: string | undefined;

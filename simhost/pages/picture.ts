@@ -8,9 +8,9 @@ import type { Host } from "../../sim/cli.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { bundled, pageOf } from "./page.ts";
 
-export const writePicture: Host["writePicture"] = (path, title, film) => {
+export const writePicture: Host["writePicture"] = (path, title, timeline) => {
   try {
-    const page = pictureOf(title, film);
+    const page = pictureOf(title, timeline);
     writeFileSync(path, page);
     return { ok: true, bytes: Buffer.byteLength(page) };
   } catch (error) {
@@ -18,12 +18,12 @@ export const writePicture: Host["writePicture"] = (path, title, film) => {
   }
 };
 
-const pictureOf = (title: string, film: Uint8Array): string =>
+const pictureOf = (title: string, timeline: Uint8Array): string =>
   pageOf({
     title,
     style: bundled("picture.css"),
     script: bundled("picture.js"),
     hint: "This page draws a simulated run and needs JavaScript.",
-    held: [{ id: "film", text: gzipSync(film).toString("base64") }],
+    held: [{ id: "film", text: gzipSync(timeline).toString("base64") }],
     policy: [],
   });

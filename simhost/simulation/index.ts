@@ -4,8 +4,8 @@
 import { tellSchedule } from "../../sim/cli/schedules.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import type { Schedule } from "../../sim/decisions/schedule.ts";
-import { type Takes, takesOf } from "../../sim/decisions/takes.ts";
-import { recorderOf } from "../../sim/film/recorder.ts";
+import { type DecisionLog, createDecisionLog } from "../../sim/decisions/decision-log.ts";
+import { recorderOf } from "../../sim/timeline/recorder.ts";
 import {
   completed,
   DEFAULTS,
@@ -142,14 +142,14 @@ export function simulate<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: SimulationOptions = {},
 ): Promise<SimulationResult<T>> {
-  return simulateOnce(body, options, takesOf());
+  return simulateOnce(body, options, createDecisionLog());
 }
 
 /** The same; writes down what is decided. */
 async function simulateOnce<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: SimulationOptions,
-  takes: Takes,
+  decisionLog: DecisionLog,
 ): Promise<SimulationResult<T>> {
   const { setup, html, ambient = "refuse", ...given } = options;
   const whole = completed(given);
@@ -158,9 +158,9 @@ async function simulateOnce<T>(
   const guard = new Guard(ambient);
   let run: SimulationRun<T>;
   try {
-    const film = html === undefined ? undefined : recorderOf();
+    const timeline = html === undefined ? undefined : recorderOf();
     const start = setup === undefined ? undefined : guard.watched(setup);
-    run = await runSimulation(start, guard.watched(body), whole, guard, { takes, film });
+    run = await runSimulation(start, guard.watched(body), whole, guard, { decisionLog, timeline });
   } finally {
     guard.end();
   }
@@ -180,7 +180,11 @@ async function simulateOnce<T>(
     const written = writePicture(html, `seed ${whole.seed}`, run.picture);
     if (!written.ok) problems.push(`no picture in ${html}: ${written.problem}`);
   }
-  const failed = { story, schedule: laidDown(takes, run.endUs), shrink: shrinkOf(body, options) };
+  const failed = {
+    story,
+    schedule: laidDown(decisionLog, run.endUs),
+    shrink: shrinkOf(body, options),
+  };
   throw new SimulationError(problems.join("\n"), options, failed, cause);
 }
 
@@ -189,9 +193,9 @@ function shrinkOf(
   body: (simulation: Simulation) => Promise<unknown>,
   { html, ...options }: SimulationOptions,
 ): Shrink {
-  const failure = async (again: SimulationOptions, takes: Takes) => {
+  const failure = async (again: SimulationOptions, decisionLog: DecisionLog) => {
     try {
-      await simulateOnce(body, again, takes);
+      await simulateOnce(body, again, decisionLog);
       return undefined;
     } catch (error) {
       if (error instanceof SimulationError) return error;
@@ -199,11 +203,14 @@ function shrinkOf(
     }
   };
   return async (error, runs) => {
-    const attempt = async (schedule: Schedule, takes: Takes): Promise<string | undefined> =>
-      (await failure({ ...options, schedule }, takes))?.message;
+    const attempt = async (
+      schedule: Schedule,
+      decisionLog: DecisionLog,
+    ): Promise<string | undefined> =>
+      (await failure({ ...options, schedule }, decisionLog))?.message;
     const schedule = await smallest(attempt, error.message, error.schedule, runs);
     const last = { ...options, schedule, ...(html === undefined ? {} : { html }) };
-    return (await failure(last, takesOf())) ?? error;
+    return (await failure(last, createDecisionLog())) ?? error;
   };
 }
 

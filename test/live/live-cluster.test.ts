@@ -1,11 +1,11 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import type { Deed } from "../../sim/live/deed.ts";
+import type { UserAction } from "../../sim/live/user-action.ts";
 import { replicasOf } from "../../sim/checkers/look.ts";
 import { readClock } from "../../sim/clock/clock.ts";
-import { cutOut } from "../../sim/film/cut.ts";
-import { develop } from "../../sim/film/develop.ts";
+import { cutOut } from "../../sim/timeline/cut.ts";
+import { develop } from "../../sim/timeline/assemble.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/live/play.ts";
 import {
   act,
@@ -131,15 +131,15 @@ test("a client that is cut off is told of no success, and a mended link carries 
 });
 
 test("deeds of one moment come one after another, whether anything was run between them or not", async () => {
-  const deeds: readonly Deed[] = [
+  const userActions: readonly UserAction[] = [
     { type: "put", mode: "transactional", key: "b", value: "1" },
     { type: "get", mode: "raw", key: "b" },
     { type: "scan", mode: "transactional", key: "" },
   ];
   const one = start();
   await run(one, 1_000_000);
-  for (const deed of deeds) {
-    await act(one, deed);
+  for (const userAction of userActions) {
+    await act(one, userAction);
     await goOn(one, one.world.timeUs, Infinity);
   }
   await run(one, 2_000_000);
@@ -207,9 +207,9 @@ test("a deed that makes no sense at its moment does nothing", async () => {
 
 test("a cut of everything is the whole film, and a cut of a stretch what reaches into it", async () => {
   const one = await course();
-  const { world, film } = one;
-  const whole = develop(world, film, "x");
-  const all = cutOut(world, film, "x", { beginUs: 0, endUs: world.timeUs }, undefined);
+  const { world, timeline } = one;
+  const whole = develop(world, timeline, "x");
+  const all = cutOut(world, timeline, "x", { beginUs: 0, endUs: world.timeUs }, undefined);
   assert.equal(all.messages, whole.messages);
   assert.equal(all.calls, whole.calls);
   assert.equal(all.states, whole.states);
@@ -218,7 +218,7 @@ test("a cut of everything is the whole film, and a cut of a stretch what reaches
   assert.equal(all.lines, whole.lines);
 
   const window = { beginUs: 2_400_000, endUs: 3_100_000 };
-  const part = cutOut(world, film, "x", window, undefined);
+  const part = cutOut(world, timeline, "x", window, undefined);
   const { sentUs, delayUs } = whole.messages;
   const touching = sentUs.filter(
     (time, i) => time <= window.endUs && time + Math.max(0, delayUs[i] ?? 0) >= window.beginUs,
@@ -268,7 +268,7 @@ test("a cut looks at no more of the history than it shows, however long that is"
   })) as unknown as Record[];
   keys.set(key, [...old, ...records]);
   one.world.timeUs = 3_600_000_000;
-  cutOut(one.world, one.film, "x", { beginUs: 3_599_000_000, endUs: 3_600_000_000 }, undefined);
+  cutOut(one.world, one.timeline, "x", { beginUs: 3_599_000_000, endUs: 3_600_000_000 }, undefined);
   assert.ok(looks < 100, `${looks} looks`);
 });
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { type Deed, describeDeed } from "../../sim/live/deed.ts";
-import { faultsAfter, troublesAt } from "../../sim/live/marks.ts";
+import { type UserAction, describeUserAction } from "../../sim/live/user-action.ts";
+import { faultsAfter, activeFaultsAt } from "../../sim/live/active-faults.ts";
 import { type Action, FIRST_PLAN, readPlay, writePlay } from "../../sim/live/play.ts";
 import { suite } from "../harness.ts";
 
@@ -12,7 +12,7 @@ const own = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> 
 const name = fc.constantFrom("store 1", "pd 1", "client1", "ünï");
 const links = fc.array(fc.tuple(name, name), { minLength: 1, maxLength: 3 });
 const mode = fc.constantFrom("raw" as const, "transactional" as const);
-const deed: fc.Arbitrary<Deed> = fc.oneof(
+const userAction: fc.Arbitrary<UserAction> = fc.oneof(
   own({ type: fc.constant("crash" as const), machine: name, power: fc.boolean() }),
   own({ type: fc.constant("start" as const), machine: name }),
   own({ type: fc.constant("cut" as const), links }),
@@ -28,8 +28,8 @@ const deed: fc.Arbitrary<Deed> = fc.oneof(
 
 test("a play that was written reads as it was", () => {
   fc.assert(
-    fc.property(fc.array(deed), (deeds) => {
-      const actions = deeds.map((one, i): Action => ({ atUs: i * 10, after: i, deed: one }));
+    fc.property(fc.array(userAction), (userActions) => {
+      const actions = userActions.map((one, i): Action => ({ atUs: i * 10, after: i, deed: one }));
       const play = { cluster: FIRST_PLAN, actions };
       assert.equal(readPlay(writePlay(play)), { ok: true, play });
     }),
@@ -63,7 +63,11 @@ test("what is wrong with a play is named", () => {
 });
 
 test("a fault lasts until it is taken back, and until then it shows at every moment", () => {
-  const at = (atUs: number, deed: Deed): Action => ({ atUs, after: atUs, deed });
+  const at = (atUs: number, userAction: UserAction): Action => ({
+    atUs,
+    after: atUs,
+    deed: userAction,
+  });
   const actions = [
     at(10, { type: "crash", machine: "store 1", power: false }),
     at(20, {
@@ -90,12 +94,12 @@ test("a fault lasts until it is taken back, and until then it shows at every mom
       ["clock_freeze", 55, 60],
     ],
   );
-  assert.equal([...troublesAt(actions, 30).cuts], ["store 2>store 1"]);
-  assert.equal(troublesAt(actions, 58).machines.get("pd 1")?.frozen, true);
-  assert.is(troublesAt(actions, 58).machines.get("store 2")?.slowdown, 10);
-  assert.is(troublesAt(actions, 60).machines.size, 0);
+  assert.equal([...activeFaultsAt(actions, 30).cuts], ["store 2>store 1"]);
+  assert.equal(activeFaultsAt(actions, 58).machines.get("pd 1")?.frozen, true);
+  assert.is(activeFaultsAt(actions, 58).machines.get("store 2")?.slowdown, 10);
+  assert.is(activeFaultsAt(actions, 60).machines.size, 0);
   const cut = at(1, { type: "cut", links: [["a", "b"]] });
-  assert.is(troublesAt([cut, at(2, { type: "heal" })], 2).cuts.size, 0);
+  assert.is(activeFaultsAt([cut, at(2, { type: "heal" })], 2).cuts.size, 0);
   assert.is(faultsAfter(actions.slice(0, 1))[0]?.endUs, Infinity);
 });
 
@@ -117,7 +121,7 @@ test("a pause ends where the process does", () => {
 
 test("links are told by their ends, both directions as one, those of one node together", () => {
   const cut = (...links: (readonly [string, string])[]): string =>
-    describeDeed({ type: "cut", links });
+    describeUserAction({ type: "cut", links });
   assert.is(cut(["a", "b"], ["b", "a"], ["c", "a"]), "cut: a ↔ b; a ← c");
   assert.is(cut(["a", "b"], ["c", "a"], ["a", "d"]), "cut: a → b, d; a ← c");
   assert.is(cut(["a", "b"], ["d", "c"], ["c", "d"]), "cut: a → b, c ↔ d");

@@ -51,25 +51,25 @@ export async function inChromium(): Promise<Place | undefined> {
   const browser = await chromium.launch({ executablePath, args });
   const page = await browser.newPage();
   const text = readFileSync(WORKER, "utf8");
-  const prove = async (wishes: readonly Proving[]): Promise<readonly Proved[]> => {
-    const told = JSON.stringify({ text, wishes, count: SIDE_BY_SIDE });
+  const prove = async (pendingChanges: readonly Proving[]): Promise<readonly Proved[]> => {
+    const told = JSON.stringify({ text, pendingChanges, count: SIDE_BY_SIDE });
     return (await page.evaluate(`(${PROVE})(${told})`)) as readonly Proved[];
   };
   return {
     name: `in Chromium ${browser.version()}`,
     async traces() {
-      const proved = await prove(SMOKES.map((smoke) => wishOf(smoke, false)));
+      const proved = await prove(SMOKES.map((smoke) => pendingChangeOf(smoke, false)));
       return new Map(SMOKES.map((smoke, i) => [nameOf(smoke), proved[i]?.trace ?? "none"]));
     },
     async recording(smoke) {
-      const [proved] = await prove([wishOf(smoke, true)]);
+      const [proved] = await prove([pendingChangeOf(smoke, true)]);
       return proved?.recording ?? { hashes: [], labels: [] };
     },
     leave: () => browser.close(),
   };
 }
 
-const wishOf = ({ scenario, seed }: Smoke, recorded: boolean): Proving => {
+const pendingChangeOf = ({ scenario, seed }: Smoke, recorded: boolean): Proving => {
   const { name, safetyMs } = scenario;
   return { type: "prove", scenario: name, seed, safetyMs, recorded };
 };

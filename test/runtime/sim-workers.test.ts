@@ -2,7 +2,7 @@ import { type ChildProcess, fork, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
-import { Patience } from "../../simhost/cli/patience.ts";
+import { Watchdog } from "../../simhost/cli/watchdog.ts";
 import { PATIENT, startWorkers, WORKER } from "../../simhost/cli/workers.ts";
 import type { Job, Summary } from "../../sim/cli.ts";
 import { run } from "../../sim/cli/determinism.ts";
@@ -66,7 +66,7 @@ test("a run without an end is ended, by what it has used of the processor", asyn
 
 test("so is one that waits for something that does not come", async () => {
   const idle = spawn("sleep", ["60"]);
-  const patience = new Patience(idle.pid ?? 0, { lookMs: 50, seconds: 60, idleLooks: 3 });
+  const patience = new Watchdog(idle.pid ?? 0, { lookMs: 50, seconds: 60, idleLooks: 3 });
   const looks = [1, 2, 3].map(() => patience.look());
   idle.kill();
   assert.equal(looks.slice(0, 2), [undefined, undefined]);

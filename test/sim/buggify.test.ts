@@ -6,7 +6,7 @@ import { build } from "../../sim/build.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import { WHOLE } from "../../sim/decisions/schedule.ts";
-import { takesOf } from "../../sim/decisions/takes.ts";
+import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { buggify, drawSites, type Site, SITES } from "../../sim/faults/buggify.ts";
 import type { World } from "../../sim/model.ts";
 import { startServers } from "../../sim/run.ts";
@@ -45,9 +45,9 @@ test("a site is live in about a quarter of the seeds, where the scenario has any
 
 test("a schedule has the sites that it names, whatever its seed would draw", () => {
   for (const seed of SEEDS) {
-    const takes = takesOf();
-    const drawn = drawSites(decisionsOf(seed, WHOLE, takes), swarm);
-    assert.equal(drawSites(decisionsOf("other", laidDown(takes)), swarm), drawn);
+    const decisionLog = createDecisionLog();
+    const drawn = drawSites(decisionsOf(seed, WHOLE, decisionLog), swarm);
+    assert.equal(drawSites(decisionsOf("other", laidDown(decisionLog)), swarm), drawn);
   }
 });
 

@@ -58,10 +58,10 @@ async function said(
       if (typeof content !== "string") given.set(path, content);
       return undefined;
     },
-    writePicture: (path, title, film) => {
+    writePicture: (path, title, timeline) => {
       if (path === "/forbidden") return { ok: false, problem: "permission denied" };
-      result.files.set(path, `${title}: ${film.length > 0}`);
-      return { ok: true, bytes: film.length };
+      result.files.set(path, `${title}: ${timeline.length > 0}`);
+      return { ok: true, bytes: timeline.length };
     },
     writeWeb: (path) => {
       if (path === "/forbidden") return { ok: false, problem: "permission denied" };

@@ -8,9 +8,9 @@ import { build, type Built, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { tablesOf } from "../../sim/checkers/named-tables.ts";
 import { replicasOf } from "../../sim/checkers/look.ts";
 import { checkTables } from "../../sim/checkers/tables.ts";
-import { expendable, isSick } from "../../sim/faults/atlas.ts";
+import { expendable, isSick } from "../../sim/faults/damage-budget.ts";
 import { rearrange } from "../../sim/faults/orders.ts";
-import { type Damage, damage, type DamageStrike, drawDamage } from "../../sim/faults/rot.ts";
+import { type Damage, damage, type DamageFaultEvent, drawDamage } from "../../sim/faults/rot.ts";
 import { crash, startLater } from "../../sim/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/model.ts";
 import { type Random, randomOf } from "../../sim/random.ts";
@@ -25,10 +25,10 @@ function damageTable(
   world: World,
   kinds: readonly Damage[],
   random: Random,
-): DamageStrike | undefined {
-  const strike = drawDamage(world, kinds, false, random);
-  if (strike !== undefined) assert.ok(damage(world, strike));
-  return strike;
+): DamageFaultEvent | undefined {
+  const faultEvent = drawDamage(world, kinds, false, random);
+  if (faultEvent !== undefined) assert.ok(damage(world, faultEvent));
+  return faultEvent;
 }
 
 /** A world whose stores have tables, and read them from the disk. */
@@ -92,15 +92,15 @@ test("who is to be the only voter by an entry that it has not got yet is not dam
   const region = world.stores.flatMap(replicasOf)[0]?.region.id ?? 0;
   const raftsOn = (store: StoreMachine) =>
     replicasOf(store).flatMap((replica) => (replica.region.id === region ? replica.raft : []));
-  const heir = world.stores.find((store) => raftsOn(store)[0]?.role === "follower")!;
-  rearrange(world, { type: "rearrange_region", region, voters: [heir.name], learners: [] });
+  const successor = world.stores.find((store) => raftsOn(store)[0]?.role === "follower")!;
+  rearrange(world, { type: "rearrange_region", region, voters: [successor.name], learners: [] });
   const isLogged = (): boolean =>
     world.stores.flatMap(raftsOn).some(({ history }) => isJoint(inForce(history).configuration));
   for (let i = 0; i < 50_000 && !isLogged(); i++) await runUntil(world, world.timeUs + 100);
   assert.ok(isLogged());
   // The wish is forgotten with them.
   for (const member of world.members) crash(world, member, "process");
-  assert.not(expendable(world).includes(heir));
+  assert.not(expendable(world).includes(successor));
 });
 
 test("a region is never to be mostly where data are damaged, whichever comes first", async () => {

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { decisionsOf, drawsOf, seededDraws } from "../../sim/decisions/decisions.ts";
 import { drawnNames, WHOLE } from "../../sim/decisions/schedule.ts";
-import { diskLuckOf, onBeginning, onEnding } from "../../sim/disk/luck.ts";
+import { diskRandomnessOf, onBeginning, onEnding } from "../../sim/disk/randomness.ts";
 import { lanesOf, messageType } from "../../sim/network/lanes.ts";
 import { networkOf, transmit } from "../../sim/network/network.ts";
 import { NETWORKS } from "../../sim/knobs.ts";
@@ -65,19 +65,21 @@ test("messages of other lanes, more or fewer, change the fate of none", () => {
   const profile = NETWORKS[3] as (typeof NETWORKS)[number];
   fc.assert(
     fc.property(SENT, fc.nat(1000), (sent, seed) => {
-      const fatesOf = (left: (one: (typeof sent)[number]) => boolean): Map<string, string[]> => {
+      const deliveriesOf = (
+        left: (one: (typeof sent)[number]) => boolean,
+      ): Map<string, string[]> => {
         const lanes = lanesOf(decisionsOf(String(seed)), String);
         const network = networkOf(3, profile, lanes);
-        const fates = new Map<string, string[]>();
+        const deliveries = new Map<string, string[]>();
         for (const one of sent.filter(left)) {
           const type = messageType(lanes, "message", one.type);
           const copies = transmit(network, 0, { ...one, type, bytes: 1, once: false });
           const lane = `${one.from}>${one.to}/${one.type}`;
-          fates.set(lane, [...(fates.get(lane) ?? []), copies.join(" ")]);
+          deliveries.set(lane, [...(deliveries.get(lane) ?? []), copies.join(" ")]);
         }
-        return fates;
+        return deliveries;
       };
-      const all = fatesOf(() => true);
+      const all = deliveriesOf(() => true);
       // A lane's own messages stay: what is left out are whole lanes.
       const without = sent.find(({ left }) => !left);
       const isOut = (one: (typeof sent)[number]): boolean =>
@@ -85,7 +87,8 @@ test("messages of other lanes, more or fewer, change the fate of none", () => {
         one.from === without.from &&
         one.to === without.to &&
         one.type === without.type;
-      for (const [lane, fates] of fatesOf((one) => !isOut(one))) assert.equal(fates, all.get(lane));
+      for (const [lane, deliveries] of deliveriesOf((one) => !isOut(one)))
+        assert.equal(deliveries, all.get(lane));
     }),
     { numRuns: 200, includeErrorInReport: true },
   );
@@ -107,13 +110,13 @@ test("the n-th message of a lane has the same fate whatever became of those befo
     const type = messageType(again, "message", "append_request");
     return transmit(other, 0, { from: 0, to: 1, type, bytes: 1, once: false }).join(" ");
   });
-  later.forEach((fate, i) => assert.is(fate, i % 2 === 1 ? "" : first[i]));
+  later.forEach((delivery, i) => assert.is(delivery, i % 2 === 1 ? "" : first[i]));
 });
 
 test("works of one lane of a disk draw apart from those of another, at the beginning and end", () => {
-  const luck = diskLuckOf(decisionsOf("1"), "store 1");
-  const log = Array.from({ length: 5 }, () => onBeginning(luck, "log").int32());
-  const mixed = diskLuckOf(decisionsOf("1"), "store 1");
+  const randomness = diskRandomnessOf(decisionsOf("1"), "store 1");
+  const log = Array.from({ length: 5 }, () => onBeginning(randomness, "log").int32());
+  const mixed = diskRandomnessOf(decisionsOf("1"), "store 1");
   const again = log.map(() => {
     onBeginning(mixed, "table");
     onEnding(mixed, "log");
@@ -121,7 +124,7 @@ test("works of one lane of a disk draw apart from those of another, at the begin
   });
   assert.equal(again, log);
   assert.is(new Set(log).size, log.length);
-  assert.not.equal(onEnding(luck, "log").int32(), log[0]);
+  assert.not.equal(onEnding(randomness, "log").int32(), log[0]);
 });
 
 test.run();

@@ -7,9 +7,9 @@ import { build } from "../../sim/build.ts";
 import { decodeSchedule, encodeSchedule } from "../../sim/decisions/file.ts";
 import { decisionsOf, drawsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
-import { takesOf } from "../../sim/decisions/takes.ts";
+import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { drawFlapping, drawSwizzle } from "../../sim/faults/flapping.ts";
-import { deal, drawStrike, type Strike } from "../../sim/faults/strike.ts";
+import { deal, drawFaultEvent, type FaultEvent } from "../../sim/faults/fault-event.ts";
 import { wordsOf } from "../../sim/faults/words.ts";
 import { startLater } from "../../sim/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/model.ts";
@@ -44,7 +44,7 @@ for (const after of ["send", "write", "reply"] as const) {
   test(`a trap behind a ${after} springs in the middle of a step, once`, async () => {
     const world = await running();
     const [store] = storesOf(world);
-    const strike: Strike = {
+    const faultEvent: FaultEvent = {
       type: "trap",
       machine: store.name,
       after,
@@ -52,7 +52,7 @@ for (const after of ["send", "write", "reply"] as const) {
       power: false,
       downUs: 50_000,
     };
-    assert.ok(deal(world, "trap", strike, 60_000_000));
+    assert.ok(deal(world, "trap", faultEvent, 60_000_000));
     const { starts } = store;
     await runUntil(world, world.timeUs + 20_000_000);
     assert.is(world.checks.violation, undefined);
@@ -66,7 +66,7 @@ for (const after of ["send", "write", "reply"] as const) {
 test("a trap that nobody falls into is taken away", async () => {
   const world = await running();
   const [store] = storesOf(world);
-  const strike: Strike = {
+  const faultEvent: FaultEvent = {
     type: "trap",
     machine: store.name,
     after: "send",
@@ -74,7 +74,7 @@ test("a trap that nobody falls into is taken away", async () => {
     power: true,
     downUs: 1,
   };
-  assert.ok(deal(world, "trap", strike, 100_000));
+  assert.ok(deal(world, "trap", faultEvent, 100_000));
   assert.ok(store.trap);
   await runUntil(world, world.timeUs + 200_000);
   assert.is(store.trap, undefined);
@@ -82,11 +82,11 @@ test("a trap that nobody falls into is taken away", async () => {
 
 test("links that flap are cut and whole in turn, and whole in the end", async () => {
   const world = await running();
-  const strike = drawFlapping(world, "servers", drawsOf(world.decisions, "fault/flap 1/1"));
-  assert.ok(strike);
-  const even: Strike = { ...strike, cutUs: 100_000, wholeUs: 50_000 };
+  const faultEvent = drawFlapping(world, "servers", drawsOf(world.decisions, "fault/flap 1/1"));
+  assert.ok(faultEvent);
+  const even: FaultEvent = { ...faultEvent, cutUs: 100_000, wholeUs: 50_000 };
   assert.ok(deal(world, "flap", even, 400_000));
-  const [one, other] = [strike.links[0]?.[0], strike.links[0]?.[1]].map(
+  const [one, other] = [faultEvent.links[0]?.[0], faultEvent.links[0]?.[1]].map(
     (name) => world.servers.find((server) => server.name === name)?.node ?? 0,
   ) as [number, number];
   const seen: string[] = [];
@@ -101,11 +101,11 @@ test("a swizzle stalls one node after the other and frees them in another order"
   const world = await running();
   for (let i = 0; i < 20; i++) {
     const random = drawsOf(world.decisions, `fault/swizzle 1/${i}`);
-    const strike = drawSwizzle(world, "servers", 2_000_000, random);
-    assert.ok(strike);
-    const starts = strike.nodes.map(({ fromUs }) => fromUs);
+    const faultEvent = drawSwizzle(world, "servers", 2_000_000, random);
+    assert.ok(faultEvent);
+    const starts = faultEvent.nodes.map(({ fromUs }) => fromUs);
     assert.is(new Set(starts).size, starts.length, "no two at once");
-    for (const { fromUs, untilUs } of strike.nodes) assert.ok(fromUs < untilUs);
+    for (const { fromUs, untilUs } of faultEvent.nodes) assert.ok(fromUs < untilUs);
   }
 });
 
@@ -136,8 +136,8 @@ test("a server that is restarted with other settings is still the same, and its 
   const before = store.config;
   const { id } = store;
   const settings = { electionMs: 2000, memtableBytes: 2000, compression: "lz4" } as const;
-  const strike: Strike = { type: "reconfigure", machine: store.name, settings };
-  assert.ok(deal(world, "reconfigure", strike, 100_000));
+  const faultEvent: FaultEvent = { type: "reconfigure", machine: store.name, settings };
+  assert.ok(deal(world, "reconfigure", faultEvent, 100_000));
   await runUntil(world, world.timeUs + 10_000_000);
   assert.is(world.checks.violation, undefined);
   const { config } = store;
@@ -155,21 +155,21 @@ test("whatever strikes can be told, written down and read again", async () => {
   const world = await running();
   const found = SCENARIOS.filter(({ name }) => /^(swarm-transactions|rearrangements)$/.test(name));
   const types = new Set<string>();
-  const strikes = found
+  const faultEvents = found
     .flatMap(({ faults }) => faults)
     .flatMap((fault, i) => {
       if (fault.type === "ambush" || fault.type === "detain") return [];
       const random = drawsOf(world.decisions, `fault/${fault.type} ${i}/1`);
-      const strike = drawStrike(world, fault, 1_000_000, random);
-      if (strike === undefined) return [];
-      types.add(strike.type);
-      assert.ok(wordsOf(strike, 1_000_000).length > 10, strike.type);
-      return { name: `fault/${fault.type}`, atUs: 1, lastsUs: 1_000_000, strike };
+      const faultEvent = drawFaultEvent(world, fault, 1_000_000, random);
+      if (faultEvent === undefined) return [];
+      types.add(faultEvent.type);
+      assert.ok(wordsOf(faultEvent, 1_000_000).length > 10, faultEvent.type);
+      return { name: `fault/${fault.type}`, atUs: 1, lastsUs: 1_000_000, strike: faultEvent };
     });
   for (const type of ["flap", "swizzle", "rack", "trap", "rearrange_region", "wipe", "log_rot"]) {
     assert.ok(types.has(type), type);
   }
-  const schedule = { ...laidDown(takesOf()), strikes };
+  const schedule = { ...laidDown(createDecisionLog()), strikes: faultEvents };
   const file = { scenario: "swarm", seed: "1", check: "", text: "", schedule };
   const decoded = decodeSchedule(encodeSchedule(file));
   assert.ok(decoded.ok, decoded.ok ? "" : decoded.reason);
@@ -184,8 +184,8 @@ test("partitions say who does not reach whom", () => {
     const { links, nodes: order } = drawCut(shape, places, random);
     const called = (place: number): string => names[place] as string;
     const named = links.map(([from, to]) => [called(from), called(to)] as const);
-    const strike = { type: "cut", shape, nodes: order.map(called), links: named } as const;
-    return wordsOf(strike, 2_000_000);
+    const faultEvent = { type: "cut", shape, nodes: order.map(called), links: named } as const;
+    return wordsOf(faultEvent, 2_000_000);
   };
   const one = String.raw`(store \d|pd 1|client\d)`;
   const side = String.raw`(store \d|pd 1|\d clients?)(, (store \d|pd 1|\d clients?))*`;

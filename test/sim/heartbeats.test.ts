@@ -13,7 +13,7 @@ import type { TikvCall } from "../../engine/protocol/services.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import {
-  excuseHearts,
+  exemptHeartbeats,
   noteAnswered,
   noteAsked,
   noteFailedBeat,
@@ -86,7 +86,7 @@ test("who cannot ask, or stands still, has not stopped", () => {
   const story = new Story();
   story.at(2000, () => noteFailedBeat(story.world, NAME));
   assert.is(story.asks(4000, prewrite), "none");
-  story.at(4000, () => excuseHearts(story.world, { name: NAME } as Client, 20_000_000));
+  story.at(4000, () => exemptHeartbeats(story.world, { name: NAME } as Client, 20_000_000));
   assert.is(story.asks(22_000, prewrite), "none");
 });
 

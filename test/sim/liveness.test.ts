@@ -9,14 +9,14 @@ import { build } from "../../sim/build.ts";
 import { placedReplicas, replicasOf } from "../../sim/checkers/look.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
-import { takesOf } from "../../sim/decisions/takes.ts";
+import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { rearrange } from "../../sim/faults/orders.ts";
 import {
   drawLeftOut,
   EVERYBODY,
   keepsQuorums,
   type LeftOut,
-  type Plight,
+  type PermanentFault,
 } from "../../sim/liveness/core.ts";
 import { freeze } from "../../sim/liveness/freeze.ts";
 import { calmPutUs, PROBE_PUTS, slowness } from "../../sim/liveness/pace.ts";
@@ -150,13 +150,13 @@ test("a change counts that is only in the log of who has applied less than the o
 test("who is left out is part of what is laid down, and nobody is where it is not", async () => {
   const world = await running();
   const names = (drawn: readonly string[]): string[] => {
-    const schedule = { ...laidDown(takesOf()), drawn };
+    const schedule = { ...laidDown(createDecisionLog()), drawn };
     return Array.from({ length: 12 }, (_, i) => {
       const leftOut = drawLeftOut({ ...world, decisions: decisionsOf(`any/${i}`, schedule) });
-      return [...leftOut].map(([{ name }, plight]) => `${name} ${plight}`).join();
+      return [...leftOut].map(([{ name }, permanentFault]) => `${name} ${permanentFault}`).join();
     });
   };
-  assert.equal(names(laidDown(takesOf()).drawn), names(["*"]));
+  assert.equal(names(laidDown(createDecisionLog()).drawn), names(["*"]));
   assert.ok(names(["*"]).some((text) => text !== ""));
   assert.equal(
     names(["knob", "net", "disk"]),
@@ -164,8 +164,8 @@ test("who is left out is part of what is laid down, and nobody is where it is no
   );
 });
 
-for (const plight of ["down", "still", "cut off", "mute", "deaf", "slow disk"] as const) {
-  test(`a majority recovers without a leader that is left out: ${plight}`, async () => {
+for (const permanentFault of ["down", "still", "cut off", "mute", "deaf", "slow disk"] as const) {
+  test(`a majority recovers without a leader that is left out: ${permanentFault}`, async () => {
     const world = await running();
     const leader = world.stores.find((store) =>
       replicasOf(store).some(({ raft }) => raft.role === "leader"),
@@ -173,15 +173,15 @@ for (const plight of ["down", "still", "cut off", "mute", "deaf", "slow disk"] a
     const driver = world.members.find(({ state }) => state?.raft.role === "leader");
     if (leader === undefined || driver === undefined) throw new Error("somebody leads");
     const { incarnation } = leader;
-    const leftOut: LeftOut = new Map<Machine, Plight>([
-      [leader, plight],
-      [driver, plight],
+    const leftOut: LeftOut = new Map<Machine, PermanentFault>([
+      [leader, permanentFault],
+      [driver, permanentFault],
     ]);
     await heal(world, 20_000, leftOut);
     assert.is(violation(world), "none");
-    assert.is(world.checks.excuses.size, 0);
+    assert.is(world.checks.exemptions.size, 0);
     const others = world.servers.filter((machine) => !leftOut.has(machine));
-    const status = { down: "down", still: "paused" }[plight as string] ?? "up";
+    const status = { down: "down", still: "paused" }[permanentFault as string] ?? "up";
     assert.is(leader.status, status, "it stays as it was left");
     if (status === "up") assert.is(leader.incarnation, incarnation);
     for (const machine of [leader, driver]) {
@@ -190,11 +190,14 @@ for (const plight of ["down", "still", "cut off", "mute", "deaf", "slow disk"] a
         others.filter(({ node }) => isCut(world.network, node, machine.node)).length,
       ];
       // The placement driver would go on choosing a store that it hears.
-      const isLure = machine === leader && plight === "deaf";
+      const isLure = machine === leader && permanentFault === "deaf";
       const drivers = others.filter(({ kind }) => kind === "placement").length;
-      const all = plight === "mute" || plight === "cut off" ? others.length : 0;
+      const all = permanentFault === "mute" || permanentFault === "cut off" ? others.length : 0;
       assert.is(out, isLure ? drivers : all);
-      assert.is(into, plight === "deaf" || plight === "cut off" ? others.length : 0);
+      assert.is(
+        into,
+        permanentFault === "deaf" || permanentFault === "cut off" ? others.length : 0,
+      );
     }
   });
 }
@@ -220,7 +223,7 @@ test("whoever comes back late finds the others, and they find it", async () => {
 
 test("who comes back late is one of those who are to recover, and nobody where it is not laid down", async () => {
   const world = await running();
-  const schedule = { ...laidDown(takesOf()), drawn: ["knob"] };
+  const schedule = { ...laidDown(createDecisionLog()), drawn: ["knob"] };
   let late = 0;
   for (let i = 0; i < 60; i++) {
     const any = { ...world, decisions: decisionsOf(`any/${i}`) };

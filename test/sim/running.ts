@@ -5,7 +5,7 @@ import { calm } from "../../scenarios/calm.ts";
 import { build, DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { WHOLE } from "../../sim/decisions/schedule.ts";
 import { wipe } from "../../sim/faults/wipes.ts";
-import type { LeftOut, Plight } from "../../sim/liveness/core.ts";
+import type { LeftOut, PermanentFault } from "../../sim/liveness/core.ts";
 import { startLater } from "../../sim/machines/process.ts";
 import type { Machine, World } from "../../sim/model.ts";
 import type { Scenario } from "../../sim/scenario.ts";
@@ -36,8 +36,16 @@ export const called = (world: World, name: string): Machine => {
   return machine;
 };
 
-export const without = (world: World, plights: Readonly<Record<string, Plight>>): LeftOut =>
-  new Map(Object.entries(plights).map(([name, plight]) => [called(world, name), plight]));
+export const without = (
+  world: World,
+  permanentFaults: Readonly<Record<string, PermanentFault>>,
+): LeftOut =>
+  new Map(
+    Object.entries(permanentFaults).map(([name, permanentFault]) => [
+      called(world, name),
+      permanentFault,
+    ]),
+  );
 
 export const violation = (world: World): string => world.checks.violation?.text ?? "none";
 

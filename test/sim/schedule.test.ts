@@ -7,7 +7,7 @@ import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { decodeSchedule, encodeSchedule, type ScheduleFile } from "../../sim/decisions/file.ts";
 import { KINDS, laidDown } from "../../sim/decisions/laid-down.ts";
 import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
-import { type Takes, takesOf } from "../../sim/decisions/takes.ts";
+import { type DecisionLog, createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { CALM } from "../../sim/network/network.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/scenario.ts";
@@ -25,8 +25,8 @@ const called = (name: string): Scenario => {
 const run = (scenario: Scenario, options: Partial<Options>): Promise<RunResult> =>
   runSeed(scenario, "3", drain, { ...DEFAULT_OPTIONS, ...options });
 
-async function taken(scenario: Scenario, takes: Takes): Promise<RunResult> {
-  const result = await run(scenario, { takes });
+async function taken(scenario: Scenario, decisionLog: DecisionLog): Promise<RunResult> {
+  const result = await run(scenario, { decisionLog });
   assert.is(result.violation, undefined);
   return result;
 }
@@ -36,10 +36,10 @@ const storyOf = ({ lines }: RunResult): string => lines.map(formatLine).join("\n
 for (const name of ["crash-storm", "bank", "clock-trouble", "swarm"]) {
   test(`strikes and operations laid down tell the story of the seed: ${name}`, async () => {
     const scenario = called(name);
-    const takes = takesOf();
-    const drawn = await taken(scenario, takes);
-    assert.ok(takes.operations.length > 0);
-    const again = await run(scenario, { schedule: laidDown(takes) });
+    const decisionLog = createDecisionLog();
+    const drawn = await taken(scenario, decisionLog);
+    assert.ok(decisionLog.operations.length > 0);
+    const again = await run(scenario, { schedule: laidDown(decisionLog) });
     assert.is(storyOf(again), storyOf(drawn));
     const plain = await run(scenario, {});
     assert.is(plain.trace, drawn.trace, "writing down changes nothing");
@@ -48,24 +48,24 @@ for (const name of ["crash-storm", "bank", "clock-trouble", "swarm"]) {
 
 test("fates laid down do what their draws did", async () => {
   const scenario = called("partitions");
-  const takes = takesOf(() => true);
-  const drawn = await taken(scenario, takes);
-  const kinds = laidDown(takes).drawn.filter((kind) => kind !== "net");
-  const schedule = { ...laidDown(takes), drawn: kinds, fates: takes.fates };
+  const decisionLog = createDecisionLog(() => true);
+  const drawn = await taken(scenario, decisionLog);
+  const kinds = laidDown(decisionLog).drawn.filter((kind) => kind !== "net");
+  const schedule = { ...laidDown(decisionLog), drawn: kinds, fates: decisionLog.fates };
   const again = await run(scenario, { schedule });
   assert.is(storyOf(again), storyOf(drawn));
 });
 
 test("a strike that is left out does not happen, and those before it stay as they were", async () => {
   const scenario = called("crash-storm");
-  const takes = takesOf();
-  await taken(scenario, takes);
-  const whole = laidDown(takes);
+  const decisionLog = createDecisionLog();
+  await taken(scenario, decisionLog);
+  const whole = laidDown(decisionLog);
   assert.ok(whole.strikes.length >= 2);
   const left = whole.strikes[whole.strikes.length >> 1];
   assert.ok(left);
-  const strikes = whole.strikes.filter((one) => one !== left);
-  const result = await run(scenario, { schedule: { ...whole, strikes } });
+  const faultEvents = whole.strikes.filter((one) => one !== left);
+  const result = await run(scenario, { schedule: { ...whole, strikes: faultEvents } });
   const before = ({ lines }: RunResult): string[] =>
     lines.filter(({ timeUs }) => timeUs < left.atUs).map(formatLine);
   const complete = await run(scenario, { schedule: whole });
@@ -120,10 +120,13 @@ test("a schedule is read from its file as it was written, strikes of all types a
   assert.equal(decodeSchedule(encodeSchedule(FILE)), { ok: true, file: FILE, leftOut: 0 });
   const types = new Set<string>();
   for (const { name } of SCENARIOS) {
-    const takes = takesOf();
-    await run({ ...called(name), safetyMs: 2500, livenessMs: 1 }, { takes, untilUs: 2_500_000 });
-    const schedule = laidDown(takes);
-    for (const { strike } of schedule.strikes) types.add(strike.type);
+    const decisionLog = createDecisionLog();
+    await run(
+      { ...called(name), safetyMs: 2500, livenessMs: 1 },
+      { decisionLog, untilUs: 2_500_000 },
+    );
+    const schedule = laidDown(decisionLog);
+    for (const { strike: faultEvent } of schedule.strikes) types.add(faultEvent.type);
     assert.equal(decodeSchedule(encodeSchedule({ ...FILE, schedule })), {
       ok: true,
       file: { ...FILE, schedule },
@@ -162,13 +165,13 @@ test("what is no schedule is refused with the reason", () => {
 
 test("strikes that this version does not know are left out, and a new flag is not set", () => {
   const planned = { name: "x", atUs: 1, lastsUs: 1 };
-  const strikes = [
+  const faultEvents = [
     { type: "flood", machine: "store 1" },
     { type: "constructor" },
     { type: "crash", power: true },
     { type: "crash", machine: "store 1" },
-  ].map((strike) => ({ ...planned, strike }));
-  const schedule = { ...FILE.schedule, strikes } as unknown as Schedule;
+  ].map((faultEvent) => ({ ...planned, strike: faultEvent }));
+  const schedule = { ...FILE.schedule, strikes: faultEvents } as unknown as Schedule;
   const decoded = decodeSchedule(encodeSchedule({ ...FILE, schedule }));
   assert.ok(decoded.ok);
   assert.is(decoded.leftOut, 3);
@@ -179,14 +182,14 @@ test("strikes that this version does not know are left out, and a new flag is no
 for (const name of ["partitions", "bank"]) {
   test(`settings and operations mean the same where the seed says otherwise: ${name}`, async () => {
     const scenario = called(name);
-    const [takes, again] = [takesOf(), takesOf()];
-    const { knobs } = await taken(scenario, takes);
-    const schedule = { ...laidDown(takes), drawn: [], strikes: [] };
-    const other = { ...DEFAULT_OPTIONS, schedule, takes: again };
+    const [decisionLog, again] = [createDecisionLog(), createDecisionLog()];
+    const { knobs } = await taken(scenario, decisionLog);
+    const schedule = { ...laidDown(decisionLog), drawn: [], strikes: [] };
+    const other = { ...DEFAULT_OPTIONS, schedule, decisionLog: again };
     const result = await runSeed(scenario, "4", drain, other);
     assert.is(result.violation, undefined);
     assert.equal(result.knobs, knobs);
-    const said = new Map(takes.operations.map((one) => [`${one.client}/${one.number}`, one]));
+    const said = new Map(decisionLog.operations.map((one) => [`${one.client}/${one.number}`, one]));
     let kept = 0;
     for (const { client, number, choices } of again.operations) {
       const wanted = said.get(`${client}/${number}`)?.choices ?? {};
@@ -201,17 +204,17 @@ for (const name of ["partitions", "bank"]) {
 }
 
 test("machines, files and clients that there are not are passed over", async () => {
-  const strikes = [
+  const faultEvents = [
     { type: "crash", machine: "store 99", power: true },
     { type: "rot", machine: "store 1", file: "table-9999", offset: 0, bit: 1, regardless: false },
     { type: "pause_client", client: "client99" },
     { type: "cut", shape: "isolate", nodes: ["a", "b"], links: [["a", "b"]] },
   ] as const;
-  const planned = strikes.map((strike, i) => ({
+  const planned = faultEvents.map((faultEvent, i) => ({
     name: `by hand/${i}`,
     atUs: 1_000_000 * (i + 1),
     lastsUs: 1000,
-    strike,
+    strike: faultEvent,
   }));
   const schedule = {
     ...WHOLE,

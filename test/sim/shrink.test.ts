@@ -3,7 +3,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Job, lostJob, type Summary, type Workers } from "../../sim/cli.ts";
 import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
-import { takesOf } from "../../sim/decisions/takes.ts";
+import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { needed } from "../../sim/shrink/ddmin.ts";
 import { shrink, sizeOf } from "../../sim/shrink/shrink.ts";
 import { signatureOf } from "../../sim/shrink/signature.ts";
@@ -71,7 +71,7 @@ function workersOf(count: number, answer: (job: Job) => Summary, salt: number): 
   };
 }
 
-const strike = (atUs: number): Schedule["strikes"][number] => ({
+const faultEvent = (atUs: number): Schedule["strikes"][number] => ({
   name: `fault/crash 1/${atUs}`,
   atUs,
   lastsUs: 1_234_567,
@@ -80,7 +80,7 @@ const strike = (atUs: number): Schedule["strikes"][number] => ({
 
 const whole: Schedule = {
   drawn: ["net", "disk", "clock"],
-  strikes: Array.from({ length: 30 }, (_, i) => strike(1_111_111 * i + 77)),
+  strikes: Array.from({ length: 30 }, (_, i) => faultEvent(1_111_111 * i + 77)),
   operations: Array.from({ length: 90 }, (_, i) => ({
     client: `client${1 + (i % 3)}`,
     number: Math.floor(i / 3),
@@ -91,8 +91,8 @@ const whole: Schedule = {
 
 /** Fails where two certain strikes and one operation are there, and clocks are drawn. */
 function verdict(job: Job): Summary {
-  const { strikes, operations, drawn } = job.schedule ?? WHOLE;
-  const has = (name: string): boolean => strikes.some((one) => one.name === name);
+  const { strikes: faultEvents, operations, drawn } = job.schedule ?? WHOLE;
+  const has = (name: string): boolean => faultEvents.some((one) => one.name === name);
   const fails =
     has(whole.strikes[7]?.name ?? "") &&
     has(whole.strikes[21]?.name ?? "") &&
@@ -109,7 +109,10 @@ const subjectOf = (budget: number): Subject => ({
 });
 
 const shrinkWith = (trials: Trials, from: Schedule = whole): Promise<Schedule> =>
-  shrink({ trials, take: () => Promise.resolve(takesOf()), onStep: () => undefined }, from);
+  shrink(
+    { trials, take: () => Promise.resolve(createDecisionLog()), onStep: () => undefined },
+    from,
+  );
 
 const fails = (schedule: Schedule): boolean =>
   !verdict({ scenario: "x", seed: "1", schedule }).passed;
@@ -156,10 +159,10 @@ test("a spent budget ends it with what was found so far, which fails", async () 
 test("whole kinds and settings that nobody needs are the first to go", async () => {
   const trials = new Trials(workersOf(2, verdict, 0), subjectOf(12), () => undefined);
   const from = { ...whole, settings: { stores: 5, preVote: false } };
-  const { drawn, settings, strikes } = await shrinkWith(trials, from);
+  const { drawn, settings, strikes: faultEvents } = await shrinkWith(trials, from);
   assert.equal(drawn, ["clock"]);
   assert.equal(settings, {});
-  assert.ok(strikes.length > 2);
+  assert.ok(faultEvents.length > 2);
 });
 
 test("operations meet at as few keys as will do", async () => {

@@ -9,7 +9,7 @@ import { type Job, lostJob, replayCommand, runNameOf } from "../../sim/cli/summa
 import { decodeSchedule, encodeSchedule } from "../../sim/decisions/file.ts";
 import { KINDS, laidDown } from "../../sim/decisions/laid-down.ts";
 import { searchedBy } from "../../sim/decisions/schedule.ts";
-import { takesOf } from "../../sim/decisions/takes.ts";
+import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
 import { endOfRound, guideOf, learn, planFor } from "../../sim/search/guide.ts";
 import { parseStrategy, RANDOM, type Strategy, strategyText } from "../../sim/search/strategy.ts";
@@ -76,10 +76,10 @@ test("what a strategy does is laid down by its names, and can be left out", asyn
   }
 });
 
-async function taken(strategy: Strategy): Promise<ReturnType<typeof takesOf>> {
-  const takes = takesOf();
-  await run({ schedule: searchedBy(strategy), takes });
-  return takes;
+async function taken(strategy: Strategy): Promise<ReturnType<typeof createDecisionLog>> {
+  const decisionLog = createDecisionLog();
+  await run({ schedule: searchedBy(strategy), decisionLog });
+  return decisionLog;
 }
 
 test("links that fall are mostly between a leader and a follower, or between client and store", async () => {
@@ -108,13 +108,13 @@ test("links that fall are mostly between a leader and a follower, or between cli
 test("whoever is starved would get, or send, what is held", async () => {
   let [lanes, empty] = [0, 0];
   for (let seed = 1; seed <= 12; seed++) {
-    const takes = takesOf(() => true);
+    const decisionLog = createDecisionLog(() => true);
     const schedule = searchedBy({ type: "hold" });
-    const { lines } = await run({ schedule, takes, untilUs: 4_000_000 }, String(seed));
+    const { lines } = await run({ schedule, decisionLog, untilUs: 4_000_000 }, String(seed));
     for (const { timeUs, text } of lines) {
       const [, type, from, to] = /^messages "(.*)" from (.*) to (.*) are starved$/.exec(text) ?? [];
       if (type === undefined || timeUs > 3_000_000) continue;
-      const isMet = takes.fates.some(({ lane, atUs }) => {
+      const isMet = decisionLog.fates.some(({ lane, atUs }) => {
         const [, sender, receiver, name] = /^net\/(.*)>([^/]*)\/(.*)$/.exec(lane) ?? [];
         const isLane = [sender, "anybody"].includes(from) && [receiver, "anybody"].includes(to);
         return atUs >= timeUs && isLane && name?.startsWith(type) === true;

@@ -3,11 +3,11 @@ import * as assert from "uvu/assert";
 import { Course } from "../../web/live/course.ts";
 import { Engine } from "../../web/live/engine.ts";
 import type { Now } from "../../web/live/live.ts";
-import type { Wish } from "../../web/live/messages.ts";
-import { takeWish } from "../../web/live/wishes.ts";
+import type { WorkerRequest } from "../../web/live/messages.ts";
+import { takeWorkerRequest } from "../../web/live/requests.ts";
 import type { NamedLink } from "../../sim/faults/targets.ts";
-import { ROLES } from "../../sim/film/film.ts";
-import type { Deed } from "../../sim/live/deed.ts";
+import { ROLES } from "../../sim/timeline/timeline.ts";
+import type { UserAction } from "../../sim/live/user-action.ts";
 import { FIRST_PLAN } from "../../sim/live/play.ts";
 import { suite } from "../harness.ts";
 
@@ -22,18 +22,18 @@ interface Ends {
 
 /** Both ends in one thread. */
 function ends(): Ends {
-  const wishes: Wish[] = [];
-  const engine = new Engine((wish) => wishes.push(wish), 1);
+  const workerRequests: WorkerRequest[] = [];
+  const engine = new Engine((workerRequest) => workerRequests.push(workerRequest), 1);
   const begun = { course: 0, play: { cluster: FIRST_PLAN, actions: [] }, untilUs: 0 };
   const last = { perSecond: 1, stretch: { us: 1_000_000 } };
   let course = new Course({ ...begun, running: false }, last, () => drain());
-  const grant = async (wish: Wish): Promise<void> => {
-    if (wish.type === "begin") {
-      course = new Course(wish, course, () => drain());
+  const grant = async (workerRequest: WorkerRequest): Promise<void> => {
+    if (workerRequest.type === "begin") {
+      course = new Course(workerRequest, course, () => drain());
       while (course.isReplaying) await course.drive(() => 0);
-    } else if (wish.type === "act") {
-      await course.act(wish.deed);
-    } else if (wish.type === "step") {
+    } else if (workerRequest.type === "act") {
+      await course.act(workerRequest.deed);
+    } else if (workerRequest.type === "step") {
       await course.step();
     }
   };
@@ -41,7 +41,12 @@ function ends(): Ends {
     engine,
     course: () => course,
     async settle() {
-      for (let wish = wishes.shift(); wish !== undefined; wish = wishes.shift()) await grant(wish);
+      for (
+        let workerRequest = workerRequests.shift();
+        workerRequest !== undefined;
+        workerRequest = workerRequests.shift()
+      )
+        await grant(workerRequest);
       engine.take(course.news(true));
       const now = engine.now();
       if (now === undefined) throw new Error("nothing was told");
@@ -50,7 +55,7 @@ function ends(): Ends {
   };
 }
 
-const cut = (to: string): Deed => ({ type: "cut", links: [["store 1", to]] });
+const cut = (to: string): UserAction => ({ type: "cut", links: [["store 1", to]] });
 
 test("another deed a moment earlier takes the place of the one that was there", async () => {
   const { engine, settle } = ends();
@@ -58,11 +63,11 @@ test("another deed a moment earlier takes the place of the one that was there", 
   engine.begin({ cluster, actions: [] }, 2_000_000, false);
   await settle();
   engine.deed(cut("store 2"));
-  assert.equal([...(await settle()).troubles.cuts], ["store 1>store 2"]);
+  assert.equal([...(await settle()).activeFaults.cuts], ["store 1>store 2"]);
   // Nothing happens in between: both deeds come after equally many events.
   engine.goTo(engine.atUs - 1000);
   engine.deed(cut("store 3"));
-  assert.equal([...(await settle()).troubles.cuts], ["store 1>store 3"]);
+  assert.equal([...(await settle()).activeFaults.cuts], ["store 1>store 3"]);
 });
 
 test("where nothing is left to happen, a step does nothing", async () => {
@@ -80,19 +85,19 @@ test("where nothing is left to happen, a step does nothing", async () => {
 });
 
 test("who waits for a course that is played again keeps no other wish from being granted", () => {
-  const act: Wish = { type: "act", deed: cut("store 2") };
-  const speed: Wish = { type: "speed", perSecond: 2 };
+  const act: WorkerRequest = { type: "act", deed: cut("store 2") };
+  const speed: WorkerRequest = { type: "speed", perSecond: 2 };
   const play = { cluster: FIRST_PLAN, actions: [] };
-  const begin: Wish = { type: "begin", course: 2, play, untilUs: 0, running: true };
-  const wishes: Wish[] = [act, speed, act];
-  assert.is(takeWish(wishes, true), speed);
-  assert.is(takeWish(wishes, true), undefined);
-  assert.equal(wishes, [act, act]);
-  assert.is(takeWish(wishes, false), act);
+  const begin: WorkerRequest = { type: "begin", course: 2, play, untilUs: 0, running: true };
+  const workerRequests: WorkerRequest[] = [act, speed, act];
+  assert.is(takeWorkerRequest(workerRequests, true), speed);
+  assert.is(takeWorkerRequest(workerRequests, true), undefined);
+  assert.equal(workerRequests, [act, act]);
+  assert.is(takeWorkerRequest(workerRequests, false), act);
   // Deeds are for the course in which they were wished for.
-  wishes.push(begin, act);
-  assert.is(takeWish(wishes, true), begin);
-  assert.equal(wishes, [act]);
+  workerRequests.push(begin, act);
+  assert.is(takeWorkerRequest(workerRequests, true), begin);
+  assert.equal(workerRequests, [act]);
 });
 
 test("a course that is left while it is played again is kept as a whole", async () => {
@@ -116,7 +121,7 @@ test("a course that is left while it is played again is kept as a whole", async 
 test("nothing is done where a violation has ended the run, but a moment before it there is", async () => {
   const { engine, settle } = ends();
   engine.begin({ cluster: FIRST_PLAN, actions: [] }, 2_000_000, false);
-  const { nodes, states } = (await settle()).film;
+  const { nodes, states } = (await settle()).timeline;
   const leader = states.node[states.role.lastIndexOf(ROLES.indexOf("leader"))] ?? -1;
   const names = nodes.map(({ name }) => name);
   const machine = names[leader] ?? "";
@@ -129,16 +134,16 @@ test("nothing is done where a violation has ended the run, but a moment before i
   engine.deed({ type: "cut", links });
   await settle();
   engine.begin(engine.play(), 9_000_000, false);
-  const { film, course } = await settle();
-  assert.is(film.violation?.check, "disjoint leases");
+  const { timeline, course } = await settle();
+  assert.is(timeline.violation?.check, "disjoint leases");
   assert.is(engine.deed({ type: "heal" }), "over");
-  engine.goTo(film.endUs);
+  engine.goTo(timeline.endUs);
   assert.is(engine.deed({ type: "heal" }), "over");
   assert.is((await settle()).course, course);
-  engine.goTo(film.endUs - 1000);
+  engine.goTo(timeline.endUs - 1000);
   assert.is(engine.deed({ type: "heal" }), "begun");
   assert.is(engine.deed({ type: "heal" }), "done", "while that is played again");
-  assert.is((await settle()).film.violation, undefined);
+  assert.is((await settle()).timeline.violation, undefined);
 });
 
 test.run();

@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { replicasOf } from "../../sim/checkers/look.ts";
 import type { NamedLink } from "../../sim/faults/targets.ts";
-import type { Deed } from "../../sim/live/deed.ts";
+import type { UserAction } from "../../sim/live/user-action.ts";
 import { type Action, FIRST_PLAN, readPlay, writePlay } from "../../sim/live/play.ts";
 import { follow, goOn, liveClusterOf } from "../../sim/live/live-cluster.ts";
 import { runSeed } from "../../sim/run.ts";
@@ -346,7 +346,7 @@ played("a clock worse than leases allow for leads to a violation, in red", async
     [machine, name],
     [name, machine],
   ]);
-  const slow: Deed = { type: "clock_drift", machine, millionths: -500_000 };
+  const slow: UserAction = { type: "clock_drift", machine, millionths: -500_000 };
   // Written by hand, without counts of events: each is done at its time.
   const actions: Action[] = [
     { atUs: 2_000_000, after: 1e9, deed: slow },

@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import { skip, suite } from "../harness.ts";
-import { longFilm, smallFilm } from "./films.ts";
+import { longTimeline, smallTimeline } from "./timelines.ts";
 import { busiestFrame } from "./strokes.ts";
 import {
   chromiumPath,
@@ -29,7 +29,7 @@ function played(title: string, body: (stage: Theatre) => Promise<void>): void {
 }
 
 played("a picture loads without complaint, asks nothing of anybody, and draws", async (stage) => {
-  const { page, complaints, requests } = await stage.open(smallFilm());
+  const { page, complaints, requests } = await stage.open(smallTimeline());
   assert.is(await inSight(page), 8);
   const colours = await page.evaluate(`(() => {
       const canvas = document.querySelector("canvas");
@@ -47,14 +47,14 @@ played("a picture loads without complaint, asks nothing of anybody, and draws", 
 });
 
 played("the story is told as soon as the page is there", async (stage) => {
-  const { page } = await stage.open(smallFilm());
+  const { page } = await stage.open(smallTimeline());
   assert.ok((await page.locator("#story li").count()) > 0);
 });
 
 played("clients that did nothing have no lane, and keys pass them over", async (stage) => {
-  const film = smallFilm();
+  const timeline = smallTimeline();
   const idle = [1, 2].map((i) => ({ name: `idle ${i}`, kind: "client" as const }));
-  const { page } = await stage.open({ ...film, nodes: [...film.nodes, ...idle] });
+  const { page } = await stage.open({ ...timeline, nodes: [...timeline.nodes, ...idle] });
   assert.ok((await page.locator("aside").textContent())?.includes("2 clients that did nothing"));
   assert.is(await page.locator("#node option").count(), 5);
   await page.keyboard.press("ArrowUp");
@@ -62,7 +62,7 @@ played("clients that did nothing have no lane, and keys pass them over", async (
 });
 
 played("what a client asks for at once is one operation", async (stage) => {
-  const film = smallFilm();
+  const timeline = smallTimeline();
   const operations = {
     beginUs: [500_000, 500_000],
     lastsUs: [300_000, 300_000],
@@ -70,7 +70,7 @@ played("what a client asks for at once is one operation", async (stage) => {
     text: [5, 4],
     end: [0, 0],
   };
-  const { page } = await stage.open({ ...film, operations });
+  const { page } = await stage.open({ ...timeline, operations });
   await page.keyboard.press("/");
   await page.keyboard.type("put value");
   await until(page, "document.querySelector('#story').children.length === 1");
@@ -79,13 +79,13 @@ played("what a client asks for at once is one operation", async (stage) => {
 });
 
 played("a long story is in sight where the picture is", async (stage) => {
-  const film = smallFilm();
+  const timeline = smallTimeline();
   const lines = Array.from({ length: 100 }, (_, i) => ({
     timeUs: i * 20_000,
     topic: "leader" as const,
     text: `line ${i}`,
   }));
-  const { page } = await stage.open({ ...film, lines });
+  const { page } = await stage.open({ ...timeline, lines });
   const top = "document.querySelector('#story').scrollTop";
   assert.is(await page.evaluate(top), 0);
   await page.keyboard.press("v");
@@ -93,13 +93,13 @@ played("a long story is in sight where the picture is", async (stage) => {
 });
 
 played("what runs say is text, never markup", async (stage) => {
-  const { page } = await stage.open(smallFilm());
+  const { page } = await stage.open(smallTimeline());
   assert.ok((await page.locator("aside").textContent())?.includes("<b>wrong</b>"));
   assert.is(await page.locator("aside b").count(), 0);
 });
 
 played("keys move, zoom, go to faults, to the violation and to lanes", async (stage) => {
-  const { page, complaints } = await stage.open(smallFilm());
+  const { page, complaints } = await stage.open(smallTimeline());
   const details = page.locator("#details");
   await page.keyboard.press("n");
   assert.ok((await details.textContent())?.includes("clock_step"));
@@ -126,7 +126,7 @@ played("keys move, zoom, go to faults, to the violation and to lanes", async (st
 });
 
 played("a search lists what it finds and goes from one to the next", async (stage) => {
-  const { page } = await stage.open(smallFilm());
+  const { page } = await stage.open(smallTimeline());
   await page.keyboard.press("/");
   await page.keyboard.type("append_resp");
   await until(page, "document.querySelector('#story').children.length === 1");
@@ -136,7 +136,7 @@ played("a search lists what it finds and goes from one to the next", async (stag
 });
 
 played("filters by type, group, node and past show only what they say", async (stage) => {
-  const { page } = await stage.open(smallFilm());
+  const { page } = await stage.open(smallTimeline());
   await page.getByText("Messages shown").click();
   await page.locator("[data-type='append_request']").uncheck();
   assert.is(await inSight(page), 2);
@@ -152,7 +152,7 @@ played("filters by type, group, node and past show only what they say", async (s
 });
 
 played("a click on a message tells its fate; on a lane, the state of its node", async (stage) => {
-  const { page } = await stage.open(smallFilm(), "#t=250000-350000");
+  const { page } = await stage.open(smallTimeline(), "#t=250000-350000");
   const box = await page.locator("canvas").boundingBox();
   assert.ok(box);
   if (box === null) return;
@@ -170,13 +170,13 @@ played("a click on a message tells its fate; on a lane, the state of its node", 
 });
 
 played("who chooses a line of the story by key goes on from there", async (stage) => {
-  const film = smallFilm();
+  const timeline = smallTimeline();
   const lines = Array.from({ length: 30 }, (_, i) => ({
     timeUs: i * 60_000,
     topic: "leader" as const,
     text: `line ${i}`,
   }));
-  const { page } = await stage.open({ ...film, lines });
+  const { page } = await stage.open({ ...timeline, lines });
   const focused = "document.activeElement.textContent";
   await page.locator("#story button").nth(12).focus();
   await page.keyboard.press("Enter");
@@ -187,7 +187,7 @@ played("who chooses a line of the story by key goes on from there", async (stage
 });
 
 played("another address in the same page is taken as a whole", async (stage) => {
-  const { page } = await stage.open(smallFilm());
+  const { page } = await stage.open(smallTimeline());
   const loaded = page.waitForEvent("load");
   await page.evaluate(`location.hash = "t=0-2100000&search=append_resp&node=1"`);
   await loaded;
@@ -197,7 +197,7 @@ played("another address in the same page is taken as a whole", async (stage) => 
 });
 
 played("kinds of messages are told apart without colour", async (stage) => {
-  const { page } = await stage.open(smallFilm());
+  const { page } = await stage.open(smallTimeline());
   const signs = await page
     .locator(".legend path")
     .evaluateAll((paths) =>
@@ -207,7 +207,7 @@ played("kinds of messages are told apart without colour", async (stage) => {
 });
 
 played("a finger moves the picture, and two zoom it", async (stage) => {
-  const { page } = await stage.open(smallFilm(), "#t=500000-900000");
+  const { page } = await stage.open(smallTimeline(), "#t=500000-900000");
   const fingers = await page.context().newCDPSession(page);
   await fingers.send("Emulation.setTouchEmulationEnabled", { enabled: true, maxTouchPoints: 2 });
   const touch = (
@@ -241,14 +241,14 @@ played("a finger moves the picture, and two zoom it", async (stage) => {
 
 played("light and dark follow the system, and the button turns them over", async (stage) => {
   const ground = "getComputedStyle(document.body).backgroundColor";
-  const { page } = await stage.open(smallFilm(), "", "dark");
+  const { page } = await stage.open(smallTimeline(), "", "dark");
   assert.is(await page.evaluate(ground), "rgb(18, 20, 23)");
   await page.getByLabel("Light or dark").click();
   assert.is(await page.evaluate(ground), "rgb(255, 255, 255)");
 });
 
 played("an address brings back the window and the choice", async (stage) => {
-  const { page } = await stage.open(smallFilm(), "#t=100000-400000&choice=fault-1");
+  const { page } = await stage.open(smallTimeline(), "#t=100000-400000&choice=fault-1");
   assert.ok((await page.locator("#details").textContent())?.includes("pd 1 stands still"));
   await page.keyboard.press("ArrowRight");
   await until(page, "location.hash.includes('t=136000-436000')");
@@ -256,7 +256,7 @@ played("an address brings back the window and the choice", async (stage) => {
 
 // How long a frame takes is told by `npm run bench -- frames`.
 played("however many messages there are, a frame draws few strokes", async (stage) => {
-  const { page } = await stage.open(longFilm(200_000));
+  const { page } = await stage.open(longTimeline(200_000));
   const most = await busiestFrame(page);
   assert.ok(most > 1000 && most < 20_000, `${most} calls of the canvas`);
 });

@@ -4,29 +4,29 @@ import { nextOf, search } from "../../web/picture/find.ts";
 import { bandOf, layoutOf, lineY } from "../../web/picture/lanes.ts";
 import { sceneOf } from "../../web/picture/scene.ts";
 import { show, viewOf } from "../../web/picture/view.ts";
-import type { Film } from "../../sim/film/film.ts";
+import type { Timeline } from "../../sim/timeline/timeline.ts";
 import { suite } from "../harness.ts";
-import { longFilm, smallFilm } from "./films.ts";
+import { longTimeline, smallTimeline } from "./timelines.ts";
 
 const test = suite("what the picture draws and finds");
 
 test("a search finds all there is, and goes on from what is in sight", () => {
-  const film = longFilm(200_000);
-  const scene = sceneOf(film);
+  const timeline = longTimeline(200_000);
+  const scene = sceneOf(timeline);
   const matches = search(scene, "append_response");
   assert.is(matches.length, scene.types.find(({ name }) => name === "append_response")?.count);
   assert.ok(matches.every(({ timeUs }, i) => timeUs >= (matches[i - 1]?.timeUs ?? 0)));
-  const view = viewOf(film);
-  show(view, film, 40_000_000, 41_000_000);
+  const view = viewOf(timeline);
+  show(view, timeline, 40_000_000, 41_000_000);
   const next = nextOf(matches, view, 1);
   assert.ok(next && next.timeUs >= 40_000_000 && next.timeUs < 40_010_000, String(next?.timeUs));
 });
 
 test("a follower that restarts in its term follows until the crash, and again from then on", () => {
-  const film = smallFilm();
+  const timeline = smallTimeline();
   const [down, up] = [600_000, 700_000];
   const { roles } = sceneOf({
-    ...film,
+    ...timeline,
     statuses: { timeUs: [0, 0, 0, down, up], node: [0, 1, 2, 0, 0], status: [0, 0, 0, 2, 0] },
     states: {
       timeUs: [10_000, 20_000, 710_000, 720_000],
@@ -45,13 +45,13 @@ test("a follower that restarts in its term follows until the crash, and again fr
     spans.map(({ beginUs, endUs }) => [beginUs, endUs]),
     [
       [10_000, down],
-      [710_000, film.endUs],
+      [710_000, timeline.endUs],
     ],
   );
 });
 
 test("a search wants every word: of a message type, nodes, group and term", () => {
-  const scene = sceneOf(smallFilm());
+  const scene = sceneOf(smallTimeline());
   const count = (text: string): number => search(scene, text).length;
   assert.is(count("append_request"), 6);
   assert.is(count("store 1 append_request region 1"), 6);
@@ -63,15 +63,15 @@ test("a search wants every word: of a message type, nodes, group and term", () =
 });
 
 /** Store 1 leads region 1 for a while, and from its middle on some others. */
-function leadingMany(others: number): Film {
-  const film = smallFilm();
+function leadingMany(others: number): Timeline {
+  const timeline = smallTimeline();
   const groups = [1, ...Array.from({ length: others }, (_, i) => i + 2), 1, 99];
   const times = groups.map((_, i) => (i === 0 ? 0 : i <= others ? 500_000 + i : 1_000_000 + i));
   const same = (value: number): number[] => groups.map(() => value);
   const role = groups.map((_, i) => (i === others + 1 ? 0 : 3));
   const [node, term] = [same(0), same(7)];
   const rest = { leader: same(1), commit: same(1), applied: same(1), lease: same(0) };
-  return { ...film, states: { timeUs: times, node, group: groups, role, term, ...rest } };
+  return { ...timeline, states: { timeUs: times, node, group: groups, role, term, ...rest } };
 }
 
 test("leaders of one time have bands of their own, with room for their names", () => {
@@ -82,7 +82,7 @@ test("leaders of one time have bands of their own, with room for their names", (
     [0, 1, 2, 3, 4, 5, 6, 7, 0],
   );
   assert.equal(scene.lines, [8, 0, 0, 0]);
-  const view = viewOf(scene.film);
+  const view = viewOf(scene.timeline);
   const layout = layoutOf(scene, view, 900, 300);
   const bands = leaders.slice(0, 8).map((span) => bandOf(layout, scene, view, span));
   bands.forEach(([top, height], i) => {
@@ -93,13 +93,13 @@ test("leaders of one time have bands of their own, with room for their names", (
 
 test("a band stays on its line in later cuts of the film", () => {
   const kept: KeptLines = new Map();
-  const film = leadingMany(2);
-  const lineOf = (part: Film): number | undefined =>
+  const timeline = leadingMany(2);
+  const lineOf = (part: Timeline): number | undefined =>
     sceneOf(part, kept).roles.find(({ group }) => group === 3)?.line;
-  assert.is(lineOf(film), 2);
-  const { states } = film;
+  assert.is(lineOf(timeline), 2);
+  const { states } = timeline;
   const later = Object.entries(states).map(([name, column]) => [name, column.slice(2)] as const);
-  assert.is(lineOf({ ...film, states: Object.fromEntries(later) as Film["states"] }), 2);
+  assert.is(lineOf({ ...timeline, states: Object.fromEntries(later) as Timeline["states"] }), 2);
 });
 
 test.run();

@@ -1,6 +1,11 @@
 /** The console: writes and reads keys as a client of the cluster. */
 import type { Told } from "../../sim/live/console.ts";
-import { describeDeed, type Mode, type Operation, OPERATIONS } from "../../sim/live/deed.ts";
+import {
+  describeUserAction,
+  type Mode,
+  type Operation,
+  OPERATIONS,
+} from "../../sim/live/user-action.ts";
 import { element } from "../picture/element.ts";
 import { clockText, lengthText } from "../picture/scene.ts";
 import type { Live, Now, Part } from "./live.ts";
@@ -78,7 +83,7 @@ type Row = readonly [end: string, asked: string, answer: string];
 
 /** As it was known at that moment. */
 function rowOf({ operation, beginUs, endUs, end, text }: Told, atUs: number): Row {
-  const asked = `${clockText(beginUs)}  ${describeDeed(operation)}`;
+  const asked = `${clockText(beginUs)}  ${describeUserAction(operation)}`;
   if (endUs === undefined || endUs > atUs) return ["open", asked, "…"];
   const took = `(${lengthText(endUs - beginUs)})`;
   if (end === "answered") return [end, asked, `${text} ${took}`];

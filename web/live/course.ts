@@ -1,12 +1,12 @@
 /**
  * The course that the worker drives: its cluster, how fast it goes, and what the page looks at.
  */
-import { cutOut, violationIn } from "../../sim/film/cut.ts";
-import { MESSAGE_NAMES, type Window } from "../../sim/film/develop.ts";
-import type { FilmViolation } from "../../sim/film/film.ts";
-import { overviewOf } from "../../sim/film/overview.ts";
-import { named } from "../../sim/film/table.ts";
-import type { Deed } from "../../sim/live/deed.ts";
+import { cutOut, violationIn } from "../../sim/timeline/cut.ts";
+import { MESSAGE_NAMES, type Window } from "../../sim/timeline/assemble.ts";
+import type { TimelineViolation } from "../../sim/timeline/timeline.ts";
+import { overviewOf } from "../../sim/timeline/overview.ts";
+import { named } from "../../sim/timeline/table.ts";
+import type { UserAction } from "../../sim/live/user-action.ts";
 import type { Play } from "../../sim/live/play.ts";
 import {
   act,
@@ -18,7 +18,7 @@ import {
 } from "../../sim/live/live-cluster.ts";
 import type { Drain } from "../../sim/model.ts";
 import { traceText } from "../../sim/trace/trace.ts";
-import type { News, Picture, Wish } from "./messages.ts";
+import type { News, Picture, WorkerRequest } from "./messages.ts";
 
 /** Milliseconds of work after which the loop looks for wishes again. */
 const SLICE_MS = 12;
@@ -41,10 +41,10 @@ export class Course {
   /** When the world was last driven on, and the virtual time that it owes since. */
   #lastMs: number | undefined;
   #dueUs = 0;
-  #violation: FilmViolation | undefined;
+  #violation: TimelineViolation | undefined;
 
   constructor(
-    { course, play, untilUs, running }: Omit<Extract<Wish, { type: "begin" }>, "type">,
+    { course, play, untilUs, running }: Omit<Extract<WorkerRequest, { type: "begin" }>, "type">,
     last: Pick<Course, "perSecond" | "stretch">,
     drain: Drain,
   ) {
@@ -105,9 +105,9 @@ export class Course {
     this.#dueUs = this.#live.world.timeUs;
   }
 
-  async act(deed: Deed): Promise<void> {
+  async act(userAction: UserAction): Promise<void> {
     const { world } = this.#live;
-    await act(this.#live, deed);
+    await act(this.#live, userAction);
     // What follows at the same moment happens too: it is to be seen though the world stands still.
     await goOn(this.#live, world.timeUs, Infinity);
     this.#dueUs = Math.max(this.#dueUs, world.timeUs);
@@ -131,15 +131,15 @@ export class Course {
   }
 
   #picture(): Picture {
-    const { world, film } = this.#live;
+    const { world, timeline } = this.#live;
     const { stretch } = this;
     const window =
       "us" in stretch ? { beginUs: world.timeUs - stretch.us, endUs: world.timeUs } : stretch;
-    this.#violation ??= violationIn(world, film);
+    this.#violation ??= violationIn(world, timeline);
     return {
-      film: cutOut(world, film, "live", window, this.#violation),
+      timeline: cutOut(world, timeline, "live", window, this.#violation),
       window,
-      overview: overviewOf(named(film.messages, MESSAGE_NAMES), world.timeUs),
+      overview: overviewOf(named(timeline.messages, MESSAGE_NAMES), world.timeUs),
     };
   }
 }

@@ -2,12 +2,12 @@
  * The page's end of the worker: the play that goes on there, the moment that is looked at, and
  * whether time passes. It draws nothing.
  */
-import { troublesAt } from "../../sim/live/marks.ts";
-import type { Deed } from "../../sim/live/deed.ts";
+import { activeFaultsAt } from "../../sim/live/active-faults.ts";
+import type { UserAction } from "../../sim/live/user-action.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/live/play.ts";
-import type { Window } from "../../sim/film/develop.ts";
+import type { Window } from "../../sim/timeline/assemble.ts";
 import type { Live, Now, Kept } from "./live.ts";
-import type { News, Picture, Wish } from "./messages.ts";
+import type { News, Picture, WorkerRequest } from "./messages.ts";
 
 /** When a new cluster is first looked at: its leaders are elected by then. */
 export const WARM_US = 1_500_000;
@@ -27,14 +27,14 @@ export interface Head {
 /** Mutable: the one of the page. */
 export class Engine {
   readonly head: Head;
-  readonly #wish: (wish: Wish) => void;
+  readonly #wish: (workerRequest: WorkerRequest) => void;
   /** Both of one course: while another is played again, of the one before. */
   #news: News | undefined;
   #picture: Picture | undefined;
   /** While a course is played again: up to when. */
   replayUntilUs: number | undefined;
   #courses: readonly Kept[] = [];
-  #troubles: Now["troubles"] = troublesAt([], 0);
+  #troubles: Now["activeFaults"] = activeFaultsAt([], 0);
   #troublesOf = "";
   /** What was last asked for. */
   #asked: Window | { readonly us: number } | undefined;
@@ -44,8 +44,8 @@ export class Engine {
   /** What is to be looked at once that has been played. */
   #goalUs: number | undefined;
 
-  constructor(wish: (wish: Wish) => void, perSecond: number) {
-    this.#wish = wish;
+  constructor(workerRequest: (workerRequest: WorkerRequest) => void, perSecond: number) {
+    this.#wish = workerRequest;
     this.head = { isFollowing: true, atUs: 0, isPlaying: false, perSecond };
   }
 
@@ -61,7 +61,7 @@ export class Engine {
     this.#news = news;
     if (news.picture === undefined) return undefined;
     this.#picture = news.picture;
-    const { violation } = news.picture.film;
+    const { violation } = news.picture.timeline;
     if (violation !== undefined && this.head.isFollowing) this.head.isPlaying = false;
     if (this.#goalUs !== undefined && news.replayUntilUs === undefined) {
       if (this.#goalUs < this.edgeUs) this.goTo(this.#goalUs);
@@ -75,7 +75,7 @@ export class Engine {
   }
 
   get edgeUs(): number {
-    return this.#picture?.film.endUs ?? 0;
+    return this.#picture?.timeline.endUs ?? 0;
   }
 
   get atUs(): number {
@@ -89,13 +89,13 @@ export class Engine {
     const { head, atUs, edgeUs } = this;
     const done = news.actions.filter((one) => one.atUs <= atUs).length;
     // The deeds of a course only become more.
-    const troublesOf = `${news.course} ${done}`;
-    if (troublesOf !== this.#troublesOf) {
-      this.#troublesOf = troublesOf;
-      this.#troubles = troublesAt(news.actions, atUs);
+    const activeFaultsOf = `${news.course} ${done}`;
+    if (activeFaultsOf !== this.#troublesOf) {
+      this.#troublesOf = activeFaultsOf;
+      this.#troubles = activeFaultsAt(news.actions, atUs);
     }
     return {
-      film: picture.film,
+      timeline: picture.timeline,
       course: news.course,
       cluster: news.cluster,
       atUs,
@@ -106,7 +106,7 @@ export class Engine {
       events: news.events,
       trace: news.trace,
       actions: news.actions,
-      troubles: this.#troubles,
+      activeFaults: this.#troubles,
       told: news.told,
       courses: this.#courses,
     };
@@ -128,14 +128,14 @@ export class Engine {
    * Does something at the moment that is looked at: in the past that begins another course. `over`
    * where nothing can be done, because the run has ended there with a violation.
    */
-  deed(deed: Deed): "done" | "begun" | "over" {
+  deed(userAction: UserAction): "done" | "begun" | "over" {
     const { isFollowing, atUs } = this.head;
     // While another course is played again, the picture is of the one before.
     const isThere = this.#news?.course === this.#course;
-    const isViolated = isThere && this.#picture?.film.violation !== undefined;
+    const isViolated = isThere && this.#picture?.timeline.violation !== undefined;
     if (isViolated && this.atUs >= this.edgeUs) return "over";
     if (!isFollowing) this.begin(playUntil(this.play(), atUs), atUs, true);
-    this.#wish({ type: "act", deed });
+    this.#wish({ type: "act", deed: userAction });
     return isFollowing ? "done" : "begun";
   }
 

@@ -1,6 +1,6 @@
 /** The links between all nodes, from each row to each column, to be cut and mended. */
 import type { NamedLink } from "../../sim/faults/targets.ts";
-import { linkName } from "../../sim/live/marks.ts";
+import { linkName } from "../../sim/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";
 import { type Live, type Part, setText } from "./live.ts";
 
@@ -54,9 +54,9 @@ export function linksPart(live: Live, names: readonly string[]): Part {
   );
   return {
     root,
-    refresh: ({ troubles }) => {
-      if (troubles.cuts === cuts) return;
-      ({ cuts } = troubles);
+    refresh: ({ activeFaults }) => {
+      if (activeFaults.cuts === cuts) return;
+      ({ cuts } = activeFaults);
       for (const { link, cell } of cells) {
         const [from, to] = link;
         const cut = isCut(link);

@@ -1,13 +1,13 @@
 /** What the parts of the live page know of it, and may ask of it. */
-import type { Film } from "../../sim/film/film.ts";
+import type { Timeline } from "../../sim/timeline/timeline.ts";
 import type { Told } from "../../sim/live/console.ts";
-import type { Deed } from "../../sim/live/deed.ts";
-import type { Troubles } from "../../sim/live/marks.ts";
+import type { UserAction } from "../../sim/live/user-action.ts";
+import type { ActiveFaults } from "../../sim/live/active-faults.ts";
 import type { Action, ClusterPlan, Play } from "../../sim/live/play.ts";
 
 /** How things stand at the moment that is looked at. */
 export interface Now {
-  readonly film: Film;
+  readonly timeline: Timeline;
   /** Its number: another course has other deeds and maybe other nodes. */
   readonly course: number;
   readonly cluster: ClusterPlan;
@@ -21,7 +21,7 @@ export interface Now {
   readonly events: number;
   readonly trace: string;
   readonly actions: readonly Action[];
-  readonly troubles: Troubles;
+  readonly activeFaults: ActiveFaults;
   readonly told: readonly Told[];
   readonly courses: readonly Kept[];
 }
@@ -34,7 +34,7 @@ export interface Kept {
 
 export interface Live {
   /** Does something at the moment that is looked at; in the past that begins another course. */
-  deed(deed: Deed): void;
+  deed(userAction: UserAction): void;
   toggle(): void;
   /** One event forward; in the past, one message forward or back. */
   step(direction: 1 | -1): void;

@@ -1,14 +1,14 @@
 /** What the page and its worker, which runs the world, say to each other. Plain data only. */
-import type { Window } from "../../sim/film/develop.ts";
-import type { Film } from "../../sim/film/film.ts";
-import type { Overview } from "../../sim/film/overview.ts";
+import type { Window } from "../../sim/timeline/assemble.ts";
+import type { Timeline } from "../../sim/timeline/timeline.ts";
+import type { Overview } from "../../sim/timeline/overview.ts";
 import type { Told } from "../../sim/live/console.ts";
-import type { Deed } from "../../sim/live/deed.ts";
+import type { UserAction } from "../../sim/live/user-action.ts";
 import type { Action, ClusterPlan, Play } from "../../sim/live/play.ts";
 import type { Recording } from "../../sim/trace/trace.ts";
 
 /** From the page. */
-export type Wish =
+export type WorkerRequest =
   /** Plays from time 0 up to `untilUs`, and stands still there or runs on. */
   | {
       readonly type: "begin";
@@ -23,7 +23,7 @@ export type Wish =
   | { readonly type: "speed"; readonly perSecond: number }
   /** One event. */
   | { readonly type: "step" }
-  | { readonly type: "act"; readonly deed: Deed }
+  | { readonly type: "act"; readonly deed: UserAction }
   /** Which stretch the film is wanted of: a fixed one, or the latest `us`. */
   | { readonly type: "look"; readonly stretch: Window | { readonly us: number } }
   /** The last film was taken in, which cost the page so many milliseconds. */
@@ -59,7 +59,7 @@ export interface News {
 }
 
 export interface Picture {
-  readonly film: Film;
+  readonly timeline: Timeline;
   /** What of the run it shows. */
   readonly window: Window;
   readonly overview: Overview;

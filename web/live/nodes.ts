@@ -1,6 +1,6 @@
 /** The servers: what each is at the moment, and what can be done to it. */
-import type { Deed } from "../../sim/live/deed.ts";
-import { NO_TROUBLE, type Trouble } from "../../sim/live/marks.ts";
+import type { UserAction } from "../../sim/live/user-action.ts";
+import { NO_NODE_FAULTS, type NodeFaults } from "../../sim/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";
 import { nameOf } from "../picture/paint.ts";
 import { lengthText } from "../picture/scene.ts";
@@ -8,17 +8,17 @@ import { type Member, serverAt, type ServerState } from "../picture/state.ts";
 import { type Live, type Now, type Part, setText } from "./live.ts";
 
 /** A menu that does something: what it says, and the deed. */
-type Choices = readonly (readonly [string, (machine: string) => Deed])[];
+type Choices = readonly (readonly [string, (machine: string) => UserAction])[];
 
 const drift =
   (percent: number) =>
-  (machine: string): Deed => ({ type: "clock_drift", machine, millionths: percent * 10_000 });
+  (machine: string): UserAction => ({ type: "clock_drift", machine, millionths: percent * 10_000 });
 const step =
   (seconds: number) =>
-  (machine: string): Deed => ({ type: "clock_step", machine, us: seconds * 1_000_000 });
+  (machine: string): UserAction => ({ type: "clock_step", machine, us: seconds * 1_000_000 });
 const slow =
   (times: number) =>
-  (machine: string): Deed => ({ type: "slow_disk", machine, times });
+  (machine: string): UserAction => ({ type: "slow_disk", machine, times });
 
 const CLOCKS: Choices = [
   ["4 % fast", drift(4)],
@@ -83,7 +83,7 @@ function cardOf(live: Live, name: string, node: number): Part {
     element("div", { class: "acts" }, crash, power, pause, clocks.root, disks.root),
   );
   const refresh = (now: Now): void => {
-    state = serverAt(now.film, node, now.atUs);
+    state = serverAt(now.timeline, node, now.atUs);
     root.dataset["status"] = state.status;
     setText(status, STATUS_SIGNS[state.status]);
     const isDown = state.status === "down";
@@ -97,7 +97,7 @@ function cardOf(live: Live, name: string, node: number): Part {
     relabel(pause, paused ? "Go on" : "Pause", paused ? `Let ${name} go on` : `Pause ${name}`);
     power.disabled = isDown;
     pause.disabled = isDown;
-    const trouble = now.troubles.machines.get(name) ?? NO_TROUBLE;
+    const trouble = now.activeFaults.machines.get(name) ?? NO_NODE_FAULTS;
     clocks.say(clockText(trouble));
     disks.say(diskText(trouble));
   };
@@ -117,13 +117,13 @@ function memberText({ group, role, term, commit, applied, lease }: Member, isUp:
   return `${nameOf(group)} ${what}, t${term}, index ${commit}${lag}`;
 }
 
-function clockText({ millionths, frozen }: Trouble): string {
+function clockText({ millionths, frozen }: NodeFaults): string {
   if (frozen) return "stands still";
   if (millionths === 0) return "clock…";
   return `${Math.abs(millionths) / 10_000} % ${millionths < 0 ? "slow" : "fast"}`;
 }
 
-const diskText = ({ slowdown, full }: Trouble): string =>
+const diskText = ({ slowdown, full }: NodeFaults): string =>
   full ? "disk full" : slowdown > 1 ? `${slowdown} × slow` : "disk…";
 
 function relabel(one: HTMLButtonElement, text: string, label: string): void {

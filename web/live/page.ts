@@ -1,8 +1,8 @@
 /** The live page: starts the worker from the text that the page holds, and the page around it. */
 import { readAddress } from "./address.ts";
-import { type Desk, deskOf } from "./desk.ts";
+import { type App, appOf } from "./app.ts";
 import { Engine, WARM_US } from "./engine.ts";
-import type { Reply, Wish } from "./messages.ts";
+import type { Reply, WorkerRequest } from "./messages.ts";
 import { FIRST_PLAN } from "../../sim/live/play.ts";
 import { element } from "../picture/element.ts";
 import { FIRST_SPEED } from "./toolbar.ts";
@@ -37,19 +37,19 @@ function main(): void {
   const program = URL.createObjectURL(source);
   const scenarios = JSON.parse(textOf("scenarios")) as string[];
   const address = readAddress(location.hash.slice(1));
-  let desk: Desk | undefined;
+  let app: App | undefined;
 
   const hear = (reply: Exclude<Reply, { type: "failed" }>): void => {
-    if (desk !== undefined) {
-      desk.take(reply);
+    if (app !== undefined) {
+      app.take(reply);
       return;
     }
     const picture = reply.type === "news" ? engine.take(reply) : undefined;
     if (picture === undefined) return;
-    desk = deskOf(engine, picture, scenarios);
+    app = appOf(engine, picture, scenarios);
     engine.taken(0);
     if (address.type === "play" && !address.read.ok) {
-      desk.say(`The address cannot be played: ${address.read.problem}`);
+      app.say(`The address cannot be played: ${address.read.problem}`);
     }
   };
   const employ = (): Worker => {
@@ -69,7 +69,10 @@ function main(): void {
     return made;
   };
   let worker = employ();
-  const engine = new Engine((wish: Wish) => worker.postMessage(wish), FIRST_SPEED);
+  const engine = new Engine(
+    (workerRequest: WorkerRequest) => worker.postMessage(workerRequest),
+    FIRST_SPEED,
+  );
 
   if (address.type === "play" && address.read.ok) {
     const { play } = address.read;

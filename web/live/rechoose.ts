@@ -1,15 +1,15 @@
 /**
  * Finds what was chosen in one scene in another one: places differ, things do not.
  */
-import { firstAt } from "../../sim/film/table.ts";
+import { firstAt } from "../../sim/timeline/table.ts";
 import type { Scene } from "../picture/scene.ts";
 import type { Choice } from "../picture/view.ts";
 
 /** The choice as the new scene has it; undefined where it is not part of it. */
 export function rechoose(old: Scene, scene: Scene, choice: Choice): Choice | undefined {
   if (choice.type === "moment") {
-    const name = old.film.nodes[choice.node]?.name;
-    const node = scene.film.nodes.findIndex((one) => one.name === name);
+    const name = old.timeline.nodes[choice.node]?.name;
+    const node = scene.timeline.nodes.findIndex((one) => one.name === name);
     return node < 0 ? undefined : { ...choice, node };
   }
   const index = placeOf(old, scene, choice.type, choice.index);
@@ -37,14 +37,14 @@ function placeOf(old: Scene, scene: Scene, type: string, index: number): number 
       );
     }
     case "fault": {
-      const one = old.film.faults[index];
-      return scene.film.faults.findIndex(
+      const one = old.timeline.faults[index];
+      return scene.timeline.faults.findIndex(
         ({ timeUs, text }) => timeUs === one?.timeUs && text === one.text,
       );
     }
     default: {
-      const one = old.film.lines[index];
-      return scene.film.lines.findIndex(
+      const one = old.timeline.lines[index];
+      return scene.timeline.lines.findIndex(
         ({ timeUs, text }) => timeUs === one?.timeUs && text === one.text,
       );
     }

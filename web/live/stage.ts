@@ -1,5 +1,5 @@
 /** The stage of the live page: the picture's canvas around a film that grows. */
-import { firstAt } from "../../sim/film/table.ts";
+import { firstAt } from "../../sim/timeline/table.ts";
 import type { KeptLines } from "../picture/bands.ts";
 import type { Controls } from "../picture/controls.ts";
 import { faultsOf, type Match, nextOf, search } from "../picture/find.ts";
@@ -45,11 +45,11 @@ export interface Ears {
 
 export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
   const kept: KeptLines = new Map();
-  let scene: Scene = sceneOf(first.film, kept);
+  let scene: Scene = sceneOf(first.timeline, kept);
   let { overview } = first;
   let matches: Match[] = [];
   let length = FIRST_LENGTH_US;
-  const view = viewOf(first.film);
+  const view = viewOf(first.timeline);
   const surface = surfaceOf(
     () => scene,
     view,
@@ -112,7 +112,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
       if (next !== undefined) choose(next.choice, true);
     },
     toViolation: () => {
-      const { violation } = scene.film;
+      const { violation } = scene.timeline;
       const [node] = violation?.nodes ?? [];
       if (violation === undefined) return;
       if (node === undefined) engine.goTo(violation.timeUs);
@@ -137,7 +137,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
     matches: () => matches,
     show(picture) {
       const old = scene;
-      scene = sceneOf(picture.film, kept);
+      scene = sceneOf(picture.timeline, kept);
       ({ overview } = picture);
       view.sieve = undefined;
       if (view.choice !== undefined) view.choice = rechoose(old, scene, view.choice);
@@ -162,7 +162,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
       ears.moved();
     },
     chooseLane(node) {
-      if (node < 0 || node >= scene.film.nodes.length) return;
+      if (node < 0 || node >= scene.timeline.nodes.length) return;
       view.choice = { type: "moment", node, timeUs: engine.atUs };
       const { layout } = surface.painting();
       const [top, high] = [layout.top[node] ?? 0, layout.high[node] ?? 0];

@@ -7,12 +7,12 @@ import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { FIRST_PLAN } from "../../sim/live/play.ts";
 import { runSeed } from "../../sim/run.ts";
 import { Course } from "./course.ts";
-import type { Proving, Reply, Wish } from "./messages.ts";
-import { takeWish } from "./wishes.ts";
+import type { Proving, Reply, WorkerRequest } from "./messages.ts";
+import { takeWorkerRequest } from "./requests.ts";
 
 /** What a worker has of its own; the library for the DOM describes windows. */
 interface Scope {
-  addEventListener(type: "message", heard: (event: MessageEvent<Wish>) => void): void;
+  addEventListener(type: "message", heard: (event: MessageEvent<WorkerRequest>) => void): void;
   postMessage(reply: Reply): void;
 }
 
@@ -39,10 +39,10 @@ const drain = (): Promise<void> =>
     port2.postMessage(undefined);
   });
 
-const wishes: Wish[] = [];
+const workerRequests: WorkerRequest[] = [];
 let wake: (() => void) | undefined;
 scope.addEventListener("message", ({ data }) => {
-  wishes.push(data);
+  workerRequests.push(data);
   wake?.();
 });
 
@@ -69,33 +69,33 @@ interface Post {
   isOwed: boolean;
 }
 
-async function grant(wish: Wish, course: Course, post: Post): Promise<Course> {
-  if (wish.type !== "taken") post.isOwed = true;
-  switch (wish.type) {
+async function grant(workerRequest: WorkerRequest, course: Course, post: Post): Promise<Course> {
+  if (workerRequest.type !== "taken") post.isOwed = true;
+  switch (workerRequest.type) {
     case "begin":
       post.nextPictureMs = 0;
-      return new Course(wish, course, drain);
+      return new Course(workerRequest, course, drain);
     case "run":
-      course.running = wish.running;
+      course.running = workerRequest.running;
       break;
     case "speed":
-      course.perSecond = wish.perSecond;
+      course.perSecond = workerRequest.perSecond;
       break;
     case "step":
       await course.step();
       break;
     case "act":
-      await course.act(wish.deed);
+      await course.act(workerRequest.deed);
       break;
     case "look":
-      course.stretch = wish.stretch;
+      course.stretch = workerRequest.stretch;
       break;
     case "taken":
       post.isTaken = true;
-      post.nextPictureMs = clock() + Math.min(2000, wish.ms * SHARE);
+      post.nextPictureMs = clock() + Math.min(2000, workerRequest.ms * SHARE);
       return course;
     default:
-      await prove(wish);
+      await prove(workerRequest);
   }
   // What somebody does is to be seen at once.
   post.nextReportMs = 0;
@@ -144,18 +144,19 @@ async function main(): Promise<void> {
     nextPictureMs: 0,
     isOwed: false,
   };
-  const next = (): Wish | undefined => takeWish(wishes, course.isReplaying);
+  const next = (): WorkerRequest | undefined =>
+    takeWorkerRequest(workerRequests, course.isReplaying);
   // The page begins: until then there is nothing to do.
   await rest(Infinity);
   for (;;) {
-    for (let wish = next(); wish !== undefined; wish = next()) {
-      course = await grant(wish, course, post);
+    for (let workerRequest = next(); workerRequest !== undefined; workerRequest = next()) {
+      course = await grant(workerRequest, course, post);
     }
     // Also where the run ends within this slice, as it does with a violation.
     if (course.goesOn) post.isOwed = true;
     await course.drive(clock);
     const restMs = report(course, post);
-    if (wishes.length === 0) await rest(course.goesOn ? RUNNING_REST_MS : restMs);
+    if (workerRequests.length === 0) await rest(course.goesOn ? RUNNING_REST_MS : restMs);
     // Wishes that wait for the end of a replay must not keep others from being heard.
     else await drain();
   }

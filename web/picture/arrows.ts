@@ -3,10 +3,10 @@
  * one is a short stroke that ends in a cross, a late one is dashed, copies are double lines, what
  * can have led to the violation in its own group is bold; so nothing is told by colour alone.
  */
-import { firstAt } from "../../sim/film/table.ts";
+import { firstAt } from "../../sim/timeline/table.ts";
 import type { Painting } from "./paint.ts";
 import { LABEL_WIDTH, lineY, timeX } from "./lanes.ts";
-import { CAUSE, FAMILIES, type Family, FATES, type Scene } from "./scene.ts";
+import { CAUSE, FAMILIES, type Family, DELIVERIES, type Scene } from "./scene.ts";
 import { ALL, type View } from "./view.ts";
 
 /** So many at most are drawn one by one: more are a carpet that says nothing, and slow. */
@@ -14,23 +14,23 @@ export const MOST_LINES = 1000;
 /** Width of a column of the density, in pixels. */
 const BIN = 18;
 
-const LOST = FATES.indexOf("lost");
-const DROPPED = FATES.indexOf("dropped");
-const LATE = FATES.indexOf("late");
+const LOST = DELIVERIES.indexOf("lost");
+const DROPPED = DELIVERIES.indexOf("dropped");
+const LATE = DELIVERIES.indexOf("late");
 
 /** By message, 1 where the filters let it be seen: made anew only when they have changed. */
 function sieve(scene: Scene, view: View): Uint8Array {
   const { group, node, pastOnly, hidden } = view;
   const filters = `${group} ${node} ${String(pastOnly)} ${[...hidden].join(",")}`;
   if (view.sieve?.filters === filters) return view.sieve.shown;
-  const { arrows, film } = scene;
+  const { arrows, timeline } = scene;
   const shown = new Uint8Array(arrows.count);
-  const isHidden = film.words.map((word) => hidden.has(word));
+  const isHidden = timeline.words.map((word) => hidden.has(word));
   for (let i = 0; i < arrows.count; i++) {
     if (isHidden[arrows.type[i] as number]) continue;
     if (node !== ALL && arrows.from[i] !== node && arrows.to[i] !== node) continue;
     if (pastOnly && arrows.past[i] === 0) continue;
-    if (group !== ALL && film.messages.group[arrows.row[i] as number] !== group) continue;
+    if (group !== ALL && timeline.messages.group[arrows.row[i] as number] !== group) continue;
     shown[i] = 1;
   }
   view.sieve = { filters, shown };
@@ -66,7 +66,7 @@ const ALPHAS: readonly number[] = [0.25, 0.75, 1];
 function paintLines(painting: Painting, list: readonly number[]): void {
   const { context, pen, scene } = painting;
   const { arrows } = scene;
-  const hasPast = scene.film.violation !== undefined;
+  const hasPast = scene.timeline.violation !== undefined;
   // What matters most is drawn last.
   for (let kind = 0; kind < ALPHAS.length * FAMILIES.length * 2; kind++) {
     const isLate = kind % 2 === 1;
@@ -80,7 +80,7 @@ function paintLines(painting: Painting, list: readonly number[]): void {
     context.beginPath();
     for (const i of list) {
       if (arrows.family[i] !== family || arrows.past[i] !== past) continue;
-      if ((arrows.fate[i] === LATE) === isLate) trace(painting, i);
+      if ((arrows.delivery[i] === LATE) === isLate) trace(painting, i);
     }
     context.stroke();
   }
@@ -105,8 +105,8 @@ export function endsOf(
   const fromY = lineY(layout, view, arrows.from[i] as number);
   const toY = lineY(layout, view, arrows.to[i] as number);
   const x = timeX(layout, view, arrows.sentUs[i] as number);
-  const fate = arrows.fate[i];
-  if (fate === LOST) {
+  const delivery = arrows.delivery[i];
+  if (delivery === LOST) {
     const far = Math.max(-26, Math.min(26, (toY - fromY) * 0.4));
     return [x, fromY, x + 8, fromY + far];
   }
@@ -132,8 +132,8 @@ function trace(painting: Painting, i: number): void {
     context.moveTo(x + 3, y);
     context.lineTo(endX + 3, endY);
   }
-  const fate = scene.arrows.fate[i];
-  if (fate === LOST || fate === DROPPED) return;
+  const delivery = scene.arrows.delivery[i];
+  if (delivery === LOST || delivery === DROPPED) return;
   const length = Math.hypot(endX - x, endY - y);
   if (length < 10) return;
   const [dx, dy] = [(endX - x) / length, (endY - y) / length];
@@ -154,14 +154,14 @@ function paintCrosses(painting: Painting, list: readonly number[]): void {
   context.lineWidth = 1.5;
   context.beginPath();
   for (const i of list) {
-    const fate = scene.arrows.fate[i];
-    if (fate !== LOST && fate !== DROPPED) continue;
+    const delivery = scene.arrows.delivery[i];
+    if (delivery !== LOST && delivery !== DROPPED) continue;
     const [, , x, y] = endsOf(painting, i);
     context.moveTo(x - 3, y - 3);
     context.lineTo(x + 3, y + 3);
     context.moveTo(x + 3, y - 3);
     context.lineTo(x - 3, y + 3);
-    if (fate === DROPPED) context.rect(x - 5, y - 5, 10, 10);
+    if (delivery === DROPPED) context.rect(x - 5, y - 5, 10, 10);
   }
   context.stroke();
 }
@@ -172,9 +172,9 @@ function paintCrosses(painting: Painting, list: readonly number[]): void {
  * other.
  */
 function paintDensity({ context, pen, scene, view, layout }: Painting): void {
-  const { arrows, film } = scene;
+  const { arrows, timeline } = scene;
   const shown = sieve(scene, view);
-  const size = film.nodes.length;
+  const size = timeline.nodes.length;
   const columns = Math.ceil((layout.width - LABEL_WIDTH) / BIN) + 1;
   const pairs = size * size;
   const counts = new Uint16Array(columns * pairs);
@@ -192,11 +192,11 @@ function paintDensity({ context, pen, scene, view, layout }: Painting): void {
     const count = (counts[at] as number) + 1;
     counts[at] = count;
     if (count > most) most = count;
-    if (arrows.fate[i] === LOST || arrows.fate[i] === DROPPED) {
+    if (arrows.delivery[i] === LOST || arrows.delivery[i] === DROPPED) {
       bad[column * size + from] = (bad[column * size + from] as number) + 1;
     }
   }
-  const middles = film.nodes.map((_, node) => lineY(layout, view, node));
+  const middles = timeline.nodes.map((_, node) => lineY(layout, view, node));
   const logMost = Math.log2(most + 1);
   for (let column = 0; column < columns; column++) {
     const left = LABEL_WIDTH + column * BIN;
@@ -206,7 +206,8 @@ function paintDensity({ context, pen, scene, view, layout }: Painting): void {
       const from = Math.floor(pair / size);
       const to = pair % size;
       const low = Math.min(middles[from] as number, middles[to] as number);
-      const client = film.nodes[from]?.kind === "client" || film.nodes[to]?.kind === "client";
+      const client =
+        timeline.nodes[from]?.kind === "client" || timeline.nodes[to]?.kind === "client";
       context.fillStyle = pen.families[client ? 3 : 0] as string;
       context.globalAlpha = 0.08 + (0.6 * Math.log2(count + 1)) / logMost;
       const x = left + ((from * 5 + to * 3) % (BIN - 1));

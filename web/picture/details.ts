@@ -1,23 +1,23 @@
 /** What is known of what was chosen, and of the state of nodes at that moment. */
-import { CALL_ENDS, isDown, type Status } from "../../sim/film/film.ts";
-import { firstAt } from "../../sim/film/table.ts";
+import { CALL_ENDS, isDown, type Status } from "../../sim/timeline/timeline.ts";
+import { firstAt } from "../../sim/timeline/table.ts";
 import { element, facts } from "./element.ts";
 import { nameOf } from "./paint.ts";
-import { clockText, FATES, lengthText, offText, type Scene } from "./scene.ts";
+import { clockText, DELIVERIES, lengthText, offText, type Scene } from "./scene.ts";
 import { type Member, serverAt } from "./state.ts";
 import type { Choice } from "./view.ts";
 
 type Fact = readonly [string, string];
 
 export function detailsOf(scene: Scene, choice: Choice): Node[] {
-  const { film } = scene;
+  const { timeline } = scene;
   switch (choice.type) {
     case "arrow":
       return arrowDetails(scene, choice.index);
     case "bar":
       return barDetails(scene, choice.index);
     case "fault": {
-      const fault = film.faults[choice.index];
+      const fault = timeline.faults[choice.index];
       if (fault === undefined) return [];
       return [
         element("h2", {}, `Fault: ${fault.type}`),
@@ -32,7 +32,7 @@ export function detailsOf(scene: Scene, choice: Choice): Node[] {
     case "role": {
       const span = scene.roles[choice.index];
       if (span === undefined) return [];
-      const name = film.nodes[span.node]?.name ?? "";
+      const name = timeline.nodes[span.node]?.name ?? "";
       return [
         element("h2", {}, `${name} is ${span.role.replace("_", "-")} of ${nameOf(span.group)}`),
         facts([
@@ -44,7 +44,7 @@ export function detailsOf(scene: Scene, choice: Choice): Node[] {
       ];
     }
     case "line": {
-      const line = film.lines[choice.index];
+      const line = timeline.lines[choice.index];
       if (line === undefined) return [];
       return [
         element("h2", {}, `${clockText(line.timeUs, 1)}, ${line.topic}`),
@@ -57,20 +57,20 @@ export function detailsOf(scene: Scene, choice: Choice): Node[] {
 }
 
 function arrowDetails(scene: Scene, index: number): Node[] {
-  const { film, arrows } = scene;
-  const { messages, calls } = film;
+  const { timeline, arrows } = scene;
+  const { messages, calls } = timeline;
   const row = arrows.row[index];
   if (row === undefined) return [];
-  const name = (node: number | undefined): string => film.nodes[node ?? -1]?.name ?? "";
-  const fate = FATES[arrows.fate[index] as number] ?? "arrived";
+  const name = (node: number | undefined): string => timeline.nodes[node ?? -1]?.name ?? "";
+  const delivery = DELIVERIES[arrows.delivery[index] as number] ?? "arrived";
   const [begin, end] = [arrows.sentUs[index] as number, arrows.endUs[index] as number];
   const rows: Fact[] = [
     ["from", name(arrows.from[index])],
     ["to", name(arrows.to[index])],
     ["sent", clockText(begin, 1)],
-    ["fate", FATE_TEXTS[fate]],
+    ["fate", DELIVERY_TEXTS[delivery]],
   ];
-  if (fate !== "lost")
+  if (delivery !== "lost")
     rows.push(["arrives", `${clockText(end, 1)}, after ${lengthText(end - begin)}`]);
   const copies = messages.copyOf.filter((one) => one === row).length;
   if (copies > 0) rows.push(["copies", `delivered ${copies + 1} times`]);
@@ -78,7 +78,7 @@ function arrowDetails(scene: Scene, index: number): Node[] {
   if (group >= 0) rows.push(["group", nameOf(group)]);
   const term = messages.term[row] as number;
   if (term >= 0) rows.push(["term", String(term)]);
-  if (film.violation !== undefined) {
+  if (timeline.violation !== undefined) {
     rows.push([
       "past",
       arrows.past[index] !== 0 ? "may have led to the violation" : "no part in it",
@@ -88,19 +88,19 @@ function arrowDetails(scene: Scene, index: number): Node[] {
   const at = call === 0 ? -1 : firstAt(calls.id, call);
   if (at >= 0 && calls.id[at] === call) {
     rows.push(["call", `number ${call}: ${CALL_ENDS[calls.end[at] as number] ?? ""}`]);
-    const note = film.words[calls.note[at] as number] ?? "";
+    const note = timeline.words[calls.note[at] as number] ?? "";
     if (note !== "") rows.push(["answer", note]);
   }
   const to = arrows.to[index] as number;
   return [
-    element("h2", {}, film.words[arrows.type[index] as number] ?? ""),
+    element("h2", {}, timeline.words[arrows.type[index] as number] ?? ""),
     facts(rows),
     ...stateOf(scene, arrows.from[index] as number, begin),
     ...stateOf(scene, to, end),
   ];
 }
 
-const FATE_TEXTS = {
+const DELIVERY_TEXTS = {
   arrived: "arrived",
   late: "late",
   lost: "lost on its way",
@@ -111,17 +111,17 @@ const FATE_TEXTS = {
 function barDetails(scene: Scene, index: number): Node[] {
   const bar = scene.bars[index];
   if (bar === undefined) return [];
-  const { film } = scene;
+  const { timeline } = scene;
   const rows: Fact[] = [
-    ["client", film.nodes[bar.node]?.name ?? ""],
+    ["client", timeline.nodes[bar.node]?.name ?? ""],
     ["begins", clockText(bar.beginUs, 1)],
     ["takes", lengthText(bar.endUs - bar.beginUs)],
     ["outcome", bar.end],
   ];
   if (bar.kind === "call") {
-    const to = film.calls.to[bar.row] as number;
-    const group = film.calls.group[bar.row] as number;
-    rows.push(["asks", film.nodes[to]?.name ?? ""]);
+    const to = timeline.calls.to[bar.row] as number;
+    const group = timeline.calls.group[bar.row] as number;
+    rows.push(["asks", timeline.nodes[to]?.name ?? ""]);
     if (group >= 0) rows.push(["group", nameOf(group)]);
     const asked = stateOf(scene, to, bar.beginUs);
     return [element("h2", {}, `Call: ${bar.text}`), facts(rows), ...asked];
@@ -131,8 +131,8 @@ function barDetails(scene: Scene, index: number): Node[] {
 
 /** A node as it was at a moment: process, clock, and its members of groups. */
 export function stateOf(scene: Scene, node: number, timeUs: number): Node[] {
-  const { film } = scene;
-  const one = film.nodes[node];
+  const { timeline } = scene;
+  const one = timeline.nodes[node];
   if (one === undefined) return [];
   const title = element("h2", {}, `${one.name} at ${clockText(timeUs, 1)}`);
   if (one.kind === "client") {
@@ -142,7 +142,7 @@ export function stateOf(scene: Scene, node: number, timeUs: number): Node[] {
     const rows = open.map((bar): Fact => [bar.kind, `${bar.text} (${bar.end})`]);
     return [title, rows.length === 0 ? element("p", {}, "waits for nothing") : facts(rows)];
   }
-  const { status, offsetUs, members } = serverAt(film, node, timeUs);
+  const { status, offsetUs, members } = serverAt(timeline, node, timeUs);
   const rows: Fact[] = [
     ["process", status],
     ["wall clock", offsetUs === 0 ? "right" : offText(offsetUs)],

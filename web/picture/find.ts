@@ -39,7 +39,7 @@ export function find(place: Place, x: number, y: number): Choice | undefined {
 function faultAt({ scene, view, layout }: Place, x: number): Choice | undefined {
   let best: number | undefined;
   let least = 7;
-  scene.film.faults.forEach(({ timeUs }, index) => {
+  scene.timeline.faults.forEach(({ timeUs }, index) => {
     const far = Math.abs(timeX(layout, view, timeUs) - x);
     if (far <= least) [best, least] = [index, far];
   });
@@ -95,16 +95,16 @@ function wordsOf(text: string): RegExp[] {
 export function search(scene: Scene, text: string): Match[] {
   const wanted = wordsOf(text);
   if (wanted.length === 0) return [];
-  const { film, arrows, bars } = scene;
+  const { timeline, arrows, bars } = scene;
   const matches: Match[] = [];
   const isWanted = (one: string): boolean => wanted.every((word) => word.test(one));
-  const name = (node: number | undefined): string => film.nodes[node ?? -1]?.name ?? "";
-  film.faults.forEach((fault, index) => {
+  const name = (node: number | undefined): string => timeline.nodes[node ?? -1]?.name ?? "";
+  timeline.faults.forEach((fault, index) => {
     if (isWanted(`${fault.type} ${fault.text}`)) {
       matches.push({ timeUs: fault.timeUs, text: fault.text, choice: { type: "fault", index } });
     }
   });
-  film.lines.forEach((line, index) => {
+  timeline.lines.forEach((line, index) => {
     if (line.topic !== "fault" && isWanted(`${line.topic} ${line.text}`)) {
       matches.push({ timeUs: line.timeUs, text: line.text, choice: { type: "line", index } });
     }
@@ -114,12 +114,12 @@ export function search(scene: Scene, text: string): Match[] {
       matches.push({ timeUs: bar.beginUs, text: bar.text, choice: { type: "bar", index } });
     }
   });
-  const { group, term } = film.messages;
+  const { group, term } = timeline.messages;
   /** Many messages say the same. */
   const known = new Map<string, boolean>();
   arrows.type.forEach((type, index) => {
     const row = arrows.row[index] as number;
-    const one = `${film.words[type]}, ${name(arrows.from[index])} → ${name(arrows.to[index])}`;
+    const one = `${timeline.words[type]}, ${name(arrows.from[index])} → ${name(arrows.to[index])}`;
     const inTerm = term[row] === -1 ? "" : `term ${term[row]} t${term[row]}`;
     const whole = `${one}, ${groupText(group[row] as number)}, ${inTerm}`;
     let found = known.get(whole);
@@ -135,8 +135,8 @@ const groupText = (group: number): string =>
   group < 0 ? "" : group === 0 ? "placement driver pd" : `region ${group} ${nameOf(group)}`;
 
 /** The faults of the film as something to go to. */
-export const faultsOf = ({ film }: Scene): Pick<Match, "timeUs" | "choice">[] =>
-  film.faults.map(({ timeUs }, index) => ({ timeUs, choice: { type: "fault", index } }));
+export const faultsOf = ({ timeline }: Scene): Pick<Match, "timeUs" | "choice">[] =>
+  timeline.faults.map(({ timeUs }, index) => ({ timeUs, choice: { type: "fault", index } }));
 
 /**
  * The one after (1) or before (-1) what is chosen, or what is in sight; past the last, the first.
@@ -163,24 +163,24 @@ export function nextOf<One extends Pick<Match, "timeUs" | "choice">>(
 
 /** One line for a tip beside the pointer. */
 export function tipOf({ scene }: Place, choice: Choice): string {
-  const { film, arrows, bars, roles } = scene;
+  const { timeline, arrows, bars, roles } = scene;
   switch (choice.type) {
     case "arrow": {
-      const name = film.words[arrows.type[choice.index] as number] ?? "";
-      const from = film.nodes[arrows.from[choice.index] as number]?.name ?? "";
-      return `${name}\n${from} → ${film.nodes[arrows.to[choice.index] as number]?.name ?? ""}`;
+      const name = timeline.words[arrows.type[choice.index] as number] ?? "";
+      const from = timeline.nodes[arrows.from[choice.index] as number]?.name ?? "";
+      return `${name}\n${from} → ${timeline.nodes[arrows.to[choice.index] as number]?.name ?? ""}`;
     }
     case "bar":
       return `${bars[choice.index]?.text ?? ""}\n${bars[choice.index]?.end ?? ""}`;
     case "fault":
-      return film.faults[choice.index]?.text ?? "";
+      return timeline.faults[choice.index]?.text ?? "";
     case "role": {
       const span = roles[choice.index];
       return span === undefined ? "" : `${span.role} of group ${span.group}, term ${span.term}`;
     }
     case "moment":
-      return `${film.nodes[choice.node]?.name ?? ""} at ${clockText(choice.timeUs, 1)}`;
+      return `${timeline.nodes[choice.node]?.name ?? ""} at ${clockText(choice.timeUs, 1)}`;
     default:
-      return film.lines[choice.index]?.text ?? "";
+      return timeline.lines[choice.index]?.text ?? "";
   }
 }

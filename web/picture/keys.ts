@@ -59,10 +59,10 @@ export function isTaken({ target, key, ctrlKey, metaKey, altKey }: KeyboardEvent
 /** Does what the key says; false where it says nothing. */
 function act(stage: Controls, key: string, shift: boolean): boolean {
   const { view, scene } = stage;
-  const { film } = scene;
+  const { timeline } = scene;
   const length = view.endUs - view.beginUs;
   const middle = (view.beginUs + view.endUs) / 2;
-  const move = (by: number): void => show(view, film, view.beginUs + by, view.endUs + by);
+  const move = (by: number): void => show(view, timeline, view.beginUs + by, view.endUs + by);
   switch (key) {
     case "ArrowLeft":
       move(-length * (shift ? 1 : 0.12));
@@ -76,20 +76,20 @@ function act(stage: Controls, key: string, shift: boolean): boolean {
       return true;
     case "+":
     case "=":
-      zoom(view, film, 1 / 1.6, chosenOr(stage, middle));
+      zoom(view, timeline, 1 / 1.6, chosenOr(stage, middle));
       break;
     case "-":
     case "_":
-      zoom(view, film, 1.6, middle);
+      zoom(view, timeline, 1.6, middle);
       break;
     case "0":
-      show(view, film, 0, wholeUs(film));
+      show(view, timeline, 0, wholeUs(timeline));
       break;
     case "Home":
       move(-view.beginUs);
       break;
     case "End":
-      move(film.endUs - view.endUs);
+      move(timeline.endUs - view.endUs);
       break;
     case "n":
     case "p":
@@ -126,7 +126,7 @@ function lane(stage: Controls, by: 1 | -1): void {
   const { view, scene } = stage;
   const { choice } = view;
   const middle = (view.beginUs + view.endUs) / 2;
-  const count = scene.film.nodes.length;
+  const count = scene.timeline.nodes.length;
   let node = choice?.type === "moment" ? choice.node + by : by > 0 ? 0 : count - 1;
   while (view.idle.has(node)) node += by;
   if (node < 0 || node >= count) return;

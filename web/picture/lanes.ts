@@ -27,7 +27,7 @@ export interface Layout {
 }
 
 export function layoutOf(scene: Scene, view: View, width: number, height: number): Layout {
-  const { nodes } = scene.film;
+  const { nodes } = scene.timeline;
   /** What is above the line of messages has room for the bands; what is below it has not. */
   const halves = nodes.map(({ kind }, node): readonly [above: number, below: number] => {
     if (view.idle.has(node)) return [0, 0];

@@ -1,5 +1,5 @@
 /** What is drawn around the lanes: their names, the axis with the faults, the whole run below. */
-import type { Film } from "../../sim/film/film.ts";
+import type { Timeline } from "../../sim/timeline/timeline.ts";
 import { clockBox, FOOT_HEIGHT, HEAD_HEIGHT, LABEL_WIDTH, lineY, timeX } from "./lanes.ts";
 import type { Painting } from "./paint.ts";
 import { clockText, lengthText } from "./scene.ts";
@@ -9,7 +9,7 @@ export function paintLabels({ context, pen, scene, view, layout }: Painting): vo
   context.beginPath();
   context.rect(0, HEAD_HEIGHT, LABEL_WIDTH, layout.height - HEAD_HEIGHT - FOOT_HEIGHT);
   context.clip();
-  scene.film.nodes.forEach(({ name, kind }, node) => {
+  scene.timeline.nodes.forEach(({ name, kind }, node) => {
     if (view.idle.has(node)) return;
     const chosen = view.choice?.type === "moment" && view.choice.node === node;
     context.fillStyle = chosen || view.node === node ? pen.select : pen.text;
@@ -28,7 +28,7 @@ export function paintLabels({ context, pen, scene, view, layout }: Painting): vo
 /** The axis, and below it the faults. */
 export function paintHead(painting: Painting): void {
   const { context, pen, scene, view, layout } = painting;
-  const { film } = scene;
+  const { timeline } = scene;
   context.fillStyle = pen.panel;
   context.fillRect(0, 0, layout.width, HEAD_HEIGHT);
   const step = stepOf(
@@ -47,8 +47,8 @@ export function paintHead(painting: Painting): void {
     context.fillText(clockText(at, step), x + 3, 14);
   }
   paintFaults(painting);
-  if (film.healedUs !== undefined) {
-    const x = timeX(layout, view, film.healedUs);
+  if (timeline.healedUs !== undefined) {
+    const x = timeX(layout, view, timeline.healedUs);
     context.fillStyle = pen.call;
     context.fillRect(x, 24, 1, layout.height - FOOT_HEIGHT - 24);
     context.fillText("faults end", x + 4, 36);
@@ -63,11 +63,11 @@ export function paintHead(painting: Painting): void {
 
 /** A triangle where one begins, its words where there is room, and below a bar for how long. */
 function paintFaults({ context, pen, scene, view, layout }: Painting): void {
-  const { faults, healedUs = Infinity } = scene.film;
+  const { faults, healedUs = Infinity } = scene.timeline;
   // From the last to the first: each may write as far as the next one begins.
   let limit = Math.min(layout.width, timeX(layout, view, healedUs));
   for (let index = faults.length - 1; index >= 0; index--) {
-    const { timeUs, endUs, text } = faults[index] as Film["faults"][number];
+    const { timeUs, endUs, text } = faults[index] as Timeline["faults"][number];
     if (endUs < view.beginUs || timeUs > view.endUs) continue;
     const x = timeX(layout, view, timeUs);
     const chosen = view.choice?.type === "fault" && view.choice.index === index;
@@ -105,10 +105,10 @@ function stepOf(least: number): number {
 /** The whole run: how many messages when, how many of them lost, faults, and the window. */
 export function paintFoot(painting: Painting): void {
   const { context, pen, scene, layout } = painting;
-  const { film } = scene;
+  const { timeline } = scene;
   const y = layout.height - FOOT_HEIGHT;
   const room = layout.width - LABEL_WIDTH;
-  const x = (timeUs: number): number => LABEL_WIDTH + (timeUs / Math.max(1, film.endUs)) * room;
+  const x = (timeUs: number): number => LABEL_WIDTH + (timeUs / Math.max(1, timeline.endUs)) * room;
   context.fillStyle = pen.panel;
   context.fillRect(0, y, layout.width, FOOT_HEIGHT);
   const { bins, lost, most } = pen.overview;
@@ -122,10 +122,10 @@ export function paintFoot(painting: Painting): void {
     context.fillRect(LABEL_WIDTH + i * width, y + FOOT_HEIGHT - badly, width, badly);
   }
   context.fillStyle = pen.fault;
-  for (const { timeUs } of film.faults) context.fillRect(x(timeUs), y + 3, 1.5, 6);
-  if (film.violation !== undefined) {
+  for (const { timeUs } of timeline.faults) context.fillRect(x(timeUs), y + 3, 1.5, 6);
+  if (timeline.violation !== undefined) {
     context.fillStyle = pen.cone;
-    context.fillRect(x(film.violation.timeUs) - 1.5, y, 3, FOOT_HEIGHT);
+    context.fillRect(x(timeline.violation.timeUs) - 1.5, y, 3, FOOT_HEIGHT);
   }
   paintWindow(painting, x);
   context.font = pen.small;
@@ -138,7 +138,7 @@ function paintWindow(
   { context, pen, scene, view, layout }: Painting,
   x: (timeUs: number) => number,
 ): void {
-  if (view.beginUs <= 0 && view.endUs >= scene.film.endUs) return;
+  if (view.beginUs <= 0 && view.endUs >= scene.timeline.endUs) return;
   const y = layout.height - FOOT_HEIGHT;
   context.strokeStyle = pen.select;
   context.lineWidth = 2;

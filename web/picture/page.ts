@@ -2,11 +2,11 @@
  * The picture of a run: reads the film that the page holds, draws it, and lets people move about in
  * it by mouse, by touch and by keyboard.
  */
-import { decodeFilm } from "../../sim/film/codec.ts";
+import { decodeTimeline } from "../../sim/timeline/codec.ts";
 import { element } from "./element.ts";
 import { startPage } from "./stage.ts";
 
-async function readFilm(): Promise<Uint8Array> {
+async function readTimeline(): Promise<Uint8Array> {
   const text = document.getElementById("film")?.textContent ?? "";
   const packed = Uint8Array.from(atob(text), (one) => one.charCodeAt(0));
   const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
@@ -14,8 +14,8 @@ async function readFilm(): Promise<Uint8Array> {
 }
 
 async function main(): Promise<void> {
-  const decoded = decodeFilm(await readFilm());
-  if (decoded.ok) startPage(decoded.film);
+  const decoded = decodeTimeline(await readTimeline());
+  if (decoded.ok) startPage(decoded.timeline);
   else document.body.append(element("p", {}, `This film cannot be shown: ${decoded.reason}`));
 }
 

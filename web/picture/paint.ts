@@ -1,5 +1,5 @@
 /** Draws the scene: lanes, bands, bars, clocks, the past of the violation, and what is around. */
-import { firstAt } from "../../sim/film/table.ts";
+import { firstAt } from "../../sim/timeline/table.ts";
 import type { Pen } from "./pen.ts";
 import type { Bar, Scene } from "./scene.ts";
 import { ASTRAY_US, offText } from "./scene.ts";
@@ -56,7 +56,7 @@ export function paint(painting: Painting): number {
 
 function paintLanes({ context, pen, scene, view, layout }: Painting): void {
   let striped = false;
-  scene.film.nodes.forEach((_, node) => {
+  scene.timeline.nodes.forEach((_, node) => {
     if (view.idle.has(node)) return;
     const y = topY(layout, view, node);
     striped = !striped;
@@ -119,7 +119,8 @@ function paintRoles({ context, pen, scene, view, layout }: Painting): void {
     const text = view.group === ALL ? `${nameOf(group)} t${term}` : `${role} t${term}`;
     const letters = Math.max(x, LABEL_WIDTH) - x + context.measureText(text).width + 8;
     // Who leads when the run ends has the room behind the end for its name.
-    const isLast = role === "leader" && endUs === scene.film.endUs && layout.width - x > letters;
+    const isLast =
+      role === "leader" && endUs === scene.timeline.endUs && layout.width - x > letters;
     const isTold = width > letters || isLast;
     context.fillStyle = role === "leader" ? colour : pen.soft;
     context.globalAlpha = role === "follower" ? 0.16 : role === "leader" ? 0.9 : 1;
@@ -147,7 +148,7 @@ export const nameOf = (group: number): string => (group === 0 ? "pd" : `r${group
  * that are about right have none.
  */
 function paintClocks({ context, pen, scene, view, layout }: Painting): void {
-  const { clocks } = scene.film;
+  const { clocks } = scene.timeline;
   const end = firstAt(clocks.timeUs, view.endUs);
   context.strokeStyle = pen.fault;
   context.font = pen.small;
@@ -173,7 +174,7 @@ function paintClocks({ context, pen, scene, view, layout }: Painting): void {
       else context.moveTo(x, y);
       begun = true;
     }
-    if (begun) context.lineTo(Math.min(layout.width, timeX(layout, view, scene.film.endUs)), y);
+    if (begun) context.lineTo(Math.min(layout.width, timeX(layout, view, scene.timeline.endUs)), y);
     context.stroke();
     if (Math.abs(worst.us) < ASTRAY_US) continue;
     const text = offText(worst.us);
@@ -239,7 +240,7 @@ export function barBox(layout: Layout, view: View, bar: Bar): readonly [number, 
 
 /** The past of the violation: a step in each lane, and the moment itself. */
 function paintPast({ context, pen, scene, view, layout }: Painting): void {
-  const { violation } = scene.film;
+  const { violation } = scene.timeline;
   if (violation === undefined) return;
   context.strokeStyle = pen.cone;
   context.fillStyle = pen.cone;
@@ -297,7 +298,7 @@ function paintChoice({ context, pen, scene, view, layout }: Painting): void {
 
 /** When what is chosen happens. */
 export function choiceTime(scene: Scene, choice: NonNullable<View["choice"]>): number | undefined {
-  const { film } = scene;
+  const { timeline } = scene;
   switch (choice.type) {
     case "moment":
       return choice.timeUs;
@@ -306,10 +307,10 @@ export function choiceTime(scene: Scene, choice: NonNullable<View["choice"]>): n
     case "bar":
       return scene.bars[choice.index]?.beginUs;
     case "fault":
-      return film.faults[choice.index]?.timeUs;
+      return timeline.faults[choice.index]?.timeUs;
     case "role":
       return scene.roles[choice.index]?.beginUs;
     default:
-      return film.lines[choice.index]?.timeUs;
+      return timeline.lines[choice.index]?.timeUs;
   }
 }

@@ -1,5 +1,5 @@
 /** The side of the page: the verdict, what is chosen, the story, filters, the legend. */
-import type { Window } from "../../sim/film/develop.ts";
+import type { Window } from "../../sim/timeline/assemble.ts";
 import { nameOf } from "./paint.ts";
 import { detailsOf } from "./details.ts";
 import { button, element, facts } from "./element.ts";
@@ -20,7 +20,7 @@ export interface Panel {
 }
 
 /** What the panel asks of the page. */
-export interface Wishes {
+export interface PanelHandlers {
   choose(choice: Choice): void;
   redraw(): void;
   toViolation(): void;
@@ -35,22 +35,26 @@ export interface Words extends Omit<Panel, "root"> {
   readonly story: HTMLElement;
 }
 
-export function panelOf(scene: Scene, view: View, wishes: Wishes): Panel {
-  const { details, story, choose, tell } = wordsOf(() => scene, view, wishes);
+export function panelOf(scene: Scene, view: View, panelHandlers: PanelHandlers): Panel {
+  const { details, story, choose, tell } = wordsOf(() => scene, view, panelHandlers);
   const root = element(
     "aside",
     { "aria-label": "Details, story and filters" },
-    verdict(scene, view, wishes),
+    verdict(scene, view, panelHandlers),
     details,
     story,
     legendOf(true),
-    filters(scene, view, wishes),
+    filters(scene, view, panelHandlers),
   );
   return { root, choose, tell };
 }
 
 /** `scene` is asked each time: it may change. */
-export function wordsOf(scene: () => Scene, view: View, wishes: Pick<Wishes, "choose">): Words {
+export function wordsOf(
+  scene: () => Scene,
+  view: View,
+  panelHandlers: Pick<PanelHandlers, "choose">,
+): Words {
   const details = element("section", {
     id: "details",
     "aria-live": "polite",
@@ -80,7 +84,7 @@ export function wordsOf(scene: () => Scene, view: View, wishes: Pick<Wishes, "ch
     const now = JSON.stringify([first, view.choice, lines.map(({ text }) => text)]);
     if (now !== told.lines) {
       const focused = shown[[...list.children].findIndex((one) => one.matches(":focus-within"))];
-      list.replaceChildren(...lines.map((one) => item(one, view, wishes)));
+      list.replaceChildren(...lines.map((one) => item(one, view, panelHandlers)));
       shown = lines;
       if (focused !== undefined) focusOn(list, lines, focused);
     }
@@ -109,13 +113,17 @@ function topOf(list: HTMLElement, index: number): number {
   return one instanceof HTMLElement ? one.offsetTop - list.offsetTop : 0;
 }
 
-const storyOf = ({ film }: Scene): Match[] =>
-  film.lines.map(({ timeUs, text }, index) => ({ timeUs, text, choice: { type: "line", index } }));
+const storyOf = ({ timeline }: Scene): Match[] =>
+  timeline.lines.map(({ timeUs, text }, index) => ({
+    timeUs,
+    text,
+    choice: { type: "line", index },
+  }));
 
 function item(
   { timeUs, text, choice }: Match,
   view: View,
-  wishes: Pick<Wishes, "choose">,
+  panelHandlers: Pick<PanelHandlers, "choose">,
 ): HTMLElement {
   const time = element("time", {}, clockText(timeUs, 1000));
   const one = element("button", { type: "button" }, time, text);
@@ -123,17 +131,17 @@ function item(
   if (now?.type === choice.type && "index" in now && "index" in choice) {
     one.setAttribute("aria-current", String(now.index === choice.index));
   }
-  one.addEventListener("click", () => wishes.choose(choice));
+  one.addEventListener("click", () => panelHandlers.choose(choice));
   return element("li", {}, one);
 }
 
-function verdict({ film }: Scene, { idle }: View, wishes: Wishes): HTMLElement {
-  const { violation, leftOut } = film;
+function verdict({ timeline }: Scene, { idle }: View, panelHandlers: PanelHandlers): HTMLElement {
+  const { violation, leftOut } = timeline;
   const parts: Node[] = [];
   if (violation === undefined) {
     parts.push(element("h2", {}, "No check was violated"));
   } else {
-    const names = violation.nodes.map((node) => film.nodes[node]?.name ?? "").join(", ");
+    const names = violation.nodes.map((node) => timeline.nodes[node]?.name ?? "").join(", ");
     const { check, text, timeUs, foundUs } = violation;
     const rows: [string, string][] = [
       ["at", clockText(timeUs, 1)],
@@ -144,7 +152,7 @@ function verdict({ film }: Scene, { idle }: View, wishes: Wishes): HTMLElement {
       element("h2", { class: "bad" }, `Violated: ${check}`),
       element("p", {}, text),
       facts(rows),
-      button("Go to it (v)", "Go to the violation", () => wishes.toViolation()),
+      button("Go to it (v)", "Go to the violation", () => panelHandlers.toViolation()),
     );
   }
   const rows = Object.entries(leftOut).filter(([, count]) => count > 0);
@@ -158,14 +166,18 @@ function verdict({ film }: Scene, { idle }: View, wishes: Wishes): HTMLElement {
   return element("section", { "aria-label": "Verdict" }, ...parts);
 }
 
-export function filters(scene: Scene, view: View, wishes: Pick<Wishes, "redraw">): HTMLElement {
+export function filters(
+  scene: Scene,
+  view: View,
+  panelHandlers: Pick<PanelHandlers, "redraw">,
+): HTMLElement {
   const types = scene.types.map(({ name, count }) => {
     const box = element("input", { type: "checkbox", "data-type": name });
     box.checked = !view.hidden.has(name);
     box.addEventListener("change", () => {
       if (box.checked) view.hidden.delete(name);
       else view.hidden.add(name);
-      wishes.redraw();
+      panelHandlers.redraw();
     });
     return element("label", {}, box, `${name} `, element("span", { class: "soft" }, String(count)));
   });
@@ -178,19 +190,19 @@ export function filters(scene: Scene, view: View, wishes: Pick<Wishes, "redraw">
       const [box] = label.getElementsByTagName("input");
       if (box !== undefined) box.checked = shown;
     }
-    wishes.redraw();
+    panelHandlers.redraw();
   };
   const past = element("input", { type: "checkbox" });
   past.checked = view.pastOnly;
   past.addEventListener("change", () => {
     view.pastOnly = past.checked;
-    wishes.redraw();
+    panelHandlers.redraw();
   });
   return element(
     "details",
     { id: "filters" },
     element("summary", {}, "Messages shown"),
-    ...(scene.film.violation === undefined
+    ...(scene.timeline.violation === undefined
       ? []
       : [element("label", {}, past, "only the past of the violation")]),
     button("all", "Show all types of messages", () => every(true)),
@@ -222,7 +234,7 @@ export function menus(scene: Scene, view: View, redraw: () => void): HTMLElement
     (group) =>
       [group, group === 0 ? "placement driver" : `region ${group} (${nameOf(group)})`] as const,
   );
-  const nodes = scene.film.nodes
+  const nodes = scene.timeline.nodes
     .map(({ name }, node) => [node, name] as const)
     .filter(([node]) => !view.idle.has(node));
   return [

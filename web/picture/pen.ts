@@ -1,5 +1,5 @@
 /** Colours and letters of the theme in force, and what else stays the same between two frames. */
-import type { Overview } from "../../sim/film/overview.ts";
+import type { Overview } from "../../sim/timeline/overview.ts";
 import { FAMILIES } from "./scene.ts";
 
 export interface Pen {

@@ -27,15 +27,15 @@ export function listen(stage: Controls, hover: (x: number, y: number) => void): 
     (view.endUs - view.beginUs) / Math.max(1, canvas.clientWidth - LABEL_WIDTH);
   const moveBy = (pixels: number): void => {
     const us = pixels * perPixel();
-    show(view, stage.scene.film, view.beginUs + us, view.endUs + us);
+    show(view, stage.scene.timeline, view.beginUs + us, view.endUs + us);
   };
   const zoomAt = (factor: number, x: number): void =>
-    zoom(view, stage.scene.film, factor, xTime(stage.painting().layout, view, x));
+    zoom(view, stage.scene.timeline, factor, xTime(stage.painting().layout, view, x));
   const footTo = (x: number): void => {
     const part = (x - LABEL_WIDTH) / (canvas.clientWidth - LABEL_WIDTH);
     const half = (view.endUs - view.beginUs) / 2;
-    const { film } = stage.scene;
-    show(view, film, part * film.endUs - half, part * film.endUs + half);
+    const { timeline } = stage.scene;
+    show(view, timeline, part * timeline.endUs - half, part * timeline.endUs + half);
     stage.redraw();
   };
   canvas.addEventListener("pointerdown", ({ button, pointerId, offsetX: x, offsetY: y }) => {

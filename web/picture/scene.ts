@@ -5,17 +5,17 @@
 import {
   CALL_ENDS,
   type CallEnd,
-  type Film,
+  type Timeline,
   isDown,
   type MemberRole,
   ROLES,
   type Status,
   STATUSES,
-} from "../../sim/film/film.ts";
+} from "../../sim/timeline/timeline.ts";
 import { type KeptLines, placeBands } from "./bands.ts";
 
 /** How a message fared. */
-export type Fate = "arrived" | "late" | "lost" | "dropped" | "underway";
+export type Delivery = "arrived" | "late" | "lost" | "dropped" | "underway";
 
 /** A stretch of time of one node. */
 export interface Span {
@@ -66,7 +66,7 @@ export interface Arrows {
   readonly to: Uint16Array;
   readonly type: Uint16Array;
   readonly family: Uint8Array;
-  readonly fate: Uint8Array;
+  readonly delivery: Uint8Array;
   /** 1 for further copies and for what they are copies of. */
   readonly doubled: Uint8Array;
   /** 0, `PAST` or `CAUSE`. */
@@ -76,7 +76,7 @@ export interface Arrows {
 }
 
 export interface Scene {
-  readonly film: Film;
+  readonly timeline: Timeline;
   readonly arrows: Arrows;
   readonly groups: readonly number[];
   readonly roles: readonly RoleSpan[];
@@ -96,26 +96,26 @@ export interface Scene {
 /** A clock that is less far off is about right: so far they lie apart without any fault. */
 export const ASTRAY_US = 250_000;
 
-export const FATES: readonly Fate[] = ["arrived", "late", "lost", "dropped", "underway"];
+export const DELIVERIES: readonly Delivery[] = ["arrived", "late", "lost", "dropped", "underway"];
 export const FAMILIES = ["raft", "vote", "snapshot", "call", "other"] as const;
 export type Family = (typeof FAMILIES)[number];
 
 /** Scenes of several cuts of a film share `kept`. */
-export function sceneOf(film: Film, kept: KeptLines = new Map()): Scene {
-  const statuses = statusSpans(film);
-  const lateUs = lateness(film.messages.delayUs);
+export function sceneOf(timeline: Timeline, kept: KeptLines = new Map()): Scene {
+  const statuses = statusSpans(timeline);
+  const lateUs = lateness(timeline.messages.delayUs);
   const counts = new Map<number, number>();
-  for (const word of film.messages.type) counts.set(word, (counts.get(word) ?? 0) + 1);
-  const groups = [...new Set(film.states.group)].sort((a, b) => a - b);
-  const types = [...counts].map(([word, count]) => ({ name: film.words[word] ?? "", count }));
-  const bars = barsOf(film);
-  const roles = roleSpans(film);
+  for (const word of timeline.messages.type) counts.set(word, (counts.get(word) ?? 0) + 1);
+  const groups = [...new Set(timeline.states.group)].sort((a, b) => a - b);
+  const types = [...counts].map(([word, count]) => ({ name: timeline.words[word] ?? "", count }));
+  const bars = barsOf(timeline);
+  const roles = roleSpans(timeline);
   return {
-    film,
-    arrows: arrowsOf(film, statuses, lateUs),
+    timeline,
+    arrows: arrowsOf(timeline, statuses, lateUs),
     groups,
     roles,
-    lines: placeBands(roles, film.nodes.length, kept),
+    lines: placeBands(roles, timeline.nodes.length, kept),
     statuses,
     bars,
     barStarts: Float64Array.from(bars, ({ beginUs }) => beginUs),
@@ -123,18 +123,20 @@ export function sceneOf(film: Film, kept: KeptLines = new Map()): Scene {
     types: types.sort((a, b) => b.count - a.count),
     lateUs,
     astray: new Set(
-      film.clocks.node.filter((_, row) => Math.abs(film.clocks.offsetUs[row] ?? 0) >= ASTRAY_US),
+      timeline.clocks.node.filter(
+        (_, row) => Math.abs(timeline.clocks.offsetUs[row] ?? 0) >= ASTRAY_US,
+      ),
     ),
   };
 }
 
 /** Clients that did nothing at all: of a run that was cut down to what matters, most of them. */
-export function idleClients({ film, bars, arrows }: Scene): ReadonlySet<number> {
+export function idleClients({ timeline, bars, arrows }: Scene): ReadonlySet<number> {
   const busy = new Set(bars.map(({ node }) => node));
   for (const node of arrows.from) busy.add(node);
   for (const node of arrows.to) busy.add(node);
   return new Set(
-    film.nodes.flatMap(({ kind }, node) => (kind === "client" && !busy.has(node) ? node : [])),
+    timeline.nodes.flatMap(({ kind }, node) => (kind === "client" && !busy.has(node) ? node : [])),
   );
 }
 
@@ -144,8 +146,8 @@ function lateness(delays: readonly number[]): number {
   return Math.max(50_000, 5 * (sorted[sorted.length >> 1] ?? 0));
 }
 
-function arrowsOf(film: Film, statuses: readonly StatusSpan[], lateUs: number): Arrows {
-  const { messages, words, violation } = film;
+function arrowsOf(timeline: Timeline, statuses: readonly StatusSpan[], lateUs: number): Arrows {
+  const { messages, words, violation } = timeline;
   const copies = messages.copyOf.length;
   const count = messages.sentUs.length + copies;
   const rows = Uint32Array.from({ length: count }, (_, i) =>
@@ -160,12 +162,12 @@ function arrowsOf(film: Film, statuses: readonly StatusSpan[], lateUs: number): 
     order.sort((a, b) => sent(a) - sent(b) || (rows[a] as number) - (rows[b] as number));
   const doubledRows = new Set(messages.copyOf);
   const callsAbout = new Set(
-    film.calls.id.filter((_, row) =>
-      isAbout(film, film.calls.from[row] as number, film.calls.beginUs[row] as number),
+    timeline.calls.id.filter((_, row) =>
+      isAbout(timeline, timeline.calls.from[row] as number, timeline.calls.beginUs[row] as number),
     ),
   );
   const families = words.map(familyOf);
-  const downs = film.nodes.map((_, node) =>
+  const downs = timeline.nodes.map((_, node) =>
     statuses.filter((one) => one.node === node && isDown(one.status)),
   );
   const arrows = {
@@ -177,7 +179,7 @@ function arrowsOf(film: Film, statuses: readonly StatusSpan[], lateUs: number): 
     to: new Uint16Array(count),
     type: new Uint16Array(count),
     family: new Uint8Array(count),
-    fate: new Uint8Array(count),
+    delivery: new Uint8Array(count),
     doubled: new Uint8Array(count),
     past: new Uint8Array(count),
     longestUs: 0,
@@ -197,13 +199,13 @@ function arrowsOf(film: Film, statuses: readonly StatusSpan[], lateUs: number): 
     arrows.family[i] = families[messages.type[row] as number] as number;
     const isAway = downs[to]?.some(({ beginUs, endUs }) => end > beginUs && end < endUs) === true;
     const isCall = (messages.call[row] as number) !== 0;
-    let fate: Fate = delay > lateUs ? "late" : "arrived";
-    if (delay < 0) fate = "lost";
-    else if (end > film.endUs) fate = "underway";
-    else if (isAway && !isCall) fate = "dropped";
-    arrows.fate[i] = FATES.indexOf(fate);
+    let delivery: Delivery = delay > lateUs ? "late" : "arrived";
+    if (delay < 0) delivery = "lost";
+    else if (end > timeline.endUs) delivery = "underway";
+    else if (isAway && !isCall) delivery = "dropped";
+    arrows.delivery[i] = DELIVERIES.indexOf(delivery);
     arrows.doubled[i] = doubledRows.has(row) ? 1 : 0;
-    const takenIn = fate === "arrived" || fate === "late";
+    const takenIn = delivery === "arrived" || delivery === "late";
     if (takenIn && violation !== undefined && end <= (violation.cutUs[to] as number)) {
       const isOfGroup = violation.group >= 0 && violation.group === messages.group[row];
       const isCause = isOfGroup || callsAbout.has(messages.call[row] as number);
@@ -215,7 +217,7 @@ function arrowsOf(film: Film, statuses: readonly StatusSpan[], lateUs: number): 
 }
 
 /** Whether what a client began then is part of an operation that the violation is about. */
-const isAbout = ({ violation }: Film, node: number, timeUs: number): boolean =>
+const isAbout = ({ violation }: Timeline, node: number, timeUs: number): boolean =>
   violation?.operations.some(
     (one) => one.node === node && timeUs >= one.beginUs && timeUs <= one.endUs,
   ) === true;
@@ -229,7 +231,7 @@ function familyOf(type: string): number {
   return FAMILIES.indexOf(family);
 }
 
-function statusSpans({ statuses, nodes, endUs }: Film): StatusSpan[] {
+function statusSpans({ statuses, nodes, endUs }: Timeline): StatusSpan[] {
   const spans: StatusSpan[] = [];
   nodes.forEach((_, node) => {
     const rows = statuses.node.flatMap((own, row) => (own === node ? row : []));
@@ -244,7 +246,7 @@ function statusSpans({ statuses, nodes, endUs }: Film): StatusSpan[] {
 }
 
 /** Terms in one role. They end with the process, also where it comes back in the same. */
-function roleSpans({ states, statuses, endUs }: Film): RoleSpan[] {
+function roleSpans({ states, statuses, endUs }: Timeline): RoleSpan[] {
   const open = new Map<string, Omit<RoleSpan, "endUs">>();
   const spans: RoleSpan[] = [];
   const close = (key: string, atUs: number): void => {
@@ -279,11 +281,11 @@ function roleSpans({ states, statuses, endUs }: Film): RoleSpan[] {
 }
 
 /** Calls and operations of clients, each on the first line of its lane that is free. */
-function barsOf(film: Film): Bar[] {
-  const { calls, operations, words, nodes, endUs } = film;
+function barsOf(timeline: Timeline): Bar[] {
+  const { calls, operations, words, nodes, endUs } = timeline;
   const bars: Bar[] = [];
   const end = (begin: number, lasts: number): number => (lasts < 0 ? endUs : begin + lasts);
-  const until = operationEnds(film);
+  const until = operationEnds(timeline);
   const batches = new Map<string, Bar>();
   operations.beginUs.forEach((beginUs, row) => {
     const outcome: CallEnd =
@@ -301,7 +303,7 @@ function barsOf(film: Film): Bar[] {
       endUs: Math.max(known?.endUs ?? 0, until[row] ?? endUs),
       end: outcome,
       text: known === undefined ? text : `${known.text}, ${text}`,
-      isAbout: isAbout(film, node, beginUs),
+      isAbout: isAbout(timeline, node, beginUs),
       line: 0,
     });
   });
@@ -336,7 +338,7 @@ function barsOf(film: Film): Bar[] {
 }
 
 /** A client does one thing at a time: what it got no answer to was given up by its next one. */
-function operationEnds({ operations, endUs }: Film): number[] {
+function operationEnds({ operations, endUs }: Timeline): number[] {
   const next = new Map<number, number>();
   return operations.beginUs
     .map((beginUs, row) => {

@@ -1,6 +1,6 @@
 /** Puts the page together and keeps canvas, panel and address in step with the view. */
-import type { Film } from "../../sim/film/film.ts";
-import { overviewOf } from "../../sim/film/overview.ts";
+import type { Timeline } from "../../sim/timeline/timeline.ts";
+import { overviewOf } from "../../sim/timeline/overview.ts";
 import { button, element } from "./element.ts";
 import { faultsOf, type Match, nextOf, search } from "./find.ts";
 import { helpDialog, onKey } from "./keys.ts";
@@ -13,11 +13,11 @@ import { surfaceOf } from "./surface.ts";
 import { themeButton } from "./theme.ts";
 import { addressOf, type Choice, goTo, lengthBefore, show, takeAddress, viewOf } from "./view.ts";
 
-export function startPage(film: Film): void {
-  const scene = sceneOf(film);
-  const view = viewOf(film, idleClients(scene));
-  takeAddress(view, film, location.hash.slice(1));
-  const overview = overviewOf(film.messages, film.endUs);
+export function startPage(timeline: Timeline): void {
+  const scene = sceneOf(timeline);
+  const view = viewOf(timeline, idleClients(scene));
+  takeAddress(view, timeline, location.hash.slice(1));
+  const overview = overviewOf(timeline.messages, timeline.endUs);
   const surface = surfaceOf(
     () => scene,
     view,
@@ -39,16 +39,16 @@ export function startPage(film: Film): void {
   const choose = (choice: Choice | undefined, move: boolean): void => {
     view.choice = choice;
     const timeUs = choice === undefined ? undefined : choiceTime(scene, choice);
-    if (move && timeUs !== undefined) goTo(view, film, timeUs, film.endUs / 8);
+    if (move && timeUs !== undefined) goTo(view, timeline, timeUs, timeline.endUs / 8);
     panel.choose();
     redraw();
   };
   const toViolation = (): void => {
-    const { violation } = film;
+    const { violation } = timeline;
     if (violation === undefined) return;
     const { timeUs, nodes } = violation;
     const length = lengthBefore(violation) ?? Math.min(view.endUs - view.beginUs, 400_000);
-    show(view, film, timeUs - length * 0.85, timeUs + length * 0.15);
+    show(view, timeline, timeUs - length * 0.85, timeUs + length * 0.15);
     const [node] = nodes;
     choose(node === undefined ? undefined : { type: "moment", node, timeUs }, false);
   };
@@ -102,17 +102,17 @@ export function startPage(film: Film): void {
     clear,
     help: () => dialog.showModal(),
   };
-  const bad = film.violation !== undefined;
+  const bad = timeline.violation !== undefined;
   document.body.append(
     element(
       "header",
       {},
-      element("h1", {}, `${film.scenario}, seed ${film.seed}`),
+      element("h1", {}, `${timeline.scenario}, seed ${timeline.seed}`),
       element("span", { class: bad ? "verdict bad" : "verdict good" }, bad ? "violated" : "passed"),
       element(
         "span",
         { class: "soft" },
-        `${film.events.toLocaleString("en")} events, trace ${film.trace}`,
+        `${timeline.events.toLocaleString("en")} events, trace ${timeline.trace}`,
       ),
       element("span", { class: "gap" }),
       field,

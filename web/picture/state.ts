@@ -1,6 +1,12 @@
 /** What the film says of a server at a moment. */
-import { type Film, type MemberRole, ROLES, type Status, STATUSES } from "../../sim/film/film.ts";
-import { firstAt } from "../../sim/film/table.ts";
+import {
+  type Timeline,
+  type MemberRole,
+  ROLES,
+  type Status,
+  STATUSES,
+} from "../../sim/timeline/timeline.ts";
+import { firstAt } from "../../sim/timeline/table.ts";
 
 export interface Member {
   readonly group: number;
@@ -19,8 +25,8 @@ export interface ServerState {
   readonly members: readonly Member[];
 }
 
-export function serverAt(film: Film, node: number, timeUs: number): ServerState {
-  const { statuses, clocks, states } = film;
+export function serverAt(timeline: Timeline, node: number, timeUs: number): ServerState {
+  const { statuses, clocks, states } = timeline;
   const last = (times: readonly number[], nodes: readonly number[]): number => {
     for (let row = firstAt(times, timeUs + 1) - 1; row >= 0; row--) {
       if (nodes[row] === node) return row;

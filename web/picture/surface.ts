@@ -1,5 +1,5 @@
 /** The canvas with what floats above it: draws the scene when asked to, once a frame at most. */
-import type { Overview } from "../../sim/film/overview.ts";
+import type { Overview } from "../../sim/timeline/overview.ts";
 import { element } from "./element.ts";
 import { find, tipOf } from "./find.ts";
 import { layoutOf } from "./lanes.ts";

@@ -1,5 +1,5 @@
 /** What the page shows at the moment: the window of time, filters, the choice; and its address. */
-import type { Film, FilmViolation } from "../../sim/film/film.ts";
+import type { Timeline, TimelineViolation } from "../../sim/timeline/timeline.ts";
 
 export type Choice =
   | { readonly type: "arrow" | "bar" | "fault" | "role" | "line"; readonly index: number }
@@ -31,14 +31,14 @@ export const ALL = -2;
 /** Closer than this nothing more is to be seen. */
 const LEAST_US = 200;
 
-export const viewOf = (film: Film, idle: ReadonlySet<number> = new Set()): View => ({
+export const viewOf = (timeline: Timeline, idle: ReadonlySet<number> = new Set()): View => ({
   beginUs: 0,
-  endUs: wholeUs(film),
+  endUs: wholeUs(timeline),
   scroll: 0,
   group: ALL,
   node: ALL,
   idle,
-  colours: new Map([...new Set([0, ...film.states.group])].map((group, i) => [group, i])),
+  colours: new Map([...new Set([0, ...timeline.states.group])].map((group, i) => [group, i])),
   hidden: new Set(),
   pastOnly: false,
   search: "",
@@ -47,7 +47,7 @@ export const viewOf = (film: Film, idle: ReadonlySet<number> = new Set()): View 
 });
 
 /** The end of the run with some room behind it, where what happens last is told. */
-export const wholeUs = ({ endUs }: Film): number => Math.max(endUs * 1.05, LEAST_US);
+export const wholeUs = ({ endUs }: Timeline): number => Math.max(endUs * 1.05, LEAST_US);
 
 /** The number of a group's colour. Groups that come later take the next ones. */
 export function colourOf({ colours }: View, group: number): number {
@@ -58,8 +58,8 @@ export function colourOf({ colours }: View, group: number): number {
 }
 
 /** Shows `[beginUs, endUs]`, moved to where the film is and to a length that makes sense. */
-export function show(view: View, film: Film, beginUs: number, endUs: number): void {
-  const whole = wholeUs(film);
+export function show(view: View, timeline: Timeline, beginUs: number, endUs: number): void {
+  const whole = wholeUs(timeline);
   const length = Math.min(Math.max(endUs - beginUs, LEAST_US), whole);
   const middle = (beginUs + endUs) / 2;
   view.beginUs = Math.max(-0.01 * whole, Math.min(middle - length / 2, whole - length));
@@ -67,21 +67,26 @@ export function show(view: View, film: Film, beginUs: number, endUs: number): vo
 }
 
 /** Zooms by `factor` (below 1 is closer) around `atUs`, which stays where it is. */
-export function zoom(view: View, film: Film, factor: number, atUs: number): void {
-  show(view, film, atUs - (atUs - view.beginUs) * factor, atUs + (view.endUs - atUs) * factor);
+export function zoom(view: View, timeline: Timeline, factor: number, atUs: number): void {
+  show(view, timeline, atUs - (atUs - view.beginUs) * factor, atUs + (view.endUs - atUs) * factor);
 }
 
 /** Brings `timeUs` to the middle; from far away also closer. */
-export function goTo(view: View, film: Film, timeUs: number, atMostUs: number = Infinity): void {
+export function goTo(
+  view: View,
+  timeline: Timeline,
+  timeUs: number,
+  atMostUs: number = Infinity,
+): void {
   const length = Math.min(view.endUs - view.beginUs, atMostUs);
-  show(view, film, timeUs - length / 2, timeUs + length / 2);
+  show(view, timeline, timeUs - length / 2, timeUs + length / 2);
 }
 
 /**
  * How much of time shows the operations that a violation is about: the latest, and what overlaps
  * it. Undefined where it is about none.
  */
-export function lengthBefore({ timeUs, operations }: FilmViolation): number | undefined {
+export function lengthBefore({ timeUs, operations }: TimelineViolation): number | undefined {
   if (operations.length === 0) return undefined;
   const latestUs = Math.max(...operations.map(({ beginUs }) => beginUs));
   const last = operations.filter(({ endUs }) => endUs >= latestUs);
@@ -103,10 +108,10 @@ export function addressOf(view: View): string {
 }
 
 /** Takes from an address what it says; what makes no sense is passed over. */
-export function takeAddress(view: View, film: Film, address: string): void {
+export function takeAddress(view: View, timeline: Timeline, address: string): void {
   const fields = new URLSearchParams(address);
   const window = /^(-?\d+)-(\d+)$/.exec(fields.get("t") ?? "");
-  if (window !== null) show(view, film, Number(window[1]), Number(window[2]));
+  if (window !== null) show(view, timeline, Number(window[1]), Number(window[2]));
   const number = (name: string): number => {
     const text = fields.get(name) ?? "";
     return /^\d+$/.test(text) ? Number(text) : ALL;

@@ -18,24 +18,24 @@ import { clearLocks, untilItSucceeds } from "../leftovers.ts";
 import { libraryOf, PATIENCE } from "../library.ts";
 import { probeRegions } from "../probes.ts";
 import { numbersIn } from "./cell.ts";
-import type { Desk } from "./desk.ts";
+import type { WorkloadState } from "./state.ts";
 
 const REPEATABLE = { timeoutMs: 1000, repeatable: true } as const;
 
-export function recordedAudit(world: World, node: number, desk: Desk): Audit {
+export function recordedAudit(world: World, node: number, workloadState: WorkloadState): Audit {
   const client = asyncClient(world, node, AUDITOR, async (ports) => {
     const library = libraryOf(world, ports);
     const { cluster } = library;
     await clearLocks(world, ports, cluster, audit);
     await probeRegions(world, ports, library, audit);
     const versions: StoredVersion[] = [];
-    for (const key of desk.keys) {
+    for (const key of workloadState.keys) {
       audit.doing = `reads the versions of ${key}`;
       const read = (): Promise<readonly StoredVersion[]> => versionsOf(world, ports, cluster, key);
       versions.push(...(await untilItSucceeds(ports, read)));
     }
     passed(world, "leftover locks");
-    checkRecorded(world, desk, versions);
+    checkRecorded(world, workloadState, versions);
     audit.done = true;
   });
   const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };

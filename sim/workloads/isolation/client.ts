@@ -4,18 +4,27 @@ import type { Client } from "../../model.ts";
 import { MEDIAN } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { boundedCommits, libraryOf, modeOf } from "../library.ts";
-import type { Desk } from "./desk.ts";
-import { runErrand } from "./errands.ts";
-import type { Writer } from "./scribe.ts";
+import type { WorkloadState } from "./state.ts";
+import { runTransactionKind } from "./operations.ts";
+import type { Writer } from "./history-recorder.ts";
 
-export function recordedClient(node: number, name: string, desk: Desk, thinkUs: number): Client {
-  const { world } = desk;
+export function recordedClient(
+  node: number,
+  name: string,
+  workloadState: WorkloadState,
+  thinkUs: number,
+): Client {
+  const { world } = workloadState;
   return asyncClient(world, node, name, async (ports, operate) => {
-    const { txn } = libraryOf(world, boundedCommits(ports, desk.boundMs));
-    const writer: Writer = { desk, ports, txn, random: MEDIAN, name, count: 0 };
+    const { txn } = libraryOf(world, boundedCommits(ports, workloadState.boundMs));
+    const writer: Writer = { workloadState, ports, txn, random: MEDIAN, name, count: 0 };
     await operate(thinkUs, (random) => {
       writer.random = random;
-      return runErrand(writer, pickNamed(random, "kind", desk.errands), modeOf(random, desk.mix));
+      return runTransactionKind(
+        writer,
+        pickNamed(random, "kind", workloadState.transactionKinds),
+        modeOf(random, workloadState.mix),
+      );
     });
   });
 }

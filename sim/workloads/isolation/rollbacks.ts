@@ -1,8 +1,8 @@
 /** Errands of several transactions each, by whose rollbacks some record could be lost. */
 import type { Mode } from "../library.ts";
 import { chance, pick } from "../../random.ts";
-import { type Errand, nameIn, noteUse, type Pool } from "./desk.ts";
-import { read, record, write, type Writer } from "./scribe.ts";
+import { type TransactionKind, nameIn, noteUse, type Pool } from "./state.ts";
+import { read, record, write, type Writer } from "./history-recorder.ts";
 
 /** Ways of committing that calculate the timestamp. */
 const CALCULATED = [
@@ -18,11 +18,11 @@ const CALCULATED = [
  */
 export async function runTwins(writer: Writer, drawn: Mode): Promise<void> {
   const mode = calculated(drawn, pick(writer.random, CALCULATED));
-  const name = takeName(writer, writer.desk.twins);
+  const name = takeName(writer, writer.workloadState.twins);
   const isCommitting = gate();
   const isOver = gate();
-  const elder = record(writer, "twins", mode, async (scribe) => {
-    await write(scribe, name);
+  const elder = record(writer, "twins", mode, async (historyRecorder) => {
+    await write(historyRecorder, name);
     isCommitting.open();
   });
   const ended = elder.then(isCommitting.open).then(isOver.open);
@@ -42,22 +42,27 @@ const LONG_MS = 500;
  * transaction is gone.
  */
 export async function runRelapse(writer: Writer, drawn: Mode): Promise<void> {
-  const { desk, random, ports } = writer;
+  const { workloadState, random, ports } = writer;
   const how = { asyncCommit: chance(random, 500_000), onePC: false };
   const mode = calculated(drawn, how);
   const short: Mode = { ...mode, options: { ...mode.options, lockTtlMs: SHORT_TTL_MS } };
-  const name = takeName(writer, desk.relapses);
+  const name = takeName(writer, workloadState.relapses);
   const far = `then ${name}`;
   let isOver = false;
-  const first = record(writer, "relapse", short, async (scribe) => {
-    await write(scribe, name);
-    await write(scribe, far);
+  const first = record(writer, "relapse", short, async (historyRecorder) => {
+    await write(historyRecorder, name);
+    await write(historyRecorder, far);
   }).then(() => {
     isOver = true;
   });
   await ports.clock.sleep(LONG_MS, undefined);
   if (!isOver) {
-    await record(writer, "relapse", mode, async (scribe) => void (await read(scribe, far, false)));
+    await record(
+      writer,
+      "relapse",
+      mode,
+      async (historyRecorder) => void (await read(historyRecorder, far, false)),
+    );
     for (let i = 0; i < 2; i++) await fail(writer, "relapse", mode, name, undefined);
   }
   await first;
@@ -69,17 +74,17 @@ export async function runRelapse(writer: Writer, drawn: Mode): Promise<void> {
  */
 function fail(
   writer: Writer,
-  errand: Errand,
+  transactionKind: TransactionKind,
   mode: Mode,
   name: string,
   until: Promise<void> | undefined,
 ): Promise<void> {
   const other = `with ${name}`;
-  return record(writer, errand, mode, async (scribe) => {
+  return record(writer, transactionKind, mode, async (historyRecorder) => {
     await until;
-    await record(writer, errand, mode, (winner) => write(winner, other));
-    await write(scribe, name);
-    await write(scribe, other);
+    await record(writer, transactionKind, mode, (winner) => write(winner, other));
+    await write(historyRecorder, name);
+    await write(historyRecorder, other);
   });
 }
 

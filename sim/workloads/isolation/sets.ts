@@ -6,14 +6,14 @@ import type { Read } from "../../checkers/transactions/history.ts";
 import { violated } from "../../checkers/verdict.ts";
 import { chance, pick, type Random } from "../../random.ts";
 import { PATIENCE } from "../library.ts";
-import { readsOf, type Scribe, type Writer } from "./scribe.ts";
+import { readsOf, type HistoryRecorder, type Writer } from "./history-recorder.ts";
 
 /** Reads a whole set within a transaction. */
-export async function scanSet(scribe: Scribe, set: string): Promise<void> {
-  const { writer } = scribe;
+export async function scanSet(historyRecorder: HistoryRecorder, set: string): Promise<void> {
+  const { writer } = historyRecorder;
   const range = rangeOf(set, writer.random);
-  const found = await collect(scribe.transaction, range);
-  scribe.accesses.push(...scanned(writer, set, found, range));
+  const found = await collect(historyRecorder.transaction, range);
+  historyRecorder.accesses.push(...scanned(writer, set, found, range));
 }
 
 export const rangeOf = (set: string, random: Random): ScanOptions => ({
@@ -35,23 +35,23 @@ export async function collect(
 
 /** What a scan says of all elements that anybody has ever written. */
 export function scanned(
-  { desk, name }: Writer,
+  { workloadState, name }: Writer,
   set: string,
   found: readonly KeyValue[],
   { reverse = false }: ScanOptions,
 ): readonly Read[] {
-  const known = [...desk.keys].filter((key) => key.startsWith(`${set}/`));
-  const stranger = found.find(({ key }) => !desk.keys.has(keyFromBytes(key)));
+  const known = [...workloadState.keys].filter((key) => key.startsWith(`${set}/`));
+  const stranger = found.find(({ key }) => !workloadState.keys.has(keyFromBytes(key)));
   if (stranger !== undefined) {
     const text = `a scan of ${set} shows ${keyFromBytes(stranger.key)}, which nobody wrote`;
-    violated(desk.world, "answers", text, { nodes: [name] });
+    violated(workloadState.world, "answers", text, { nodes: [name] });
   }
   const order = found.map(({ key }) => keyFromBytes(key));
   const follows = (key: string, before: string): boolean => (reverse ? key < before : key > before);
   if (order.some((key, i) => i > 0 && !follows(key, order[i - 1] as string))) {
     const way = reverse ? "descending" : "ascending";
     const text = `a scan of ${set} is not ${way}: ${order.join(" ")}`;
-    violated(desk.world, "answers", text, { nodes: [name] });
+    violated(workloadState.world, "answers", text, { nodes: [name] });
   }
   return readsOf(known, found);
 }

@@ -4,16 +4,16 @@ import type { Read } from "../../checkers/transactions/history.ts";
 import { below, between, chance, pick } from "../../random.ts";
 import { countOutcome } from "../history.ts";
 import { failureOf, PATIENCE, readerOf } from "../library.ts";
-import { FORK_KEYS, nameIn } from "./desk.ts";
-import type { Errand } from "./desk.ts";
-import { readsOf, type Writer } from "./scribe.ts";
+import { FORK_KEYS, nameIn } from "./state.ts";
+import type { TransactionKind } from "./state.ts";
+import { readsOf, type Writer } from "./history-recorder.ts";
 import { collect, rangeOf, scanned } from "./sets.ts";
 
 /** Reads some keys of everything as of one instant, at times a past one, by any replica. */
 export async function readSnapshot(writer: Writer): Promise<void> {
-  const { desk, txn, random } = writer;
-  const begin = desk.world.timeUs;
-  const { instants } = desk;
+  const { workloadState, txn, random } = writer;
+  const begin = workloadState.world.timeUs;
+  const { instants } = workloadState;
   const stale = instants.length > 0 && chance(random, 300_000);
   // Mostly a recent one: its neighbours are still at work.
   const back = chance(random, 500_000) ? 10 : instants.length;
@@ -29,32 +29,32 @@ export async function readSnapshot(writer: Writer): Promise<void> {
       ...PATIENCE,
       isolation,
     });
-    const set = nameIn(desk.sets, random);
+    const set = nameIn(workloadState.sets, random);
     if (chance(random, 300_000)) {
       const range = rangeOf(set, random);
       reads.push(...scanned(writer, set, await collect(snapshot, range), range));
       return;
     }
-    const fork = nameIn(desk.forks, random);
+    const fork = nameIn(workloadState.forks, random);
     const keys = [
-      ...desk.lists.active.map(({ name }) => name),
-      ...desk.registers.active.map(({ name }) => name),
-      ...desk.counters.active.map(({ name }) => name),
+      ...workloadState.lists.active.map(({ name }) => name),
+      ...workloadState.registers.active.map(({ name }) => name),
+      ...workloadState.counters.active.map(({ name }) => name),
       ...Array.from({ length: FORK_KEYS }, (_, i) => `${fork}/${i}`),
-      `${nameIn(desk.skews, random)}/a`,
+      `${nameIn(workloadState.skews, random)}/a`,
     ];
     reads.push(...readsOf(keys, await snapshot.batchGet(keys, PATIENCE)));
   };
   const failure = await failureOf(run());
   const kind = isolation === "snapshot" ? "snapshot" : "read committed";
-  countOutcome(desk.world, writer.name, kind, failure === undefined ? "ok" : "refused");
+  countOutcome(workloadState.world, writer.name, kind, failure === undefined ? "ok" : "refused");
   if (failure !== undefined || snapshot === undefined) return;
   if (isolation === "read_committed") {
     writer.count += 1;
     const { name: client, count } = writer;
     const { timestamp } = snapshot;
-    const end = desk.world.timeUs;
-    desk.looks.push({ name: `${client}/${count}`, client, begin, end, timestamp, reads });
+    const end = workloadState.world.timeUs;
+    workloadState.looks.push({ name: `${client}/${count}`, client, begin, end, timestamp, reads });
     return;
   }
   note(writer, "snapshot", { begin, startTs: snapshot.timestamp, stale, reads });
@@ -62,16 +62,21 @@ export async function readSnapshot(writer: Writer): Promise<void> {
 
 /** Asks for some timestamps, one after another. */
 export async function readInstants(writer: Writer): Promise<void> {
-  const { desk, txn, random } = writer;
+  const { workloadState, txn, random } = writer;
   const count = pick(random, [2, between(random, 2, 6)]);
   for (let i = 0; i < count; i++) {
-    const begin = desk.world.timeUs;
+    const begin = workloadState.world.timeUs;
     let startTs = 0n;
     const run = async (): Promise<void> => {
       startTs = await txn.timestamp(PATIENCE);
     };
     const failure = await failureOf(run());
-    countOutcome(desk.world, writer.name, "instants", failure === undefined ? "ok" : "refused");
+    countOutcome(
+      workloadState.world,
+      writer.name,
+      "instants",
+      failure === undefined ? "ok" : "refused",
+    );
     if (failure !== undefined) return;
     note(writer, "instants", { begin, startTs, stale: false, reads: [] });
   }
@@ -84,14 +89,18 @@ interface Look {
   readonly reads: readonly Read[];
 }
 
-function note(writer: Writer, errand: Errand, { begin, startTs, stale, reads }: Look): void {
-  const { desk, name } = writer;
+function note(
+  writer: Writer,
+  transactionKind: TransactionKind,
+  { begin, startTs, stale, reads }: Look,
+): void {
+  const { workloadState, name } = writer;
   writer.count += 1;
-  desk.history.push({
+  workloadState.history.push({
     name: `${name}/${writer.count}`,
     client: name,
     begin,
-    end: desk.world.timeUs,
+    end: workloadState.world.timeUs,
     asked: Infinity,
     outcome: "ok",
     startTs,
@@ -99,9 +108,9 @@ function note(writer: Writer, errand: Errand, { begin, startTs, stale, reads }: 
     pessimistic: false,
     stale,
     accesses: reads,
-    errand,
+    transactionKind,
     how: "",
     reason: "",
   });
-  if (!stale) desk.instants.push(startTs);
+  if (!stale) workloadState.instants.push(startTs);
 }

@@ -6,7 +6,7 @@ import { idKey } from "../../../engine/base/big-endian.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Violation } from "../../../sim/checkers/verdict.ts";
-import { momentAt, timeAt } from "../../../sim/debug/chronicle.ts";
+import { momentAt, timeAt } from "../../../sim/debug/event-log.ts";
 import type { Look } from "../../../sim/debug/look.ts";
 import { answer, promptOf } from "../../../sim/debug/commands.ts";
 import { branchOf, type Debugger, debuggerOf } from "../../../sim/debug/branches.ts";
@@ -129,10 +129,10 @@ test("a clock that somebody stops, and a disk that is slow, are shown and compar
 test("every part of a server's state can be looked at, and compared", async () => {
   const debug = await started();
   await answer(debug, "goto 3s");
-  const { at, chronicle, world } = branchOf(debug).session;
+  const { at, eventLog, world } = branchOf(debug).session;
   const node = world.servers.find(({ name }) => name === "store 1")?.node ?? -1;
   const raftAt = (event: number): RaftState | undefined => {
-    const state = momentAt(chronicle, node, event)?.state;
+    const state = momentAt(eventLog, node, event)?.state;
     if (state === undefined || !("replicas" in state)) return undefined;
     return tree.get(state.replicas.byId, idKey(2))?.raft;
   };
@@ -189,14 +189,14 @@ test("a moment changed is another timeline, which is the first one up to there",
   await answer(debug, "goto 2000");
   const then = await answer(debug, "nodes");
   await answer(debug, "goto 4s");
-  const later = branchOf(debug).session.chronicle;
+  const later = branchOf(debug).session.eventLog;
   await answer(debug, "goto 2000");
   assert.match(await answer(debug, "do crash store 1"), "timeline 2: store 1 crashes");
   assert.is(await answer(debug, "where"), await answer(debug, "where"));
-  const { chronicle } = branchOf(debug).session;
-  assert.equal(chronicle.lows.slice(0, 2000), later.lows.slice(0, 2000));
+  const { eventLog } = branchOf(debug).session;
+  assert.equal(eventLog.lows.slice(0, 2000), later.lows.slice(0, 2000));
   await answer(debug, "goto 4s");
-  assert.not.equal(chronicle.lows.slice(2000, 2200), later.lows.slice(2000, 2200));
+  assert.not.equal(eventLog.lows.slice(2000, 2200), later.lows.slice(2000, 2200));
   assert.match(await answer(debug, "nodes"), /store 1 +down/);
   assert.match(
     await answer(debug, "branches"),
@@ -266,15 +266,15 @@ test("the way to a violation leads to where it happened, not to where it was fou
   const debug = await started();
   await answer(debug, "violation");
   const { session } = branchOf(debug);
-  const { result, chronicle } = session;
+  const { result, eventLog } = session;
   assert.ok(result);
   if (result === undefined) return;
-  const answered = chronicle.events.findIndex(({ type }) => type === "answer") + 1;
+  const answered = eventLog.events.findIndex(({ type }) => type === "answer") + 1;
   const violation: Violation = {
     check: "linearizability",
     text: "nothing explains this",
     timeUs: result.virtualUs,
-    happenedUs: timeAt(chronicle, answered),
+    happenedUs: timeAt(eventLog, answered),
     about: {},
     detail: undefined,
   };
@@ -315,9 +315,9 @@ test("who interrupts a command is told, and goes on from there as if nothing had
   };
   assert.match(await impatient("next nosuch"), 'interrupted: no event with "nosuch" up to #');
   const { session } = branchOf(debug);
-  assert.ok(session.chronicle.events.length < events);
+  assert.ok(session.eventLog.events.length < events);
   assert.match(await impatient("goto 9s"), /^interrupted\n\d/);
-  assert.is(session.at, session.chronicle.events.length);
+  assert.is(session.at, session.eventLog.events.length);
   assert.match(await impatient("do heal"), "interrupted: nothing is changed");
   assert.is(debug.branches.length, 1);
   await answer(debug, "violation");

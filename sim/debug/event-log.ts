@@ -1,0 +1,121 @@
+/**
+ * What is kept of a run so that any moment of it can be looked at: every event by reference, and
+ * each server's state by reference wherever it changed. The engine's states are values, so an old
+ * reference still says what was; of the world around them only plain copies are kept.
+ *
+ * A chronicle also holds the run at a given event, for a session that goes on step by step. It only
+ * looks and waits: nothing of the world depends on it.
+ */
+import type { Clock } from "../clock/clock.ts";
+import type { DiskModel } from "../disk/model.ts";
+import type { Machine, World, WorldEvent } from "../model.ts";
+
+/** A server from one event on. */
+export interface Moment {
+  /** The number of the event that led to it; 0 is the beginning. */
+  readonly event: number;
+  readonly status: Machine["status"];
+  readonly state: Machine["state"];
+  /** A copy. */
+  readonly clock: Readonly<Clock>;
+  readonly disk: DiskModel;
+}
+
+/** Mutable: one for each run. The event with number n is at n - 1. */
+export interface EventLog {
+  readonly events: WorldEvent[];
+  readonly timesUs: number[];
+  /** The sequence number by which the queue knew the event. */
+  readonly sequences: number[];
+  /** By how many events are over: the queue's next sequence number. What is scheduled is below. */
+  readonly scheduled: number[];
+  /** Both lanes of the trace's hash after the event. */
+  readonly lows: number[];
+  readonly highs: number[];
+  /** By server: its moments, in order of events. */
+  readonly moments: Moment[][];
+  /** The run waits for `hold` before it goes beyond so many events. */
+  holdAt: number;
+  /** Called with a world in which everybody who could go on has; resolves when it is to go on. */
+  readonly hold: (world: World) => Promise<void>;
+}
+
+export const eventLogOf = (hold: EventLog["hold"]): EventLog => ({
+  holdAt: 0,
+  hold,
+  events: [],
+  timesUs: [],
+  sequences: [],
+  scheduled: [],
+  lows: [],
+  highs: [],
+  moments: [],
+});
+
+/** Takes an event down, after it has happened, and what came of it. */
+export function takeDown(eventLog: EventLog, world: World, event: WorldEvent): void {
+  const { hash } = world.trace;
+  eventLog.events.push(event);
+  eventLog.timesUs.push(world.timeUs);
+  eventLog.sequences.push(world.due.sequence);
+  eventLog.lows.push(hash.low);
+  eventLog.highs.push(hash.high);
+  takeStock(eventLog, world);
+}
+
+/**
+ * Takes down how things stand after the events so far. To be called once more where something other
+ * than an event has changed them.
+ */
+export function takeStock(eventLog: EventLog, world: World): void {
+  const event = eventLog.events.length;
+  eventLog.scheduled[event] = world.queue.nextSequence;
+  for (const { node, status, state, clock: running, disk } of world.servers) {
+    const moments = (eventLog.moments[node] ??= []);
+    const last = moments.at(-1);
+    const isUntouched = last !== undefined && isSameClock(last.clock, running);
+    const clock = isUntouched ? last.clock : { ...running };
+    const isSame =
+      last?.clock === clock &&
+      last.state === state &&
+      last.status === status &&
+      last.disk === disk.model;
+    if (!isSame) moments.push({ event, status, state, clock, disk: disk.model });
+  }
+}
+
+const isSameClock = (a: Readonly<Clock>, b: Readonly<Clock>): boolean =>
+  a.sinceUs === b.sinceUs &&
+  a.shownUs === b.shownUs &&
+  a.driftMillionths === b.driftMillionths &&
+  a.wallOffsetUs === b.wallOffsetUs &&
+  a.frozenWallUs === b.frozenWallUs;
+
+/** The virtual time after so many events. */
+export const timeAt = ({ timesUs }: EventLog, event: number): number => timesUs[event - 1] ?? 0;
+
+/** The server as it was after so many events; undefined before it was first looked at. */
+export function momentAt(eventLog: EventLog, node: number, event: number): Moment | undefined {
+  const moments = eventLog.moments[node] ?? [];
+  let low = 0;
+  let high = moments.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((moments[middle] as Moment).event <= event) low = middle + 1;
+    else high = middle;
+  }
+  return moments[low - 1];
+}
+
+/** How many events were over at a virtual time, those of that instant included. */
+export function eventsUntil(eventLog: EventLog, timeUs: number): number {
+  const { timesUs } = eventLog;
+  let low = 0;
+  let high = timesUs.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((timesUs[middle] as number) <= timeUs) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

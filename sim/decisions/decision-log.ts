@@ -1,0 +1,33 @@
+/** What was decided in a run, written down while it goes on: what a schedule can be made of. */
+import type { Choice } from "./choices.ts";
+import type { PlannedDelivery, PlannedOperation, PlannedFaultEvent, Setting } from "./schedule.ts";
+
+/** Mutable: one for a run. */
+export interface DecisionLog {
+  /** Of the cluster, where they are not what they are without a draw. */
+  readonly settings: Record<string, Setting>;
+  readonly strikes: PlannedFaultEvent[];
+  readonly operations: TakenOperation[];
+  /** Only of the lanes that are asked for: there are many messages. */
+  readonly fates: (PlannedDelivery & { readonly atUs: number })[];
+  readonly wanted: (lane: string) => boolean;
+  /** Series of decisions that there were: lanes of links and of disks, machines' clocks… */
+  readonly series: Set<string>;
+}
+
+/** Mutable: it is written down when it is planned. */
+export interface TakenOperation extends PlannedOperation {
+  readonly choices: Record<string, Choice>;
+  readonly outcomes: string[];
+}
+
+export const createDecisionLog = (
+  wanted: (lane: string) => boolean = () => false,
+): DecisionLog => ({
+  settings: {},
+  strikes: [],
+  operations: [],
+  fates: [],
+  wanted,
+  series: new Set(),
+});

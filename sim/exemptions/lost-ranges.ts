@@ -1,0 +1,34 @@
+/** The keys that clients cannot have any more, as what holds them is lost for good. */
+import { EMPTY_KEY, inRange, type Key } from "../../engine/base/bytes.ts";
+import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
+import { takesPart } from "../liveness/freeze.ts";
+import type { World } from "../model.ts";
+import { replicasOf } from "../checkers/look.ts";
+
+/**
+ * All that no leader has whose group is not excused. Right when all else has converged: before
+ * that, a group may only be between two leaders.
+ */
+export function lostRanges(world: World): readonly KeyRange[] {
+  const { exemptions } = world.checks;
+  // Nobody finds a region without the placement driver.
+  if (exemptions.has(0)) return [EVERYWHERE];
+  const served = world.stores
+    .filter((machine) => takesPart(world, machine))
+    .flatMap(replicasOf)
+    .filter(({ raft, region }) => raft.role === "leader" && !exemptions.has(region.id))
+    .map(({ region }) => region)
+    .sort((a, b) => (a.startKey < b.startKey ? -1 : 1));
+  const lost: KeyRange[] = [];
+  let start: Key = EMPTY_KEY;
+  for (const region of served) {
+    if (region.startKey > start) lost.push({ start, end: region.startKey });
+    if (region.endKey === EMPTY_KEY) return lost;
+    start = region.endKey;
+  }
+  return [...lost, { start, end: EMPTY_KEY }];
+}
+
+/** The lost range that `key` is in. */
+export const lostAt = ({ checks }: World, key: Key): KeyRange | undefined =>
+  checks.lost.find(({ start, end }) => inRange(key, start, end));

@@ -1,0 +1,68 @@
+/**
+ * What may be damaged at all: never more at once than the engine promises to survive. A store is
+ * *sick* from the moment bytes of its tables are lost until no such file is left and no replica of
+ * it waits for a snapshot. Of each region a majority of the voters has its data whole, on stores
+ * that are not sick, and would have were it arranged as an operator has wished, or left with the
+ * fewest replicas that somebody may ask for.
+ */
+import { quorumValue } from "../../engine/raft/quorum.ts";
+import { isInitialized } from "../../engine/region/descriptor.ts";
+import type { Arrangement } from "../../engine/placement/schedule/operator.ts";
+import { configurationsOf } from "../liveness/configurations.ts";
+import { pendingChangesOf } from "../liveness/pending-changes.ts";
+import type { StoreMachine, World } from "../model.ts";
+import { type Placed, placedReplicas, replicasOf } from "../checkers/look.ts";
+
+/** Stores that may be damaged now, or damaged further. */
+export function expendable(world: World): readonly StoreMachine[] {
+  const sick = sickStores(world);
+  const pendingChanges = pendingChangesOf(world);
+  const regions = placedReplicas(world);
+  return world.stores.filter((machine) => {
+    const struck = new Set(sick).add(machine);
+    const replicas = replicasOf(machine).filter(({ region }) => isInitialized(region));
+    return (
+      machine.status === "up" &&
+      2 * struck.size < world.fewestReplicas &&
+      replicas.length > 0 &&
+      replicas.every(
+        (replica) =>
+          survives(regions.get(replica.region.id) ?? [], struck) &&
+          (pendingChanges.get(replica.region.id) ?? []).every((pendingChange) =>
+            isMostlyWell(world, pendingChange, struck),
+          ),
+      )
+    );
+  });
+}
+
+const sickStores = (world: World): ReadonlySet<StoreMachine> =>
+  new Set(world.stores.filter(isSick));
+
+/** Whether a region that is arranged like this has a majority of voters on stores that are well. */
+export function isMostlyWell(
+  world: World,
+  { voters }: Pick<Arrangement, "voters">,
+  sick: ReadonlySet<StoreMachine> = sickStores(world),
+): boolean {
+  const well = world.stores.filter((store) => voters.includes(store.id) && !sick.has(store));
+  return 2 * well.length > voters.length;
+}
+
+/** Whether damage was done to this store that it has not got over. */
+export function isSick(machine: StoreMachine): boolean {
+  const { disk } = machine;
+  if (disk.goesAstray || disk.damaged().length > 0) return true;
+  return replicasOf(machine).some(({ damaged }) => damaged !== undefined);
+}
+
+/** Whether a region keeps majorities of whole copies without the stores in `sick`. */
+function survives(placed: readonly Placed[], sick: ReadonlySet<StoreMachine>): boolean {
+  const whole = placed
+    .filter(({ machine }) => machine.state !== undefined && !sick.has(machine))
+    .filter(({ replica }) => isInitialized(replica.region))
+    .map(({ replica }) => replica.peer.id);
+  return configurationsOf(placed).every(
+    (configuration) => quorumValue(configuration, (voter) => Number(whole.includes(voter))) > 0,
+  );
+}

@@ -1,0 +1,241 @@
+/**
+ * A strike is one blow of a fault, as plain data: whom it hits and how hard. It is drawn from the
+ * world as it is at that moment, and dealt. What is dealt may as well come from a file or from a
+ * person; where it makes no sense any more (the machine is down, the file is gone) nothing happens.
+ */
+import type { TimedFault } from "../scenario.ts";
+import type { World } from "../model.ts";
+import type { Random } from "../random.ts";
+import { unreachable } from "../../engine/base/assert.ts";
+import { noteFault } from "../timeline/fault.ts";
+import { narrate } from "../trace/trace.ts";
+import {
+  type StagedIsolation,
+  isolateLeaderInStages,
+  drawStagedIsolation,
+} from "./staged-isolation.ts";
+import { type ClockFaultEvent, disturbClock, drawClock } from "./clocks.ts";
+import { type DiskFaultEvent, disturbDisk, drawDisk } from "./disks.ts";
+import { drawHold, drawTransactionalHold, hold, type HoldFaultEvent } from "./holds.ts";
+import { later } from "./later.ts";
+import {
+  drain,
+  drawDrain,
+  drawRearrangement,
+  drawTransfer,
+  type Order,
+  rearrange,
+  transfer,
+} from "./orders.ts";
+import {
+  type CutFaultEvent,
+  type ClogFaultEvent,
+  clogLinks,
+  cutLinks,
+  drawClog,
+  drawPartition,
+} from "./partitions.ts";
+import {
+  blackOut,
+  crashClient,
+  crashOne,
+  drawBlackout,
+  drawCrash,
+  drawCrashedClient,
+  drawPause,
+  drawPausedClient,
+  pauseClient,
+  pauseOne,
+  type ProcessFaultEvent,
+} from "./processes.ts";
+import {
+  drawFlapping,
+  drawSwizzle,
+  flap,
+  type Flapping,
+  swizzle,
+  type Swizzle,
+} from "./flapping.ts";
+import { drawMemberWipe, type MemberWipe, wipeMember } from "./lost-members.ts";
+import { drawRack, type RackFaultEvent, failRack } from "./racks.ts";
+import { drawReconfiguration, reconfigure, type Reconfiguration } from "./reconfigure.ts";
+import { damage, type DamageFaultEvent, drawDamage } from "./rot.ts";
+import { drawTrap, layTrap, type TrapFaultEvent } from "./traps.ts";
+import { drawLogRot, type LogRot, rotLog } from "./log-rot.ts";
+import { drawWipe, type Wipe, wipe } from "./wipes.ts";
+import { wordsOf } from "./words.ts";
+
+export type FaultEvent =
+  | CutFaultEvent
+  | ClogFaultEvent
+  | HoldFaultEvent
+  | ProcessFaultEvent
+  | StagedIsolation
+  | Order
+  | ClockFaultEvent
+  | DiskFaultEvent
+  | DamageFaultEvent
+  | Wipe
+  | MemberWipe
+  | LogRot
+  | Flapping
+  | Swizzle
+  | RackFaultEvent
+  | TrapFaultEvent
+  | Reconfiguration;
+
+/** How a strike that was dealt is taken back. */
+export interface InjectedFault {
+  /** Undefined where it ends by itself. */
+  readonly end: (() => void) | undefined;
+}
+
+/** Draws whom a fault strikes now; undefined where there is nobody to strike. */
+export function drawFaultEvent(
+  world: World,
+  fault: TimedFault,
+  lastsUs: number,
+  random: Random,
+): FaultEvent | undefined {
+  switch (fault.type) {
+    case "partition":
+    case "links":
+      return drawPartition(world, fault, random);
+    case "clog":
+      return drawClog(world, fault.among, lastsUs, random);
+    case "flap":
+      return drawFlapping(world, fault.among, random);
+    case "swizzle":
+      return drawSwizzle(world, fault.among, lastsUs, random);
+    case "rack":
+      return drawRack(world, random);
+    case "trap":
+      return drawTrap(world, fault.of, random);
+    case "reconfigure":
+      return drawReconfiguration(world, fault.of, random);
+    case "hold":
+      return drawHold(world, fault, random);
+    case "hold_transactions":
+      return drawTransactionalHold(fault, random);
+    case "crash":
+      return drawCrash(world, fault, random);
+    case "wipe":
+      return drawWipe(world, fault.regardless, random);
+    case "wipe_member":
+      return drawMemberWipe(world, random);
+    case "log_rot":
+      return drawLogRot(world, random);
+    case "blackout":
+      return drawBlackout(world, lastsUs, random);
+    case "betray":
+      return drawStagedIsolation(world, random);
+    case "pause":
+      return drawPause(world, fault.of, random);
+    case "pause_client":
+      return drawPausedClient(world, random);
+    case "crash_client":
+      return drawCrashedClient(world, random);
+    case "transfer_leader":
+      return drawTransfer(world, random);
+    case "rearrange_region":
+      return drawRearrangement(world, random);
+    case "drain_store":
+      return drawDrain(world, random);
+    case "clock_drift":
+    case "clock_step":
+    case "clock_freeze":
+      return drawClock(world, fault.type, random);
+    case "slow_disk":
+    case "sticking_disk":
+    case "failing_disk":
+    case "full_disk":
+      return drawDisk(world, fault, random);
+    case "damage":
+      return drawDamage(world, fault.kinds, fault.regardless ?? false, random);
+    default:
+      return unreachable(fault);
+  }
+}
+
+/**
+ * Deals a strike for `lastsUs`, tells of it, and has it taken back. `name` is that of the decision
+ * that led to it. False where there was nothing to strike.
+ */
+export function deal(world: World, name: string, faultEvent: FaultEvent, lastsUs: number): boolean {
+  const { timeUs, trace } = world;
+  const struck = affectedBy(world, faultEvent, lastsUs);
+  if (struck === undefined) return false;
+  const text = wordsOf(faultEvent, lastsUs);
+  narrate(trace, timeUs, "fault", text);
+  noteFault(world, faultEvent.type, text, lastsUs);
+  if (struck.end !== undefined) later(world, lastsUs, `end of ${faultEvent.type}`, struck.end);
+  world.decisions.decisionLog?.strikes.push({ name, atUs: timeUs, lastsUs, strike: faultEvent });
+  return true;
+}
+
+function affectedBy(
+  world: World,
+  faultEvent: FaultEvent,
+  lastsUs: number,
+): InjectedFault | undefined {
+  switch (faultEvent.type) {
+    case "cut":
+      return cutLinks(world, faultEvent);
+    case "clog":
+      return clogLinks(world, faultEvent);
+    case "flap":
+      return flap(world, faultEvent, lastsUs);
+    case "swizzle":
+      return swizzle(world, faultEvent);
+    case "rack":
+      return failRack(world, faultEvent, lastsUs);
+    case "trap":
+      return layTrap(world, faultEvent);
+    case "reconfigure":
+      return reconfigure(world, faultEvent, lastsUs);
+    case "hold":
+      return hold(world, faultEvent);
+    case "crash":
+      return crashOne(world, faultEvent, lastsUs);
+    case "wipe":
+      return wipe(world, faultEvent, lastsUs);
+    case "wipe_member":
+      return wipeMember(world, faultEvent, lastsUs);
+    case "log_rot":
+      return rotLog(world, faultEvent, lastsUs);
+    case "blackout":
+      return blackOut(world, faultEvent);
+    case "pause":
+      return pauseOne(world, faultEvent);
+    case "pause_client":
+      return pauseClient(world, faultEvent, lastsUs);
+    case "crash_client":
+      return crashClient(world, faultEvent, lastsUs);
+    case "betray":
+      return isolateLeaderInStages(world, faultEvent, lastsUs);
+    case "transfer_region":
+    case "transfer_placement":
+      return transfer(world, faultEvent);
+    case "rearrange_region":
+      return rearrange(world, faultEvent);
+    case "drain_store":
+      return drain(world, faultEvent);
+    case "clock_drift":
+    case "clock_step":
+    case "clock_freeze":
+      return disturbClock(world, faultEvent);
+    case "slow_disk":
+    case "sticking_disk":
+    case "failing_disk":
+    case "failing_sync":
+    case "refusing_disk":
+    case "full_disk":
+      return disturbDisk(world, faultEvent);
+    case "rot":
+    case "bad_sector":
+    case "stray_write":
+      return damage(world, faultEvent);
+    default:
+      return unreachable(faultEvent);
+  }
+}
