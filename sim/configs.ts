@@ -89,6 +89,7 @@ function splitConfig({ regionEntries, valueBytes }: Knobs): StoreConfig["split"]
     bytes: { max: 1.5 * bytes, part: bytes },
     keys: { max: 1.5 * regionEntries, part: regionEntries },
     atOnce: 3,
+    rawBorders: true,
   };
 }
 

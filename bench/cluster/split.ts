@@ -7,21 +7,23 @@ import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import type { GrpcClient } from "../../runtime/grpc/client.ts";
 import { waitFor } from "./processes.ts";
 import type { Cluster } from "./rutile.ts";
+import { bordersFor } from "../../engine/region/borders.ts";
 
 const options = { timeoutMs: 5000 };
 const { GetMembers, GetRegion, GetStore } = PD_SERVICE.methods;
 const { SplitRegion } = TIKV_SERVICE.methods;
 
 /**
- * Makes each of `keys` the start of a region: as they are where they are raw, and otherwise as
- * transactional clients know them.
+ * Makes each of `keys` the start of a region: as a store rounds them where they are raw, and
+ * otherwise as transactional clients know them.
  */
 export async function splitAt(cluster: Cluster, keys: readonly Key[], raw: boolean): Promise<void> {
   const pd = createGrpcClient(cluster.pds[0]!.address);
   try {
     for (const key of keys) {
-      const bound = raw ? key : encodeKey(key);
-      await waitFor(`a region starts at ${key}`, 30_000, () => startsAt(pd, bound));
+      for (const bound of raw ? bordersFor(key) : [encodeKey(key)]) {
+        await waitFor(`a region starts at ${key}`, 30_000, () => startsAt(pd, bound));
+      }
     }
   } finally {
     pd.close();

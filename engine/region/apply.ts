@@ -5,7 +5,7 @@
 import { fail as failProgram } from "../base/assert.ts";
 import type { Entry } from "../raft/types.ts";
 import { evaluate, type RawResult } from "../raw/command.ts";
-import { decodeEntry, type RawEntry, type WriteEntry } from "./command.ts";
+import { decodeEntry, type RawEntry, type WriteEntry, type RegionEntry } from "./command.ts";
 import { isSound } from "./damage.ts";
 import { epochOf } from "./descriptor.ts";
 import { applyFlashback } from "./flashback.ts";
@@ -15,10 +15,13 @@ import { quarantine } from "./quarantine.ts";
 import { type Replica, withApplied } from "./replica.ts";
 import { applySplit } from "./split.ts";
 import type { Turn } from "./turn.ts";
+import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
+import { isMergeSource } from "./merge/state.ts";
 
 /**
  * Applies `entries`, which follow `replica.applied`, or those of them before one that reads damaged
- * data. Returns undefined where one of them destroyed the replica.
+ * data or waits for the source of a merge. Returns undefined where one of them destroyed the
+ * replica.
  */
 export function applyEntries(
   turn: Turn,
@@ -30,6 +33,7 @@ export function applyEntries(
     if (entry.index !== current.applied + 1) failProgram("entries are applied in order");
     const next = applyEntry(turn, current, entry);
     if (next === undefined) return undefined;
+    if (next === current) return current;
     if (next.damaged !== undefined && current.damaged === undefined) return next;
     current = next;
   }
@@ -45,7 +49,13 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
   }
   if (entry.data.length > 0) {
     const command = decodeEntry(entry.data, turn.wire);
-    if (command.type === "raw") {
+    if (command.type === "merge") {
+      if (mustAwaitSource(turn, replica, command)) return replica;
+      next = applyMerge(turn, next, command);
+      outcome = { type: "write" };
+    } else if (next.merge !== undefined && isVoidInMerge(next, command)) {
+      outcome = { type: "void", currentRegions: [next.region] };
+    } else if (command.type === "raw") {
       outcome = applyRaw(turn, next, command);
       // What it has written by a wrong reading goes with all other data of the range. A start goes
       // on nevertheless: the regions that are split off further on must come to be.
@@ -67,6 +77,10 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
   const pending = settle(turn, next.pending, entry, outcome);
   return pending === next.pending ? next : withApplied(next, index, term, pending);
 }
+
+/** A merge fixes the data of its source, and the versions of both regions. */
+const isVoidInMerge = (replica: Replica, { type }: RegionEntry): boolean =>
+  isMergeSource(replica) || type === "split" || type === "flashback";
 
 function applyWrite(turn: Turn, { region }: Replica, entry: WriteEntry): Outcome {
   if (entry.version !== epochOf(region).version) return { type: "void", currentRegions: [region] };

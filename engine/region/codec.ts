@@ -7,6 +7,7 @@
  *   peer_removed    [3, region, from, to, confVer, version]
  *   about waits     [4, message], the tuple of concurrency/messages.ts
  *   safe_timestamps [5, [[region, version, index, timestamp], …]]
+ *   merge_ready     [10, region, from, to, version]
  *
  * Keys travel as one-byte strings. A Raft message is the tuple of raft/codec.ts.
  */
@@ -35,6 +36,7 @@ const SNAPSHOT_ACK = 2;
 const PEER_REMOVED = 3;
 const DETECTOR = 4;
 const SAFE_TIMESTAMPS = 5;
+const MERGE_READY = 10;
 const STATUSES = ["more", "done", "refused"] as const;
 
 export const encodeStoreMessage = (message: StoreMessage, wire: Wire): Uint8Array =>
@@ -52,6 +54,8 @@ function toTuple(m: StoreMessage): readonly unknown[] {
       return ackToTuple(m);
     case "peer_removed":
       return [PEER_REMOVED, m.region, m.from, m.to, m.confVer, m.version];
+    case "merge_ready":
+      return [MERGE_READY, m.region, m.from, m.to, m.version];
     case "detector":
       return [DETECTOR, detectorToTuple(m.message)];
     case "safe_timestamps": {
@@ -131,6 +135,8 @@ function fromTuple(value: unknown): StoreMessage {
         next: expectCount(t[6], "next"),
         status: STATUSES[expectChoice(t[7], [0, 1, 2], "status")] ?? "refused",
       };
+    case MERGE_READY:
+      return { type: "merge_ready", region, from, to, version: expectCount(t[4], "version") };
     case PEER_REMOVED:
       return {
         type: "peer_removed",
@@ -167,6 +173,8 @@ export function describeStoreMessage(m: StoreMessage): string {
       return `${head} i${m.index} #${m.sequence}${m.last ? " last" : ""} ${m.bytes.length} B`;
     case "snapshot_ack":
       return `${head} i${m.index} ${m.status} next ${m.next}`;
+    case "merge_ready":
+      return `${head} version ${m.version}`;
     case "peer_removed":
       return `${head} epoch ${m.confVer}.${m.version}`;
     default:

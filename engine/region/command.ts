@@ -6,6 +6,7 @@
  *   transactional writes  3 (one byte), version (varint), puts and deletes in the same form
  *   split                 [2, version, confVer, [[key, region, [peer, …]], …]]
  *   flashback             [4, version, start]       begins, or is over where `start` is 0
+ *   merge                 [5, step, version, confVer, other region (metapb.Region bytes)]
  *
  * and the context of a configuration entry:
  *
@@ -19,7 +20,7 @@ import type { Key } from "../base/bytes.ts";
 import { Timestamp } from "../base/timestamp.ts";
 import { varintSize, writeVarint } from "../base/varint.ts";
 import type { Wire } from "../base/wire.ts";
-import { Peer } from "../protocol/gen/metapb.ts";
+import { Peer, Region } from "../protocol/gen/metapb.ts";
 import { createReader, safeUint64 } from "../protocol/reader.ts";
 import { commandsSize, measureCommands, readCommands, writeCommands } from "../raw/codec.ts";
 import type { RawCommand } from "../raw/command.ts";
@@ -63,17 +64,37 @@ export interface SplitPart {
   readonly peers: readonly number[];
 }
 
-export type RegionEntry = RawEntry | WriteEntry | SplitEntry | FlashbackEntry;
+/** Stored by position. The source's log has the first three, the target's the others. */
+const MERGE_STEPS = ["prepare", "seal", "rollback", "reserve", "commit", "release"] as const;
+
+export interface MergeEntry {
+  readonly type: "merge";
+  readonly step: (typeof MERGE_STEPS)[number];
+  readonly version: number;
+  readonly confVer: number;
+  /** The target in the source's log, the prepared source in the target's. */
+  readonly other: Region;
+}
+
+export type RegionEntry = MergeEntry | RawEntry | WriteEntry | SplitEntry | FlashbackEntry;
 
 const RAW = 1;
 const SPLIT = 2;
 const WRITE = 3;
 const FLASHBACK = 4;
+const MERGE = 5;
+
+export const isMergeEntry = (data: Uint8Array, wire: Wire): boolean =>
+  data.length > 0 && data[0] !== RAW && data[0] !== WRITE && tupleOf(data, wire)[0] === MERGE;
 
 export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
   if (entry.type === "raw") return encodeRaw(entry);
   if (entry.type === "write") return encodeWrite(entry);
   if (entry.type === "flashback") return wire.encode([FLASHBACK, entry.version, entry.startTs]);
+  if (entry.type === "merge") {
+    const { step, version, confVer, other } = entry;
+    return wire.encode([MERGE, MERGE_STEPS.indexOf(step), version, confVer, Region.encode(other)]);
+  }
   const parts = entry.parts.map((part) => [part.key, part.region, part.peers]);
   return wire.encode([SPLIT, entry.version, entry.confVer, parts]);
 }
@@ -112,6 +133,7 @@ export function decodeEntry(data: Uint8Array, wire: Wire): RegionEntry {
   if (data[0] === RAW) return decodeRaw(data);
   if (data[0] === WRITE) return decodeWrite(data);
   const tuple = tupleOf(data, wire);
+  if (tuple[0] === MERGE) return decodeMerge(tuple);
   if (tuple[0] === FLASHBACK) {
     const [, version, startTs] = tuple;
     assert(typeof startTs === "bigint", "a flashback has a timestamp");
@@ -125,6 +147,20 @@ export function decodeEntry(data: Uint8Array, wire: Wire): RegionEntry {
     version: version as number,
     confVer: confVer as number,
     parts: parts.map(([key, region, peers]) => ({ key, region, peers })),
+  };
+}
+
+function decodeMerge([, position, version, confVer, bytes]: readonly unknown[]): MergeEntry {
+  const step = MERGE_STEPS[position as number];
+  assert(step !== undefined, "a merge entry has a known step");
+  const other = Region.decode(bytes as Uint8Array);
+  assert(other.ok, "a merge entry names the other region");
+  return {
+    type: "merge",
+    step,
+    version: version as number,
+    confVer: confVer as number,
+    other: other.value,
   };
 }
 

@@ -10,6 +10,7 @@ import { fail } from "./propose.ts";
 import { withoutIncoming } from "./snapshot/receive.ts";
 import { type Replica, regionId } from "./replica.ts";
 import type { Turn } from "./turn.ts";
+import type { RegionId } from "../base/ids.ts";
 
 /**
  * Whether the replica's log may be forgotten. The regions split from it have their data from its
@@ -22,11 +23,15 @@ export function canLeave(turn: Turn, replica: Replica): boolean {
   return false;
 }
 
-/** Destroys `replica`, which was removed from its region at `epoch` or before. */
+/**
+ * Destroys `replica`, which was removed from its region at `epoch` or before. The data of a source
+ * stays: it belongs to the region `mergedInto`.
+ */
 export function destroy(
   turn: Turn,
   replica: Replica,
   epoch: { readonly confVer: number; readonly version: number },
+  mergedInto?: RegionId,
 ): void {
   const region = regionId(replica);
   const tombstone = {
@@ -34,9 +39,10 @@ export function destroy(
     peer: replica.peer.id,
     confVer: epoch.confVer,
     version: epoch.version,
+    ...(mergedInto === undefined ? {} : { mergedInto }),
   };
   turn.records.push({ type: "destroy", region, meta: encodeTombstone(tombstone, turn.wire) });
-  if (isInitialized(replica.region)) {
+  if (isInitialized(replica.region) && mergedInto === undefined) {
     clearRange(turn, replica.region.startKey, replica.region.endKey);
   }
   withoutIncoming(turn, withoutExtraction(turn, replica).replica);

@@ -3,7 +3,7 @@
  * `drive`.
  */
 import { unreachable } from "../base/assert.ts";
-import type { PeerId, Term } from "../base/ids.ts";
+import { nextIndex, type PeerId, type Term } from "../base/ids.ts";
 import { step } from "../raft/step.ts";
 import type { RaftEffect, RaftInput } from "../raft/types.ts";
 import { applyEntries } from "./apply.ts";
@@ -14,6 +14,7 @@ import { type Replica, regionId, withRaft } from "./replica.ts";
 import { install } from "./snapshot/restore.ts";
 import { startSending } from "./snapshot/send.ts";
 import { markChanged, type Turn } from "./turn.ts";
+import { slice } from "../raft/log.ts";
 
 /**
  * Steps the group with `input` and with everything that follows from it at once. `proposals` are
@@ -53,6 +54,19 @@ export const propose = (
 ): Replica | undefined =>
   drive(turn, replica, { type: "propose", commands: proposals.map(({ data }) => data) }, proposals);
 
+/** Tries again to apply entries that waited for the source of a merge. False if there are none. */
+export function resumeApply(turn: Turn, replica: Replica): boolean {
+  const { raft, applied, damaged } = replica;
+  if (raft.handedOut <= applied || damaged !== undefined) return false;
+  const entries = slice(raft.log, nextIndex(applied), raft.handedOut);
+  const inputs: RaftInput[] = [];
+  let current = perform(turn, replica, { type: "apply", entries }, inputs, []);
+  for (const input of inputs) {
+    if (current !== undefined) current = drive(turn, current, input);
+  }
+  return true;
+}
+
 function perform(
   turn: Turn,
   replica: Replica,
@@ -72,9 +86,15 @@ function perform(
     case "apply": {
       const applied = applyEntries(turn, replica, effect.entries);
       if (applied === undefined) return applied;
+      // A merge with a damaged source can end a page: Raft must not hand out the next one.
+      if (applied.damaged !== undefined && applied.mergedAt === applied.applied) {
+        inputs.push({ type: "request_snapshot" });
+      }
       inputs.push({ type: "applied", index: applied.applied });
       // Regions that a split makes are not heard of on stores that have not applied it yet.
-      if (applied.region !== replica.region) inputs.push({ type: "tell_commit" });
+      if (applied.region !== replica.region || applied.merge !== replica.merge) {
+        inputs.push({ type: "tell_commit" });
+      }
       if (applied.damaged !== undefined) inputs.push({ type: "request_snapshot" });
       return applied;
     }

@@ -21,6 +21,7 @@ import {
   StaleCommand,
   StoreNotMatch,
   UndeterminedResult,
+  ProposalInMergingMode,
 } from "../protocol/gen/errorpb.ts";
 import type { Peer, Region } from "../protocol/gen/metapb.ts";
 import { TIKV_SERVICE, type TikvReply } from "../protocol/services.ts";
@@ -134,6 +135,12 @@ export const flashbackNotPrepared = (regionId: number): RegionError =>
   RegionError.make({
     message: `region ${regionId} is not prepared for the flashback`,
     flashbackNotPrepared: FlashbackNotPrepared.make({ regionId }),
+  });
+
+export const proposalInMergingMode = (regionId: number): RegionError =>
+  RegionError.make({
+    message: `region ${regionId} is being merged`,
+    proposalInMergingMode: ProposalInMergingMode.make({ regionId }),
   });
 
 export const diskFull = (storeId: number, reason: string): RegionError =>

@@ -11,7 +11,11 @@ import { type Damaged, type Replica, regionId, withReplica } from "./replica.ts"
 import type { Turn } from "./turn.ts";
 
 /** Takes `replica` out of service. Its group must hear `request_snapshot`. */
-export function quarantine(turn: Turn, replica: Replica, damage: TableDamage): Replica {
+export function quarantine(
+  turn: Turn,
+  replica: Replica,
+  damage: Pick<TableDamage, "file" | "offset" | "detail">,
+): Replica {
   const region = regionId(replica);
   abandon(turn, replica, "the replica's data is damaged", regionNotFound(region));
   turn.effects.push({

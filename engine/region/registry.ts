@@ -30,6 +30,8 @@ export interface Tombstone {
   readonly peer: number;
   readonly confVer: number;
   readonly version: number;
+  /** Set if a merge has given the data to this region. */
+  readonly mergedInto?: RegionId;
 }
 
 export const noReplicas = (): Replicas => ({
@@ -70,6 +72,9 @@ export class Registry {
     const region = regionId(replica);
     const before = this.get(region);
     if (before === replica) return;
+    if (before === undefined) {
+      assert(this.tombstone(region)?.mergedInto === undefined, "a merged region does not return");
+    }
     this.index(before, replica);
     const { latest } = this;
     if (latest !== undefined && regionId(latest) !== region) {
@@ -113,6 +118,10 @@ export class Registry {
   /** Remembers a replica that was destroyed. */
   bury(tombstone: Tombstone): void {
     this.tombstones = tree.set(this.tombstones, idKey(tombstone.region), tombstone);
+  }
+
+  dropTombstone(region: RegionId): void {
+    this.tombstones = tree.remove(this.tombstones, idKey(region));
   }
 
   sleeping(region: RegionId): RecoveredGroup | undefined {

@@ -10,6 +10,7 @@ import type { RawRead, RawWriteMethod } from "../raw/request.ts";
 import type { FileName } from "../storage/disk.ts";
 import { idOf, peerById, storeIdOf } from "./descriptor.ts";
 import type { SnapshotHead } from "./snapshot/head.ts";
+import type { Merging } from "./merge/state.ts";
 
 export interface Replica {
   /**
@@ -36,8 +37,12 @@ export interface Replica {
   readonly incoming: IncomingSnapshot | undefined;
   /** Set while part of the data cannot be known. */
   readonly damaged: Damaged | undefined;
-  /** The last split that no flush has made durable yet; 0 for none. See `canLeave`. */
+  /** The last split or merge that no flush has made durable yet; 0 for none. See `canLeave`. */
   readonly splitAt: LogIndex;
+  /** Set while the region is the source or the target of a merge. */
+  readonly merge: Merging | undefined;
+  /** The last merge that this process has applied; 0 for none. `max_ts` is synced after each. */
+  readonly mergedAt: LogIndex;
   /** What the last flush since the start or since a snapshot holds; 0 before. */
   readonly flushed: LogIndex;
   /** Peers that wrote to this one, or are to be added, and that the descriptor does not name. */
@@ -172,6 +177,8 @@ export const newReplica = (
   incoming: undefined,
   damaged: undefined,
   splitAt: 0 as LogIndex,
+  merge: undefined,
+  mergedAt: 0 as LogIndex,
   flushed: 0 as LogIndex,
   acquaintances: [],
   reportedAt: Number.NEGATIVE_INFINITY,
@@ -198,6 +205,8 @@ export function withRaft(replica: Replica, raft: RaftState): Replica {
     incoming: replica.incoming,
     damaged: replica.damaged,
     splitAt: replica.splitAt,
+    merge: replica.merge,
+    mergedAt: replica.mergedAt,
     flushed: replica.flushed,
     acquaintances: replica.acquaintances,
     reportedAt: replica.reportedAt,
@@ -225,6 +234,8 @@ export function withApplied(
     incoming: replica.incoming,
     damaged: replica.damaged,
     splitAt: replica.splitAt,
+    merge: replica.merge,
+    mergedAt: replica.mergedAt,
     flushed: replica.flushed,
     acquaintances: replica.acquaintances,
     reportedAt: replica.reportedAt,

@@ -18,6 +18,7 @@ import { raftConfig } from "./raft-config.ts";
 import { logCommit } from "./records.ts";
 import { newReplica, type Replica, regionId, withReplica } from "./replica.ts";
 import { markChanged, type Turn } from "./turn.ts";
+import { withoutIncoming } from "./snapshot/receive.ts";
 
 /**
  * A region that was not grown from index 1 begins behind this one (TiKV's initial log position).
@@ -85,11 +86,14 @@ function grow(turn: Turn, parent: Replica, region: Region): void {
   const peer = region.peers.find((other) => other.storeId === turn.store);
   assert(peer !== undefined, "a new region has a peer where its parent has one");
   const gone = turn.replicas.tombstone(id);
-  if (gone !== undefined && gone.peer >= peer.id) {
+  const existing = turn.replicas.get(id);
+  const isReplaced = existing !== undefined && existing.peer.id > peer.id;
+  if (isReplaced || (gone !== undefined && gone.peer >= peer.id)) {
     // It was removed from this store before the split got here: only its data is left.
     clearRange(turn, region.startKey, region.endKey);
     return;
   }
+  if (existing !== undefined) withoutIncoming(turn, existing);
   const raft = raftOf(turn, region, peer);
   turn.records.push({ type: "begin", region: id, index: INITIAL_INDEX, term: INITIAL_TERM });
   turn.replicas.put(

@@ -17,6 +17,7 @@ export type StoreMessage =
   | SnapshotChunk
   | SnapshotAck
   | PeerRemoved
+  | MergeReady
   /** From a leader: what is settled in these regions (`concurrency/resolved.ts`). */
   | { readonly type: "safe_timestamps"; readonly regions: readonly SafeTimestamp[] }
   /** About waits, between the store they are at and the detector of deadlocks. */
@@ -83,6 +84,15 @@ export interface PeerRemoved {
   readonly from: PeerId;
   readonly to: PeerId;
   readonly confVer: number;
+  readonly version: number;
+}
+
+/** To the leader of a source, prepared at `version`: the sender's store can commit the merge. */
+export interface MergeReady {
+  readonly type: "merge_ready";
+  readonly region: RegionId;
+  readonly from: PeerId;
+  readonly to: PeerId;
   readonly version: number;
 }
 

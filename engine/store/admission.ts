@@ -25,6 +25,7 @@ import { closedFor } from "../region/flashback.ts";
 import type { Replica } from "../region/replica.ts";
 import { reply } from "../region/turn.ts";
 import type { StoreTurn } from "./turn.ts";
+import { refusedByMerge } from "../region/merge/propose.ts";
 
 /**
  * The replica that may serve the call, or undefined where the call has been answered with the
@@ -57,7 +58,8 @@ export function admit(
     return undefined;
   }
   const replica = turn.replicas.get(context.regionId as RegionId);
-  const closed = replica === undefined ? undefined : closedFor(replica, call);
+  const closed =
+    replica === undefined ? undefined : (closedFor(replica, call) ?? refusedByMerge(replica, call));
   const error = checkContext(turn, replica, context, byLeader) ?? closed;
   if (error === undefined) return replica;
   answerError(turn, ticket, call, error);

@@ -22,6 +22,8 @@ import { onSafeTimestamps } from "./scheduler/resolver.ts";
 import { onDetectorMessage } from "./scheduler/deadlock-reporting.ts";
 import { applySendResult } from "./storage-events.ts";
 import type { StoreTurn } from "./turn.ts";
+import { onMergeReady } from "./merges.ts";
+import { excludeOlderPeers, lookUp, type PeerCheck, tombstoneWatermark } from "./tombstones.ts";
 
 export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage): void {
   // It was meant for the store whose address this one has now: nothing here belongs to that.
@@ -46,6 +48,9 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
       return;
     case "snapshot_ack":
       applySendResult(turn, onAck(turn, replica, message));
+      return;
+    case "merge_ready":
+      onMergeReady(turn, replica, message.from, message.version);
       return;
     case "peer_removed":
       onRemoved(turn, replica, message);
@@ -133,7 +138,21 @@ function receiverOf(
     if (!canLeave(turn, existing)) return undefined;
     destroy(turn, existing, envelope);
   }
-  return mayCreate(turn, envelope) ? create(turn, from, envelope) : undefined;
+  if (!mayCreate(turn, envelope)) return undefined;
+  if (envelope.to > tombstoneWatermark(turn)) return create(turn, from, envelope);
+  lookUp(turn, { type: "check_peer", region: envelope.region, from, envelope });
+  return undefined;
+}
+
+/** Creates a peer below the tombstone watermark if `current`, from PD, lists it. */
+export function onPeerCheck(
+  turn: StoreTurn,
+  { region, from, envelope }: PeerCheck,
+  current: Region | undefined,
+): void {
+  if (current === undefined || peerById(current, envelope.to) === undefined) return;
+  if (turn.replicas.get(region) !== undefined || !mayCreate(turn, envelope)) return;
+  onEnvelope(turn, from, envelope, create(turn, from, envelope));
 }
 
 /**
@@ -148,6 +167,7 @@ const withEpoch = (region: Region, { confVer, version }: RaftEnvelope): Region =
 function mayCreate(turn: StoreTurn, envelope: RaftEnvelope): boolean {
   if (!isRequest(envelope.message) || envelope.version === 0) return false;
   const gone = turn.replicas.tombstone(envelope.region);
+  if (gone?.mergedInto !== undefined) return false;
   if (gone !== undefined && gone.peer >= envelope.to) return false;
   const asleep = turn.replicas.sleeping(envelope.region);
   if (asleep !== undefined && hasLog(asleep)) return false;
@@ -168,6 +188,7 @@ function create(turn: StoreTurn, from: StoreId, envelope: RaftEnvelope): Replica
   const config = raftConfig(turn, envelope.region, envelope.to);
   const asleep = turn.replicas.sleeping(envelope.region);
   const now = turn.now.monotonicMs;
+  excludeOlderPeers(turn, envelope);
   turn.replicas.awake(envelope.region);
   const replica = newReplica({
     region: withEpoch(unknownRegion(envelope.region), envelope),

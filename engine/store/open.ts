@@ -19,7 +19,7 @@ import { clearRange } from "../region/destroy.ts";
 import { drive } from "../region/drive.ts";
 import { decodeMeta } from "../region/meta.ts";
 import { raftConfig } from "../region/raft-config.ts";
-import { acquaint, newReplica, regionId, type Replica } from "../region/replica.ts";
+import { acquaint, newReplica, regionId, type Replica, withReplica } from "../region/replica.ts";
 import { noReplicas, type Replicas } from "../region/registry.ts";
 import { applyStateOf } from "../region/snapshot/restore.ts";
 import { decodeHead } from "../region/snapshot/head.ts";
@@ -36,6 +36,7 @@ import { noTransactions } from "./scheduler/state.ts";
 import type { StoreEffect, StoreConfig } from "./types.ts";
 import { closeTurn, openTurn } from "./turn-ends.ts";
 import type { StoreTurn } from "./turn.ts";
+import { type MergeState, type Merging, mergingFrom } from "../region/merge/state.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -85,7 +86,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
   const known = readApplyStates(fresh, recovered.applyStates);
   const turn = openTurn({ ...fresh, replicas: known.replicas }, now, tables, true);
   const begun = recoverGroups(turn, known.regions, recovered.groups);
-  recoverQuarantine(turn, begun, recovered);
+  recoverQuarantine(turn, begun, known.regions, recovered);
   const { state, effects } = closeTurn(turn);
   return { ok: true, state, effects: [...repairs, ...effects] };
 }
@@ -94,6 +95,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
 interface Known {
   readonly region: Region;
   readonly peer: number;
+  readonly merge: MergeState | undefined;
   readonly applied: LogIndex;
   readonly appliedTerm: Term;
 }
@@ -110,7 +112,13 @@ function readApplyStates(
     if (decoded.type === "tombstone") {
       tombstones = tree.set(tombstones, idKey(id), decoded.tombstone);
     } else {
-      regions.set(id, { region: decoded.region, peer: decoded.peer, applied, appliedTerm });
+      regions.set(id, {
+        region: decoded.region,
+        peer: decoded.peer,
+        merge: decoded.merge,
+        applied,
+        appliedTerm,
+      });
     }
   }
   return { replicas: { ...none, tombstones }, regions };
@@ -153,13 +161,17 @@ function recoverGroups(
 function recoverQuarantine(
   turn: StoreTurn,
   begun: Begun,
+  known: ReadonlyMap<number, Known>,
   { quarantined, damage, groups }: Recovered,
 ): void {
   for (const id of quarantined) {
-    const before = begun.get(id);
     const replaced = groups.some(({ region, restored }) => region === id && restored !== undefined);
-    if (before === undefined || replaced) continue;
-    for (const replica of turn.replicas.overlapping(before.startKey, before.endKey)) {
+    if (replaced) continue;
+    const ranges = [begun.get(id) ?? [], replayedSources(turn, known, id)].flat();
+    const affected = ranges.flatMap(({ startKey, endKey }) =>
+      turn.replicas.overlapping(startKey, endKey),
+    );
+    for (const replica of new Set(affected)) {
       turn.tree.quarantine(replica.region);
       const damaged = quarantinedBefore(replica, turn.now.wallMs);
       drive(turn, damaged, { type: "request_snapshot" });
@@ -167,6 +179,18 @@ function recoverQuarantine(
   }
   turn.damage.push(...damage);
   quarantineDamaged(turn);
+}
+
+/** The sources of merges since the last flush in which region `id` was the source or the target. */
+function replayedSources(
+  turn: StoreTurn,
+  known: ReadonlyMap<number, Known>,
+  id: RegionId,
+): readonly Region[] {
+  return [...known.values()].flatMap(({ region }) => {
+    const target = turn.replicas.tombstone(region.id as RegionId)?.mergedInto;
+    return target !== undefined && (target === id || region.id === id) ? [region] : [];
+  });
 }
 
 /**
@@ -191,7 +215,10 @@ function recoverKnown(turn: StoreTurn, group: RecoveredGroup, known: Known | und
   if (group.tombstone !== undefined) {
     const decoded = decodeMeta(group.tombstone, turn.wire);
     if (decoded.type === "tombstone") turn.replicas.bury(decoded.tombstone);
-    if (known !== undefined) clearRange(turn, known.region.startKey, known.region.endKey);
+    // The data of a merged source stays for its target, which applies the commit again.
+    const isMerged = turn.replicas.tombstone(group.region)?.mergedInto !== undefined;
+    if (known !== undefined && !isMerged)
+      clearRange(turn, known.region.startKey, known.region.endKey);
     // Votes that a later peer of the region has given before it had any data.
     if (group.hardState.term > 0) turn.replicas.sleep(group);
     return;
@@ -208,6 +235,7 @@ function recoverKnown(turn: StoreTurn, group: RecoveredGroup, known: Known | und
       applied: known.applied,
       appliedTerm: known.appliedTerm,
       configuration: configurationOf(known.region),
+      merge: mergingFrom(known.merge, 0 as LogIndex, turn.now.monotonicMs),
     }),
   );
 }
@@ -234,6 +262,7 @@ function recoverSnapshot(
     applied: metadata.index,
     appliedTerm: metadata.term,
     configuration: metadata.configuration,
+    merge: mergingFrom(head.merge, metadata.index, turn.now.monotonicMs),
   });
   // The first region of a cluster begins without tables.
   if (tables.length > 0) turn.tree.ingest(tables, applyStateOf(turn, replica));
@@ -249,6 +278,7 @@ function revive(
     readonly applied: LogIndex;
     readonly appliedTerm: Term;
     readonly configuration: Configuration;
+    readonly merge: Merging | undefined;
   },
 ): Replica {
   const config = raftConfig(turn, group.region, peerIdOf(at.peer));
@@ -261,7 +291,7 @@ function revive(
     turn.now.monotonicMs,
   );
   const replica = newReplica({ region, peer, raft, applied, appliedTerm, configuration });
-  return acquaint(replica, peersInLog(turn, group, applied));
+  return acquaint(withReplica(replica, { merge: at.merge }), peersInLog(turn, group, applied));
 }
 
 /**

@@ -12,6 +12,9 @@ import { onMaxTs } from "./scheduler/sync.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { PlacementAnswer } from "./types.ts";
 import { adoptLevel } from "./feature-level.ts";
+import { onStaleCheck } from "./stale-replicas.ts";
+import { onTombstoneCheck } from "./tombstones.ts";
+import { onPeerCheck } from "./messages.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: PlacementAnswer): void {
   const pending = turn.pd.calls.find((other) => other.ticket === ticket);
@@ -40,13 +43,17 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
     case "check_membership":
       if (reply?.method === "GetRegionByID") onMembership(turn, purpose.region, reply.response);
       return;
+    case "check_stale":
+      if (reply?.method === "ScanRegions") onStaleCheck(turn, purpose, reply.response);
+      return;
+    case "check_tombstone":
+      if (reply?.method === "GetRegionByID") onTombstoneCheck(turn, purpose, reply.response);
+      return;
+    case "check_peer":
+      if (reply?.method === "GetRegionByID") onPeerCheck(turn, purpose, reply.response.region);
+      return;
     case "max_timestamp":
-      onMaxTs(
-        turn,
-        purpose.region,
-        purpose.term,
-        reply?.method === "Tso" ? reply.response : undefined,
-      );
+      onMaxTs(turn, purpose.region, purpose, reply?.method === "Tso" ? reply.response : undefined);
       return;
     case "resolved_timestamp":
       onResolvedTimestamp(turn, reply?.method === "Tso" ? reply.response : undefined);

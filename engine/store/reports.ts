@@ -26,6 +26,11 @@ import { sizeOf } from "./sizes.ts";
 import { proposeMemoryLocks } from "./scheduler/memory.ts";
 import { callPd, isPdCallPending } from "./pd-calls.ts";
 import type { StoreTurn } from "./turn.ts";
+import { onMergeOrder } from "./merges.ts";
+import { isInMerge } from "../region/merge/propose.ts";
+import { checkStaleReplica } from "./stale-replicas.ts";
+import { allows } from "../base/features.ts";
+import { withoutIncoming } from "../region/snapshot/receive.ts";
 
 /** Sends what is due. Called at every tick once the store has joined. */
 export function report(turn: StoreTurn): void {
@@ -109,7 +114,8 @@ function reportRegion(turn: StoreTurn, replica: Replica): void {
         region: replica.region,
         leader: replica.peer,
         term: term(replica.raft),
-        approximateSize: size?.bytes ?? 0,
+        // PD takes 0 for a size that is not known, and does not merge such a region.
+        approximateSize: size === undefined ? 0 : Math.max(size.bytes, 1),
         approximateKeys: size?.keys ?? 0,
         downPeers: others
           .filter(({ heardMs }) => now - heardMs > turn.config.downAfterMs)
@@ -160,6 +166,8 @@ export function onRegionOrders(
     }
     return;
   }
+  if (orders.merge?.target !== undefined) return onMergeOrder(turn, replica, orders.merge.target);
+  if (isInMerge(turn, replica)) return;
   const changes = orders.changePeerV2?.changes ?? toList(orders.changePeer);
   const members = changes.flatMap(memberOrder);
   if (members.length === 0 || !canOrder(replica.region, members)) return;
@@ -218,7 +226,13 @@ export function onMembership(
   { region: current }: GetRegionResponse,
 ): void {
   const replica = turn.replicas.get(region);
-  if (replica === undefined || current === undefined) return;
+  if (replica === undefined) return;
+  if (current === undefined) {
+    if (!allows(turn.level, "region_merge")) return;
+    if (isInitialized(replica.region)) checkStaleReplica(turn, replica);
+    else if (isEmptyPlaceholder(replica)) turn.replicas.doze(withoutIncoming(turn, replica));
+    return;
+  }
   const removed = peerById(current, replica.peer.id as PeerId) === undefined;
   const newer = epochOf(current).confVer > epochOf(replica.region).confVer;
   if (!removed) return;
@@ -227,7 +241,7 @@ export function onMembership(
   } else if (isEmptyPlaceholder(replica)) {
     // The entry that was to add it may have been lost with its leader. Should it come after all,
     // the next message makes the replica anew, with the vote it has given.
-    turn.replicas.doze(replica);
+    turn.replicas.doze(withoutIncoming(turn, replica));
   }
 }
 

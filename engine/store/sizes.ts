@@ -15,9 +15,11 @@ import { type Replica, regionId } from "../region/replica.ts";
 import { type SizeEstimate, estimateSizes } from "../storage/lsm/size-estimates.ts";
 import { stackOf } from "../storage/state.ts";
 import { bordersOf, bytesOf, candidatesOf, keysOf, sumOf } from "./borders.ts";
-import { askForIds, isSplitting } from "./splits.ts";
+import { askForIds, isSplitting, keepsRawBorders } from "./splits.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { SplitConfig } from "./types.ts";
+import { ceilMemcomparable } from "../base/memcomparable.ts";
+import { splitKeys } from "../region/split.ts";
 
 /** What a store remembers of its regions' sizes. */
 export interface Sizes {
@@ -157,6 +159,12 @@ function findBorders(
   if (estimates === undefined) return [];
   const candidates = candidatesOf(stackOf(turn.storage), replica.region, estimates);
   const weigh = excess === "bytes" ? bytesOf : keysOf(estimates);
+  if (!keepsRawBorders(turn)) {
+    // Raw borders are the last resort, for keys that no encoded key separates.
+    const encoded = splitKeys(replica.region, candidates.map(ceilMemcomparable));
+    const borders = bordersOf(encoded, estimates, weigh, limit, split.atOnce);
+    if (borders.length > 0) return borders;
+  }
   return bordersOf(candidates, estimates, weigh, limit, split.atOnce);
 }
 

@@ -27,6 +27,7 @@ import { header } from "./header.ts";
 import type { Purpose } from "./state.ts";
 import { callPd } from "./pd-calls.ts";
 import type { StoreTurn } from "./turn.ts";
+import { bordersFor } from "../region/borders.ts";
 
 type SplitPurpose = Extract<Purpose, { type: "split" }>;
 
@@ -43,7 +44,7 @@ export function onSplitCall(
     failSplit(turn, ticket, keyNotInRegion(stray, replica.region));
     return;
   }
-  const keys = splitKeys(replica.region, wanted);
+  const keys = bordersIn(turn, replica, wanted);
   if (keys.length === 0) {
     const response = SplitRegionResponse.make({ regions: [replica.region] });
     reply(turn, ticket, { method: "SplitRegion", response });
@@ -53,14 +54,16 @@ export function onSplitCall(
 }
 
 /**
- * Begins a split at `keys`, which are `splitKeys`; `ticket` is that of the call, if there is one.
+ * Begins a split at `wanted`; `ticket` is that of the call, if there is one.
  */
 export function askForIds(
   turn: StoreTurn,
   replica: Replica,
   ticket: Ticket | undefined,
-  keys: readonly Key[],
+  wanted: readonly Key[],
 ): void {
+  const keys = bordersIn(turn, replica, wanted);
+  if (keys.length === 0) return;
   const { version, confVer } = epochOf(replica.region);
   callPd(
     turn,
@@ -75,6 +78,16 @@ export function askForIds(
     },
   );
 }
+
+/** The new borders of a split at `wanted`. Every split passes here. */
+function bordersIn(turn: StoreTurn, { region }: Replica, wanted: readonly Key[]): readonly Key[] {
+  const keys = splitKeys(region, wanted);
+  return keepsRawBorders(turn) ? keys : splitKeys(region, keys.flatMap(bordersFor));
+}
+
+/** A store with TTL has no transactions. */
+export const keepsRawBorders = ({ before, config }: StoreTurn): boolean =>
+  before.config.split.rawBorders === true || config.raw.ttlEnabled;
 
 /** The placement driver has answered, or not (`response` undefined). */
 export function onSplitIds(

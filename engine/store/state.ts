@@ -1,7 +1,7 @@
 /**
  * The state of one store, between steps.
  */
-import type { RegionId, Term, Ticket } from "../base/ids.ts";
+import type { LogIndex, RegionId, Term, Ticket } from "../base/ids.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Wire } from "../base/wire.ts";
 import type { Key } from "../base/bytes.ts";
@@ -18,6 +18,8 @@ import type { Transactions } from "./scheduler/state.ts";
 import type { Sizes } from "./sizes.ts";
 import type { Bucket } from "./throttle.ts";
 import type { StoreConfig, StoreDiskFailure } from "./types.ts";
+import type { StaleCheck } from "./stale-replicas.ts";
+import type { PeerCheck, TombstoneCheck } from "./tombstones.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -144,12 +146,20 @@ export interface PendingPdCall {
 
 /** What an answer of the placement driver is for. */
 export type Purpose =
+  | StaleCheck
+  | TombstoneCheck
+  | PeerCheck
   | { readonly type: "registration" }
   | { readonly type: "store_heartbeat" }
   | { readonly type: "safe_points" }
   | { readonly type: "region_heartbeat"; readonly region: RegionId }
   /** A timestamp above all at which earlier leaders of the region have read. */
-  | { readonly type: "max_timestamp"; readonly region: RegionId; readonly term: Term }
+  | {
+      readonly type: "max_timestamp";
+      readonly region: RegionId;
+      readonly term: Term;
+      readonly mergedAt: LogIndex;
+    }
   /** A timestamp up to which regions may be settled. */
   | { readonly type: "resolved_timestamp" }
   /** The placement driver is told what is settled here. */

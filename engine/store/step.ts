@@ -21,7 +21,7 @@ import { onMessage } from "./messages.ts";
 import { reportChangedRegions } from "./reports.ts";
 import { onRequest, submitStaged } from "./requests.ts";
 import type { StoreState } from "./state.ts";
-import { syncMaxTs } from "./scheduler/sync.ts";
+import { syncMaxTs, forgetSync } from "./scheduler/sync.ts";
 import { splitMemoryLocks } from "./scheduler/memory.ts";
 import { reportLockWaits } from "./scheduler/deadlock-reporting.ts";
 import { dismissWaiters } from "./scheduler/lock-manager.ts";
@@ -104,6 +104,7 @@ function reportChangesToPd(turn: StoreTurn): void {
   for (const region of turn.changedRegions ?? []) {
     const replica = turn.replicas.get(region);
     if (replica !== undefined) syncMaxTs(turn, replica);
+    else forgetSync(turn, region);
   }
   reportChangedRegions(turn);
 }

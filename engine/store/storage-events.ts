@@ -12,6 +12,7 @@ import type { StorageEffect } from "../storage/types.ts";
 import { onFlushed } from "./flush.ts";
 import { onRegistrationDurable } from "./registration.ts";
 import type { StoreTurn } from "./turn.ts";
+import { trimTombstones } from "./tombstones.ts";
 
 /** How long a disk that has refused tables is left alone, in milliseconds. */
 const RETRY_MS = 1000;
@@ -26,6 +27,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       return;
     case "flushed":
       onFlushed(turn, effect.applyStates);
+      trimTombstones(turn, effect.applyStates);
       return;
     case "extracted": {
       const replica = turn.replicas.get(effect.applyState.region);

@@ -5,7 +5,7 @@ import { drive } from "../region/drive.ts";
 import { isStranger } from "../region/members.ts";
 import { expireReads } from "../region/reads.ts";
 import { logCommit } from "../region/records.ts";
-import type { Replica } from "../region/replica.ts";
+import { regionId, type Replica } from "../region/replica.ts";
 import { tickReceiving } from "../region/snapshot/receive.ts";
 import { canRestore } from "../region/snapshot/restore.ts";
 import { tickSending } from "../region/snapshot/send.ts";
@@ -29,6 +29,7 @@ import { tickOracle } from "./scheduler/oracle.ts";
 import { tickWaiters } from "./scheduler/lock-manager.ts";
 import { retry } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
+import { tickMerge } from "./merges.ts";
 
 export function onTick(turn: StoreTurn): void {
   measureUsage(turn);
@@ -61,13 +62,17 @@ function retryWrites(turn: StoreTurn): void {
 }
 
 function tickReplicas(turn: StoreTurn): void {
-  for (const replica of turn.replicas.all()) {
+  for (const region of turn.replicas.all().map(regionId)) {
+    // A merge changes or removes other replicas than the one that is ticked.
+    const replica = turn.replicas.get(region);
+    if (replica === undefined) continue;
     if (turn.pd.registration.type !== "joined" && isUnconfirmed(replica)) continue;
     if (isStranger(replica) && canLeave(turn, replica)) {
       logCommit(turn, replica);
       destroy(turn, replica, epochOf(replica.region));
     } else {
       tickReplica(turn, replica);
+      if (replica.merge !== undefined) tickMerge(turn, region);
     }
   }
 }

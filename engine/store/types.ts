@@ -75,6 +75,8 @@ export interface SplitConfig {
   readonly keys: SizeLimit;
   /** Most regions that one split adds. */
   readonly atOnce: number;
+  /** Splits at raw keys as they are, although transactional clients cannot decode such borders. */
+  readonly rawBorders?: boolean;
 }
 
 /** How a store collects old versions. */
@@ -115,6 +117,8 @@ export interface StoreConfig {
   readonly cacheBytes: number;
   readonly collection: CollectionConfig;
   readonly split: SplitConfig;
+  /** How many region tombstones are kept; 1,024 by default. */
+  readonly maxTombstones?: number;
   /** When writes are slowed down and refused. */
   readonly throttle: ThrottleConfig;
   /** Log bytes after which it is frozen all the same, so that the log can be shortened. */

@@ -39,6 +39,7 @@ const MESSAGES: { readonly [Type in Message]: true } = {
   peer_removed: true,
   safe_timestamps: true,
   detector: true,
+  merge_ready: true,
 };
 
 /** What only clients send. */

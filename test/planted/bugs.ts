@@ -146,18 +146,9 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
     tier: 3,
     edits: [
       {
-        file: "engine/region/snapshot/restore.ts",
-        find: `  const { region } = incoming.head;
-  return turn.replicas
-    .overlapping(region.startKey, region.endKey)
-    .every((other) => other.region.id === replica.region.id);`,
-        replace: "  return true;",
-      },
-      {
-        file: "engine/region/snapshot/receive.ts",
-        find: `    .overlapping(region.startKey, region.endKey)
-    .every((other) => other.region.id === replica.region.id);`,
-        replace: "    .overlapping(region.startKey, region.endKey).length >= 0;",
+        file: "engine/region/snapshot/overlap.ts",
+        find: ".filter((other) => other.region.id !== region.id);",
+        replace: ".slice(0, 0);",
       },
     ],
     scenarios: ["splits", "lagging-followers", "membership-churn"],

@@ -45,6 +45,7 @@ export const testConfig = (n: number): StoreConfig => ({
     bytes: { max: 3 << 27, part: 1 << 28 },
     keys: { max: 3_840_000, part: 2_560_000 },
     atOnce: 10,
+    rawBorders: true,
   },
   memtableBytes: 16_384,
   throttle: {

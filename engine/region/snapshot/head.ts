@@ -2,7 +2,7 @@
  * What a region snapshot travels in: a head, and the bytes of its tables as they lie on the disk.
  *
  *   piece 0          [descriptor (metapb.Region bytes), snapshot metadata, [table, …],
- *                     safe point | nil]
+ *                     safe point | nil, merge state?]
  *   every other one  bytes of one table; the tables follow one another in the order of the head
  *
  * A table is the tuple of `storage/lsm/manifest/table-codec.ts`; its number means nothing here. The
@@ -25,6 +25,7 @@ import type { SnapshotMetadata } from "../../raft/types.ts";
 import { readTable, tableToTuple } from "../../storage/lsm/manifest/table-codec.ts";
 import { liesWithin } from "../../storage/lsm/version.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
+import { mergeFields, type MergeState, readMergeState } from "../merge/state.ts";
 
 export interface SnapshotHead {
   readonly region: Region;
@@ -35,6 +36,7 @@ export interface SnapshotHead {
    * how far versions had been collected.
    */
   readonly safePoint: Timestamp | undefined;
+  readonly merge?: MergeState | undefined;
 }
 
 export const encodeHead = (head: SnapshotHead, wire: Wire): Uint8Array =>
@@ -43,6 +45,7 @@ export const encodeHead = (head: SnapshotHead, wire: Wire): Uint8Array =>
     snapshotMetadataToTuple(head.metadata),
     head.tables.map(tableToTuple),
     head.safePoint,
+    ...mergeFields(head.merge),
   ]);
 
 /** Undefined where the bytes are no head. */
@@ -52,7 +55,8 @@ export function decodeHead(bytes: Uint8Array, wire: Wire): SnapshotHead | undefi
 }
 
 function headFrom(value: unknown): SnapshotHead {
-  const tuple = expectTuple(value, 4, "head of a snapshot");
+  const isMerging = Array.isArray(value) && value.length === 5;
+  const tuple = expectTuple(value, isMerging ? 5 : 4, "head of a snapshot");
   const region = Region.decode(expectBytes(tuple[0], "descriptor"));
   if (!region.ok) return malformed("descriptor: not a region");
   const metadata = snapshotMetadataFromTuple(tuple[1]) ?? malformed("metadata: malformed");
@@ -62,6 +66,7 @@ function headFrom(value: unknown): SnapshotHead {
     metadata,
     tables: expectList(tuple[2], readTable, "tables"),
     safePoint: safePoint as Timestamp | undefined,
+    ...(isMerging ? { merge: readMergeState(tuple[4]) } : {}),
   };
 }
 

@@ -16,6 +16,7 @@ import { isLater } from "./attempt.ts";
 import { decodeHead, holdsOwnRange } from "./head.ts";
 import type { Turn } from "../turn.ts";
 import type { SnapshotAck, SnapshotChunk } from "../types.ts";
+import { isRangeAvailable } from "./overlap.ts";
 
 /** Takes one piece from store `from`, and says which it wants next. */
 export function onChunk(
@@ -123,10 +124,7 @@ function isFree(
 ): boolean {
   if (region.id !== replica.region.id) return false;
   if (peerById(region, replica.peer.id as PeerId) === undefined) return false;
-  // Another region that still covers part of the range must first learn that it was split.
-  return turn.replicas
-    .overlapping(region.startKey, region.endKey)
-    .every((other) => other.region.id === replica.region.id);
+  return isRangeAvailable(turn, replica, region);
 }
 
 /** Appends the piece to its table. A table that is whole must be what the head says. */

@@ -6,8 +6,8 @@ import { assert } from "../../base/assert.ts";
 import type { LogIndex, PeerId } from "../../base/ids.ts";
 import type { RaftEffect, RaftInput, SnapshotMetadata } from "../../raft/types.ts";
 import type { ApplyState } from "../../storage/lsm/types.ts";
-import { isInitialized, peerById } from "../descriptor.ts";
-import { canLeave, clearRange } from "../destroy.ts";
+import { isInitialized, peerById, epochOf } from "../descriptor.ts";
+import { canLeave, clearRange, destroy } from "../destroy.ts";
 import { staleCommand, undetermined } from "../errors.ts";
 import { encodeReplica } from "../meta.ts";
 import { fail, mayFollow } from "../propose.ts";
@@ -16,16 +16,15 @@ import { type Replica, regionId, withReplica } from "../replica.ts";
 import { encodeHead } from "./head.ts";
 import { learnSafePoint } from "../safe-point.ts";
 import { markChanged, type Turn } from "../turn.ts";
+import { isRangeAvailable, overlappedBy } from "./overlap.ts";
+import { mergingFrom } from "../merge/state.ts";
 
 /** Whether the data of this snapshot is here and its range is still free. */
 export function canRestore(turn: Turn, replica: Replica, metadata: SnapshotMetadata): boolean {
   const { incoming } = replica;
   if (incoming === undefined || !incoming.complete || !canLeave(turn, replica)) return false;
   if (incoming.index !== metadata.index || incoming.term !== metadata.term) return false;
-  const { region } = incoming.head;
-  return turn.replicas
-    .overlapping(region.startKey, region.endKey)
-    .every((other) => other.region.id === replica.region.id);
+  return isRangeAvailable(turn, replica, incoming.head.region);
 }
 
 /** Performs Raft's order to restore. The data was checked when it came in. */
@@ -43,6 +42,9 @@ export function install(
   const { region: descriptor, tables } = incoming.head;
   // What was applied until now may be what others on this store rest on, a split above all.
   if (isInitialized(replica.region)) logCommit(turn, replica);
+  // The source of a missed merge goes in the same batch: a crash finds both records or neither.
+  for (const source of overlappedBy(turn, descriptor))
+    destroy(turn, source, epochOf(source.region));
   turn.records.push({
     type: "restore",
     region,
@@ -69,6 +71,7 @@ export function install(
     pending: dropPending(turn, replica, metadata),
     incoming: undefined,
     damaged: undefined,
+    merge: mergingFrom(incoming.head.merge, metadata.index, turn.now.monotonicMs),
     flushed: 0 as LogIndex,
   });
   turn.tree.ingest(tables, applyStateOf(turn, restored));
@@ -83,7 +86,7 @@ export const applyStateOf = (turn: Pick<Turn, "wire">, replica: Replica): ApplyS
   region: regionId(replica),
   applied: replica.applied,
   appliedTerm: replica.appliedTerm,
-  meta: encodeReplica(replica.region, replica.peer.id, turn.wire),
+  meta: encodeReplica(replica.region, replica.peer.id, turn.wire, replica.merge),
 });
 
 /** Whether an entry that the snapshot has replaced was the one proposed can't be known any more. */

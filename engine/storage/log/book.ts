@@ -7,7 +7,7 @@ import { idKey } from "../../base/big-endian.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { Edit, Tree } from "../../base/tree.ts";
-import { heldSegments, repetition, unknownGroup, withRecord } from "./group.ts";
+import { heldSegments, repetition, unknownGroup, withRecord, dropsGroup } from "./group.ts";
 import type { GroupLog } from "./group.ts";
 import type { Segment } from "./state.ts";
 import type { LogRecord } from "../types.ts";
@@ -37,7 +37,8 @@ export class Book {
       this.#count(group, -1);
       this.#count(judged.group, 1);
     }
-    this.#edit.set(idKey(record.region), judged.group);
+    if (dropsGroup(record)) this.#edit.remove(idKey(record.region));
+    else this.#edit.set(idKey(record.region), judged.group);
   }
 
   /** Up to here the group holds nothing as it is. */
@@ -56,9 +57,9 @@ export class Book {
   /** Says again, in the last segment, all that would be lost with the segments before `oldest`. */
   repeat(oldest: number): readonly LogRecord[] {
     const records: LogRecord[] = [];
-    // Groups that this batch has touched are in the edit; all others are as they were before.
-    for (const [key, before] of tree.entries(this.#before)) {
-      records.push(...repetition(this.#edit.get(key) ?? before, oldest));
+    for (const [key] of tree.entries(this.#before)) {
+      const group = this.#edit.get(key);
+      if (group !== undefined) records.push(...repetition(group, oldest));
     }
     for (const record of records) this.enter(record);
     return records;

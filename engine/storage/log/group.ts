@@ -293,3 +293,7 @@ function compacted(group: GroupLog, truncated: Truncated, segment: number): Judg
 function wrong(group: GroupLog, what: string): Judged {
   return { ok: false, detail: `group ${group.region}: ${what}` };
 }
+
+/** A `destroy` record without a tombstone removes the group from the log. */
+export const dropsGroup = (record: LogRecord): boolean =>
+  record.type === "destroy" && record.meta.length === 0;

@@ -11,7 +11,7 @@ import { corrupt, readExactly, unreadable } from "../damage.ts";
 import type { Damage } from "../damage.ts";
 import type { DiskReader, FileName } from "../disk.ts";
 import { HEADER_BYTES, decodeHeader, findFrame, readFrame } from "../frame.ts";
-import { unknownGroup, withRecord } from "./group.ts";
+import { unknownGroup, withRecord, dropsGroup } from "./group.ts";
 import type { GroupLog } from "./group.ts";
 import { decodeBatch } from "./record.ts";
 import { segmentFile } from "../files.ts";
@@ -185,6 +185,7 @@ function replayBatch(replay: Replay, segment: number, payload: Uint8Array): stri
     const judged = withRecord(group.log, record, segment);
     if (!judged.ok) return judged.detail;
     enter(replay, group, judged.group, record);
+    if (dropsGroup(record)) replay.groups.delete(record.region);
   }
   return undefined;
 }

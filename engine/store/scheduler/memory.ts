@@ -27,6 +27,7 @@ import {
 import { withLocks } from "../../concurrency/overlay.ts";
 import type { StoreTurn } from "../turn.ts";
 import { setParts } from "./parts.ts";
+import { isInMerge } from "../../region/merge/propose.ts";
 
 export interface MemoryLocks {
   /** By `idKey` of the region; no empty ones. */
@@ -62,6 +63,7 @@ export function takeInMemory(
   if (!inMemory || method !== "KvPessimisticLock" || !areLocks(operations)) return false;
   // What was handed over must not be changed behind the next leader's back.
   if (isTransferring(replica.raft)) return false;
+  if (isInMerge(turn, replica)) return false;
   const data = turn.data.snapshot();
   if (operations.some(({ key }) => data.get("lock", key) !== undefined)) return false;
   const before = heldBy(turn, replica) ?? noHeldLocks(term(replica.raft));

@@ -1,6 +1,6 @@
 /** What a store remembers of transactional calls between steps. */
 import { idKey } from "../../base/big-endian.ts";
-import type { RegionId, StoreId, Term, Ticket } from "../../base/ids.ts";
+import type { RegionId, StoreId, Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { MvccWrite, Part } from "../../mvcc/calls.ts";
@@ -15,6 +15,7 @@ import { type MemoryLocks, noMemoryLocks } from "./memory.ts";
 import { type Oracle, newOracle } from "./oracle.ts";
 import { newResolver, type Resolver } from "./resolver.ts";
 import { noWaiters, type WaitQueues } from "../../concurrency/wait-queues.ts";
+import type { SyncPoint } from "./sync.ts";
 
 export interface Transactions {
   readonly concurrency: Concurrency;
@@ -31,7 +32,7 @@ export interface Transactions {
    * By `idKey` of the region: the term in which this store, as its leader, has learned that no
    * predecessor has read above `maxTs`.
    */
-  readonly synced: Tree<Term>;
+  readonly synced: Tree<SyncPoint>;
   readonly oracle: Oracle;
   readonly destroying: Destroying;
 }

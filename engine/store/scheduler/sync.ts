@@ -1,9 +1,10 @@
 /**
  * A new leader does not know at which timestamps its predecessor has read. It asks the oracle for
- * one, which is above them all, before it calculates any commit timestamp.
+ * one, which is above them all, before it calculates any commit timestamp. So does the target
+ * of a merge, for the reads that the source has served.
  */
 import { idKey } from "../../base/big-endian.ts";
-import type { RegionId, Term } from "../../base/ids.ts";
+import type { LogIndex, RegionId, Term } from "../../base/ids.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import type { TsoResponse } from "../../protocol/gen/pdpb.ts";
@@ -14,26 +15,48 @@ import type { StoreTurn } from "../turn.ts";
 import { requestTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
 
+/** The leadership and the last merge that a timestamp was requested after. */
+export interface SyncPoint {
+  readonly term: Term;
+  readonly mergedAt: LogIndex;
+}
+
+const isCurrent = (point: SyncPoint | undefined, replica: Replica): boolean =>
+  point?.term === term(replica.raft) && point.mergedAt === replica.mergedAt;
+
+export const isSynced = (turn: StoreTurn, replica: Replica): boolean =>
+  isCurrent(tree.get(turn.transactions.synced, idKey(regionId(replica))), replica);
+
+/** The region has left this store. */
+export function forgetSync(turn: StoreTurn, region: RegionId): void {
+  setParts(turn, { synced: tree.remove(turn.transactions.synced, idKey(region)) });
+}
+
 /** Asks on behalf of `replica` where it leads and has not been told in this term. */
 export function syncMaxTs(turn: StoreTurn, replica: Replica): void {
   if (!isLeader(replica.raft) || turn.pd.registration.type !== "joined") return;
   const region = regionId(replica);
   const current = term(replica.raft);
-  if (tree.get(turn.transactions.synced, idKey(region)) === current) return;
-  requestTimestamp(turn, { type: "max_timestamp", region, term: current });
+  if (isSynced(turn, replica)) return;
+  requestTimestamp(turn, {
+    type: "max_timestamp",
+    region,
+    term: current,
+    mergedAt: replica.mergedAt,
+  });
 }
 
 /** Undefined where the placement driver did not answer: it is asked again at the next tick. */
 export function onMaxTs(
   turn: StoreTurn,
   region: RegionId,
-  requested: Term,
+  requested: SyncPoint,
   response: TsoResponse | undefined,
 ): void {
   const timestamp = response?.timestamp;
   const replica = turn.replicas.get(region);
   if (timestamp === undefined || replica === undefined || !isLeader(replica.raft)) return;
-  if (term(replica.raft) !== requested) return;
+  if (!isCurrent(requested, replica)) return;
   const { concurrency, synced } = turn.transactions;
   const { physical, logical } = timestamp;
   setParts(turn, {

@@ -18,7 +18,7 @@ import {
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { leaseValid, term } from "../../raft/query.ts";
+import { leaseValid } from "../../raft/query.ts";
 import { encodeEntry } from "../../region/command.ts";
 import { isSound } from "../../region/damage.ts";
 import { epochOf } from "../../region/descriptor.ts";
@@ -57,6 +57,7 @@ import { checkTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
 import { type Running, runningOf } from "./state.ts";
 import { park, wakeWaiters } from "./lock-manager.ts";
+import { isSynced } from "./sync.ts";
 
 export function onMvccWrite(turn: StoreTurn, ticket: Ticket, call: MvccWrite): void {
   const replica = admit(turn, ticket, call, call.request.context, true);
@@ -205,10 +206,6 @@ function onGatePassed(turn: StoreTurn, running: Running, call: FlashbackCall): v
     setRunning(turn, closed);
     confirm(turn, closed);
   }
-}
-
-function isSynced(turn: StoreTurn, replica: Replica): boolean {
-  return tree.get(turn.transactions.synced, idKey(regionId(replica))) === term(replica.raft);
 }
 
 function evaluatePart(turn: StoreTurn, running: Running, part: Part, replica: Replica): void {

@@ -1,0 +1,41 @@
+/**
+ * Region borders that transactional clients can decode. They fail on a region with any other.
+ *
+ * The ninth byte of an encoded key is a marker, so no encoded key lies between raw keys such as
+ * `session/a` and `session/b`. Such data must still be split. It gets raw borders, enclosed by two
+ * encoded ones, so that the regions with a raw border hold only keys with that prefix.
+ */
+import { EMPTY_KEY, type Key } from "../base/bytes.ts";
+import {
+  ceilMemcomparable,
+  decodeMemcomparable,
+  encodeMemcomparable,
+} from "../base/memcomparable.ts";
+
+const GROUP_BYTES = 8;
+
+export const isDecodable = (border: Key): boolean =>
+  border === EMPTY_KEY || ceilMemcomparable(border) === border;
+
+/** The borders that a split at `key` makes, ascending. */
+export function bordersFor(key: Key): readonly Key[] {
+  const above = ceilMemcomparable(key);
+  if (above.startsWith(key) || decodeMemcomparable(key).ok) return [above];
+  return [encodedBelow(key), key, above];
+}
+
+/** An encoded key just below `key`, which has an invalid group; empty if there is none. */
+function encodedBelow(key: Key): Key {
+  let prefix = "";
+  for (let at = 0; ; at += GROUP_BYTES + 1) {
+    prefix += key.slice(at, at + GROUP_BYTES);
+    if (key[at + GROUP_BYTES] !== "\xff") break;
+  }
+  const { length } = prefix;
+  while (prefix.endsWith("\0")) prefix = prefix.slice(0, -1);
+  const padded = encodeMemcomparable(prefix as Key);
+  if (padded < key) return padded;
+  if (prefix === "") return EMPTY_KEY;
+  const lower = prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) - 1);
+  return encodeMemcomparable(lower.padEnd(length + GROUP_BYTES, "\xff") as Key);
+}
