@@ -71,7 +71,7 @@ export class Backoff {
   readonly #attempts = new Map<BackoffClass, number>();
   readonly #calls: Calls;
   readonly #siblings: Siblings | undefined;
-  #slept = 0;
+  #startMs: number;
   #last = "";
 
   /** The operation may take `budgetMs` in all, which a caller may have given. */
@@ -84,8 +84,9 @@ export class Backoff {
   ) {
     if (Number.isNaN(budgetMs)) throw new ClientError("misuse", "timeoutMs is not a number");
     this.#ports = ports;
-    this.#deadlineMs = ports.clock.nowMs() + budgetMs;
-    this.#signal = signal;
+    this.#startMs = ports.clock.nowMs();
+    this.#deadlineMs = this.#startMs + budgetMs;
+    this.#signal = signal ?? undefined;
     this.#calls = calls ?? { uncertain: false, reached: false };
     this.#siblings = siblings;
   }
@@ -96,7 +97,9 @@ export class Backoff {
    */
   fork(siblings: Siblings): Backoff {
     const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
-    return new Backoff(this.#ports, leftMs, this.#signal, this.#calls, siblings);
+    const fork = new Backoff(this.#ports, leftMs, this.#signal, this.#calls, siblings);
+    fork.#startMs = this.#startMs;
+    return fork;
   }
 
   /**
@@ -132,7 +135,8 @@ export class Backoff {
 
   /** Throws where the operation is cancelled, out of time or in vain, or the client closed. */
   check(): void {
-    if (this.#siblings?.failed === true) throw new ClientError("cancelled", "another part failed");
+    if (this.#siblings?.failed === true)
+      throw new ClientError("cancelled", "another batch of the operation failed");
     if (this.#signal?.aborted === true) throw new ClientError("cancelled", "cancelled");
     if (this.#ports.closed?.aborted === true) {
       throw new ClientError("cancelled", "the client was closed");
@@ -152,9 +156,13 @@ export class Backoff {
     const ms = Math.max(atLeastMs, this.#draw(CLASSES[kind], attempt));
     if (this.#ports.clock.nowMs() + ms >= this.#deadlineMs) throw this.#timeout();
     this.#ports.log?.({ message: "back off", class: kind, ms, because, attempt });
-    this.#slept += ms;
     await this.#ports.clock.sleep(ms, this.#signal);
     this.check();
+  }
+
+  /** Records a failure for the message of a later timeout. */
+  noteFailure(because: string): void {
+    this.#last = because;
   }
 
   #draw({ baseMs, capMs, jitter }: Class, attempt: number): number {
@@ -164,9 +172,8 @@ export class Backoff {
 
   #timeout(): ClientError {
     const why = this.#last === "" ? "" : `: ${this.#last}`;
-    return new ClientError(
-      "timeout",
-      `out of time after waiting ${Math.round(this.#slept)} ms${why}`,
-    );
+    const ms = Math.round(this.#ports.clock.nowMs() - this.#startMs);
+    const elapsed = ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`;
+    return new ClientError("timeout", `timed out after ${elapsed}${why}`);
   }
 }

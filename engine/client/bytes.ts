@@ -1,7 +1,7 @@
 /** Keys and values as users give and get them. */
 import { escaped, type Key, keyFromBytes, keyToBytes } from "../base/bytes.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../protocol/utf8.ts";
-import { ClientError } from "./errors.ts";
+import { misuse } from "./arguments.ts";
 
 /** Bytes, or text that stands for its UTF-8 bytes. */
 export type BytesLike = Uint8Array | string;
@@ -36,7 +36,7 @@ function given(bytes: Uint8Array): Uint8Array {
     const { buffer, byteOffset, byteLength } = bytes as Uint8Array;
     return new Uint8Array(buffer, byteOffset, byteLength);
   }
-  throw new ClientError("misuse", `neither bytes nor text: ${String(bytes)}`);
+  return misuse("a key or value", "a string or a Uint8Array", bytes);
 }
 
 /** A key and its value, as reads give them. */

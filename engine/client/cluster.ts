@@ -14,11 +14,15 @@ import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import type { Backoff } from "./backoff.ts";
+import { finalFailure, isFinal } from "./call-errors.ts";
 import { ClientError } from "./errors.ts";
+import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "./options.ts";
 import { Placement } from "./placement.ts";
 import type { CallFailure, Ports } from "./ports.ts";
-import { type ReadFrom, readerOf } from "./reading.ts";
+import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { RegionCache, type Route } from "./regions.ts";
+import { MessageTooLarge } from "./reply-size.ts";
+import { StoreCache } from "./stores.ts";
 
 /**
  * How keys stand in the placement driver's ranges: raw ones as they are, transactional ones
@@ -68,22 +72,25 @@ const MOST_ATTEMPTS = 10;
 /** Longest wait for a replica that is asked instead of the leader. */
 const ASIDE_WITHIN_MS = 2000;
 
-/** What no other attempt would change: PERMISSION_DENIED, UNIMPLEMENTED, UNAUTHENTICATED. */
-const FINAL_STATUS: ReadonlySet<number> = new Set([7, 12, 16]);
-
 /** Behind all keys, unless a cluster allows more than the 8 KiB that are usual. */
 export const LAST_KEY: Key = "\u00ff".repeat((8 << 10) + 1) as Key;
 
 export class Cluster {
   readonly ports: Ports;
   readonly placement: Placement;
+  readonly options: OptionChecker;
   readonly #space: KeySpace;
   readonly #regions = new RegionCache();
-  readonly #addresses = new Map<number, string>();
+  readonly #stores: StoreCache;
 
   constructor(ports: Ports, endpoints: readonly string[], space: KeySpace) {
     this.ports = ports;
     this.placement = new Placement(ports, endpoints);
+    this.options = new OptionChecker(
+      space === "raw" ? RAW_CLIENT_RULES : TXN_CLIENT_RULES,
+      ports.warn,
+    );
+    this.#stores = new StoreCache(ports, this.placement);
     this.#space = space;
   }
 
@@ -98,7 +105,8 @@ export class Cluster {
     while (route === undefined) {
       const found = await this.placement.region(backoff, place);
       if (found !== undefined) route = this.#regions.put(found);
-      if (route === undefined) await backoff.wait("region_miss", "no region holds the key yet");
+      if (route === undefined)
+        await backoff.wait("region_miss", "PD has no region for the key: is a store running?");
     }
     return this.#located(route);
   }
@@ -115,7 +123,7 @@ export class Cluster {
       const route = found?.region.endKey === startKey ? this.#regions.put(found) : undefined;
       if (route !== undefined) return this.#located(route);
       this.#regions.forget(located.route);
-      await backoff.wait("region_miss", "no region is known to end before the key");
+      await backoff.wait("region_miss", "PD has no region before the key");
     }
   }
 
@@ -172,10 +180,10 @@ export class Cluster {
         if (sent !== undefined) return sent;
         readFrom = undefined;
       }
-      const address = await this.#addressOf(backoff, route.peer.storeId);
+      const address = await this.#stores.addressOf(backoff, route.peer.storeId);
       if (address === undefined) {
         this.#regions.forget(route);
-        await backoff.wait("region_miss", `store ${route.peer.storeId} is not known`);
+        await backoff.wait("region_miss", `store ${route.peer.storeId} was removed`);
         return { type: "moved" };
       }
       const call = make(await this.#context(backoff, route));
@@ -212,8 +220,18 @@ export class Cluster {
     options: SendOptions,
     make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
   ): Promise<Sent<M> | undefined> {
-    const peer = readerOf(route, readFrom, this.ports.random);
-    const address = await this.#addressOf(backoff, peer.storeId);
+    const { labels } = readFrom;
+    const { random } = this.ports;
+    const near =
+      labels === undefined
+        ? undefined
+        : await this.#stores.matching(backoff, route.region.peers, labels);
+    const peer =
+      near === undefined
+        ? readerOf(route, readFrom, random)
+        : nearestReader(near, route.peer, readFrom, random);
+    if (peer === undefined) return undefined;
+    const address = await this.#stores.addressOf(backoff, peer.storeId);
     if (address === undefined) return undefined;
     const context = await this.#context(backoff, { region: route.region, peer });
     const { stale } = readFrom;
@@ -227,12 +245,19 @@ export class Cluster {
     const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
     if (!answer.ok) {
       if (answer.reason === "cancelled") throw new ClientError("cancelled", "cancelled");
-      this.#addresses.delete(peer.storeId);
+      const final = finalFailure(answer);
+      if (final instanceof MessageTooLarge) throw final;
+      this.#stores.avoid(peer.storeId);
       return undefined;
     }
     assert(answer.reply.method === call.method, "an answer is to the call that was made");
     const response = answer.reply.response as ResponseOf<M>;
     const { regionError } = response as { readonly regionError?: RegionError | undefined };
+    if (regionError?.raftEntryTooLarge !== undefined)
+      throw new MessageTooLarge(regionError.message);
+    // The nearby replica has moved away: without a new route every read would try it first.
+    if (near !== undefined && regionError?.regionNotFound !== undefined)
+      this.#regions.forget(route);
     return regionError === undefined ? { type: "reply", response } : undefined;
   }
 
@@ -258,15 +283,6 @@ export class Cluster {
     return Context.make({ regionId, regionEpoch, peer, clusterId });
   }
 
-  async #addressOf(backoff: Backoff, storeId: number): Promise<string | undefined> {
-    const known = this.#addresses.get(storeId);
-    if (known !== undefined) return known;
-    const address = (await this.placement.store(backoff, storeId))?.address;
-    if (address === undefined || address === "") return undefined;
-    this.#addresses.set(storeId, address);
-    return address;
-  }
-
   /** The store gave no answer, or a status instead of one. */
   async #onFailure(
     backoff: Backoff,
@@ -279,18 +295,19 @@ export class Cluster {
       backoff.uncertain = true;
       throw repeatable
         ? new ClientError("cancelled", "cancelled")
-        : new ClientError("undetermined", "cancelled while a store worked on it");
+        : new ClientError("undetermined", "cancelled after the request was sent");
     }
-    if (FINAL_STATUS.has(code)) throw new ClientError("refused", message);
+    const final = finalFailure({ reason, code, message });
+    if (final !== undefined) throw final;
     if (reason === "lost" && !repeatable) {
       throw new ClientError(
         "undetermined",
-        `no answer from store ${route.peer.storeId}: ${message}`,
+        `no reply from store ${route.peer.storeId}: ${message}`,
       );
     }
     if (reason === "lost") backoff.uncertain = true;
     // It may be gone for good, or have come back elsewhere: another member is asked meanwhile.
-    this.#addresses.delete(route.peer.storeId);
+    this.#stores.forgetAddress(route.peer.storeId);
     this.#regions.turnTo(route, undefined);
     await backoff.wait("store_rpc", `store ${route.peer.storeId}: ${message}`);
   }
@@ -316,6 +333,7 @@ export class Cluster {
       if (!repeatable) throw new ClientError("undetermined", because);
       backoff.uncertain = true;
     }
+    if (error.raftEntryTooLarge !== undefined) throw new MessageTooLarge(because);
     if (isFinal(error)) throw new ClientError("refused", because);
     if (error.serverIsBusy !== undefined) {
       const { backoffMs, reason } = error.serverIsBusy;
@@ -338,7 +356,7 @@ export class Cluster {
       await backoff.wait("stale_command", because);
       return false;
     }
-    if (error.storeNotMatch !== undefined) this.#addresses.delete(route.peer.storeId);
+    if (error.storeNotMatch !== undefined) this.#stores.forgetAddress(route.peer.storeId);
     this.#regions.forget(route);
     await backoff.wait("region_miss", because);
     return true;
@@ -372,11 +390,3 @@ export class Cluster {
     return true;
   }
 }
-
-/** Whether it would be the same again, whenever and whoever is asked. */
-const isFinal = (error: RegionError): boolean =>
-  error.raftEntryTooLarge !== undefined ||
-  error.flashbackInProgress !== undefined ||
-  error.flashbackNotPrepared !== undefined ||
-  // No field says it: a timestamp that the oracle never gave.
-  error.message.includes("invalid max_ts update");

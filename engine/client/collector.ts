@@ -163,7 +163,7 @@ async function clearRegion(
       if (error === undefined) return locks;
       // It is being written, and will be seen.
       if (error.locked === undefined) throw keyFailure(error);
-      await backoff.wait("lock_fast", "a lock is on its way into the log");
+      await backoff.wait("lock_fast", "a lock is still being replicated");
     }
   };
   let oldest: Timestamp | undefined;

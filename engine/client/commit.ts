@@ -28,8 +28,15 @@ import type { Backoff } from "./backoff.ts";
 import type { Write } from "./buffer.ts";
 import { type Cluster, type Located, REPEATABLE } from "./cluster.ts";
 import type { CommitMode } from "./events.ts";
-import { keyFailure } from "./key-errors.ts";
-import { divided, inParts, inTurns, itself, sendAll, sizeOfKey } from "./portions.ts";
+import { describeLock, keyFailure } from "./key-errors.ts";
+import {
+  splitBatches,
+  forEachBatch,
+  mapConcurrently,
+  itself,
+  sendAll,
+  sizeOfKey,
+} from "./batches.ts";
 import type { LockResolver } from "./resolver.ts";
 import { Verdict } from "./verdict.ts";
 
@@ -149,12 +156,12 @@ export class Committer {
           onePhase = false;
         }
         // One phase needs all keys in one request.
-        const parts = onePhase ? groups : divided(groups, sizeOf);
+        const batches = onePhase ? groups : splitBatches(groups, sizeOf);
         const how = { ...kind, onePhase, floor };
-        const done = await inTurns(backoff, parts, (own, { located, items }) =>
-          this.#prewritePart(own, located, items, how, state),
+        const done = await mapConcurrently(backoff, batches, (own, { located, items }) =>
+          this.#prewriteBatch(own, located, items, how, state),
         );
-        rest = parts.flatMap(({ items }, i) => (done[i] === true ? [] : items));
+        rest = batches.flatMap(({ items }, i) => (done[i] === true ? [] : items));
       }
       return state;
     } catch (error) {
@@ -168,8 +175,8 @@ export class Committer {
     }
   }
 
-  /** Whether the part is done; not where its region has changed. */
-  async #prewritePart(
+  /** Whether the batch is done; not where its region has changed. */
+  async #prewriteBatch(
     backoff: Backoff,
     located: Located,
     items: readonly (readonly [Key, Write])[],
@@ -236,7 +243,7 @@ export class Committer {
       locks.push(error.locked);
     }
     const waitMs = await this.#resolver.resolve(backoff, locks, this.#plan.startTs);
-    if (waitMs > 0) await backoff.wait("lock", "a lock is in the way of a write");
+    if (waitMs > 0) await backoff.wait("lock", describeLock(locks[0]));
   }
 
   /**
@@ -272,12 +279,12 @@ export class Committer {
     }
   }
 
-  /** Tries every part: a commit that has been decided is true wherever it gets. */
+  /** Tries every batch: a commit that has been decided is true wherever it gets. */
   async #commitKeys(backoff: Backoff, keys: readonly Key[], commitTs: Timestamp): Promise<void> {
     const failures: Error[] = [];
     const { startTs: startVersion, primary: primaryKey } = this.#plan;
-    await inParts(this.#cluster, backoff, keys, itself, sizeOfKey, async (own, part) => {
-      const { located, items } = part;
+    await forEachBatch(this.#cluster, backoff, keys, itself, sizeOfKey, async (own, batch) => {
+      const { located, items } = batch;
       const fields = { startVersion, commitVersion: commitTs, primaryKey, keys: items };
       try {
         const sent = await this.#cluster.sendTo(own, located, REPEATABLE, (context) => ({

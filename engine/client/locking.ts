@@ -11,8 +11,8 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
-import { keyFailure } from "./key-errors.ts";
-import { sendAll } from "./portions.ts";
+import { describeLock, keyFailure } from "./key-errors.ts";
+import { sendAll } from "./batches.ts";
 import type { Signal } from "./ports.ts";
 import type { LockResolver } from "./resolver.ts";
 import { eitherOf, Ending } from "./signals.ts";
@@ -130,7 +130,7 @@ export class PessimisticLocks {
       if (error.conflict !== undefined) continue;
       if (error.locked === undefined) throw keyFailure(error);
       const waitMs = await this.#resolver.resolve(backoff, [error.locked], startTs);
-      if (waitMs > 0) await backoff.wait("lock", "a lock is in the way of another");
+      if (waitMs > 0) await backoff.wait("lock", describeLock(error.locked));
     }
   }
 

@@ -1,13 +1,165 @@
-/** Numbers that callers give as options. What none can mean is refused before anything is sent. */
+/**
+ * Checks of option objects. A wrong value is `misuse`, and so is an unknown name that stands for an
+ * option of the call, because the call would not do what it says. Other names get one warning.
+ */
+import { nearestName } from "../base/spelling.ts";
+import { isAbsent, isObject, misuse } from "./arguments.ts";
 import { ClientError } from "./errors.ts";
 
-/** `value` of the option `name`, if it is a whole number from `least` to `most`. */
-export function whole(
-  name: string,
-  value: number,
-  least: number,
-  most: number = Number.MAX_SAFE_INTEGER,
-): number {
-  if (Number.isSafeInteger(value) && value >= least && value <= most) return value;
-  throw new ClientError("misuse", `${name}: ${value} is no whole number from ${least} to ${most}`);
+export interface OptionRule {
+  /** Completes "NAME must be ...". */
+  readonly expected: string;
+  readonly accepts: (value: unknown) => boolean;
+  /** What other libraries call it, separated by spaces. */
+  readonly aliases: string;
+}
+
+export type OptionRules = Readonly<Record<string, OptionRule>>;
+
+export const rule = (
+  expected: string,
+  accepts: OptionRule["accepts"],
+  aliases = "",
+): OptionRule => ({ expected, accepts, aliases });
+
+const number = (aliases: string): OptionRule =>
+  rule("a number", (value) => typeof value === "number", aliases);
+/** Only `true` turns a flag on, so 0 and "" do what they say. */
+const flag = (aliases: string): OptionRule =>
+  rule(
+    "true or false",
+    (value) => typeof value === "boolean" || value === 0 || value === "",
+    aliases,
+  );
+const key = (aliases: string): OptionRule =>
+  rule(
+    "a string or a Uint8Array",
+    (value) => typeof value === "string" || ArrayBuffer.isView(value),
+    aliases,
+  );
+
+/** An object with named fields: no array, map, bytes or promise. */
+export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  isObject(value) && !(Symbol.iterator in value) && typeof value["then"] !== "function";
+
+export const isSignal = (value: unknown): boolean =>
+  isObject(value) &&
+  typeof value["addEventListener"] === "function" &&
+  typeof value["removeEventListener"] === "function";
+
+export const CALL_RULES: OptionRules = {
+  timeoutMs: number("timeout timeoutMillis timeoutSeconds deadline deadlineMs"),
+  signal: rule("an AbortSignal", isSignal, "abortSignal"),
+};
+
+export const SCAN_RULES: OptionRules = {
+  ...CALL_RULES,
+  prefix: key("keyPrefix startsWith match pattern"),
+  start: key(
+    "startKey startAt startAfter from begin after cursor gt gte min lower lowerBound range key offset skip includeStart",
+  ),
+  end: key("endKey endAt to stop until before lt lte max upper upperBound includeEnd inclusive"),
+  limit: number("count take maxResults"),
+  reverse: flag("desc descending backward backwards order direction"),
+  keysOnly: flag("onlyKeys"),
+  pageSize: number(""),
+};
+
+export const RAW_RULES: OptionRules = {
+  ...CALL_RULES,
+  columnFamily: rule('"default", "lock" or "write"', (value) => typeof value === "string", "cf"),
+};
+
+export const RAW_PUT_RULES: OptionRules = {
+  ...RAW_RULES,
+  ttlSeconds: number(
+    "ttl ttlMs ttlSec ttlSecs ex px expire expires expiresIn expireIn expiry expirationTtl",
+  ),
+};
+
+export const RAW_SCAN_RULES: OptionRules = { ...RAW_RULES, ...SCAN_RULES };
+
+export const SNAPSHOT_RULES: OptionRules = {
+  ...CALL_RULES,
+  isolation: rule(
+    '"snapshot" or "read_committed"',
+    (value) => value === "snapshot" || value === "read_committed",
+    "isolationLevel serializable",
+  ),
+  replicaRead: rule(
+    '"leader", "follower" or "any" (matchLabels selects the nearest replica)',
+    (value) => value === "leader" || value === "follower" || value === "any",
+    "followerRead",
+  ),
+  staleRead: flag("stale"),
+  matchLabels: rule(
+    'store labels such as { zone: "a" }',
+    (value) => isRecord(value) && Object.values(value).every((text) => typeof text === "string"),
+    "matchStoreLabels",
+  ),
+};
+
+export const BEGIN_RULES: OptionRules = {
+  ...SNAPSHOT_RULES,
+  pessimistic: flag("isPessimistic optimistic mode"),
+  asyncCommit: flag("useAsyncCommit"),
+  onePC: flag("onePhase tryOnePc"),
+  lockTtlMs: number("lockTtl"),
+};
+
+export const RETRY_RULES: OptionRules = {
+  ...BEGIN_RULES,
+  attempts: number("retry retries maxRetries maxAttempts"),
+};
+
+/** All options of a client. Programs share one object among its calls, which needs no warning. */
+export const RAW_CLIENT_RULES: OptionRules = { ...RAW_PUT_RULES, ...SCAN_RULES };
+export const TXN_CLIENT_RULES: OptionRules = { ...RETRY_RULES, ...SCAN_RULES };
+
+const MAX_WARNINGS = 100;
+
+export class OptionChecker {
+  readonly #known: OptionRules;
+  readonly #warn: ((message: string) => void) | undefined;
+  readonly #warned = new Set<string>();
+
+  constructor(known: OptionRules, warn: ((message: string) => void) | undefined) {
+    this.#known = known;
+    this.#warn = warn;
+  }
+
+  check(options: unknown, rules: OptionRules): void {
+    if (!isRecord(options)) misuse("options", "an object", options);
+    if (isSignal(options) && "aborted" in options) misuse("options", "{ signal }", options);
+    for (const name of Object.keys(options)) {
+      const value = options[name];
+      if (isAbsent(value)) continue;
+      const found = Object.hasOwn(rules, name) ? rules[name] : undefined;
+      if (found !== undefined) {
+        if (!found.accepts(value)) misuse(name, found.expected, value);
+      } else if (!Object.hasOwn(this.#known, name)) {
+        const meant = intendedOption(name, rules);
+        // Beside the real option it is the caller's own field.
+        if (meant === undefined || meant in options) this.#warnOnce(name);
+        else
+          throw new ClientError("misuse", `unknown option ${JSON.stringify(name)}: use ${meant}`);
+      }
+    }
+  }
+
+  #warnOnce(name: string): void {
+    if (this.#warned.has(name) || this.#warned.size === MAX_WARNINGS) return;
+    this.#warned.add(name);
+    this.#warn?.(`rutile/client ignores the unknown option ${JSON.stringify(name)}`);
+  }
+}
+
+function intendedOption(name: string, rules: OptionRules): string | undefined {
+  const word = name.toLowerCase().replaceAll(/[-_]/g, "");
+  const aliased = Object.entries(rules).find(
+    ([, { aliases }]) => aliases !== "" && aliases.toLowerCase().split(" ").includes(word),
+  );
+  // Short words are one edit apart by chance: `env` is no misspelt `end`.
+  const candidates = Object.keys(rules).filter((option) => option.length > 3 || option === word);
+  return aliased?.[0] ?? nearestName(name, candidates);
 }

@@ -1,14 +1,18 @@
 /** Scans of a range in pages, region after region, both ways. */
-import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
+import { EMPTY_KEY, type Key, keyAfter, prefixEnd } from "../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
 import type { KvPair } from "../protocol/gen/kvrpcpb.ts";
+import { whole } from "./arguments.ts";
 import type { Backoff } from "./backoff.ts";
 import { type BytesLike, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import { type Cluster, LAST_KEY, type Located } from "./cluster.ts";
-import { whole } from "./options.ts";
+import type { OptionRules } from "./options.ts";
+import { ReplySizer } from "./reply-size.ts";
 
 /** What a scan goes through, and how. */
 export interface RangeOptions {
+  /** Only keys that begin with it; `start` and `end` narrow the range further. */
+  readonly prefix?: BytesLike;
   /** Inclusive; without it from the first key. */
   readonly start?: BytesLike;
   /** Exclusive; without it to the last key. */
@@ -19,7 +23,7 @@ export interface RangeOptions {
   readonly reverse?: boolean;
   /** Values are empty then. */
   readonly keysOnly?: boolean;
-  /** Pairs asked of a store at a time; 256 where it is not given. */
+  /** Most pairs of one request, 256 by default; pages of large values have fewer. */
   readonly pageSize?: number;
 }
 
@@ -29,6 +33,8 @@ export interface PageRequest extends KeyRange {
   /** Most pairs of the next page. */
   readonly limit: number;
   readonly keysOnly: boolean;
+  /** Shared by the pages of one scan. */
+  readonly sizer?: ReplySizer;
 }
 
 export interface Page {
@@ -43,15 +49,20 @@ const MAX_PAGE = 2 ** 32 - 1;
 
 /** The pairs of a range, of which `ask` gives a page at a time. */
 export async function* scan(
+  cluster: Cluster,
+  rules: OptionRules,
   options: RangeOptions,
   ask: (request: PageRequest) => Promise<Page>,
 ): AsyncGenerator<KeyValue, void, undefined> {
+  cluster.options.check(options, rules);
   const { limit = Number.POSITIVE_INFINITY, pageSize = PAGE } = options;
   let left = limit === Number.POSITIVE_INFINITY ? limit : whole("limit", limit, 0);
   const page = whole("pageSize", pageSize, 1, MAX_PAGE);
+  const { start = "", end = "", prefix = "" } = options;
+  const first = keyOf(prefix);
   let rest: Omit<PageRequest, "limit"> = {
-    start: options.start === undefined ? EMPTY_KEY : keyOf(options.start),
-    end: options.end === undefined ? EMPTY_KEY : keyOf(options.end),
+    ...within({ start: keyOf(start), end: keyOf(end) }, { start: first, end: prefixEnd(first) }),
+    sizer: new ReplySizer(),
     reverse: options.reverse === true,
     keysOnly: options.keysOnly === true,
   };
@@ -73,19 +84,31 @@ export async function pageOf(
   cluster: Cluster,
   backoff: Backoff,
   request: PageRequest,
-  ask: (located: Located, startKey: Key, endKey: Key) => Promise<readonly KvPair[] | undefined>,
+  ask: (
+    located: Located,
+    startKey: Key,
+    endKey: Key,
+    limit: number,
+  ) => Promise<readonly KvPair[] | undefined>,
 ): Promise<Page> {
-  const { reverse, limit } = request;
+  const { reverse, sizer = new ReplySizer() } = request;
   for (;;) {
     const located = reverse
       ? await cluster.locateBefore(backoff, request.end)
       : await cluster.locate(backoff, request.start);
     const { start, end } = within(request, located);
-    // TiKV takes an empty start for the smallest key in reverse, too.
-    const found = reverse
-      ? await ask(located, end === EMPTY_KEY ? LAST_KEY : end, start)
-      : await ask(located, start, end);
+    const limit = Math.min(request.limit, sizer.maxPairs);
+    let found: readonly KvPair[] | undefined;
+    try {
+      // TiKV takes an empty start for the smallest key in reverse, too.
+      found = reverse
+        ? await ask(located, end === EMPTY_KEY ? LAST_KEY : end, start, limit)
+        : await ask(located, start, end, limit);
+    } catch (error) {
+      sizer.shrinkOrThrow(error, limit);
+    }
     if (found === undefined) continue;
+    sizer.observe(found);
     const pairs = found.map(({ key, value }) => [key, value] as const);
     const last = found.at(-1);
     if (last !== undefined && found.length >= limit) {

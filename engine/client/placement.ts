@@ -3,7 +3,7 @@
  * for regions, stores and timestamps.
  */
 import type { Key } from "../base/bytes.ts";
-import type { Peer, Region, Store } from "../protocol/gen/metapb.ts";
+import { type Peer, type Region, type Store, StoreState } from "../protocol/gen/metapb.ts";
 import {
   AdvanceGCSafePointRequest,
   AdvanceTxnSafePointRequest,
@@ -23,6 +23,7 @@ import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import type { Ports } from "./ports.ts";
 
+const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
 const CALL_WITHIN_MS = 3000;
 /** TiDB keeps versions for ten minutes at least; stores that keep them for less say so. */
 const YOUNG_MS = 300_000;
@@ -62,6 +63,8 @@ export class Placement {
   /** Where members may be found; those that are learned of are added. */
   readonly #endpoints: Set<string>;
   #leader: string | undefined;
+  /** Why each endpoint last failed to name a leader. */
+  readonly #failures = new Map<string, string>();
   #cluster = 0n;
   /** The oracle's time as last heard, and when that was here. */
   #oracle: { readonly ms: number; readonly heardMs: number } | undefined;
@@ -74,7 +77,8 @@ export class Placement {
   /** The id that all requests carry. */
   async clusterId(backoff: Backoff): Promise<bigint> {
     while (this.#cluster === 0n) {
-      if ((await this.#findLeader(backoff)) === undefined) await waitForLeader(backoff);
+      if ((await this.#findLeader(backoff)) === undefined)
+        await backoff.wait("placement_rpc", this.#noLeader());
     }
     return this.#cluster;
   }
@@ -97,12 +101,21 @@ export class Placement {
     return region === undefined || region.peers.length === 0 ? undefined : { region, leader };
   }
 
+  /** Undefined if the store is unknown or a tombstone. */
   async store(backoff: Backoff, storeId: number): Promise<Store | undefined> {
-    const { store } = await this.#call(backoff, "GetStore", (header) => ({
-      method: "GetStore",
-      request: GetStoreRequest.make({ header, storeId }),
-    }));
-    return store;
+    for (;;) {
+      const attempt = await this.#attempt(backoff, "GetStore", (header) => ({
+        method: "GetStore",
+        request: GetStoreRequest.make({ header, storeId }),
+      }));
+      if (attempt.ok) {
+        const { store } = attempt.response;
+        return store?.state === StoreState.Tombstone ? undefined : store;
+      }
+      // PD has no error type for this.
+      if (/invalid store ID \d+, not found/.test(attempt.problem)) return undefined;
+      await backoff.wait("placement_rpc", attempt.problem);
+    }
   }
 
   /** A timestamp greater than every one that was given before it was asked for. */
@@ -111,7 +124,7 @@ export class Placement {
       method: "Tso",
       request: TsoRequest.make({ header, count: 1 }),
     }));
-    if (timestamp === undefined) throw new ClientError("refused", "the answer has no timestamp");
+    if (timestamp === undefined) throw new ClientError("refused", "PD's reply has no timestamp");
     this.#oracle = { ms: timestamp.physical, heardMs: this.#ports.clock.nowMs() };
     return composeTimestamp(timestamp.physical, timestamp.logical);
   }
@@ -132,7 +145,7 @@ export class Placement {
       }));
       if (attempt.ok) {
         const { gcState } = attempt.response;
-        if (gcState === undefined) throw new ClientError("refused", "no safe points are told");
+        if (gcState === undefined) throw new ClientError("refused", "PD's reply has no GC state");
         const { txnSafePoint, gcSafePoint } = gcState;
         return { transaction: Timestamp(txnSafePoint), garbage: Timestamp(gcSafePoint) };
       }
@@ -202,7 +215,7 @@ export class Placement {
     const clusterId = await this.clusterId(backoff);
     let leader = this.#leader ?? (await this.#findLeader(backoff));
     for (; leader === undefined; leader = await this.#findLeader(backoff)) {
-      await waitForLeader(backoff);
+      await backoff.wait("placement_rpc", this.#noLeader());
     }
     const options = { timeoutMs: backoff.timeoutMs(CALL_WITHIN_MS), signal: backoff.signal };
     const call = make(RequestHeader.make({ clusterId }));
@@ -221,32 +234,45 @@ export class Placement {
     // same.
     const isTold = code === UNIMPLEMENTED || (!answer.ok && answer.reason === "cancelled");
     if (!isTold) this.#leader = undefined;
-    return { ok: false, problem: `${method}: ${problem}`, code };
+    return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code };
   }
 
   /** Asks every member it knows, one after another, until one names the leader. */
   async #findLeader(backoff: Backoff): Promise<string | undefined> {
+    if (this.#endpoints.size === 0)
+      throw new ClientError("misuse", "the list of PD endpoints is empty");
     for (const endpoint of this.#endpoints) {
+      const failed = (cause: string): void => {
+        this.#failures.set(endpoint, cause);
+        backoff.noteFailure(this.#noLeader());
+      };
       const options = { timeoutMs: backoff.timeoutMs(1000), signal: backoff.signal };
       const call: PdCall = { method: "GetMembers", request: GetMembersRequest.make() };
       const answer = await this.#ports.transport.pd(endpoint, call, options);
+      if (!answer.ok) failed(answer.code === UNIMPLEMENTED ? NOT_PD : answer.message);
       if (!answer.ok || answer.reply.method !== "GetMembers") continue;
       const { header, leader, members } = answer.reply.response;
       for (const { clientUrls } of members) {
         for (const url of clientUrls) this.#endpoints.add(endpointOf(url));
       }
       const [url] = leader?.clientUrls ?? [];
-      if (url === undefined || (header?.clusterId ?? 0n) === 0n) continue;
+      if (url === undefined || (header?.clusterId ?? 0n) === 0n) {
+        failed(header?.error?.message ?? "no leader is elected");
+        continue;
+      }
+      this.#failures.clear();
       this.#cluster = header?.clusterId ?? 0n;
       this.#leader = endpointOf(url);
       return this.#leader;
     }
     return undefined;
   }
-}
 
-const waitForLeader = (backoff: Backoff): Promise<void> =>
-  backoff.wait("placement_rpc", "no member of the placement driver names a leader");
+  #noLeader(): string {
+    const causes = [...this.#failures].map(([endpoint, cause]) => `${endpoint}: ${cause}`);
+    return `cannot find the PD leader (${causes.join("; ")})`;
+  }
+}
 
 /** `host:port` of a URL or of an address. */
 const endpointOf = (url: string): string => url.replace(/^https?:\/\//, "").replace(/\/$/, "");

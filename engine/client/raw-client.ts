@@ -19,14 +19,17 @@ import {
   RawScanRequest,
 } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../protocol/services.ts";
+import { listOf, pairsOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import { type Cluster, type ResponseOf, ONCE, REPEATABLE } from "./cluster.ts";
 import { ClientError } from "./errors.ts";
-import { whole } from "./options.ts";
+import { keyFailure } from "./key-errors.ts";
+import { RAW_PUT_RULES, RAW_RULES, RAW_SCAN_RULES } from "./options.ts";
 import { pageOf, type RangeOptions, scan } from "./paging.ts";
-import { inParts, itself, type Part, sizeOfKey } from "./portions.ts";
+import { forEachBatch, itself, type Batch, sizeOfKey } from "./batches.ts";
 import type { Signal } from "./ports.ts";
+import { readInPages } from "./reply-size.ts";
 
 /** For one operation. */
 export interface RawOptions {
@@ -81,15 +84,18 @@ export class RawClient {
     options: RawOptions = {},
   ): Promise<readonly KeyValue[]> {
     const found: KeyValue[] = [];
-    await this.#each(keys, options, async (backoff, { located, items }) => {
-      const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-        method: "RawBatchGet",
-        request: RawBatchGetRequest.make({ context, keys: items, cf: cfOf(options) }),
-      }));
-      if (sent.type === "moved") return items;
-      for (const { key, value } of readable(sent.response.pairs)) found.push(keyValue(key, value));
-      return [];
-    });
+    await this.#each(keys, options, (backoff, { located, items }) =>
+      readInPages(items, async (page) => {
+        const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+          method: "RawBatchGet",
+          request: RawBatchGetRequest.make({ context, keys: page, cf: cfOf(options) }),
+        }));
+        if (sent.type === "moved") return undefined;
+        for (const { key, value } of readable(sent.response.pairs))
+          found.push(keyValue(key, value));
+        return sent.response.pairs;
+      }),
+    );
     return found;
   }
 
@@ -100,13 +106,14 @@ export class RawClient {
   async put(key: BytesLike, value: BytesLike, options: RawPutOptions = {}): Promise<void> {
     const at = keyOf(key);
     const bytes = bytesOf(value);
-    const ttl = ttlOf(options);
+    const ttl = this.#ttlOf(options);
     const response = await this.#one(at, options, (context) => ({
       method: "RawPut",
       request: RawPutRequest.make({
         context,
         key: at,
         value: bytes,
+        ...ATOMIC,
         cf: cfOf(options),
         ttl,
       }),
@@ -116,20 +123,26 @@ export class RawClient {
 
   /** Of a key that occurs twice the last value stays. */
   async batchPut(
-    pairs: readonly (readonly [BytesLike, BytesLike])[],
+    pairs: readonly (readonly [BytesLike, BytesLike])[] | ReadonlyMap<BytesLike, BytesLike>,
     options: RawPutOptions = {},
   ): Promise<void> {
-    const unique = new Map(pairs.map(([key, value]) => [keyOf(key), bytesOf(value)]));
-    const ttls = [ttlOf(options)];
+    const unique = new Map(pairsOf(pairs).map(([key, value]) => [keyOf(key), bytesOf(value)]));
+    const ttls = [this.#ttlOf(options)];
     const all = [...unique].map(([key, value]) => KvPair.make({ key, value }));
     const sizeOf = ({ key, value }: KvPair): number => key.length + value.length;
     const keyOfPair = ({ key }: KvPair): Key => key;
     const backoff = this.#backoff(options);
-    await inParts(this.#cluster, backoff, all, keyOfPair, sizeOf, async (own, part) => {
-      const { located, items } = part;
+    await forEachBatch(this.#cluster, backoff, all, keyOfPair, sizeOf, async (own, batch) => {
+      const { located, items } = batch;
       const sent = await this.#cluster.sendTo(own, located, REPEATABLE, (context) => ({
         method: "RawBatchPut",
-        request: RawBatchPutRequest.make({ context, pairs: items, cf: cfOf(options), ttls }),
+        request: RawBatchPutRequest.make({
+          context,
+          pairs: items,
+          cf: cfOf(options),
+          ttls,
+          ...ATOMIC,
+        }),
       }));
       if (sent.type === "moved") return items;
       succeed(sent.response.error);
@@ -142,7 +155,7 @@ export class RawClient {
     const at = keyOf(key);
     const response = await this.#one(at, options, (context) => ({
       method: "RawDelete",
-      request: RawDeleteRequest.make({ context, key: at, cf: cfOf(options) }),
+      request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
     }));
     succeed(response.error);
   }
@@ -152,7 +165,7 @@ export class RawClient {
     await this.#each(keys, options, async (backoff, { located, items }) => {
       const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
         method: "RawBatchDelete",
-        request: RawBatchDeleteRequest.make({ context, keys: items, cf: cfOf(options) }),
+        request: RawBatchDeleteRequest.make({ context, ...ATOMIC, keys: items, cf: cfOf(options) }),
       }));
       if (sent.type === "moved") return items;
       succeed(sent.response.error);
@@ -160,13 +173,19 @@ export class RawClient {
     });
   }
 
-  /** Removes [start, end); without an end everything from `start` on. */
+  /** Removes [start, end); with `undefined` as the end, everything from `start` on. */
   async deleteRange(
     start: BytesLike,
     end: BytesLike | undefined,
     options: RawOptions = {},
   ): Promise<void> {
     const backoff = this.#backoff(options);
+    if (arguments.length < 2) {
+      throw new ClientError(
+        "misuse",
+        "deleteRange needs an end; pass undefined to delete all keys from the start on",
+      );
+    }
     let rest: KeyRange = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
     while (!isEmptyRange(rest)) {
       const located = await this.#cluster.locate(backoff, rest.start);
@@ -195,7 +214,7 @@ export class RawClient {
     const at = keyOf(key);
     const bytes = bytesOf(value);
     const previousValue = expected === undefined ? EMPTY_BYTES : bytesOf(expected);
-    const ttl = ttlOf(options);
+    const ttl = this.#ttlOf(options);
     const backoff = this.#backoff(options);
     const response = await this.#cluster.send(backoff, at, ONCE, (context) => ({
       method: "RawCompareAndSwap",
@@ -230,10 +249,10 @@ export class RawClient {
    * Each page is linearizable, the whole is not one instant.
    */
   scan(options: RawScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
-    return scan(options, (request) => {
+    return scan(this.#cluster, RAW_SCAN_RULES, options, (request) => {
       const backoff = this.#backoff(options);
-      const { reverse, limit, keysOnly: keyOnly } = request;
-      return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey) => {
+      const { reverse, keysOnly: keyOnly } = request;
+      return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey, limit) => {
         const fields = { startKey, endKey, limit, reverse, keyOnly, cf: cfOf(options) };
         const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
           method: "RawScan",
@@ -244,7 +263,14 @@ export class RawClient {
     });
   }
 
+  #ttlOf(options: RawPutOptions): bigint {
+    this.#cluster.options.check(options, RAW_PUT_RULES);
+    const { ttlSeconds = 0 } = options;
+    return BigInt(whole("ttlSeconds", ttlSeconds, 0));
+  }
+
   #backoff(options: RawOptions): Backoff {
+    this.#cluster.options.check(options, RAW_RULES);
     return new Backoff(this.#cluster.ports, options.timeoutMs ?? TIMEOUT_MS, options.signal);
   }
 
@@ -256,26 +282,27 @@ export class RawClient {
     return this.#cluster.send(this.#backoff(options), key, REPEATABLE, make);
   }
 
-  /** Does `act` for each part of `keys`, once a key; see `inParts`. */
+  /** Does `act` for each batch of `keys`, once a key; see `forEachBatch`. */
   #each(
     keys: readonly BytesLike[],
     options: RawOptions,
-    act: (backoff: Backoff, part: Part<Key>) => Promise<readonly Key[]>,
+    act: (backoff: Backoff, batch: Batch<Key>) => Promise<readonly Key[]>,
   ): Promise<void> {
-    const unique = [...new Set(keys.map(keyOf))];
-    return inParts(this.#cluster, this.#backoff(options), unique, itself, sizeOfKey, act);
+    const unique = [...new Set(listOf("keys", keys).map(keyOf))];
+    return forEachBatch(this.#cluster, this.#backoff(options), unique, itself, sizeOfKey, act);
   }
 }
 
-const ttlOf = ({ ttlSeconds = 0 }: RawPutOptions): bigint =>
-  BigInt(whole("ttlSeconds", ttlSeconds, 0));
+/** TiKV serializes a write with `compareAndSwap` only if it has this flag. */
+const ATOMIC = { forCas: true } as const;
 
 const cfOf = ({ columnFamily }: RawOptions): string => columnFamily ?? "";
 
 /** A store names what it could not read among the pairs. */
 function readable(pairs: readonly KvPair[]): readonly KvPair[] {
-  if (pairs.every(({ error }) => error === undefined)) return pairs;
-  throw new ClientError("refused", "a pair could not be read");
+  const error = pairs.find((pair) => pair.error !== undefined)?.error;
+  if (error === undefined) return pairs;
+  throw new ClientError("refused", `cannot read a key: ${keyFailure(error).message}`);
 }
 
 function succeed(error: string): void {

@@ -19,19 +19,31 @@ export interface ReplicaOptions {
    * below the snapshot's timestamp can change any more. Of use for timestamps some time past.
    */
   readonly staleRead?: boolean;
+  /**
+   * Reads from the nearest replica: one whose store has all these labels, such as `{ zone: "a" }`.
+   * The leader answers if none matches. Changes the default of `replicaRead` to `any`.
+   */
+  readonly matchLabels?: Readonly<Record<string, string>>;
 }
 
 /** The same, decided. */
 export interface ReadFrom {
   readonly replica: "leader" | "follower" | "any";
   readonly stale: boolean;
+  readonly labels: ReplicaOptions["matchLabels"];
 }
 
 /** Undefined where the leader reads as it always does. */
-export function readFromOf({ replicaRead, staleRead }: ReplicaOptions): ReadFrom | undefined {
+export function readFromOf({
+  replicaRead,
+  staleRead,
+  matchLabels,
+}: ReplicaOptions): ReadFrom | undefined {
   const stale = staleRead === true;
-  const replica = replicaRead ?? (stale ? "any" : "leader");
-  return replica === "leader" && !stale ? undefined : { replica, stale };
+  const hasLabels = replicaRead !== "leader" && Object.keys(matchLabels ?? {}).length > 0;
+  const labels = hasLabels ? { ...matchLabels } : undefined;
+  const replica = replicaRead ?? (stale || hasLabels ? "any" : "leader");
+  return replica === "leader" && !stale ? undefined : { replica, stale, labels };
 }
 
 /** The member of the region that is asked. */
@@ -39,6 +51,21 @@ export function readerOf({ region, peer }: Route, { replica }: ReadFrom, random:
   if (replica === "leader") return peer;
   const readers = membersOf(region).filter(({ id }) => replica === "any" || id !== peer.id);
   return readers[Math.floor(random.next() * readers.length)] ?? peer;
+}
+
+/**
+ * Chooses among the peers whose labels match, learners included; undefined for an ordinary leader
+ * read. A matching leader is preferred, as it needs no ReadIndex round trip.
+ */
+export function nearestReader(
+  matching: readonly Peer[],
+  leader: Peer,
+  { replica }: ReadFrom,
+  random: Random,
+): Peer | undefined {
+  const followers = matching.filter(({ id }) => id !== leader.id);
+  if (replica === "any" && followers.length < matching.length) return undefined;
+  return followers[Math.floor(random.next() * followers.length)];
 }
 
 /** A learner may have next to nothing yet; a witness never has anything. */

@@ -1,6 +1,6 @@
 /**
  * Locks of others that are in the way: what has become of their transactions, and clearing away
- * those that are over. A transaction's fate is that of its primary key; one that commits
+ * those that are over. A transaction's status is that of its primary key; one that commits
  * asynchronously is committed as soon as all its keys are locked, so those are asked too.
  */
 import { assert } from "../base/assert.ts";
@@ -18,15 +18,15 @@ import {
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { keyFailure } from "./key-errors.ts";
-import { sendAll } from "./portions.ts";
+import { sendAll } from "./batches.ts";
 
-/** Fates that are remembered: a transaction with many locks is asked about once. */
+/** Size of the status cache: a transaction with many locks is asked about once. */
 const REMEMBERED = 2048;
 /** A transaction of at least so many keys has its whole region cleared at once. */
 const LARGE = 16n;
 
 /** What has become of a transaction. */
-type Fate =
+type TxnStatus =
   | { readonly type: "committed"; readonly commitTs: Timestamp }
   | { readonly type: "rolled_back" }
   /** A pessimistic lock may go. Its transaction may still commit: it wrote nothing there yet. */
@@ -34,7 +34,7 @@ type Fate =
   /** It may still commit; `pushed`: not at or below the timestamp of whoever asked. */
   | { readonly type: "alive"; readonly ttlMs: number; readonly pushed: boolean };
 
-type Over = Exclude<Fate, { readonly type: "alive" }>;
+type Over = Exclude<TxnStatus, { readonly type: "alive" }>;
 /** What no later answer contradicts. */
 type Ended = Exclude<Over, { readonly type: "unwritten" }>;
 
@@ -43,7 +43,7 @@ interface Met {
   /** The first of them, which speaks for all. */
   readonly lock: LockInfo;
   readonly keys: Key[];
-  readonly fate: Fate;
+  readonly status: TxnStatus;
 }
 
 /** What a read may make of the locks in its way. */
@@ -61,7 +61,7 @@ const BEHIND_MS = 20_000;
 
 export class LockResolver {
   readonly #cluster: Cluster;
-  readonly #fates = new Map<bigint, Ended>();
+  readonly #statuses = new Map<bigint, Ended>();
   /** Transactions whose locks are being cleared away behind a reader. */
   readonly #behind = new Set<bigint>();
 
@@ -80,9 +80,9 @@ export class LockResolver {
   ): Promise<number> {
     let waitMs = 0;
     for (const met of await this.#judge(backoff, locks, callerTs)) {
-      const { fate } = met;
-      if (fate.type === "alive") waitMs = Math.max(waitMs, fate.ttlMs, 1);
-      else await this.#clear(backoff, met, fate);
+      const { status } = met;
+      if (status.type === "alive") waitMs = Math.max(waitMs, status.ttlMs, 1);
+      else await this.#clear(backoff, met, status);
     }
     return waitMs;
   }
@@ -96,14 +96,14 @@ export class LockResolver {
     const resolved: bigint[] = [];
     const committed: bigint[] = [];
     for (const met of await this.#judge(backoff, locks, readTs)) {
-      const { fate, lock } = met;
-      if (fate.type === "alive" && !fate.pushed) {
-        waitMs = Math.max(waitMs, fate.ttlMs, 1);
+      const { status, lock } = met;
+      if (status.type === "alive" && !status.pushed) {
+        waitMs = Math.max(waitMs, status.ttlMs, 1);
         continue;
       }
-      const isSeen = fate.type === "committed" && fate.commitTs <= readTs;
+      const isSeen = status.type === "committed" && status.commitTs <= readTs;
       (isSeen ? committed : resolved).push(lock.lockVersion);
-      if (fate.type !== "alive") void this.#clearBehind(met, fate);
+      if (status.type !== "alive") void this.#clearBehind(met, status);
     }
     return { waitMs, resolved, committed };
   }
@@ -123,24 +123,24 @@ export class LockResolver {
       const known = found.get(name);
       if (known !== undefined) known.keys.push(lock.key);
       else {
-        const fate = await this.#fateOf(backoff, lock, callerTs);
-        found.set(name, { lock, keys: [lock.key], fate });
+        const status = await this.#statusOf(backoff, lock, callerTs);
+        found.set(name, { lock, keys: [lock.key], status });
       }
     }
     return found.values();
   }
 
-  async #fateOf(backoff: Backoff, lock: LockInfo, callerTs: Timestamp): Promise<Fate> {
-    const known = this.#fates.get(lock.lockVersion);
+  async #statusOf(backoff: Backoff, lock: LockInfo, callerTs: Timestamp): Promise<TxnStatus> {
+    const known = this.#statuses.get(lock.lockVersion);
     if (known !== undefined) return known;
-    const fate = await this.#askPrimary(backoff, lock, callerTs);
-    if (fate.type === "committed" || fate.type === "rolled_back") {
-      this.#remember(lock.lockVersion, fate);
+    const status = await this.#askPrimary(backoff, lock, callerTs);
+    if (status.type === "committed" || status.type === "rolled_back") {
+      this.#remember(lock.lockVersion, status);
     }
-    return fate;
+    return status;
   }
 
-  async #askPrimary(backoff: Backoff, lock: LockInfo, callerTs: Timestamp): Promise<Fate> {
+  async #askPrimary(backoff: Backoff, lock: LockInfo, callerTs: Timestamp): Promise<TxnStatus> {
     const isPessimistic = lock.lockType === Op.PessimisticLock;
     let rollbackIfNotExist = false;
     let forceSyncCommit = false;
@@ -169,7 +169,10 @@ export class LockResolver {
         // Its first lock may still be on its way, as long as this one may live.
         rollbackIfNotExist = isExpired(lock, currentTs);
         if (!rollbackIfNotExist) {
-          await backoff.wait("transaction_not_found", "a transaction's first lock is not there");
+          await backoff.wait(
+            "transaction_not_found",
+            "the primary lock of a transaction was not found",
+          );
         }
         continue;
       }
@@ -182,8 +185,8 @@ export class LockResolver {
       if (commitVersion > 0n) return { type: "committed", commitTs: commitVersion as Timestamp };
       if (lockTtl === 0) return { type: isFinal(action) ? "rolled_back" : "unwritten" };
       if (lockInfo?.useAsyncCommit === true && isExpired(lockInfo, currentTs)) {
-        const fate = await this.#askSecondaries(backoff, lockInfo);
-        if (fate !== undefined) return fate;
+        const status = await this.#askSecondaries(backoff, lockInfo);
+        if (status !== undefined) return status;
         forceSyncCommit = true;
         continue;
       }
@@ -192,7 +195,7 @@ export class LockResolver {
   }
 
   /**
-   * The fate of a transaction that commits asynchronously, by its other keys; undefined where it
+   * The status of a transaction that commits asynchronously, by its other keys; undefined where it
    * has fallen back to two phases.
    */
   async #askSecondaries(backoff: Backoff, primary: LockInfo): Promise<Ended | undefined> {
@@ -213,20 +216,20 @@ export class LockResolver {
       found += locks.length;
     }
     const missing = found < secondaries.length;
-    const fate: Ended = missing ? { type: "rolled_back" } : { type: "committed", commitTs };
+    const status: Ended = missing ? { type: "rolled_back" } : { type: "committed", commitTs };
     // The primary last would leave others to ask again; first, it settles the matter for them.
-    await this.#settle(backoff, primary, [primary.primaryLock], fate);
-    return fate;
+    await this.#settle(backoff, primary, [primary.primaryLock], status);
+    return status;
   }
 
-  async #clearBehind(met: Met, fate: Over): Promise<void> {
+  async #clearBehind(met: Met, status: Over): Promise<void> {
     const { ports } = this.#cluster;
     const { lockVersion: startTs } = met.lock;
     // What is left out now the next reader meets.
     if (this.#behind.has(startTs)) return;
     this.#behind.add(startTs);
     try {
-      await this.#clear(new Backoff(ports, BEHIND_MS, undefined), met, fate);
+      await this.#clear(new Backoff(ports, BEHIND_MS, undefined), met, status);
     } catch (error) {
       ports.log?.({ message: "clean-up failed", because: String(error) });
     } finally {
@@ -234,13 +237,13 @@ export class LockResolver {
     }
   }
 
-  async #clear(backoff: Backoff, { lock, keys }: Met, fate: Over): Promise<void> {
+  async #clear(backoff: Backoff, { lock, keys }: Met, status: Over): Promise<void> {
     if (lock.lockType === Op.PessimisticLock) await this.#release(backoff, lock, keys);
     else {
-      assert(fate.type !== "unwritten", "who asks about a write is told its transaction's fate");
-      await this.#settle(backoff, lock, keys, fate);
+      assert(status.type !== "unwritten", "a prewrite lock's transaction has a final status");
+      await this.#settle(backoff, lock, keys, status);
     }
-    const told = fate.type === "committed" ? "committed" : "rolled_back";
+    const told = status.type === "committed" ? "committed" : "rolled_back";
     const { log } = this.#cluster.ports;
     const { lockVersion: startTs } = lock;
     for (const key of keys) log?.({ message: "lock cleared", key, startTs, fate: told });
@@ -253,9 +256,9 @@ export class LockResolver {
     backoff: Backoff,
     { lockVersion: startVersion, txnSize }: LockInfo,
     keys: readonly Key[],
-    fate: Ended,
+    status: Ended,
   ): Promise<void> {
-    const commitVersion = fate.type === "committed" ? fate.commitTs : ZERO_TIMESTAMP;
+    const commitVersion = status.type === "committed" ? status.commitTs : ZERO_TIMESTAMP;
     const responses = await sendAll(this.#cluster, backoff, keys, (context, some) => ({
       method: "KvResolveLock",
       request: ResolveLockRequest.make({
@@ -280,11 +283,11 @@ export class LockResolver {
     for (const { errors } of responses) if (errors[0] !== undefined) throw keyFailure(errors[0]);
   }
 
-  #remember(startTs: bigint, fate: Ended): void {
-    this.#fates.set(startTs, fate);
-    if (this.#fates.size <= REMEMBERED) return;
-    const [oldest] = this.#fates.keys();
-    if (oldest !== undefined) this.#fates.delete(oldest);
+  #remember(startTs: bigint, status: Ended): void {
+    this.#statuses.set(startTs, status);
+    if (this.#statuses.size <= REMEMBERED) return;
+    const [oldest] = this.#statuses.keys();
+    if (oldest !== undefined) this.#statuses.delete(oldest);
   }
 }
 

@@ -36,3 +36,16 @@ export const eitherOf = (one: Signal, other: Signal | undefined): Signal =>
           other.removeEventListener(type, listener);
         },
       };
+
+/** Resolves when `work` has ended, which never rejects, or `signal` is aborted. */
+export function endOrAbort(work: Promise<void>, signal: Signal): Promise<void> {
+  return new Promise((resolve) => {
+    const stop = (): void => {
+      signal.removeEventListener("abort", stop);
+      resolve();
+    };
+    signal.addEventListener("abort", stop);
+    void work.then(stop);
+    if (signal.aborted) stop();
+  });
+}

@@ -13,15 +13,18 @@ import {
   type LockInfo,
   ScanRequest,
 } from "../protocol/gen/kvrpcpb.ts";
+import { listOf } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { type BytesLike, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import { type Cluster, type SendOptions, REPEATABLE } from "./cluster.ts";
 import { ClientError } from "./errors.ts";
-import { keyFailure } from "./key-errors.ts";
+import { describeLock, keyFailure } from "./key-errors.ts";
+import { CALL_RULES, SCAN_RULES } from "./options.ts";
 import { type Page, pageOf, type PageRequest, type RangeOptions, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
-import { divided, inTurns, itself, sizeOfKey } from "./portions.ts";
+import { splitBatches, mapConcurrently, itself, sizeOfKey } from "./batches.ts";
 import { readFromOf, type ReplicaOptions } from "./reading.ts";
+import { readInPages } from "./reply-size.ts";
 import type { LockResolver } from "./resolver.ts";
 
 /** For one operation. */
@@ -85,17 +88,23 @@ export class Snapshot {
     keys: readonly BytesLike[],
     options: ReadOptions = {},
   ): Promise<readonly KeyValue[]> {
-    const found = await this.getKeys(this.backoff(options), [...new Set(keys.map(keyOf))]);
+    const found = await this.getKeys(this.backoff(options), [
+      ...new Set(listOf("keys", keys).map(keyOf)),
+    ]);
     return [...found].map(([key, value]) => keyValue(key, value));
   }
 
   /** The pairs of a range: `for await (const { key, value } of snapshot.scan(…))`. */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
-    return scan(options, (request) => this.page(this.backoff(options), request));
+    return scan(this.#cluster, SCAN_RULES, options, (request) =>
+      this.page(this.backoff(options), request),
+    );
   }
 
   /** The waits of one read: for those who put several calls together. */
-  backoff({ timeoutMs, signal }: ReadOptions): Backoff {
+  backoff(options: ReadOptions): Backoff {
+    this.#cluster.options.check(options, CALL_RULES);
+    const { timeoutMs, signal } = options;
     return new Backoff(this.#cluster.ports, timeoutMs ?? TIMEOUT_MS, signal);
   }
 
@@ -120,28 +129,33 @@ export class Snapshot {
     let options = this.#first;
     for (let rest = keys; rest.length > 0;) {
       const errors: KeyError[] = [];
-      const parts = divided(await this.#cluster.group(backoff, rest, itself), sizeOfKey);
-      const left = await inTurns(backoff, parts, async (own, { located, items }) => {
-        const sent = await this.#cluster.sendTo(own, located, options, (context) => ({
-          method: "KvBatchGet",
-          request: BatchGetRequest.make({
-            context: this.#seen(context),
-            keys: items,
-            version: this.timestamp,
-          }),
-        }));
-        if (sent.type === "moved") return items;
-        const { pairs, error } = sent.response;
-        if (error !== undefined) {
-          errors.push(error);
-          return items;
-        }
-        for (const pair of pairs) {
-          if (pair.error === undefined) found.set(pair.key, pair.value);
-          else errors.push(pair.error);
-        }
-        // The store does not always name the key beside the error; the lock does.
-        return pairs.flatMap((pair) => pair.error?.locked?.key ?? []);
+      const batches = splitBatches(await this.#cluster.group(backoff, rest, itself), sizeOfKey);
+      const left = await mapConcurrently(backoff, batches, async (own, { located, items }) => {
+        const locked: Key[] = [];
+        const unread = await readInPages(items, async (page) => {
+          const sent = await this.#cluster.sendTo(own, located, options, (context) => ({
+            method: "KvBatchGet",
+            request: BatchGetRequest.make({
+              context: this.#seen(context),
+              keys: page,
+              version: this.timestamp,
+            }),
+          }));
+          if (sent.type === "moved") return undefined;
+          const { pairs, error } = sent.response;
+          if (error !== undefined) {
+            errors.push(error);
+            return undefined;
+          }
+          for (const pair of pairs) {
+            if (pair.error === undefined) found.set(pair.key, pair.value);
+            else errors.push(pair.error);
+          }
+          // The store does not always name the key beside the error; the lock does.
+          locked.push(...pairs.flatMap((pair) => pair.error?.locked?.key ?? []));
+          return pairs;
+        });
+        return [...locked, ...unread];
       });
       if (errors.length > 0) {
         await this.#clear(backoff, errors);
@@ -156,9 +170,9 @@ export class Snapshot {
 
   /** One page of a scan. */
   page(backoff: Backoff, request: PageRequest): Promise<Page> {
-    const { reverse, limit, keysOnly: keyOnly } = request;
+    const { reverse, keysOnly: keyOnly } = request;
     let options = this.#first;
-    return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey) => {
+    return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey, limit) => {
       const fields = { startKey, endKey, limit, reverse, keyOnly, version: this.timestamp };
       const sent = await this.#cluster.sendTo(backoff, located, options, (context) => ({
         method: "KvScan",
@@ -188,7 +202,7 @@ export class Snapshot {
   async #checkKept(backoff: Backoff): Promise<void> {
     const { transaction } = await this.#cluster.placement.safePoints(backoff);
     if (this.timestamp >= transaction) return;
-    const text = `versions are kept from ${transaction} on, and ${this.timestamp} is before`;
+    const text = `timestamp ${this.timestamp} is below the GC safe point ${transaction}`;
     throw new ClientError("expired", text);
   }
 
@@ -214,7 +228,7 @@ export class Snapshot {
     const passage = await this.#resolver.pass(backoff, locks, this.timestamp);
     for (const startTs of passage.resolved) this.#resolved.add(startTs);
     for (const startTs of passage.committed) this.#committed.add(startTs);
-    if (passage.waitMs > 0) await backoff.wait("lock_fast", "a lock is in the way of a read");
+    if (passage.waitMs > 0) await backoff.wait("lock_fast", describeLock(locks[0]));
   }
 }
 

@@ -5,6 +5,7 @@
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
+import { isObject, listOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { Buffer, coveredBy, valueOf, type Write } from "./buffer.ts";
 import { type BytesLike, bytesOf, type KeyValue, keyOf, keyText, keyValue } from "./bytes.ts";
@@ -13,11 +14,12 @@ import { Committer } from "./commit.ts";
 import { ClientError } from "./errors.ts";
 import { keepAlive } from "./heartbeat.ts";
 import { PessimisticLocks } from "./locking.ts";
-import { whole } from "./options.ts";
+import { CALL_RULES, isSignal, SCAN_RULES } from "./options.ts";
 import { PAGE, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import type { LockResolver } from "./resolver.ts";
+import { endOrAbort } from "./signals.ts";
 import { type Isolation, type ReadOptions, type ScanOptions, Snapshot } from "./snapshot.ts";
 
 /** How a transaction locks and commits. */
@@ -88,7 +90,7 @@ export class Transaction {
     this.#resolver = resolver;
     this.#snapshot = snapshot;
     this.#options = options;
-    this.#signal = signal;
+    this.#signal = signal ?? undefined;
     if (options.lockTtlMs !== undefined) whole("lockTtlMs", options.lockTtlMs, 1);
     this.startTs = snapshot.timestamp;
     this.#locks = new PessimisticLocks(cluster, resolver);
@@ -113,6 +115,7 @@ export class Transaction {
   async getForUpdate(key: BytesLike, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
     this.#check();
     const at = keyOf(key);
+    this.#cluster.options.check(options, CALL_RULES);
     const value = await this.#lock(at, options);
     const own = this.#buffer.get(at);
     return own !== undefined && own.type !== "lock" ? valueOf(own) : value?.slice();
@@ -126,7 +129,7 @@ export class Transaction {
     this.#check();
     const pairs: KeyValue[] = [];
     const rest: Key[] = [];
-    for (const key of new Set(keys.map(keyOf))) {
+    for (const key of new Set(listOf("keys", keys).map(keyOf))) {
       const own = this.#buffer.get(key);
       if (own === undefined || own.type === "lock") {
         rest.push(key);
@@ -145,7 +148,7 @@ export class Transaction {
   /** The pairs of a range as the transaction sees them. */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     let snapshot = this.#isFixed ? this.#snapshot : undefined;
-    return scan(options, async (request) => {
+    return scan(this.#cluster, SCAN_RULES, options, async (request) => {
       this.#check();
       const backoff = this.#backoff(options);
       snapshot ??= await this.#snapshotNow(backoff);
@@ -176,7 +179,8 @@ export class Transaction {
 
   /** Fails the commit where anybody else changes these keys before it. */
   async lockKeys(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<void> {
-    for (const key of keys) await this.#write(keyOf(key), { type: "lock" }, options);
+    for (const key of listOf("keys", keys).map(keyOf))
+      await this.#write(key, { type: "lock" }, options);
   }
 
   /**
@@ -245,13 +249,14 @@ export class Transaction {
    * Gives up. What was written never was. Resolves when the locks are gone, or at the `signal`,
    * behind which they still go. Never rejects.
    */
-  async rollback({ signal }: Pick<ReadOptions, "signal"> = {}): Promise<void> {
+  async rollback(options: Pick<ReadOptions, "signal"> = {}): Promise<void> {
     if (this.#state !== "open") return;
     this.#state = "over";
     this.#goOn(async (backoff) => {
       await this.#locks.end();
       await this.#locks.release(backoff, this.startTs);
     });
+    const signal = isObject(options) && isSignal(options.signal) ? options.signal : undefined;
     if (signal === undefined) await this.#background;
     else await endOrAbort(this.#background, signal);
   }
@@ -263,11 +268,12 @@ export class Transaction {
 
   #check(): void {
     if (this.#state !== "open") {
-      throw new ClientError("misuse", "the transaction is over: begin another");
+      throw new ClientError("misuse", "the transaction has already ended");
     }
   }
 
   async #write(key: Key, write: Write, options: ReadOptions): Promise<void> {
+    this.#cluster.options.check(options, CALL_RULES);
     const isPessimistic = this.#options.pessimistic === true;
     const locked = isPessimistic ? await this.#lock(key, options) : undefined;
     this.#check();
@@ -277,8 +283,7 @@ export class Transaction {
     }
     const own = this.#buffer.get(key);
     const there = own === undefined || own.type === "lock" ? locked : valueOf(own);
-    if (there !== undefined)
-      throw new ClientError("exists", `key ${keyText(key)} is there already`);
+    if (there !== undefined) throw new ClientError("exists", `key ${keyText(key)} already exists`);
     // What is locked cannot change any more: whether it exists is known now.
     this.#buffer.set(key, isPessimistic ? { type: "put", value: write.value } : write);
   }
@@ -286,7 +291,10 @@ export class Transaction {
   /** The value of `key`, which stays locked, and so becomes part of what is committed. */
   async #lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
     if (this.#options.pessimistic !== true) {
-      throw new ClientError("misuse", "only a pessimistic transaction locks before it commits");
+      throw new ClientError(
+        "misuse",
+        "getForUpdate needs a transaction begun with { pessimistic: true }",
+      );
     }
     // All locks name the first key: it has to be locked before any other.
     while (this.#choosing !== undefined) await this.#choosing;
@@ -310,8 +318,8 @@ export class Transaction {
 
   async #lockFor(primary: Key, key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
     const holder = { startTs: this.startTs, primary, ttlMs: this.#ttlMs() };
-    const { timeoutMs = TIMEOUT_MS, signal = this.#signal } = options;
-    const waiting = this.#locks.lock(holder, key, timeoutMs, signal);
+    const signal = options.signal ?? this.#signal;
+    const waiting = this.#locks.lock(holder, key, options.timeoutMs ?? TIMEOUT_MS, signal);
     // Whoever commits or rolls back meanwhile does so without it.
     const { value } = await waiting.finally(() => this.#check());
     this.#buffer.set(key, { type: "lock" });
@@ -353,7 +361,9 @@ export class Transaction {
     });
   }
 
-  #backoff({ timeoutMs, signal }: ReadOptions, budgetMs: number = TIMEOUT_MS): Backoff {
+  #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS): Backoff {
+    this.#cluster.options.check(options, CALL_RULES);
+    const { timeoutMs, signal } = options;
     return new Backoff(this.#cluster.ports, timeoutMs ?? budgetMs, signal ?? this.#signal);
   }
 
@@ -367,17 +377,4 @@ export class Transaction {
     const options = { ...this.#options, isolation: "snapshot" } as const;
     return new Snapshot(this.#cluster, this.#resolver, now, options);
   }
-}
-
-/** Resolves when `work` has ended, which never rejects, or `signal` is aborted. */
-function endOrAbort(work: Promise<void>, signal: Signal): Promise<void> {
-  return new Promise((resolve) => {
-    const stop = (): void => {
-      signal.removeEventListener("abort", stop);
-      resolve();
-    };
-    signal.addEventListener("abort", stop);
-    void work.then(stop);
-    if (signal.aborted) stop();
-  });
 }

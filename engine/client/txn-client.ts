@@ -2,9 +2,11 @@
  * The transactional API: snapshots of any instant, and transactions under snapshot isolation.
  */
 import { MAX_TIMESTAMP, Timestamp } from "../base/timestamp.ts";
+import { misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import type { Cluster } from "./cluster.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
+import { BEGIN_RULES, CALL_RULES, RETRY_RULES, SNAPSHOT_RULES } from "./options.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import { LockResolver } from "./resolver.ts";
@@ -58,8 +60,9 @@ export class TxnClient {
     timestamp?: bigint,
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<Snapshot> {
-    if (timestamp !== undefined && (timestamp <= 0n || timestamp > MAX_TIMESTAMP)) {
-      throw new ClientError("misuse", `${timestamp} is no timestamp`);
+    this.#cluster.options.check(options, SNAPSHOT_RULES);
+    if (timestamp !== undefined && !isTimestamp(timestamp)) {
+      misuse("the timestamp", "a positive 64-bit bigint, as client.timestamp() returns", timestamp);
     }
     const at = timestamp === undefined ? await this.timestamp(options) : Timestamp(timestamp);
     return new Snapshot(this.#cluster, this.#resolver, at, options);
@@ -73,6 +76,8 @@ export class TxnClient {
     body: (transaction: Transaction) => Promise<T>,
     options: RetryOptions = {},
   ): Promise<T> {
+    if (typeof body !== "function") misuse("the body of a transaction", "a function", body);
+    this.#cluster.options.check(options, RETRY_RULES);
     for (let attempt = 1; ; attempt++) {
       const transaction = await this.#begin(options, options.signal);
       try {
@@ -92,6 +97,7 @@ export class TxnClient {
     options: TransactionOptions & ReadOptions & ReplicaOptions,
     signal: Signal | undefined,
   ): Promise<Transaction> {
+    this.#cluster.options.check(options, BEGIN_RULES);
     // Whatever its isolation, no read of a transaction passes by locks.
     const snapshot = await this.snapshot(undefined, { ...options, isolation: "snapshot" });
     return new Transaction(this.#cluster, this.#resolver, snapshot, options, signal);
@@ -103,10 +109,15 @@ export class TxnClient {
     await clock.sleep(ms * random.next(), signal);
   }
 
-  #backoff({ timeoutMs, signal }: ReadOptions): Backoff {
+  #backoff(options: ReadOptions): Backoff {
+    this.#cluster.options.check(options, CALL_RULES);
+    const { timeoutMs, signal } = options;
     return new Backoff(this.#cluster.ports, timeoutMs ?? TIMEOUT_MS, signal);
   }
 }
+
+const isTimestamp = (value: unknown): boolean =>
+  typeof value === "bigint" && value > 0n && value <= MAX_TIMESTAMP;
 
 /** What another attempt may not meet again, as it begins later. */
 const PASSING: ReadonlySet<FailureReason> = new Set(["conflict", "deadlock", "expired"]);

@@ -43,7 +43,10 @@ export class Verdict {
     const isOpen = isDenied || backoff.uncertain || error.reason === "cancelled";
     const committedAt = isOpen ? undefined : await this.#revoke();
     if (committedAt === undefined) {
-      throw new ClientError("undetermined", "no store said whether the transaction committed");
+      throw new ClientError(
+        "undetermined",
+        `the result of the commit is unknown: ${error.message}`,
+      );
     }
     if (committedAt === ZERO_TIMESTAMP) throw error;
     return committedAt;

@@ -3,11 +3,13 @@
  * turn of the event loop asks leaves as one message, and many answers come in one. A call alone
  * costs both sides a stream of HTTP/2 with its headers, several times the work of a point read.
  */
-import { BatchCommandsRequest } from "../../engine/protocol/gen/tikvpb.ts";
+import {
+  BatchCommandsRequest,
+  BatchCommandsResponse_Response,
+} from "../../engine/protocol/gen/tikvpb.ts";
 import type {
   BatchCommandsRequest_Request,
   BatchCommandsResponse,
-  BatchCommandsResponse_Response,
 } from "../../engine/protocol/gen/tikvpb.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import { batchCommandOf, TIKV_SERVICE } from "../../engine/protocol/services.ts";
@@ -35,11 +37,11 @@ export function commandOf(call: TikvCall): BatchCommandsRequest_Request | undefi
   return batchCommandOf(call);
 }
 
-/** Of the values that it carries. */
+/** Of the pairs that it writes. */
 function bytesOf(call: TikvCall): number {
   switch (call.method) {
     case "RawPut":
-      return call.request.value.length;
+      return call.request.key.length + call.request.value.length;
     case "RawBatchPut":
       return total(call.request.pairs);
     case "KvPrewrite":
@@ -50,8 +52,8 @@ function bytesOf(call: TikvCall): number {
   }
 }
 
-const total = (parts: readonly { readonly value: Uint8Array }[]): number =>
-  parts.reduce((sum, { value }) => sum + value.length, 0);
+const total = (parts: readonly { readonly key: string; readonly value: Uint8Array }[]): number =>
+  parts.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 
 export class CommandStream {
   readonly #client: GrpcClient;
@@ -119,7 +121,13 @@ export class CommandStream {
     this.#requests = [];
     this.#requestIds = [];
     this.#stream ??= this.#open();
-    this.#stream.send(message);
+    try {
+      this.#stream.send(message);
+    } catch {
+      // One command cannot be encoded. Each is retried alone, so that only that one fails.
+      const response = BatchCommandsResponse_Response.make();
+      for (const id of message.requestIds) this.#settle(id, { ok: true, response });
+    }
   }
 
   #open(): ClientStream<BatchCommandsRequest> {

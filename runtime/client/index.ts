@@ -7,6 +7,8 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import type { Ports } from "../../engine/client/ports.ts";
+import { isObject, listOf, misuse } from "../../engine/client/arguments.ts";
+import { isRecord, OptionChecker, type OptionRules, rule } from "../../engine/client/options.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
 import type { TlsOptions } from "../grpc/client.ts";
 import { ClientMetrics } from "./metrics.ts";
@@ -69,7 +71,7 @@ export interface Connected<Client> {
  * client of its simulated process, whatever it asks for.
  */
 export function connectRaw(
-  endpoints: readonly string[],
+  endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Connected<RawClient> {
   const simulated = overriddenClients();
@@ -80,7 +82,7 @@ export function connectRaw(
 
 /** A transactional client of the cluster, as `connectRaw`. */
 export function connectTxn(
-  endpoints: readonly string[],
+  endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Connected<TxnClient> {
   const simulated = overriddenClients();
@@ -92,11 +94,28 @@ export function connectTxn(
 /** Its process goes on with it. */
 const lent = <Client>(client: Client): Connected<Client> => ({ client, close: () => undefined });
 
+const CONNECT_RULES: OptionRules = {
+  log: rule("a function", (value) => typeof value === "function"),
+  metrics: rule("a ClientMetrics", (value) => isObject(value) && "measured" in value),
+  tls: rule(
+    "an object such as { ca, cert, key }",
+    (value) => value === true || isRecord(value),
+    "ssl secure security ca cert caPath certPath keyPath",
+  ),
+};
+
+const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
+
 function connect(
-  texts: readonly string[],
+  given: string | readonly string[],
   space: KeySpace,
-  { log, metrics, tls }: ConnectOptions,
+  options: ConnectOptions,
 ): { readonly cluster: Cluster; readonly close: () => void } {
+  new OptionChecker(CONNECT_RULES, warn).check(options, CONNECT_RULES);
+  const { log, metrics } = options;
+  const tls = options.tls ?? undefined;
+  const texts =
+    typeof given === "string" ? given.trim().split(/\s*,\s*/) : listOf("endpoints", given);
   const endpoints = texts.map((text) => endpointOf(text, tls !== undefined));
   const encrypted = endpoints.some(({ secure }) => secure);
   const transport = new GrpcTransport(tls ?? (encrypted ? {} : undefined));
@@ -111,6 +130,7 @@ function connect(
     clock,
     random: chance,
     log: metrics === undefined ? log : tell,
+    warn,
     closed: ending.signal,
   };
   const cluster = new Cluster(
@@ -132,11 +152,12 @@ interface Endpoint {
 }
 
 function endpointOf(text: string, encrypted: boolean): Endpoint {
+  if (typeof text !== "string") misuse("an endpoint", '"host:port"', text);
   const secure = text.startsWith("https://");
   if (encrypted && text.startsWith("http://")) {
-    throw new ClientError("misuse", `${text} is not encrypted, and TLS is asked for`);
+    throw new ClientError("misuse", `${text} is not encrypted, but the option tls is set`);
   }
   const address = parseAddress(secure ? text.slice("https://".length) : text);
-  if (address === undefined) throw new ClientError("misuse", `not an address: ${text}`);
+  if (address === undefined) misuse("an endpoint", '"host:port"', text);
   return { address: formatAddress(address), secure };
 }

@@ -2,6 +2,7 @@
  * The client library's ports for real: gRPC to stores and to the placement driver, the monotonic
  * clock, chance.
  */
+import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
 import type { CallOptions, Clock, Transport } from "../../engine/client/ports.ts";
 import type { Answer, CallFailure, Random, Signal } from "../../engine/client/ports.ts";
 import type { BatchCommandsRequest_Request } from "../../engine/protocol/gen/tikvpb.ts";
@@ -31,7 +32,7 @@ export class GrpcTransport implements Transport {
   async tikv(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
     const command = commandOf(call);
     if (command !== undefined) {
-      const answer = await this.#command(address, command, options);
+      const answer = await this.#command(address, call.method, command, options);
       if (answer !== undefined) return answer;
       // The store refuses it, and alone it is told why.
     }
@@ -57,6 +58,7 @@ export class GrpcTransport implements Transport {
   /** Undefined where the answer has no content. */
   async #command(
     address: string,
+    method: TikvCall["method"],
     command: BatchCommandsRequest_Request,
     { timeoutMs, signal }: CallOptions,
   ): Promise<Answer<TikvReply> | undefined> {
@@ -67,7 +69,12 @@ export class GrpcTransport implements Transport {
       this.#commands.set(address, stream);
     }
     const result = await stream.ask(command, timeoutMs, signal);
-    if (!result.ok) return failed(result, signal);
+    if (!result.ok) {
+      if (result.code !== status.RESOURCE_EXHAUSTED && result.code !== status.INTERNAL)
+        return failed(result, signal);
+      // Any command may have broken the stream. A read finds out alone; a write may have happened.
+      return /(Get|Scan)$/.test(method) ? undefined : { ...result, reason: "lost" };
+    }
     const reply = replyOfBatchResponse(result.response);
     return reply === undefined ? undefined : { ok: true, reply };
   }
@@ -79,11 +86,17 @@ export class GrpcTransport implements Transport {
     { timeoutMs, signal }: CallOptions,
   ): Promise<Answer<unknown>> {
     if (signal?.aborted === true || this.#closed) return CANCELLED;
-    const result = await this.#client(address).unary(method as Method, request, {
-      timeoutMs,
-      // Users hand in real ones; the library asks for less.
-      ...(signal === undefined ? {} : { signal: signal as AbortSignal }),
-    });
+    const result = await this.#client(address)
+      .unary(method as Method, request, {
+        timeoutMs,
+        // Users hand in real ones; the library asks for less.
+        ...(signal === undefined ? {} : { signal: signal as AbortSignal }),
+      })
+      .catch((error: unknown) => ({
+        ok: false as const,
+        code: status.INVALID_ARGUMENT,
+        message: `${ENCODING_FAILED}: ${String(error)}`,
+      }));
     if (result.ok) return { ok: true, reply: { method: name, response: result.response } };
     return failed(result, signal);
   }

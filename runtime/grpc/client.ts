@@ -13,6 +13,7 @@ import type {
 import { connect as connectTcp, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls } from "node:tls";
+import type { SecureContextOptions } from "node:tls";
 import { MessageReader } from "./frame.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
@@ -74,11 +75,11 @@ const CONNECT_WITHIN_MS = 5000;
 /** How to speak TLS: what is not given is the system's. All in PEM. */
 export interface TlsOptions {
   /** Certificates of those who vouch for servers. */
-  readonly ca?: string | Buffer;
+  readonly ca?: string | Uint8Array;
   /** What the client shows where servers ask for it. */
-  readonly cert?: string | Buffer;
+  readonly cert?: string | Uint8Array;
   /** Of `cert`. */
-  readonly key?: string | Buffer;
+  readonly key?: string | Uint8Array;
   /** The name that certificates are proved against, instead of the host's. */
   readonly serverName?: string;
 }
@@ -174,7 +175,8 @@ function openSocket(url: URL, tls: TlsOptions | undefined): Socket {
   const name = serverName ?? host;
   // No server name is sent for an address, but the certificate must be the address's.
   const sni = isIP(name) === 0 ? { servername: name } : {};
-  const options = { ...to, ...given, ...sni, ALPNProtocols: ["h2"] };
+  // Node takes any Uint8Array, though its types say Buffer.
+  const options = { ...to, ...(given as SecureContextOptions), ...sni, ALPNProtocols: ["h2"] };
   return connectTls({
     ...options,
     checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
@@ -284,6 +286,8 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     const httpStatus = headers[":status"] ?? 0;
     if (headers["grpc-status"] !== undefined) {
       this.#onTrailers(headers);
+      // The server has ended the call and reads no more, so a large request would never drain.
+      if (this.#status !== undefined) this.#abort(this.#status);
     } else if (httpStatus !== 200) {
       const message = `the server answered with HTTP status ${httpStatus}`;
       this.#status = { code: status.codeOfHttpStatus(httpStatus), message };
@@ -302,6 +306,11 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     for (;;) {
       const next = this.#reader.next();
       if (next.type === "empty" || next.type === "partial") return;
+      if (next.type === "too_large") {
+        const message = `the reply is too large: ${next.size} bytes, the limit is ${MAX_MESSAGE_BYTES}`;
+        this.#abort({ code: status.RESOURCE_EXHAUSTED, message });
+        return;
+      }
       if (next.type !== "message") {
         this.#abort({ code: status.INTERNAL, message: `the answer is ${next.type}` });
         return;

@@ -251,9 +251,9 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/client/resolver.ts",
-        find: "  readonly #fates = new Map<bigint, Ended>();\n",
+        find: "  readonly #statuses = new Map<bigint, Ended>();\n",
         replace:
-          "  readonly #fates = new Map<bigint, Ended>();\n  readonly passed: Set<bigint> = new Set<bigint>();\n",
+          "  readonly #statuses = new Map<bigint, Ended>();\n  readonly passed: Set<bigint> = new Set<bigint>();\n",
       },
       {
         file: "engine/client/snapshot.ts",

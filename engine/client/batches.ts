@@ -1,6 +1,5 @@
 /**
- * Requests of a size that is easy to move, as other clients divide what goes to one region, and not
- * more of them at once than leave a store time for others.
+ * Splits a multi-key operation into batches by region and size, and limits their concurrency.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Context } from "../protocol/gen/kvrpcpb.ts";
@@ -8,41 +7,41 @@ import type { TikvCall } from "../protocol/services.ts";
 import type { Backoff, Siblings } from "./backoff.ts";
 import { type Cluster, type Located, REPEATABLE, type ResponseOf } from "./cluster.ts";
 
-const PORTION_BYTES = 16 * 1024;
-const PORTION_ITEMS = 512;
+const BATCH_BYTES = 16 * 1024;
+const BATCH_ITEMS = 512;
 
 /** What lies in one region. */
-export interface Part<T> {
+export interface Batch<T> {
   readonly located: Located;
   readonly items: readonly T[];
 }
 
-/** `items` in their order, cut so that none but the last item of a portion goes over the size. */
-export function portions<T>(
+/** `items` in their order, cut so that none but the last item of a batch goes over the size. */
+export function splitBySize<T>(
   items: readonly T[],
   sizeOf: (item: T) => number,
 ): readonly (readonly T[])[] {
-  const parts: T[][] = [];
+  const batches: T[][] = [];
   let size = Number.POSITIVE_INFINITY;
   for (const item of items) {
-    if (size >= PORTION_BYTES || (parts.at(-1)?.length ?? 0) >= PORTION_ITEMS) {
-      parts.push([]);
+    if (size >= BATCH_BYTES || (batches.at(-1)?.length ?? 0) >= BATCH_ITEMS) {
+      batches.push([]);
       size = 0;
     }
-    parts.at(-1)?.push(item);
+    batches.at(-1)?.push(item);
     size += sizeOf(item);
   }
-  return parts;
+  return batches;
 }
 
 /** As the Rust client's. */
-const AT_ONCE = 16;
+const CONCURRENCY = 16;
 
 /**
  * Does `work` for all `items`, some at a time, each with pauses of its own, and gives what came of
  * each. Rejects with the first failure; then it begins no more, and tries nothing again.
  */
-export async function inTurns<T, R>(
+export async function mapConcurrently<T, R>(
   backoff: Backoff,
   items: readonly T[],
   work: (backoff: Backoff, item: T) => Promise<R>,
@@ -61,34 +60,34 @@ export async function inTurns<T, R>(
       }
     }
   };
-  await Promise.all(Array.from({ length: Math.min(AT_ONCE, items.length) }, worker));
+  await Promise.all(Array.from({ length: Math.min(CONCURRENCY, items.length) }, worker));
   return results;
 }
 
-/** `parts`, each no larger than a request should be. */
-export const divided = <T>(
-  parts: readonly Part<T>[],
+/** `batches`, each no larger than a request should be. */
+export const splitBatches = <T>(
+  batches: readonly Batch<T>[],
   sizeOf: (item: T) => number,
-): readonly Part<T>[] =>
-  parts.flatMap(({ located, items }) =>
-    portions(items, sizeOf).map((some) => ({ located, items: some })),
+): readonly Batch<T>[] =>
+  batches.flatMap(({ located, items }) =>
+    splitBySize(items, sizeOf).map((some) => ({ located, items: some })),
   );
 
 /**
  * Does `act` for all `items`, which are divided by region and size. It gives back what has found
  * its region changed: that is divided again.
  */
-export async function inParts<T>(
+export async function forEachBatch<T>(
   cluster: Cluster,
   backoff: Backoff,
   items: readonly T[],
   keyOf: (item: T) => Key,
   sizeOf: (item: T) => number,
-  act: (backoff: Backoff, part: Part<T>) => Promise<readonly T[]>,
+  act: (backoff: Backoff, batch: Batch<T>) => Promise<readonly T[]>,
 ): Promise<void> {
   for (let rest = items; rest.length > 0;) {
-    const parts = divided(await cluster.group(backoff, rest, keyOf), sizeOf);
-    rest = (await inTurns(backoff, parts, act)).flat();
+    const batches = splitBatches(await cluster.group(backoff, rest, keyOf), sizeOf);
+    rest = (await mapConcurrently(backoff, batches, act)).flat();
   }
 }
 
@@ -108,8 +107,8 @@ export async function sendAll<M extends TikvCall["method"]>(
   const responses: ResponseOf<M>[] = [];
   for (let rest = keys; rest.length > 0;) {
     const left: (readonly Key[])[] = [];
-    for (const part of divided(await cluster.group(backoff, rest, itself), sizeOfKey)) {
-      const { located, items } = part;
+    for (const batch of splitBatches(await cluster.group(backoff, rest, itself), sizeOfKey)) {
+      const { located, items } = batch;
       const sent = await cluster.sendTo<M>(backoff, located, REPEATABLE, (context) =>
         make(context, items),
       );

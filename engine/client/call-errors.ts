@@ -1,0 +1,35 @@
+/** Which failures of a call to a store are final, so that no retry could succeed. */
+import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
+import * as status from "../protocol/status.ts";
+import { ClientError } from "./errors.ts";
+import type { CallFailure } from "./ports.ts";
+import { MessageTooLarge } from "./reply-size.ts";
+
+/** How a transport's message begins if the request never left the process. */
+export const ENCODING_FAILED = "cannot encode the request";
+
+const FINAL_STATUS: ReadonlySet<number> = new Set([
+  status.PERMISSION_DENIED,
+  status.UNIMPLEMENTED,
+  status.UNAUTHENTICATED,
+]);
+
+/**
+ * RESOURCE_EXHAUSTED also reports overload. These are Rutile's and gRPC's words for a size limit.
+ */
+const SIZE_LIMIT = /too large|bytes, the limit is|larger than max/;
+
+export function finalFailure({ reason, code, message }: CallFailure): ClientError | undefined {
+  if (FINAL_STATUS.has(code)) return new ClientError("refused", message);
+  if (reason !== "refused") return undefined;
+  if (message.startsWith(ENCODING_FAILED)) return new ClientError("misuse", message);
+  return code === status.RESOURCE_EXHAUSTED && SIZE_LIMIT.test(message)
+    ? new MessageTooLarge(message)
+    : undefined;
+}
+
+export const isFinal = (error: RegionError): boolean =>
+  error.flashbackInProgress !== undefined ||
+  error.flashbackNotPrepared !== undefined ||
+  // A timestamp that the oracle never issued; the protocol has no field for it.
+  error.message.includes("invalid max_ts update");

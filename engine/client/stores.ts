@@ -1,0 +1,94 @@
+/** The client's store cache: addresses, labels, and which stores recently failed a replica read. */
+import type { Peer, Store } from "../protocol/gen/metapb.ts";
+import { Backoff } from "./backoff.ts";
+import { ClientError } from "./errors.ts";
+import type { Placement } from "./placement.ts";
+import type { Ports } from "./ports.ts";
+
+/** Otherwise every read would wait for a nearby store that is down. */
+const AVOID_MS = 10_000;
+/** Operators change labels while a store runs. */
+const LABELS_TTL_MS = 60_000;
+const REFRESH_TIMEOUT_MS = 3000;
+
+interface Labelled {
+  readonly labels: Store["labels"];
+  expiresMs: number;
+}
+
+export class StoreCache {
+  readonly #ports: Ports;
+  readonly #placement: Placement;
+  readonly #addresses = new Map<number, string>();
+  readonly #labels = new Map<number, Labelled>();
+  readonly #avoidedUntilMs = new Map<number, number>();
+
+  constructor(ports: Ports, placement: Placement) {
+    this.#ports = ports;
+    this.#placement = placement;
+  }
+
+  /** Undefined if the store was removed. */
+  async addressOf(backoff: Backoff, id: number): Promise<string | undefined> {
+    return this.#addresses.get(id) ?? this.#remember(id, await this.#placement.store(backoff, id));
+  }
+
+  forgetAddress(id: number): void {
+    this.#addresses.delete(id);
+  }
+
+  /** Leaves the store out of `matching` for a while. */
+  avoid(id: number): void {
+    this.forgetAddress(id);
+    this.#avoidedUntilMs.set(id, this.#ports.clock.nowMs() + AVOID_MS);
+  }
+
+  /** The peers with data whose stores have all of `labels`. As in PD, keys ignore case. */
+  async matching(
+    backoff: Backoff,
+    peers: readonly Peer[],
+    labels: Readonly<Record<string, string>>,
+  ): Promise<readonly Peer[]> {
+    const found: Peer[] = [];
+    for (const peer of peers) {
+      const untilMs = this.#avoidedUntilMs.get(peer.storeId) ?? -Infinity;
+      if (peer.isWitness || this.#ports.clock.nowMs() < untilMs) continue;
+      const own = await this.#labelsOf(backoff, peer.storeId);
+      const matches = Object.entries(labels).every(([key, value]) =>
+        own.some((label) => label.value === value && label.key.toLowerCase() === key.toLowerCase()),
+      );
+      if (matches) found.push(peer);
+    }
+    return found;
+  }
+
+  async #labelsOf(backoff: Backoff, id: number): Promise<Store["labels"]> {
+    const known = this.#labels.get(id);
+    const nowMs = this.#ports.clock.nowMs();
+    if (known === undefined) this.#remember(id, await this.#placement.store(backoff, id));
+    else if (nowMs >= known.expiresMs) {
+      known.expiresMs = nowMs + LABELS_TTL_MS;
+      void this.#refresh(id);
+    }
+    return this.#labels.get(id)?.labels ?? [];
+  }
+
+  /** Runs in the background, as PD may be far away. After a failure the old labels stay. */
+  async #refresh(id: number): Promise<void> {
+    try {
+      const backoff = new Backoff(this.#ports, REFRESH_TIMEOUT_MS, undefined);
+      this.#remember(id, await this.#placement.store(backoff, id));
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+    }
+  }
+
+  /** Returns the address. */
+  #remember(id: number, store: Store | undefined): string | undefined {
+    const expiresMs = this.#ports.clock.nowMs() + LABELS_TTL_MS;
+    this.#labels.set(id, { labels: store?.labels ?? [], expiresMs });
+    if (store === undefined || store.address === "") return undefined;
+    this.#addresses.set(id, store.address);
+    return store.address;
+  }
+}
