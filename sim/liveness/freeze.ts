@@ -15,7 +15,7 @@
 import { unreachable } from "../../engine/base/assert.ts";
 import { correctWall, setDrift, thawWall } from "../clock/clock.ts";
 import { HEALTHY_DISK } from "../disk/model.ts";
-import { schedule } from "../event-queue.ts";
+import { expedite, schedule } from "../event-queue.ts";
 import { isAlive } from "../machines/inbox.ts";
 import { crash, pause, resume, startLater } from "../machines/process.ts";
 import type { Machine, World } from "../model.ts";
@@ -26,6 +26,12 @@ import type { LeftOut, PermanentFault } from "./core.ts";
 
 /** How much slower a disk is that is chosen to stay slow. */
 const SLOWDOWN = 50;
+
+/**
+ * A write's duration is drawn when it starts, and the stalls of a large batch add up to minutes.
+ * On a healed disk, writes in progress end within this time: the longest single stall.
+ */
+const DISK_RECOVERY_US = 3_000_000;
 
 /** Which ways between a server that is left out and the core do not work. */
 interface Severed {
@@ -49,6 +55,7 @@ export function freeze(world: World, leftOut: LeftOut): void {
     if (permanentFault === undefined) recover(world, machine);
     else leave(world, machine, permanentFault);
   }
+  expedite(world.queue, world.timeUs + DISK_RECOVERY_US, (event) => event.type === "disk" && !leftOut.has(event.machine));
   for (const { guest } of world.clients) {
     if (guest === undefined) continue;
     setDrift(guest.clock, world.timeUs, 0);
