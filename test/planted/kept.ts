@@ -4,14 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ScheduleFile } from "../../sim/decisions/file.ts";
 import { sizeOf } from "../../sim/shrink/shrink.ts";
-import { scheduleIn } from "../sim/playing.ts";
+import { play, scheduleIn } from "../sim/playing.ts";
 import type { PlantedBug } from "./bug.ts";
 import { ask, run } from "./child.ts";
 import type { Failure } from "./hunt.ts";
 import { planting } from "./plant.ts";
 import type { Replayed } from "./replay.ts";
 
-const fileOf = (root: string, { id }: PlantedBug): string =>
+export const fileOf = (root: string, { id }: PlantedBug): string =>
   join(root, "scenarios/regressions", `${id}.schedule`);
 
 /** What is kept of a bug; undefined where that is nothing. */
@@ -22,7 +22,7 @@ export function keptOf(root: string, bug: PlantedBug): ScheduleFile | undefined 
 
 /** Why the kept schedule no longer shows the bug; undefined where it does. */
 export const replayKept = (root: string, bug: PlantedBug): Promise<string | undefined> =>
-  planting(root, bug, (copy) => problemIn(copy, keptOf(root, bug)));
+  planting(root, bug, (copy) => problemIn(copy, keptOf(root, bug)), false);
 
 /** Plays a schedule in the copy that has the bug. */
 async function problemIn(
@@ -50,12 +50,13 @@ export async function keep(
   root: string,
   bug: PlantedBug,
   { scenario, seed, strategy }: Failure,
+ runs: number = SHRINK_RUNS,
 ): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "rutile-shrink-"));
   const path = join(folder, "schedule");
   try {
     const subject = [scenario, "--seed", seed, "--strategy", strategy, "--by-reference"];
-    const limits = ["--runs", String(SHRINK_RUNS), "--out", path];
+    const limits = ["--runs", String(runs), "--out", path];
     await run(join(copy, "dist/runtime/cli.js"), ["sim", "shrink", ...subject, ...limits]);
     const bytes = readFileSync(path);
     const found = sizeOf(scheduleIn(bytes).schedule);
@@ -64,6 +65,8 @@ export async function keep(
     if (known <= found && (await problemIn(copy, kept)) === undefined) {
       return `${bug.id}: decisions left: ${found}; the schedule that is kept has ${known}`;
     }
+    const falseAlarm = await play(scheduleIn(bytes));
+ if (falseAlarm !== undefined) return `${bug.id}: not kept; the shrunk schedule violates ${falseAlarm.check} without the bug`;
     writeFileSync(fileOf(root, bug), bytes);
     return `${bug.id}: kept; decisions left: ${found}`;
   } finally {

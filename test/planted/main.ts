@@ -13,6 +13,7 @@ import { keep, replayKept } from "./kept.ts";
 import { type Options, run } from "./options.ts";
 import { planting } from "./plant.ts";
 import { record } from "./recording.ts";
+import { refresh } from "./refresh.ts";
 import { HEADLINE, huntText, lineOf, reportAlarms, type Row, rowOf } from "./report.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
@@ -34,7 +35,7 @@ function huntFor(bug: PlantedBug, options: Options): Promise<Row> {
     });
     const all = await inTurns(hunts, jobs);
     const caught = all.find((hunted) => hunted.caught !== undefined)?.caught;
-    if (options.keep && caught !== undefined) console.error(await keep(copy, root, bug, caught));
+    if (options.keep && caught !== undefined) console.error(await keep(copy, root, bug, caught, options.runs));
     return rowOf(all, seeds);
   });
 }
@@ -53,13 +54,14 @@ async function hunt(bugs: readonly PlantedBug[], options: Options): Promise<numb
 }
 
 /** Ends as the tests do, whose numbers `.ci/run` adds up. */
-async function replay(bugs: readonly PlantedBug[], { jobs }: Options): Promise<number> {
+async function replay(bugs: readonly PlantedBug[], options: Options): Promise<number> {
   const replays = bugs.map((bug) => async () => {
-    const problem = await replayKept(root, bug).catch(String);
+    const result = options.refresh ? refresh(root, bug, options) : replayKept(root, bug);
+const problem = await result.catch(String);
     console.log(`${bug.id} ${problem ?? "still fails"}`);
     return problem;
   });
-  const problems = await inTurns(replays, jobs);
+  const problems = await inTurns(replays, options.jobs);
   const failed = problems.filter((problem) => problem !== undefined).length;
   console.log(`${bugs.length - failed} passed, ${failed} failed`);
   return failed > 0 ? 1 : 0;

@@ -20,6 +20,10 @@ export interface Options {
   readonly keep?: true;
   /** The schedules that are kept are played. */
   readonly replay?: true;
+  /** Like `replay`, but replaces each schedule that no longer fails. */
+ readonly refresh?: true;
+ /** Most runs for shrinking one failure. */
+ readonly runs?: number;
   /** All strategies hunt, and the tables are made of the record. */
   readonly table?: true;
   /** Also for bugs that are done in the record. */
@@ -47,7 +51,7 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
     .addHelpText("after", `\nBugs: ${BUGS.map(({ id }) => id).join(" ")}`);
   declareFlags(program).action(async (named: readonly PlantedBug[], options: Options) => {
     const bugs = BUGS.filter((bug) => named.length === 0 || named.includes(bug));
-    const act = options.replay ? acts.replay : options.table ? acts.record : acts.hunt;
+    const act = options.replay || options.refresh ? acts.replay : options.table ? acts.record : acts.hunt;
     status = await act(bugs, options);
   });
   program
@@ -66,7 +70,7 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
 }
 
 /** Flags of a plain hunt, which the other acts do not have. */
-const OF_HUNTS = ["starts", "seeds", "cpu", "strategy", "keep"];
+const OF_HUNTS = ["starts", "seeds", "cpu", "strategy", "keep", "refresh", "runs"];
 
 const declareFlags = (program: Command): Command =>
   program
@@ -84,6 +88,8 @@ const declareFlags = (program: Command): Command =>
         .default(BASE),
     )
     .option("--keep", "cut down what the first hunt catches, and keep the schedule for --replay")
+.option("--refresh", "replay, and replace the schedules that no longer fail (--cpu defaults to 120)")
+.option("--runs <n>", "most runs for shrinking (default: 600, or 60 with --refresh)", whole(1))
     .addOption(
       new Option("--replay", "play the schedules that are kept: each must still fail").conflicts([
         ...OF_HUNTS,

@@ -3,7 +3,9 @@
  */
 import { spawnSync } from "node:child_process";
 import {
-  cpSync,
+  copyFileSync,
+ mkdirSync,
+ readdirSync,
   mkdtempSync,
   readFileSync,
   realpathSync,
@@ -13,37 +15,43 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { transform } from "esbuild";
 import type { Edit, PlantedBug } from "./bug.ts";
 
-/** What it takes to compile the engine, and to run the simulator. */
-const PARTS = ["engine", "dist", "tools/lib-es5", "tsconfig.base.json", "package.json"];
+/** What it takes to run the simulator. */
+const BUILT = ["engine", "sim", "scenarios", "simhost", "runtime", "web", "test/planted", "test/sim"].map((folder) => `dist/${folder}`);
+/** What it takes to type-check the engine. */
+const SOURCES = ["engine", "tools/lib-es5"];
 
 /**
- * Does `work` with a copy of the project at `root` that has the bug. Throws where it cannot be
- * planted.
+ * Does `work` with a copy of the project at `root` that has the bug. Throws if the bug cannot be
+ * planted. A search accepts any failure, so it needs `typeCheck` to rule out an outdated edit. A
+ * replay expects one specific failure, and transpiles only the edited files.
  */
-export const planting = <T>(
-  root: string,
-  bug: PlantedBug,
-  work: (copy: string) => Promise<T>,
-): Promise<T> =>
-  copying(root, bug.id, (copy) => {
-    const problem = plant(copy, bug);
-    if (problem !== undefined) throw new Error(`${bug.id}: ${problem}`);
+export const planting = <T>(root: string, bug: PlantedBug, work: (copy: string) => Promise<T>, typeCheck = true): Promise<T> =>
+  copying(root, bug.id, async (copy) => {
+    for (const [file, text] of editedFiles(root, bug)) {
+      if (typeCheck) writeFileSync(join(copy, file), text);
+      const { code } = await transform(text, { loader: "ts", target: "es2023" });
+      writeFileSync(join(copy, "dist", file.replace(/\.ts$/, ".js")), code.replace(/(from "\.[^"]*)\.ts"/g, '$1.js"'));
+    }
+    if (typeCheck) checkTypes(copy, bug);
     return work(copy);
-  });
+  }, typeCheck);
 
 /** Does `work` with a copy of the built project at `root`, which is removed afterwards. */
 export async function copying<T>(
   root: string,
   name: string,
   work: (copy: string) => Promise<T>,
+ withSources = true,
 ): Promise<T> {
   const copy = mkdtempSync(join(tmpdir(), `rutile-${name}-`));
   const remove = (): void => rmSync(copy, { recursive: true, force: true });
   process.on("exit", remove);
   try {
-    for (const part of PARTS) cpSync(join(root, part), join(copy, part), { recursive: true });
+    for (const part of withSources ? [...BUILT, ...SOURCES] : BUILT) copyFolder(join(root, part), join(copy, part), BUILT.includes(part));
+    for (const file of ["package.json", "tsconfig.base.json"]) copyFileSync(join(root, file), join(copy, file));
     symlinkSync(realpathSync(join(root, "node_modules")), join(copy, "node_modules"));
     return await work(copy);
   } finally {
@@ -52,31 +60,37 @@ export async function copying<T>(
   }
 }
 
-/** Applies the bug and compiles the engine; a sentence where that fails. */
-function plant(copy: string, { edits }: PlantedBug): string | undefined {
-  for (const edit of edits) {
-    const path = join(copy, edit.file);
-    const text = readFileSync(path, "utf8");
-    const problem = problemOf(edit, text);
-    if (problem !== undefined) return problem;
-    writeFileSync(
-      path,
-      text.replace(edit.find, () => edit.replace),
-    );
+function copyFolder(from: string, to: string, isBuilt: boolean): void {
+  mkdirSync(to, { recursive: true });
+  for (const entry of readdirSync(from, { withFileTypes: true })) {
+    const { name } = entry;
+    if (entry.isDirectory()) copyFolder(join(from, name), join(to, name), isBuilt);
+    else if (!isBuilt || !/\.(d\.ts|map|test\.js)$/.test(name)) copyFileSync(join(from, name), join(to, name));
   }
-  const tsc = join(copy, "node_modules/typescript/bin/tsc");
-  const compiled = spawnSync(process.execPath, [tsc, "-p", "engine"], {
-    cwd: copy,
-    encoding: "utf8",
-  });
-  if (compiled.status === 0) return undefined;
-  return `does not compile: ${compiled.stdout}${compiled.stderr}`;
+}
+
+/** The source text, with the bug, of each file that the bug changes. */
+function editedFiles(root: string, { id, edits }: PlantedBug): ReadonlyMap<string, string> {
+  const files = new Map<string, string>();
+  for (const edit of edits) {
+    const text = files.get(edit.file) ?? readFileSync(join(root, edit.file), "utf8");
+    const problem = problemOf(edit, text);
+    if (problem !== undefined) throw new Error(`${id}: ${problem}`);
+    files.set(edit.file, text.replace(edit.find, () => edit.replace));
+  }
+  return files;
+}
+
+function checkTypes(copy: string, { id }: PlantedBug): void {
+  const tsc = [join(copy, "node_modules/typescript/bin/tsc"), "-p", "engine", "--noEmit"];
+  const { status, stdout, stderr } = spawnSync(process.execPath, tsc, { cwd: copy, encoding: "utf8" });
+  if (status !== 0) throw new Error(`${id}: does not compile: ${stdout}${stderr}`);
 }
 
 /** Why `edit` can't be applied to its file's `text`, if it can't. */
 export function problemOf(edit: Edit, text: string): string | undefined {
   const places = text.split(edit.find).length - 1;
   if (places === 1) return undefined;
-  const found = places === 0 ? "does not stand" : `stands ${places} times`;
+  const found = places === 0 ? "does not occur" : `occurs ${places} times`;
   return `${edit.file}: "${edit.find.trim().split("\n")[0]}" ${found} there`;
 }

@@ -5,9 +5,13 @@ import { answer } from "./child.ts";
 
 export interface Replayed {
   readonly check: string | undefined;
+ readonly text?: string | undefined;
 }
 
 answer(async (file: ScheduleFile): Promise<Replayed> => {
   const violation = await play(file);
-  return { check: violation?.check };
+  // A replay is not type-checked: an edit that uses a renamed identifier must not count as caught.
+  const outdated = /\S+ is not (defined|a function)/.exec(violation?.text ?? "");
+  if (outdated !== null) return { check: `the edit's validity (${outdated[0]})` };
+  return { check: violation?.check, text: violation?.text };
 });

@@ -32,7 +32,7 @@ import type { Report } from "../../runtime/ctl/verify.ts";
 import { openDisk } from "../../runtime/files/disk.ts";
 import { endedWith } from "../../runtime/jobs/code.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
-import { suite } from "../harness.ts";
+import { skip, suite } from "../harness.ts";
 import { CONFIG, Rig } from "../storage/rig.ts";
 import { append, bytes, compact, entriesFrom, hardState } from "../storage/records.ts";
 import { MemoryDisk, OPTIONS, build } from "../storage/table/tables.ts";
@@ -224,8 +224,7 @@ test("a directory on a read-only file system is checked", () =>
     const mount = 'mount --bind "$0" "$0" && mount -o remount,ro,bind "$0" && exec "$@"';
     const inside = (...command: readonly string[]): SpawnSyncReturns<Buffer> =>
       spawnSync("unshare", ["-rm", "sh", "-c", mount, directory, ...command]);
-    // Not every system lets one mount something.
-    if (inside("true").status !== 0) return;
+    if (inside("true").status !== 0) skip("unshare cannot make a read-only mount here");
     assert.not.equal(inside("touch", join(directory, "new")).status, 0);
     const { status, stdout } = inside(
       process.execPath,
