@@ -8,6 +8,7 @@ import { clockTrouble } from "./clock-trouble.ts";
 import { crashStorm } from "./crash-storm.ts";
 import { deposedLeaders } from "./deposed-leaders.ts";
 import { dividedOracle } from "./divided-oracle.ts";
+import { failover } from "./failover.ts";
 import { flashbacks } from "./flashbacks.ts";
 import { fullDisks } from "./full-disks.ts";
 import { isolationClocks } from "./isolation-clocks.ts";
@@ -37,6 +38,7 @@ import { swarm, swarmTransactions } from "./swarm.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
+  failover,
   partitions,
   oneWayPartitions,
   bridgePartitions,

@@ -102,7 +102,11 @@ export interface Built {
 
 export function build(scenario: Scenario, seed: string, drain: Drain, options: Options): Built {
   const { schedule, decisionLog } = options;
-  const decisions = decisionsOf(`${scenario.name}/${seed}`, schedule, decisionLog);
+  const decisions = decisionsOf(
+    `${scenario.seedName ?? scenario.name}/${seed}`,
+    schedule,
+    decisionLog,
+  );
   const knobs = drawKnobs(decisions, scenario, schedule.byReference === true);
   const profile = drawProfile(decisions, scenario);
   const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests;

@@ -60,15 +60,24 @@ export function schedule<E>(queue: EventQueue<E>, time: number, event: E): void 
 }
 
 /** Moves the selected events that are due after `time` to `time`. Sequence numbers are kept. */
-export function expedite<E>(queue: EventQueue<E>, time: number, isSelected: (event: E) => boolean): void {
+export function expedite<E>(
+  queue: EventQueue<E>,
+  time: number,
+  isSelected: (event: E) => boolean,
+): void {
   const { times, sequences, events } = queue;
   const all = events.map((event, i): Due<E> => {
     const due = times[i] as number;
-    return { time: due > time && isSelected(event) ? time : due, sequence: sequences[i] as number, event };
+    return {
+      time: due > time && isSelected(event) ? time : due,
+      sequence: sequences[i] as number,
+      event,
+    };
   });
   // A sorted array is a valid heap.
   all.sort((a, b) => a.time - b.time || a.sequence - b.sequence);
-  for (const [i, one] of all.entries()) [times[i], sequences[i], events[i]] = [one.time, one.sequence, one.event];
+  for (const [i, one] of all.entries())
+    [times[i], sequences[i], events[i]] = [one.time, one.sequence, one.event];
 }
 
 /** Takes the earliest event out, into `due`: one object serves a whole run. */

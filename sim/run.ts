@@ -7,7 +7,7 @@ import type { Violation } from "./checkers/verdict.ts";
 import type { Options } from "./build.ts";
 import type { Knobs } from "./knobs.ts";
 import type { Drain, World } from "./model.ts";
-import type { Scenario } from "./scenario.ts";
+import type { Scenario, WorkloadDriver } from "./scenario.ts";
 import type { Line, Recording } from "./trace/trace.ts";
 import { build, DEFAULT_OPTIONS } from "./build.ts";
 import { compareAll } from "./checkers/convergence.ts";
@@ -60,16 +60,46 @@ export async function runSeed(
   drain: Drain,
   options: Options = DEFAULT_OPTIONS,
 ): Promise<RunResult> {
+  const driver = scenario.driver?.();
+  if (driver === undefined) return runPhases(scenario, seed, drain, options);
+  try {
+    return await runPhases(
+      scenario,
+      seed,
+      () => driver.drain(),
+      { ...options, guests: driver.nodes },
+      driver,
+    );
+  } finally {
+    driver.close();
+  }
+}
+
+async function runPhases(
+  scenario: Scenario,
+  seed: string,
+  drain: Drain,
+  options: Options,
+  driver?: WorkloadDriver,
+): Promise<RunResult> {
   const built = build(scenario, seed, drain, options);
   const { world } = built;
   startServers(world);
+  if (driver !== undefined) await driver.start(world);
   const faults = unleash(world, scenario);
   applyStrategy(world, scenario);
-  for (const client of world.clients) client.start();
-  const safetyUs = Math.min(scenario.safetyMs * 1000, options.schedule.safetyUs ?? Infinity);
+  if (driver === undefined) for (const client of world.clients) client.start();
+  const safetyUs = Math.min(
+    world.timeUs + scenario.safetyMs * 1000,
+    options.schedule.safetyUs ?? Infinity,
+  );
   await runUntil(world, Math.min(safetyUs, options.untilUs ?? Infinity));
   const brokenOff = options.untilUs !== undefined && options.untilUs <= safetyUs;
   if (brokenOff) world.phase = "over";
+  if (!over(world) && driver !== undefined) {
+    await driver.finish(scenario.livenessMs);
+    world.phase = "over";
+  }
   if (!over(world)) {
     const leftOut = drawLeftOut(world);
     const latecomer = drawLatecomer(world, leftOut);

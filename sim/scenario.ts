@@ -6,6 +6,8 @@ import { assert } from "../engine/base/assert.ts";
 import type { Kind } from "./workloads/registers.ts";
 import type { TriggerEffect, Moment } from "./faults/triggered.ts";
 import type { Damage } from "./faults/rot.ts";
+import type { FaultRule } from "./faults/rules.ts";
+import type { World } from "./model.ts";
 import type { Knobs } from "./knobs.ts";
 import type { Shape } from "./network/topology.ts";
 
@@ -28,6 +30,27 @@ export interface Scenario {
   readonly extreme: readonly (keyof Knobs)[];
   /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
   readonly buggify?: boolean;
+  /** Faults with a chosen time or target. */
+  readonly faultRules?: readonly FaultRule[];
+  /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */
+  readonly seedName?: string;
+  /** Hash of the file that defines the scenario. */
+  readonly digest?: string;
+  /** Creates the driver of a user's workload, once per run. */
+  readonly driver?: () => WorkloadDriver;
+}
+
+/** Runs a user's code in place of the built-in clients and their final audit. */
+export interface WorkloadDriver {
+  /** Network nodes that it needs. */
+  readonly nodes: number;
+  /** Replaces the host's `Drain`. */
+  drain(): Promise<void>;
+  /** Runs the setup and starts the clients. */
+  start(world: World): Promise<void>;
+  /** Ends the faults, waits for recovery and runs the final checks. */
+  finish(withinMs: number): Promise<void>;
+  close(): void;
 }
 
 /** A seed has one number of each list. */

@@ -57,6 +57,10 @@ export type CheckName =
   /** What all records of all keys say together, and against what clients asked and were told. */
   | "records"
   | "convergence"
+  /** An invariant of a scenario file. */
+  | "invariant"
+  /** The code of a scenario file threw, did not return or was not deterministic. */
+  | "workload"
   /** What a user's program demands of itself: only in pictures, for nothing of the engine's. */
   | "a check of the program";
 

@@ -8,6 +8,7 @@ import { byName, type Scenario } from "../scenario.ts";
 import { sizeOf } from "../shrink/shrink.ts";
 import { type Strategy, strategyText } from "../search/strategy.ts";
 import { seconds } from "../trace/trace.ts";
+import { shellWord } from "./shell.ts";
 import type { Host } from "./host.ts";
 import { type OutputOptions, tellRun } from "./one.ts";
 
@@ -30,7 +31,7 @@ export interface Replay extends Pick<OutputOptions, "verbose" | "html"> {
  */
 export function readSchedule(
   path: string,
-  scenarios: readonly Scenario[],
+  scenarios: readonly Scenario[] | "any",
   host: Host,
   missing = "",
 ): ScheduleFile | undefined {
@@ -47,7 +48,7 @@ export function readSchedule(
     const which = `${leftOut} of its faults ${leftOut === 1 ? "is" : "are"}`;
     host.writeError(`sim: ${path}: ${which} of no kind that this version knows, and left out\n`);
   }
-  if (scenarios.some(({ name }) => name === file.scenario)) return file;
+  if (scenarios === "any" || scenarios.some(({ name }) => name === file.scenario)) return file;
   return refuse(`there is no scenario "${file.scenario}" any more`);
 }
 
@@ -61,8 +62,9 @@ export function runOf(
   return { scenario, seed, schedule: searchedBy(strategy, byReference) };
 }
 
-export function showSchedule(path: string, scenarios: readonly Scenario[], host: Host): number {
-  const file = readSchedule(path, scenarios, host);
+/** Does not need the scenario, so it never runs a scenario file. */
+export function showSchedule(path: string, host: Host): number {
+  const file = readSchedule(path, "any", host);
   if (file === undefined) return 2;
   host.write(tellSchedule(file));
   return 0;
@@ -76,10 +78,10 @@ export async function replay(
   const file = readSchedule(path, scenarios, host);
   if (file === undefined) return 2;
   const { scenario, seed, schedule, check, text } = file;
-  const again = `npm run sim -- replay ${path}`;
+  const again = `npm run sim -- replay ${shellWord(path)}`;
   const next = {
     replay: again,
-    shrink: `npm run sim -- shrink ${path}`,
+    shrink: `npm run sim -- shrink ${shellWord(path)}`,
     html: `${again} --html run.html`,
   };
   const one = { scenario, seed, twice: false, verbose, html, save: undefined };

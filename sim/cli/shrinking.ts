@@ -10,6 +10,7 @@ import { byName, type Scenario } from "../scenario.ts";
 import { shrink, sizeOf } from "../shrink/shrink.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { Trials } from "../shrink/trials.ts";
+import { shellWord } from "./shell.ts";
 import type { Host } from "./host.ts";
 import { clearLine, drawBar, isLineDue } from "./progress.ts";
 import { runOf, type Subject, tellSchedule } from "./schedules.ts";
@@ -71,8 +72,8 @@ export async function runShrink(
   const kinds = schedule.drawn.filter((name) => wordsOfKind(name) !== undefined);
   if (kinds.length > 0) host.write(`still left to the seed as a whole: ${kinds.join(", ")}\n`);
   if (trials.isSpent) host.write("it was broken off: there may be less\n");
-  host.write(`schedule: ${out}\nreplay: npm run sim -- replay ${out}\n`);
-  if (trials.isSpent) host.write(`go on: npm run sim -- shrink ${out}\n`);
+  host.write(`schedule: ${out}\nreplay: npm run sim -- replay ${shellWord(out)}\n`);
+  if (trials.isSpent) host.write(`go on: npm run sim -- shrink ${shellWord(out)}\n`);
   return 0;
 }
 

@@ -10,6 +10,7 @@ import { drawsOf, isDrawn } from "../decisions/decisions.ts";
 import { below, between, chance, pickWeighted } from "../random.ts";
 import { lieInWait } from "./triggered.ts";
 import { watchTransferees } from "./transfer-stall.ts";
+import { startFaultRules } from "./rules.ts";
 import { later } from "./later.ts";
 import { deal, drawFaultEvent } from "./fault-event.ts";
 
@@ -47,6 +48,7 @@ export function unleash(world: World, scenario: Scenario): readonly string[] {
     else if (fault.type === "detain") watchTransferees(world, fault, name);
     else plan(world, fault, name, fault.steady === true ? 4 : pickWeighted(random, HASTE), 1);
   }
+  chosen.push(...startFaultRules(world, scenario.faultRules ?? []));
   return [...chosen, ...world.sites.keys()];
 }
 

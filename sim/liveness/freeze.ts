@@ -55,7 +55,11 @@ export function freeze(world: World, leftOut: LeftOut): void {
     if (permanentFault === undefined) recover(world, machine);
     else leave(world, machine, permanentFault);
   }
-  expedite(world.queue, world.timeUs + DISK_RECOVERY_US, (event) => event.type === "disk" && !leftOut.has(event.machine));
+  expedite(
+    world.queue,
+    world.timeUs + DISK_RECOVERY_US,
+    (event) => event.type === "disk" && !leftOut.has(event.machine),
+  );
   for (const { guest } of world.clients) {
     if (guest === undefined) continue;
     setDrift(guest.clock, world.timeUs, 0);

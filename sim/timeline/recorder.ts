@@ -9,7 +9,7 @@ import type { StoreMessage } from "../../engine/store/types.ts";
 import type { PlacementMessage } from "../../engine/placement/types.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { EPOCH_MS, readClock } from "../clock/clock.ts";
-import type { Call, Machine, Outcome, StoreMachine, World, WorldEvent } from "../model.ts";
+import type { Call, Client, Machine, Outcome, StoreMachine, World, WorldEvent } from "../model.ts";
 import type { Packet } from "../network/network.ts";
 import {
   CALL_ENDS,
@@ -194,6 +194,13 @@ export function look(timeline: Recorder, world: World, event: WorldEvent): void 
     if (timeline.lastStatus[machine.node] !== machine.status)
       noteStatus(timeline, world.timeUs, machine);
   }
+  for (const client of world.clients) {
+    const status = clientStatus(world, client);
+    // After the faults a stopped client is a program that has exited, not a crash.
+    if (status === "down" && world.phase !== "safety") continue;
+    if ((timeline.lastStatus[client.node] ?? "up") !== status)
+      noteStatus(timeline, world.timeUs, { node: client.node, status });
+  }
   const machine = node === undefined ? undefined : world.servers[node];
   if (machine !== undefined) noteMembers(timeline, world, machine);
   if (world.timeUs < timeline.nextClockUs) return;
@@ -201,7 +208,16 @@ export function look(timeline: Recorder, world: World, event: WorldEvent): void 
   for (const server of world.servers) noteClock(timeline, world.timeUs, server);
 }
 
-function noteStatus(timeline: Recorder, timeUs: number, { node, status }: Machine): void {
+function clientStatus({ still, timeUs }: World, client: Client): Status {
+  const untilUs = still.get(client) ?? 0;
+  return untilUs === Infinity ? "down" : untilUs > timeUs ? "paused" : "up";
+}
+
+function noteStatus(
+  timeline: Recorder,
+  timeUs: number,
+  { node, status }: Pick<Machine, "node" | "status">,
+): void {
   timeline.lastStatus[node] = status;
   addRow(timeline.statuses, MOST_ROWS, [timeUs, node, STATUSES.indexOf(status)]);
   if (status !== "down") return;

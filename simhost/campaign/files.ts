@@ -17,6 +17,7 @@ import type { CampaignFiles, CampaignHost, CampaignOpened } from "../../sim/cli.
 import { CLAIM_PREFIX, lockDirectory } from "../../runtime/files/lock.ts";
 import { bundled, pageOf } from "../pages/page.ts";
 import { problemOf } from "../../runtime/problem.ts";
+import { withInvocation } from "../cli/invocation.ts";
 import { build, origin } from "./build.ts";
 
 const JOURNAL = "runs.jsonl";
@@ -108,7 +109,7 @@ function filesOf(directory: string, fd: number | undefined, release: () => void)
     write: (name, text) =>
       trying(() => {
         const path = join(directory, name);
-        writeFileSync(`${path}.new`, text);
+        writeFileSync(`${path}.new`, withInvocation(text));
         renameSync(`${path}.new`, path);
       }),
     close() {

@@ -14,11 +14,14 @@ import { RANDOM, type Strategy, strategyText } from "../../sim/search/strategy.t
 import type { Simulator } from "./commands.ts";
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { batchStrategy, jobs, seeds, shard } from "./flags.ts";
+import { hostFor } from "../scenarios/load.ts";
+import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
+import { addOverrides, loadScenarios } from "./selection.ts";
 
 const ALL = "all";
 const LIST = '"npm run sim -- list" shows them';
 
-interface Flags {
+interface Flags extends Overrides {
   readonly strategy: BatchStrategy;
   readonly byReference?: true;
   readonly seed: number;
@@ -53,10 +56,12 @@ const MANY = ["seeds", "jobs", ...BATCH];
 const CAMPAIGN = ["hours", "minutes", "seconds", "dir", "shard"];
 
 function declare(program: Command, names: readonly string[]): Command {
-  program
-    .argument("[scenario]", `which; or "${ALL}"`, (text) => {
-      if (text === ALL || names.includes(text)) return text;
-      throw new InvalidArgumentError(`${LIST}.`);
+  addOverrides(program)
+    .argument("[scenario]", `a built-in scenario, a .mjs or .json file, or "${ALL}"`, (text) => {
+      if (text === ALL || names.includes(text) || isScenarioFile(text)) return text;
+      throw new InvalidArgumentError(
+        `Expected a .mjs or .json file, or a built-in scenario; ${LIST}.`,
+      );
     })
     .addOption(
       new Option("--strategy <name>", "how trouble is searched for")
@@ -103,22 +108,23 @@ function declare(program: Command, names: readonly string[]): Command {
 
 export function addRuns(program: Command, { scenarios, host, end }: Simulator): void {
   const names = scenarios.map(({ name }) => name);
-  const run = (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
+  const run = async (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
     const given = (those: readonly string[]): string | undefined =>
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
     if (name === undefined) return refuse(`which scenario? ${LIST}`);
-    const chosen = name === ALL ? names : [name];
+    const chosen = (name === ALL ? names : [name]).map((source) => formatReference(source, flags));
+    const loaded = await loadScenarios(chosen, scenarios, command);
     const one = given(ONE);
     if (name === ALL && one !== undefined) return refuse(`--${one} goes with one scenario`);
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
-      return runCampaign(campaignOf(chosen, flags, first, refuse), host);
+      return runCampaign(campaignOf(chosen, flags, first, refuse), hostFor(host, loaded));
     }
     if (name === ALL || given(MANY) !== undefined) {
       return runBatch(batchOf(chosen, flags, refuse), host);
     }
-    return runOne(oneOf(name, flags, refuse), scenarios, host);
+    return runOne(oneOf(formatReference(name, flags), flags, refuse), loaded, host);
   };
   declare(program, names).action(async (name: string | undefined, flags: Flags, command: Command) =>
     end(await run(name, flags, command)),

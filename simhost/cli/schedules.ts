@@ -1,40 +1,62 @@
 /** The commands of `sim` that are about schedules: files that say what was decided in a run. */
+import { parse } from "node:path";
 import { type Command, Option } from "commander";
 import { replay, runDebug, runShrink, showSchedule, type Subject } from "../../sim/cli.ts";
 import { RANDOM, type Strategy } from "../../sim/search/strategy.ts";
 import type { Simulator } from "./commands.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { jobs, strategy } from "./flags.ts";
+import { decodeSchedule } from "../../sim/decisions/file.ts";
+import type { Scenario } from "../../sim/scenario.ts";
+import {
+  formatReference,
+  isScenarioFile,
+  type Overrides,
+  parseReference,
+} from "../scenarios/reference.ts";
+import { addOverrides, loadScenarios } from "./selection.ts";
 
-interface SeedFlags {
+interface SeedFlags extends Overrides {
   readonly seed?: number;
   readonly strategy?: Strategy;
   readonly byReference?: true;
 }
 
-export function addSchedules(program: Command, { scenarios, host, end }: Simulator): void {
-  const list = scenarios.map(({ name }) => name);
+export function addSchedules(program: Command, simulator: Simulator): void {
+  const { host, end } = simulator;
   program
     .command("show")
     .description("print a schedule in words")
     .argument("<file>", "the schedule")
-    .action((file: string) => end(showSchedule(file, scenarios, host)));
+    .action((file: string) => end(showSchedule(file, host)));
   program
     .command("replay")
     .description("run a schedule, and tell what happens")
     .argument("<file>", "the schedule")
     .option("--verbose", "print the whole story, however long it is")
     .option("--html <file>", "draw the run: one page for any browser")
-    .action(async (file: string, flags: { readonly verbose?: true; readonly html?: string }) =>
-      end(
-        await replay({ file, verbose: flags.verbose === true, html: flags.html }, scenarios, host),
-      ),
+    .action(
+      async (
+        file: string,
+        flags: { readonly verbose?: true; readonly html?: string },
+        command: Command,
+      ) => {
+        const scenarios = await scenariosFor({ file, scenario: "" }, simulator, command);
+        end(
+          await replay(
+            { file, verbose: flags.verbose === true, html: flags.html },
+            scenarios,
+            host,
+          ),
+        );
+      },
     );
   aboutRun(program.command("debug"))
     .description('go through a run event by event, forth and back; "help" lists what to type')
-    .action(async (what: string, flags: SeedFlags, command: Command) =>
-      end(await runDebug(subjectOf(what, flags, list, command), scenarios, host)),
-    );
+    .action(async (what: string, flags: SeedFlags, command: Command) => {
+      const subject = subjectOf(what, flags, simulator, command);
+      end(await runDebug(subject, await scenariosFor(subject, simulator, command), host));
+    });
   aboutRun(program.command("shrink"))
     .description("cut a failing run down to the few decisions that make it fail")
     .option("--jobs <n>", "processes at a time; the result is the same", jobs, 1)
@@ -44,8 +66,9 @@ export function addSchedules(program: Command, { scenarios, host, end }: Simulat
       "where the schedule goes (default: the file, or SCENARIO-SEED.schedule)",
     )
     .action(async (what: string, flags: ShrinkFlags, command: Command) => {
-      const subject = subjectOf(what, flags, list, command);
-      const out = flags.out ?? subject.file ?? `${what}-${subject.seed}.schedule`;
+      const subject = subjectOf(what, flags, simulator, command);
+      const scenarios = await scenariosFor(subject, simulator, command);
+      const out = flags.out ?? subject.file ?? `${parse(what).name}-${subject.seed}.schedule`;
       end(
         await runShrink({ ...subject, jobs: flags.jobs, runs: flags.runs, out }, scenarios, host),
       );
@@ -60,8 +83,8 @@ interface ShrinkFlags extends SeedFlags {
 
 /** Takes a scenario with a seed, or a schedule. */
 const aboutRun = (command: Command): Command =>
-  command
-    .argument("<what>", "a scenario, or the file of a schedule")
+  addOverrides(command)
+    .argument("<what>", "a built-in scenario, a scenario file or a schedule file")
     .option("--seed <n>", "of the scenario (default: 1)", whole(0))
     .addOption(
       new Option("--strategy <name>", "with which it was found (default: random)").argParser(
@@ -70,20 +93,45 @@ const aboutRun = (command: Command): Command =>
     )
     .option("--by-reference", "where it was found so");
 
-/** What is no scenario is a file; where a seed is given, too, a scenario was meant. */
+/** The scenario that a schedule file names; undefined if the file is not a readable schedule. */
+function referenceIn(file: string, { host }: Simulator): string | undefined {
+  const read = host.readFile(file);
+  const decoded = read.ok ? decodeSchedule(read.bytes) : undefined;
+  return decoded?.ok === true ? decoded.file.scenario : undefined;
+}
+
+/** Loads the subject's scenario. The command itself reports an unreadable schedule. */
+async function scenariosFor(
+  { file, scenario }: Pick<Subject, "file" | "scenario">,
+  simulator: Simulator,
+  command: Command,
+): Promise<readonly Scenario[]> {
+  const reference = file === undefined ? scenario : referenceIn(file, simulator);
+  if (reference === undefined || !isScenario(parseReference(reference).source, simulator))
+    return [];
+  return loadScenarios([reference], simulator.scenarios, command);
+}
+
+/** A schedule is recognised by its content, since it may have been saved under any name. */
+const isScenario = (what: string, simulator: Simulator): boolean =>
+  simulator.scenarios.some(({ name }) => name === what) ||
+  (isScenarioFile(what) && referenceIn(what, simulator) === undefined);
+
 function subjectOf(
   what: string,
-  { seed, strategy: searched, byReference }: SeedFlags,
-  scenarios: readonly string[],
+  flags: SeedFlags,
+  simulator: Simulator,
   command: Command,
 ): Subject {
-  const isFile = !scenarios.includes(what);
-  if (isFile && (seed ?? searched ?? byReference) !== undefined) {
+  const { seed, strategy: searched, byReference, stores, duration } = flags;
+  const isFile = !isScenario(what, simulator);
+  // These flags apply only to a scenario.
+  if (isFile && (seed ?? searched ?? byReference ?? stores ?? duration) !== undefined) {
     command.error(`error: unknown scenario "${what}"; "npm run sim -- list" shows them`);
   }
   return {
     file: isFile ? what : undefined,
-    scenario: what,
+    scenario: formatReference(what, flags),
     seed: String(seed ?? 1),
     strategy: searched ?? RANDOM,
     byReference: byReference === true,

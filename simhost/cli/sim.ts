@@ -12,20 +12,15 @@ import { readLines } from "./lines.ts";
 import { main } from "./commands.ts";
 import { PATIENT, startWorkers, WORKER } from "./workers.ts";
 import { tinted, wantsColour } from "../../runtime/cli/tint.ts";
-
-/**
- * The commands that are printed must do again what was done: `npm run planted` runs the simulator
- * with a bug, and says here what brings it back.
- */
-const COMMAND = process.env["RUTILE_COMMAND"] ?? "npm run sim --";
-const typed = (text: string): string => text.replaceAll("npm run sim --", COMMAND);
+import { hostFor, loadScenario } from "../scenarios/load.ts";
+import { withInvocation } from "./invocation.ts";
 
 const HOST: Host = {
   write(text) {
-    const said = typed(text);
+    const said = withInvocation(text);
     process.stdout.write(wantsColour(process.stdout) ? tinted(said) : said);
   },
-  writeError: (text) => void process.stderr.write(typed(text)),
+  writeError: (text) => void process.stderr.write(withInvocation(text)),
   isTerminal: process.stdout.isTTY,
   columns: process.stdout.columns || 80,
   elapsedMs: () => performance.now(),
@@ -46,7 +41,7 @@ const HOST: Host = {
   },
   writeFile(path, content) {
     try {
-      writeFileSync(path, content);
+      writeFileSync(path, typeof content === "string" ? withInvocation(content) : content);
       return undefined;
     } catch (error) {
       return problemOf(error);
@@ -65,7 +60,8 @@ function work(): void {
   if (process.argv[3] === PATIENT) process.on("SIGINT", () => undefined);
   process.on("disconnect", () => process.exit());
   process.on("message", (job: Job) => {
-    void runJob(job, SCENARIOS, HOST).then((summary) => {
+    void loadScenario(job.scenario, SCENARIOS).then(async (scenario) => {
+      const summary = await runJob(job, [scenario], hostFor(HOST, [scenario]));
       process.send?.(summary);
       giveMemoryBack();
     });

@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { FAULT_NAMES, type FaultName } from "../../sim/simulation/faults.ts";
 import type { SimulationOptions } from "../../sim/simulation/options.ts";
 import { SimulationError } from "./index.ts";
+import { warnUnknownOptions } from "./unknown-options.ts";
 
 export interface ScenarioConstraints {
   /** Which faults there may be; all where it is not given. */
@@ -24,7 +25,9 @@ export function arbitraryScenario({
   faults = FAULT_NAMES,
   maxFaults = 3,
   maxStores = 5,
+  ...unknown
 }: ScenarioConstraints = {}): fc.Arbitrary<Required<Pick<SimulationOptions, Drawn>>> {
+  warnUnknownOptions("arbitraryScenario()", unknown, ["faults", "maxFaults", "maxStores"]);
   return fc.record({
     seed: fc.noShrink(fc.nat()),
     faults: fc.subarray([...faults], { maxLength: Math.min(maxFaults, faults.length) }),

@@ -82,12 +82,13 @@ export class Guard implements Watch {
   watched<T>(body: (simulation: Simulation) => Promise<T>): (given: Simulation) => Promise<T> {
     return (given) => {
       const process: Simulation["process"] = (next, options) =>
-        given.process((process) => this.#within(process, next), options);
-      return this.#within({ ...given, process }, body);
+        given.process((process) => this.within(process, next), options);
+      return this.within({ ...given, process }, body);
     };
   }
 
-  #within<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
+  /** Runs `body`, and everything that it starts, as code of `process`. */
+  within<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
     const asked: Asked = (name, matter) => this.#answer(name, matter, process);
     return inside.run({ process, asked, simulation: this.#turns }, body, process);
   }

@@ -22,7 +22,18 @@ import {
 import { smallest } from "../../sim/simulation/shrinking.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
+import { warnUnknownOptions } from "./unknown-options.ts";
 
+export { defineScenario } from "../scenarios/compile.ts";
+export type {
+  CustomWorkload,
+  Duration,
+  DurationRange,
+  FaultDefinition,
+  FaultTarget,
+  ScenarioContext,
+  ScenarioDefinition,
+} from "../../sim/custom/definition.ts";
 export { NondeterminismError } from "./guard.ts";
 export { ClientError } from "../../engine/client/errors.ts";
 export { FAULT_NAMES, type FaultName } from "../../sim/simulation/faults.ts";
@@ -152,6 +163,7 @@ async function simulateOnce<T>(
   decisionLog: DecisionLog,
 ): Promise<SimulationResult<T>> {
   const { setup, html, ambient = "refuse", ...given } = options;
+  warnUnknownOptions("simulate()", given, [...Object.keys(DEFAULTS), "setup", "ambient", "html"]);
   const whole = completed(given);
   const problem = problemOf(whole) ?? problemOfAmbient(ambient);
   if (problem !== undefined) throw new TypeError(problem);

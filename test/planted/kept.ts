@@ -50,7 +50,7 @@ export async function keep(
   root: string,
   bug: PlantedBug,
   { scenario, seed, strategy }: Failure,
- runs: number = SHRINK_RUNS,
+  runs: number = SHRINK_RUNS,
 ): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "rutile-shrink-"));
   const path = join(folder, "schedule");
@@ -66,7 +66,8 @@ export async function keep(
       return `${bug.id}: decisions left: ${found}; the schedule that is kept has ${known}`;
     }
     const falseAlarm = await play(scheduleIn(bytes));
- if (falseAlarm !== undefined) return `${bug.id}: not kept; the shrunk schedule violates ${falseAlarm.check} without the bug`;
+    if (falseAlarm !== undefined)
+      return `${bug.id}: not kept; the shrunk schedule violates ${falseAlarm.check} without the bug`;
     writeFileSync(fileOf(root, bug), bytes);
     return `${bug.id}: kept; decisions left: ${found}`;
   } finally {

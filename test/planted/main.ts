@@ -35,7 +35,8 @@ function huntFor(bug: PlantedBug, options: Options): Promise<Row> {
     });
     const all = await inTurns(hunts, jobs);
     const caught = all.find((hunted) => hunted.caught !== undefined)?.caught;
-    if (options.keep && caught !== undefined) console.error(await keep(copy, root, bug, caught, options.runs));
+    if (options.keep && caught !== undefined)
+      console.error(await keep(copy, root, bug, caught, options.runs));
     return rowOf(all, seeds);
   });
 }
@@ -57,7 +58,7 @@ async function hunt(bugs: readonly PlantedBug[], options: Options): Promise<numb
 async function replay(bugs: readonly PlantedBug[], options: Options): Promise<number> {
   const replays = bugs.map((bug) => async () => {
     const result = options.refresh ? refresh(root, bug, options) : replayKept(root, bug);
-const problem = await result.catch(String);
+    const problem = await result.catch(String);
     console.log(`${bug.id} ${problem ?? "still fails"}`);
     return problem;
   });

@@ -21,9 +21,9 @@ export interface Options {
   /** The schedules that are kept are played. */
   readonly replay?: true;
   /** Like `replay`, but replaces each schedule that no longer fails. */
- readonly refresh?: true;
- /** Most runs for shrinking one failure. */
- readonly runs?: number;
+  readonly refresh?: true;
+  /** Most runs for shrinking one failure. */
+  readonly runs?: number;
   /** All strategies hunt, and the tables are made of the record. */
   readonly table?: true;
   /** Also for bugs that are done in the record. */
@@ -51,7 +51,8 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
     .addHelpText("after", `\nBugs: ${BUGS.map(({ id }) => id).join(" ")}`);
   declareFlags(program).action(async (named: readonly PlantedBug[], options: Options) => {
     const bugs = BUGS.filter((bug) => named.length === 0 || named.includes(bug));
-    const act = options.replay || options.refresh ? acts.replay : options.table ? acts.record : acts.hunt;
+    const act =
+      options.replay || options.refresh ? acts.replay : options.table ? acts.record : acts.hunt;
     status = await act(bugs, options);
   });
   program
@@ -88,8 +89,11 @@ const declareFlags = (program: Command): Command =>
         .default(BASE),
     )
     .option("--keep", "cut down what the first hunt catches, and keep the schedule for --replay")
-.option("--refresh", "replay, and replace the schedules that no longer fail (--cpu defaults to 120)")
-.option("--runs <n>", "most runs for shrinking (default: 600, or 60 with --refresh)", whole(1))
+    .option(
+      "--refresh",
+      "replay, and replace the schedules that no longer fail (--cpu defaults to 120)",
+    )
+    .option("--runs <n>", "most runs for shrinking (default: 600, or 60 with --refresh)", whole(1))
     .addOption(
       new Option("--replay", "play the schedules that are kept: each must still fail").conflicts([
         ...OF_HUNTS,

@@ -4,8 +4,8 @@
 import { spawnSync } from "node:child_process";
 import {
   copyFileSync,
- mkdirSync,
- readdirSync,
+  mkdirSync,
+  readdirSync,
   mkdtempSync,
   readFileSync,
   realpathSync,
@@ -19,7 +19,16 @@ import { transform } from "esbuild";
 import type { Edit, PlantedBug } from "./bug.ts";
 
 /** What it takes to run the simulator. */
-const BUILT = ["engine", "sim", "scenarios", "simhost", "runtime", "web", "test/planted", "test/sim"].map((folder) => `dist/${folder}`);
+const BUILT = [
+  "engine",
+  "sim",
+  "scenarios",
+  "simhost",
+  "runtime",
+  "web",
+  "test/planted",
+  "test/sim",
+].map((folder) => `dist/${folder}`);
 /** What it takes to type-check the engine. */
 const SOURCES = ["engine", "tools/lib-es5"];
 
@@ -28,30 +37,45 @@ const SOURCES = ["engine", "tools/lib-es5"];
  * planted. A search accepts any failure, so it needs `typeCheck` to rule out an outdated edit. A
  * replay expects one specific failure, and transpiles only the edited files.
  */
-export const planting = <T>(root: string, bug: PlantedBug, work: (copy: string) => Promise<T>, typeCheck = true): Promise<T> =>
-  copying(root, bug.id, async (copy) => {
-    for (const [file, text] of editedFiles(root, bug)) {
-      if (typeCheck) writeFileSync(join(copy, file), text);
-      const { code } = await transform(text, { loader: "ts", target: "es2023" });
-      writeFileSync(join(copy, "dist", file.replace(/\.ts$/, ".js")), code.replace(/(from "\.[^"]*)\.ts"/g, '$1.js"'));
-    }
-    if (typeCheck) checkTypes(copy, bug);
-    return work(copy);
-  }, typeCheck);
+export const planting = <T>(
+  root: string,
+  bug: PlantedBug,
+  work: (copy: string) => Promise<T>,
+  typeCheck = true,
+): Promise<T> =>
+  copying(
+    root,
+    bug.id,
+    async (copy) => {
+      for (const [file, text] of editedFiles(root, bug)) {
+        if (typeCheck) writeFileSync(join(copy, file), text);
+        const { code } = await transform(text, { loader: "ts", target: "es2023" });
+        writeFileSync(
+          join(copy, "dist", file.replace(/\.ts$/, ".js")),
+          code.replace(/(from "\.[^"]*)\.ts"/g, '$1.js"'),
+        );
+      }
+      if (typeCheck) checkTypes(copy, bug);
+      return work(copy);
+    },
+    typeCheck,
+  );
 
 /** Does `work` with a copy of the built project at `root`, which is removed afterwards. */
 export async function copying<T>(
   root: string,
   name: string,
   work: (copy: string) => Promise<T>,
- withSources = true,
+  withSources = true,
 ): Promise<T> {
   const copy = mkdtempSync(join(tmpdir(), `rutile-${name}-`));
   const remove = (): void => rmSync(copy, { recursive: true, force: true });
   process.on("exit", remove);
   try {
-    for (const part of withSources ? [...BUILT, ...SOURCES] : BUILT) copyFolder(join(root, part), join(copy, part), BUILT.includes(part));
-    for (const file of ["package.json", "tsconfig.base.json"]) copyFileSync(join(root, file), join(copy, file));
+    for (const part of withSources ? [...BUILT, ...SOURCES] : BUILT)
+      copyFolder(join(root, part), join(copy, part), BUILT.includes(part));
+    for (const file of ["package.json", "tsconfig.base.json"])
+      copyFileSync(join(root, file), join(copy, file));
     symlinkSync(realpathSync(join(root, "node_modules")), join(copy, "node_modules"));
     return await work(copy);
   } finally {
@@ -65,7 +89,8 @@ function copyFolder(from: string, to: string, isBuilt: boolean): void {
   for (const entry of readdirSync(from, { withFileTypes: true })) {
     const { name } = entry;
     if (entry.isDirectory()) copyFolder(join(from, name), join(to, name), isBuilt);
-    else if (!isBuilt || !/\.(d\.ts|map|test\.js)$/.test(name)) copyFileSync(join(from, name), join(to, name));
+    else if (!isBuilt || !/\.(d\.ts|map|test\.js)$/.test(name))
+      copyFileSync(join(from, name), join(to, name));
   }
 }
 
@@ -76,14 +101,20 @@ function editedFiles(root: string, { id, edits }: PlantedBug): ReadonlyMap<strin
     const text = files.get(edit.file) ?? readFileSync(join(root, edit.file), "utf8");
     const problem = problemOf(edit, text);
     if (problem !== undefined) throw new Error(`${id}: ${problem}`);
-    files.set(edit.file, text.replace(edit.find, () => edit.replace));
+    files.set(
+      edit.file,
+      text.replace(edit.find, () => edit.replace),
+    );
   }
   return files;
 }
 
 function checkTypes(copy: string, { id }: PlantedBug): void {
   const tsc = [join(copy, "node_modules/typescript/bin/tsc"), "-p", "engine", "--noEmit"];
-  const { status, stdout, stderr } = spawnSync(process.execPath, tsc, { cwd: copy, encoding: "utf8" });
+  const { status, stdout, stderr } = spawnSync(process.execPath, tsc, {
+    cwd: copy,
+    encoding: "utf8",
+  });
   if (status !== 0) throw new Error(`${id}: does not compile: ${stdout}${stderr}`);
 }
 

@@ -23,7 +23,11 @@ const DEFAULT_SHRINK_RUNS = 60;
 const DEFAULT_CPU_SECONDS = 120;
 
 /** Returns why the bug still has no failing schedule, or undefined if it has one. */
-export async function refresh(root: string, bug: PlantedBug, options: Options): Promise<string | undefined> {
+export async function refresh(
+  root: string,
+  bug: PlantedBug,
+  options: Options,
+): Promise<string | undefined> {
   const problem = await replayKept(root, bug);
   if (problem === undefined) return undefined;
   console.log(`${bug.id}: ${problem}; searching`);
@@ -56,7 +60,10 @@ async function retime(root: string, copy: string, bug: PlantedBug): Promise<bool
 function variationOf(file: ScheduleFile, nth: number): ScheduleFile {
   if (nth % 2 === 0) return { ...file, seed: String(nth / 2) };
   const byUs = Math.ceil(nth / 4) ** 3 * (nth % 4 === 1 ? 1000 : -1000);
-  const move = <T extends { readonly atUs: number }>(one: T): T => ({ ...one, atUs: Math.max(0, one.atUs + byUs) });
+  const move = <T extends { readonly atUs: number }>(one: T): T => ({
+    ...one,
+    atUs: Math.max(0, one.atUs + byUs),
+  });
   const { strikes, operations, safetyUs } = file.schedule;
   const moved = {
     strikes: strikes.map(move),
@@ -66,15 +73,33 @@ function variationOf(file: ScheduleFile, nth: number): ScheduleFile {
   return { ...file, schedule: { ...file.schedule, ...moved } };
 }
 
-async function search(root: string, copy: string, bug: PlantedBug, options: Options): Promise<void> {
+async function search(
+  root: string,
+  copy: string,
+  bug: PlantedBug,
+  options: Options,
+): Promise<void> {
   const { strategy, cpu, seeds = BUDGETS[bug.tier], runs = DEFAULT_SHRINK_RUNS } = options;
-  const common = { strategy, original: root, done: 0, warmUp: 0, cpuSeconds: cpu === Infinity ? DEFAULT_CPU_SECONDS : cpu };
+  const common = {
+    strategy,
+    original: root,
+    done: 0,
+    warmUp: 0,
+    cpuSeconds: cpu === Infinity ? DEFAULT_CPU_SECONDS : cpu,
+  };
   const kept = keptOf(root, bug);
   const recorded = readHunts(root).flatMap((one) => (one.bug === bug.id ? (one.caught ?? []) : []));
   // Seeds that violated the same check come first: tests name the check of some bugs.
-  const known = [...(kept === undefined ? [] : [kept]), ...recorded].sort((a, b) => Number(b.check === kept?.check) - Number(a.check === kept?.check));
+  const known = [...(kept === undefined ? [] : [kept]), ...recorded].sort(
+    (a, b) => Number(b.check === kept?.check) - Number(a.check === kept?.check),
+  );
   const hunts: readonly Hunt[] = [
-    ...known.map(({ scenario, seed }) => ({ ...common, scenarios: [scenario], first: Number(seed), seeds: 1 })),
+    ...known.map(({ scenario, seed }) => ({
+      ...common,
+      scenarios: [scenario],
+      first: Number(seed),
+      seeds: 1,
+    })),
     { ...common, scenarios: bug.scenarios, first: 1, seeds },
   ];
   const hunter = startHunter(copy);
@@ -82,7 +107,8 @@ async function search(root: string, copy: string, bug: PlantedBug, options: Opti
     for (const hunt of hunts) {
       const hunted = await hunter.ask(hunt);
       reportAlarms(hunted);
-      if (hunted.caught !== undefined) return console.log(await keep(copy, root, bug, hunted.caught, runs));
+      if (hunted.caught !== undefined)
+        return console.log(await keep(copy, root, bug, hunted.caught, runs));
     }
     console.log(`${bug.id}: no seed fails within the limits; raise --cpu or --seeds`);
   } finally {

@@ -5,7 +5,7 @@ import { answer } from "./child.ts";
 
 export interface Replayed {
   readonly check: string | undefined;
- readonly text?: string | undefined;
+  readonly text?: string | undefined;
 }
 
 answer(async (file: ScheduleFile): Promise<Replayed> => {

@@ -1,0 +1,114 @@
+/** Resolves a scenario reference: loads the file or finds the built-in, then applies overrides. */
+import { spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import { problemOf } from "../../runtime/problem.ts";
+import type { Host } from "../../sim/cli.ts";
+import { readDuration, readInteger } from "../../sim/custom/fields.ts";
+import type { Scenario } from "../../sim/scenario.ts";
+import { compileScenario, MAX_STORES } from "./compile.ts";
+import { isScenarioFile, type Overrides, parseReference } from "./reference.ts";
+
+const MAX_FILE_BYTES = 16 << 20;
+
+/** The result's name is `reference`. Errors have a one-line message that starts with the source. */
+export async function loadScenario(
+  reference: string,
+  builtIn: readonly Scenario[],
+): Promise<Scenario> {
+  const { source, ...overrides } = parseReference(reference);
+  try {
+    const base = isScenarioFile(source)
+      ? await loadFile(source)
+      : builtIn.find(({ name }) => name === source);
+    if (base === undefined) throw new Error("no such scenario");
+    return { ...withOverrides(base, overrides), name: reference, seedName: base.name };
+  } catch (error) {
+    throw new Error(`${source}: ${error instanceof Error ? error.message : String(error)}`, {
+      cause: error,
+    });
+  }
+}
+
+function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Scenario {
+  const safetyMs =
+    duration === undefined ? scenario.safetyMs : readDuration("--duration", duration);
+  if (stores === undefined) return { ...scenario, safetyMs };
+  const { cluster, workload, faultRules = [] } = scenario;
+  const targeted = faultRules.flatMap(({ targets }) =>
+    targets.map((target) => Number(/^store (\d+)$/.exec(target)?.[1] ?? 1)),
+  );
+  const replicas = workload.replicaCounts.length === 0 ? 1 : Math.min(...workload.replicaCounts);
+  readInteger("--stores for this scenario", stores, Math.max(replicas, ...targeted), MAX_STORES);
+  return { ...scenario, safetyMs, cluster: { ...cluster, stores: [stores] } };
+}
+
+async function loadFile(path: string): Promise<Scenario> {
+  const bytes = readBounded(path);
+  const definition = /\.json$/i.test(path) ? parseJson(bytes) : await importDefault(path);
+  const digest = createHash("sha256").update(bytes).digest("hex").slice(0, 8);
+  return { ...compileScenario(definition), digest };
+}
+
+function readBounded(path: string): Uint8Array {
+  try {
+    const stat = statSync(path);
+    if (stat.isFile() && stat.size <= MAX_FILE_BYTES) return readFileSync(path);
+  } catch (error) {
+    throw new Error(problemOf(error), { cause: error });
+  }
+  throw new Error(`not a regular file of at most ${MAX_FILE_BYTES >> 20} MiB`);
+}
+
+/** Accepts UTF-8, and UTF-16 with a byte order mark as Windows PowerShell writes it. */
+function parseJson(bytes: Uint8Array): unknown {
+  const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
+  const text = new TextDecoder(encoding).decode(bytes);
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    const message = (error as Error).message.replace(/\s+/g, " ");
+    const position = /at position (\d+)/.exec(message)?.[1];
+    const line =
+      position === undefined
+        ? ""
+        : ` in line ${text.slice(0, Number(position)).split("\n").length}`;
+    throw new Error(`invalid JSON${line}: ${message}`, { cause: error });
+  }
+}
+
+async function importDefault(path: string): Promise<unknown> {
+  const url = pathToFileURL(path).href;
+  const module = (await import(url).catch((error: unknown) => {
+    throw error instanceof Error
+      ? new Error(describeImportError(error, path, url), { cause: error })
+      : error;
+  })) as { readonly default?: unknown };
+  if (module.default !== undefined) return module.default;
+  throw new Error("no default export; write `export default defineScenario({ ... })`");
+}
+
+function describeImportError(error: NodeJS.ErrnoException, path: string, url: string): string {
+  if (error.code === "ERR_UNKNOWN_FILE_EXTENSION") {
+    return `Node.js ${process.version} cannot import TypeScript; compile the file or use .mjs`;
+  }
+  // The error of a dynamic import has no position for a syntax error, but `node --check` prints it.
+  const line =
+    error instanceof SyntaxError
+      ? /:(\d+)\n/.exec(
+          spawnSync(process.execPath, ["--check", "--", path], { encoding: "utf8" }).stderr,
+        )?.[1]
+      : error.stack?.split("\n")[1]?.split(`${url}:`)[1]?.split(":")[0];
+  return line === undefined ? error.message : `line ${line}: ${error.message}`;
+}
+
+/** Adds a scenario file's digest to the build id, so a campaign does not resume after an edit. */
+export function hostFor(host: Host, scenarios: readonly Scenario[]): Host {
+  const suffix = scenarios.map(({ digest }) => (digest === undefined ? "" : `+${digest}`)).join("");
+  if (suffix === "") return host;
+  return {
+    ...host,
+    campaigns: { ...host.campaigns, build: () => host.campaigns.build() + suffix },
+  };
+}

@@ -1,0 +1,18 @@
+/** Warns about misspelled options. They are not errors, because released programs may pass them. */
+const warned = new Set<string>();
+
+/** Warns once per process and option: a property test makes the same call hundreds of times. */
+export function warnUnknownOptions(
+  caller: string,
+  options: object,
+  known: readonly string[],
+): void {
+  for (const name of Object.keys(options).filter((key) => !known.includes(key))) {
+    const text = `${caller} ignores the unknown option ${JSON.stringify(name)}`;
+    if (warned.has(text)) continue;
+    warned.add(text);
+    process.emitWarning(`${text}; its options are ${known.join(", ")}`, {
+      code: "RUTILE_UNKNOWN_OPTION",
+    });
+  }
+}
