@@ -1,7 +1,7 @@
 /** The part of a configuration file that says by which certificates a node is known. */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { NodeTls } from "../network/tls.ts";
+import type { Certificates, NodeTls } from "../network/tls.ts";
 
 /** What the file says: paths, of which all are given or none. */
 export interface SecurityFile {
@@ -35,12 +35,12 @@ export function readSecurity(
     return { ok: false, detail };
   }
   try {
-    const tls = {
+    const read = (): Certificates => ({
       ca: readFileSync(ca),
       cert: readFileSync(cert),
       key: readFileSync(key),
-      allowedNames,
-    };
+    });
+    const tls = { ...read(), allowedNames, read };
     const certificate = new X509Certificate(tls.cert);
     if (!certificate.checkPrivateKey(createPrivateKey(tls.key))) {
       return { ok: false, detail: `${key} is not the key of the certificate in ${cert}` };

@@ -39,6 +39,8 @@ export type UnaryResult<Response> =
 export interface ClientStream<Request> {
   /** Leaves at the end of the current turn, together with what else was sent in it. */
   send(message: Request): void;
+  /** Bytes of earlier turns that wait for the server's window. */
+  readonly unsentBytes?: number;
   halfClose(): void;
   cancel(): void;
 }
@@ -166,13 +168,17 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
   return session;
 }
 
+/** A URL has IPv6 addresses in brackets, and omits its scheme's default port. */
+export function targetOf(url: URL): { readonly host: string; readonly port: number } {
+  const port = url.port || (url.protocol === "https:" ? 443 : 80);
+  return { host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(port) };
+}
+
 function openSocket(url: URL, tls: TlsOptions | undefined): Socket {
-  // A URL has IPv6 addresses in brackets.
-  const host = url.hostname.replace(/^\[|\]$/g, "");
-  const to = { host, port: Number(url.port), noDelay: true };
+  const to = { ...targetOf(url), noDelay: true };
   if (tls === undefined) return connectTcp(to);
   const { serverName, ...given } = tls;
-  const name = serverName ?? host;
+  const name = serverName ?? to.host;
   // No server name is sent for an address, but the certificate must be the address's.
   const sni = isIP(name) === 0 ? { servername: name } : {};
   // Node takes any Uint8Array, though its types say Buffer.
@@ -244,6 +250,10 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     if (this.#ended || this.#halfClosed) return;
     this.#outgoing.push(this.#frames.frame(this.#method.request, message));
     this.#flushSoon();
+  }
+
+  get unsentBytes(): number {
+    return this.#stream?.writableLength ?? 0;
   }
 
   halfClose(): void {

@@ -10,7 +10,7 @@ import type { Codec } from "./method.ts";
 /** Room for the answers to a batch of commands. */
 const FIRST_BYTES = 64 << 10;
 /** A buffer that has grown beyond this for one message is not kept for the next. */
-const KEPT_BYTES = 1 << 20;
+const KEPT_BYTES = 4 << 20;
 
 export class FrameWriter {
   #writer = createWriter(FIRST_BYTES);

@@ -18,12 +18,11 @@ export type Next =
   | { readonly type: "partial" }
   /** Nothing is here. */
   | { readonly type: "empty" }
-  | { readonly type: "compressed" }
+  | { readonly type: "compressed"; readonly bytes: Uint8Array }
   | { readonly type: "too_large"; readonly size: number };
 
 const PARTIAL: Next = { type: "partial" };
 const EMPTY: Next = { type: "empty" };
-const COMPRESSED: Next = { type: "compressed" };
 
 /**
  * Cuts a stream of chunks into messages. A message within one chunk is a view of it, else a copy.
@@ -39,6 +38,11 @@ export class MessageReader {
     this.#maxBytes = maxBytes;
   }
 
+  /** Bytes of incomplete messages. */
+  get size(): number {
+    return this.#size;
+  }
+
   /** Keeps `chunk`. */
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
@@ -49,7 +53,7 @@ export class MessageReader {
   next(): Next {
     if (this.#size === 0) return EMPTY;
     if (this.#size < FRAME_HEADER_BYTES) return PARTIAL;
-    if (this.#headOf(0) !== 0) return COMPRESSED;
+    const type = this.#headOf(0) === 0 ? "message" : "compressed";
     const length =
       this.#headOf(1) * 0x1000000 +
       (this.#headOf(2) << 16) +
@@ -58,7 +62,7 @@ export class MessageReader {
     if (length > this.#maxBytes) return { type: "too_large", size: length };
     if (this.#size < FRAME_HEADER_BYTES + length) return PARTIAL;
     this.#skip(FRAME_HEADER_BYTES);
-    return { type: "message", bytes: this.#take(length) };
+    return { type, bytes: this.#take(length) };
   }
 
   /** The unread byte at `offset`; there are more than that. */

@@ -1,10 +1,11 @@
 /**
  * One gRPC call as its handler sees it, over one HTTP/2 stream. It upholds that a call ends exactly
- * once, and that what a handler sends within one turn of the event loop leaves in one DATA frame.
+ * once, and that the small messages of one turn of the event loop leave in one DATA frame.
  */
 import type { Headers } from "../http2/hpack.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
-import type { ServerStream, StreamListener } from "../http2/stream.ts";
+import type { Connection, ServerStream, StreamListener } from "../http2/stream.ts";
+import { decompress, ENCODINGS } from "./compression.ts";
 import { MessageReader } from "./frame.ts";
 import type { FrameWriter } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
@@ -41,6 +42,8 @@ export interface Route {
   readonly maxMessageBytes: number;
   /** Shared by all calls of the server. */
   readonly frames: FrameWriter;
+  /** Incomplete request messages of all calls of the server. */
+  readonly incomplete: { readonly limitBytes: number; usedBytes: number };
   /** Told once a call, when it has ended. */
   readonly ended: (call: ServerCall, code: number) => void;
 }
@@ -48,10 +51,11 @@ export interface Route {
 const RESPONSE_HEADERS = {
   ":status": "200",
   "content-type": "application/grpc",
-  "grpc-accept-encoding": "identity",
+  "grpc-accept-encoding": ENCODINGS.join(","),
 };
 const RESPONSE_BLOCK = encodeHeaders(RESPONSE_HEADERS);
 const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
+const COALESCED_BYTES = 16 << 10;
 /** The longest time a timer can wait; a longer deadline is as good as none. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 /**
@@ -69,10 +73,11 @@ export class ServerCall implements StreamListener {
   context: unknown = undefined;
   readonly #route: Route;
   readonly #stream: ServerStream;
-  readonly #reader: MessageReader;
+  #reader: MessageReader;
   #outgoing: Buffer[] = [];
   #flushing = false;
   #messages = 0;
+  #incompleteBytes = 0;
   #headersSent = false;
   #ended = false;
   #deadline: NodeJS.Timeout | undefined;
@@ -88,6 +93,10 @@ export class ServerCall implements StreamListener {
 
   get ended(): boolean {
     return this.#ended;
+  }
+
+  get connection(): Connection {
+    return this.#stream.connection;
   }
 
   /** Starts the clock of `timeoutMs`, as the client asked. */
@@ -116,8 +125,11 @@ export class ServerCall implements StreamListener {
   send(message: unknown): void {
     if (this.#ended) return;
     const { frames, method } = this.#route;
-    this.#outgoing.push(frames.frame(method.response, message));
-    if (!this.#flushing) {
+    const bytes = frames.frame(method.response, message);
+    this.#outgoing.push(bytes);
+    // A large message gains nothing by waiting, and must count as unsent at once.
+    if (bytes.length > COALESCED_BYTES) this.#flush();
+    else if (!this.#flushing) {
       this.#flushing = true;
       queueMicrotask(() => this.#flush());
     }
@@ -129,6 +141,13 @@ export class ServerCall implements StreamListener {
     this.#flush();
     this.#finish(code);
     this.#stream.end(endOf(code, message, this.#headersSent));
+  }
+
+  /** Ends the call with an error, and tells the handler to drop its work. */
+  abort(code: number, message: string): void {
+    if (this.#ended) return;
+    this.end(code, message);
+    this.#route.handler.cancelled?.(this);
   }
 
   /** @internal The server is about to close. */
@@ -145,12 +164,13 @@ export class ServerCall implements StreamListener {
       switch (next.type) {
         case "empty":
         case "partial":
-          return;
+          return this.#countIncomplete(this.#reader.size);
         case "compressed":
-          this.end(status.INTERNAL, "a message is compressed, but no grpc-encoding was agreed");
-          return;
+          this.#deliverCompressed(next.bytes);
+          if (this.#ended) return;
+          break;
         case "too_large":
-          this.end(
+          this.abort(
             status.RESOURCE_EXHAUSTED,
             `the message has ${next.size} bytes, the limit is ${this.#route.maxMessageBytes}`,
           );
@@ -166,11 +186,11 @@ export class ServerCall implements StreamListener {
   receiveEnd(): void {
     if (this.#ended) return;
     if (this.#reader.next().type === "partial") {
-      this.end(status.INTERNAL, "the stream ended within a message");
+      this.abort(status.INTERNAL, "the stream ended within a message");
     } else if (this.method.clientStreaming) {
       this.#route.handler.halfClosed?.(this);
     } else if (this.#messages === 0) {
-      this.end(status.INTERNAL, "the call has no request message");
+      this.abort(status.INTERNAL, "the call has no request message");
     }
   }
 
@@ -181,22 +201,30 @@ export class ServerCall implements StreamListener {
     this.#route.handler.cancelled?.(this);
   }
 
-  /** @internal */
-  receiveExpiry(): void {
-    if (this.#ended) return;
-    this.end(status.DEADLINE_EXCEEDED, "deadline exceeded");
-    this.#route.handler.cancelled?.(this);
+  #countIncomplete(bytes: number): void {
+    const { incomplete } = this.#route;
+    incomplete.usedBytes += bytes - this.#incompleteBytes;
+    this.#incompleteBytes = bytes;
+    if (bytes === 0 || incomplete.usedBytes <= incomplete.limitBytes) return;
+    const cause = `incomplete requests exceed the server's limit of ${incomplete.limitBytes} bytes`;
+    this.abort(status.UNAVAILABLE, cause);
+  }
+
+  #deliverCompressed(bytes: Uint8Array): void {
+    const result = decompress(bytes, this.headers["grpc-encoding"], this.#route.maxMessageBytes);
+    if (result instanceof Uint8Array) this.#deliver(result);
+    else this.abort(result.code, result.message);
   }
 
   #deliver(bytes: Uint8Array): void {
     this.#messages += 1;
     if (this.#messages > 1 && !this.method.clientStreaming) {
-      this.end(status.INTERNAL, "the call has more than one request message");
+      this.abort(status.INTERNAL, "the call has more than one request message");
       return;
     }
     const decoded = this.method.request.decode(bytes);
     if (decoded.ok) this.#route.handler.message(this, decoded.value);
-    else this.end(status.INTERNAL, `the request is malformed: ${decoded.reason}`);
+    else this.abort(status.INTERNAL, `the request is malformed: ${decoded.reason}`);
   }
 
   #respond(): void {
@@ -216,13 +244,17 @@ export class ServerCall implements StreamListener {
 
   #finish(code: number): void {
     this.#ended = true;
+    if (this.#incompleteBytes > 0) {
+      this.#reader = new MessageReader(0);
+      this.#countIncomplete(0);
+    }
     if (this.#deadline !== undefined) clearTimeout(this.#deadline);
     this.#route.ended(this, code);
   }
 }
 
 function expire(call: ServerCall): void {
-  call.receiveExpiry();
+  call.abort(status.DEADLINE_EXCEEDED, "deadline exceeded");
 }
 
 /** The block that ends a call: trailers, or all headers where none were sent before. */

@@ -8,6 +8,7 @@ import { encodeHeaders } from "../http2/hpack.ts";
 import type { Headers } from "../http2/hpack.ts";
 import { ServerSession } from "../http2/session.ts";
 import type { ServerStream } from "../http2/stream.ts";
+import { ENCODINGS } from "./compression.ts";
 import type { Method, Service } from "./method.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import { endOf, ServerCall } from "./server-call.ts";
@@ -24,6 +25,10 @@ export interface GrpcServerOptions {
   readonly services: readonly ServedService[];
   /** A request message longer than this many bytes is refused with RESOURCE_EXHAUSTED. */
   readonly maxMessageBytes: number;
+  /** The budget for unsent replies, over all connections. */
+  readonly maxUnsentBytes?: number;
+  /** Told of each connection that the server closes because of its client. */
+  readonly rejected?: (reason: string, remote: string) => void;
   /** Told of every call that has ended, with its status and how long it took. */
   readonly observe?: (method: Method, code: number, milliseconds: number) => void;
 }
@@ -38,13 +43,25 @@ export interface GrpcServer {
   close(withinMs: number): Promise<void>;
   /** Connections and calls at this moment. */
   load(): { readonly sessions: number; readonly calls: number };
+  /** Bytes held for clients at this moment. */
+  memory(): { readonly "unsent-replies": number; readonly "incomplete-requests": number };
 }
 
 /** Flow control: what a peer may send before it must wait for us, a stream and a connection. */
 const STREAM_WINDOW_BYTES = 1 << 20;
 const SESSION_WINDOW_BYTES = 16 << 20;
-const MAX_STREAMS = 1 << 20;
+const MAX_STREAMS = 8192;
 const MAX_HEADER_BYTES = 64 << 10;
+const MIB = 1 << 20;
+
+/** The limits of a store's server, as shares of its `memory-usage-limit`. */
+export function limitsFor(memoryBytes: number): {
+  maxMessageBytes: number;
+  maxUnsentBytes: number;
+} {
+  const maxMessageBytes = Math.min(512 * MIB, Math.max(64 * MIB, Math.floor(memoryBytes / 4)));
+  return { maxMessageBytes, maxUnsentBytes: maxMessageBytes / 4 };
+}
 
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const sessions = new Set<ServerSession>();
@@ -57,7 +74,12 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     if (isStream(call.method)) streams.delete(call);
     options.observe?.(call.method, code, performance.now() - call.startedAt);
   };
-  const routes = routesOf(options, ended);
+  const budget = { limitBytes: options.maxUnsentBytes ?? 64 * MIB, usedBytes: 0 };
+  const incomplete = { limitBytes: options.maxMessageBytes + 32 * MIB, usedBytes: 0 };
+  const routes = routesOf(options, incomplete, ended);
+  const ticker = setInterval(() => {
+    for (const session of sessions) session.tick();
+  }, 1000).unref();
   const opened = (stream: ServerStream): void => {
     const call = openCall(routes, stream);
     if (call === undefined) return;
@@ -71,7 +93,10 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     accept(socket) {
       const session = new ServerSession(socket, {
         opened,
-        closed() {
+        budget,
+        closed(cause) {
+          if (cause !== undefined)
+            options.rejected?.(cause, `${socket.remoteAddress}:${socket.remotePort}`);
           sessions.delete(session);
           if (sessions.size === 0) deserted?.();
         },
@@ -83,7 +108,12 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
       sessions.add(session);
     },
     load: () => ({ sessions: sessions.size, calls }),
+    memory: () => ({
+      "unsent-replies": budget.usedBytes,
+      "incomplete-requests": incomplete.usedBytes,
+    }),
     async close(withinMs) {
+      clearInterval(ticker);
       for (const session of sessions) session.drain();
       for (const call of streams) call.drain();
       if (sessions.size > 0) {
@@ -105,7 +135,8 @@ const isStream = ({ clientStreaming, serverStreaming }: Method): boolean =>
 
 function routesOf(
   options: GrpcServerOptions,
-  ended: (call: ServerCall, code: number) => void,
+  incomplete: Route["incomplete"],
+  ended: Route["ended"],
 ): ReadonlyMap<string, Route> {
   const routes = new Map<string, Route>();
   const frames = new FrameWriter();
@@ -116,6 +147,7 @@ function routesOf(
         handler,
         maxMessageBytes: options.maxMessageBytes,
         frames,
+        incomplete,
         ended,
       });
     }
@@ -138,11 +170,11 @@ function openCall(
     return refuse(stream, status.UNIMPLEMENTED, `unknown method ${path}`);
   }
   const encoding = headers["grpc-encoding"];
-  if (encoding !== undefined && encoding !== "identity") {
+  if (encoding !== undefined && !ENCODINGS.includes(encoding)) {
     return refuse(
       stream,
       status.UNIMPLEMENTED,
-      `message encoding ${encoding} is not supported; supported: identity`,
+      `message encoding ${encoding} is not supported; supported: ${ENCODINGS.join(", ")}`,
     );
   }
   const timeout = headers["grpc-timeout"];
@@ -162,8 +194,19 @@ function startDeadline(call: ServerCall, headers: Headers): void {
   if (milliseconds !== undefined) call.expireIn(milliseconds);
 }
 
+/** Answers when the request is complete: plain HTTP clients take an earlier reset for a failure. */
 function refuseHttp(stream: ServerStream, httpStatus: number): undefined {
-  stream.end(encodeHeaders({ ":status": String(httpStatus) }));
+  const head = encodeHeaders({ ":status": String(httpStatus), "content-type": "text/plain" });
+  stream.listener = {
+    receive: () => undefined,
+    receiveClose: () => undefined,
+    receiveEnd() {
+      if (stream.headers[":method"] === "HEAD") return stream.end(head);
+      stream.respond(head);
+      stream.write(Buffer.from("only gRPC is served over HTTP/2; use HTTP/1.1\n"));
+      stream.end(endOf(status.INTERNAL, "not a gRPC request", true));
+    },
+  };
 }
 
 function refuse(stream: ServerStream, code: number, message: string): undefined {

@@ -35,6 +35,7 @@ export const PADDED = 0x8;
 export const HAS_PRIORITY = 0x20;
 
 export const HEADER_TABLE_SIZE = 1;
+export const ENABLE_PUSH = 2;
 export const MAX_CONCURRENT_STREAMS = 3;
 export const INITIAL_WINDOW_SIZE = 4;
 export const MAX_FRAME_SIZE = 5;
@@ -43,6 +44,7 @@ export const MAX_HEADER_LIST_SIZE = 6;
 export const NO_ERROR = 0;
 export const PROTOCOL_ERROR = 1;
 export const FLOW_CONTROL_ERROR = 3;
+export const STREAM_CLOSED = 5;
 export const FRAME_SIZE_ERROR = 6;
 export const REFUSED_STREAM = 7;
 export const COMPRESSION_ERROR = 9;

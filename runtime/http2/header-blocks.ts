@@ -8,6 +8,7 @@ import * as frames from "./frames.ts";
 import type { Frame } from "./frames.ts";
 import { HeaderDecoder } from "./hpack.ts";
 import type { Headers } from "./hpack.ts";
+import { checkPriority } from "./validation.ts";
 
 export interface HeaderBlock {
   readonly stream: number;
@@ -59,6 +60,7 @@ export class HeaderBlocks {
           "HEADERS without the priority it announces",
         );
       }
+      checkPriority(frame.stream, block);
       block = block.subarray(PRIORITY_BYTES);
     }
     const { stream } = frame;
@@ -71,13 +73,16 @@ export class HeaderBlocks {
   #continue(frame: Frame): HeaderBlock | undefined {
     const pieces = this.#pieces;
     if (pieces === undefined || pieces.stream !== frame.stream) {
-      throw new ConnectionError(frames.PROTOCOL_ERROR, "CONTINUATION of nothing");
+      throw new ConnectionError(frames.PROTOCOL_ERROR, "CONTINUATION without HEADERS");
     }
     pieces.parts.push(frame.payload);
     // Empty frames count too, or there could be any number of them.
     pieces.bytes += frame.payload.length + frames.FRAME_HEADER_BYTES;
     if (pieces.bytes > this.#maxBytes) {
-      throw new ConnectionError(frames.ENHANCE_YOUR_CALM, "a header block without end");
+      throw new ConnectionError(
+        frames.ENHANCE_YOUR_CALM,
+        `header block exceeds ${this.#maxBytes} bytes`,
+      );
     }
     if ((frame.flags & frames.END_HEADERS) === 0) return undefined;
     this.#pieces = undefined;

@@ -135,7 +135,7 @@ export class HeaderDecoder {
         name = this.#name(index);
         value = this.#value(index);
       } else if (first >= 0x20 && first < 0x40) {
-        if (bytes > 0) throw new Undecodable("a table size update behind a field");
+        if (bytes > 0) throw new Undecodable("a table size update after a field");
         this.#resize(this.#integer(5));
         continue;
       } else {
@@ -199,7 +199,7 @@ export class HeaderDecoder {
     this.#at = end;
     if (!huffman) return this.#block.toString("latin1", start, end);
     const text = decodeHuffman(this.#block, start, end);
-    if (text === undefined) throw new Undecodable("a string is no Huffman code");
+    if (text === undefined) throw new Undecodable("invalid Huffman code");
     return text;
   }
 
@@ -251,14 +251,15 @@ export class HeaderDecoder {
 }
 
 /**
- * Lower case, and of the characters that a field name may have; pseudo-headers begin with a colon.
+ * Lower case, and of the characters that a field name may have; or a defined pseudo-header.
  */
 function isName(name: string): boolean {
+  if (name.startsWith(":")) return STATIC.some(([known]) => known === name);
   for (let at = 0; at < name.length; at += 1) {
     const code = name.charCodeAt(at);
     const letter = code >= 0x61 && code <= 0x7a;
     const digit = code >= 0x30 && code <= 0x39;
-    const other = code === 0x2d || code === 0x5f || code === 0x2e || (at === 0 && code === 0x3a);
+    const other = code === 0x2d || code === 0x5f || code === 0x2e;
     if (!letter && !digit && !other && !"!#$%&'*+^`|~".includes(name[at]!)) return false;
   }
   return name.length > 0;

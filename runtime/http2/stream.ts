@@ -4,6 +4,7 @@
  */
 import type { Headers } from "./hpack.ts";
 import * as frames from "./frames.ts";
+import type { Outbox } from "./outbox.ts";
 
 /** Who is told of what the client does. */
 export interface StreamListener {
@@ -15,15 +16,27 @@ export interface StreamListener {
   receiveClose(): void;
 }
 
-/** What a stream needs of its connection. */
-export interface Carrier {
-  /** Bytes of data that the client takes on the whole connection. */
-  window: number;
-  /** Largest payload of a frame that the client takes. */
-  readonly maxPayload: number;
-  /** Puts bytes behind all that leaves at the end of this turn. Keeps them. */
-  push(bytes: Buffer): void;
-  /** The stream waits for the connection's window. */
+/** Requests that were received and wait for room for their replies. */
+export interface Backlog {
+  readonly size: number;
+  resume(): void;
+}
+
+/** What a stream and its handler need of their connection. */
+export interface Connection {
+  readonly outbox: Outbox;
+  /** While it is not empty, the client gets no more window. */
+  backlog: Backlog | undefined;
+  /** The largest DATA payload that may be sent now. */
+  readonly sendable: number;
+  /** Takes `bytes` off the connection's window. */
+  sent(bytes: number): void;
+  /** `block` as the connection's next header block: it may need a table size update in front. */
+  headerBlock(block: Buffer): Buffer;
+  sendReset(stream: number, code: number): void;
+  /** Continues whatever waits for room. */
+  resume(): void;
+  /** The stream waits for the connection's window or for the socket. */
   blocked(stream: ServerStream): void;
   /** Both sides have ended it, or it was reset: it is forgotten. */
   closed(stream: ServerStream): void;
@@ -42,25 +55,28 @@ export class ServerStream {
   window: number;
   /** Bytes of data that were taken and not yet given back to the client's window. */
   taken = 0;
-  remoteEnded: boolean;
+  remoteEnded = false;
   localEnded = false;
-  readonly #carrier: Carrier;
+  readonly connection: Connection;
+  /** What is left of the request's content-length, if it has one. */
+  #expectedBytes: number | undefined;
   #waiting: Buffer[] = [];
   #waitingBytes = 0;
   #tail: Tail | undefined;
 
-  constructor(carrier: Carrier, id: number, headers: Headers, ended: boolean, window: number) {
-    this.#carrier = carrier;
+  constructor(connection: Connection, id: number, headers: Headers, window: number) {
+    this.connection = connection;
     this.id = id;
     this.headers = headers;
-    this.remoteEnded = ended;
+    const length = headers["content-length"];
+    this.#expectedBytes = length === undefined ? undefined : Number(length);
     this.window = window;
   }
 
   /** The answer's headers, as an encoded block. */
   respond(block: Buffer): void {
     if (this.localEnded) return;
-    this.#carrier.push(frames.frameOf(frames.HEADERS, frames.END_HEADERS, this.id, block));
+    this.#sendHeaders(frames.END_HEADERS, block);
   }
 
   /** Keeps `bytes`. */
@@ -68,6 +84,7 @@ export class ServerStream {
     if (this.localEnded || this.#tail !== undefined) return;
     this.#waiting.push(bytes);
     this.#waitingBytes += bytes.length;
+    this.connection.outbox.count(bytes.length);
     this.flush();
   }
 
@@ -82,17 +99,18 @@ export class ServerStream {
    * Headers, data and trailers at once: the whole answer of a unary call, in one buffer. Copies
    * `body`.
    */
-  answer(head: Buffer, body: Uint8Array, trailers: Buffer): void {
+  answer(headers: Buffer, body: Uint8Array, trailers: Buffer): void {
     if (this.localEnded) return;
-    const fits = Math.min(this.window, this.#carrier.window, this.#carrier.maxPayload);
+    const fits = Math.min(this.window, this.connection.sendable);
     if (this.#waitingBytes > 0 || body.length > fits) {
-      this.respond(head);
+      this.respond(headers);
       this.write(Buffer.from(body));
       this.end(trailers);
       return;
     }
     this.window -= body.length;
-    this.#carrier.window -= body.length;
+    this.connection.sent(body.length);
+    const head = this.connection.headerBlock(headers);
     const size = 3 * frames.FRAME_HEADER_BYTES + head.length + body.length + trailers.length;
     const bytes = Buffer.allocUnsafe(size);
     const { id } = this;
@@ -110,37 +128,33 @@ export class ServerStream {
       id,
     );
     bytes.set(trailers, at);
-    this.#carrier.push(bytes);
+    this.connection.outbox.push(bytes);
     this.#finish();
   }
 
-  /** Ends the stream at once, with an error code. Nothing is told to the listener. */
+  /** Ends the stream at once, with an error code. */
   reset(code: number): void {
-    if (this.localEnded && this.remoteEnded) return;
-    this.#carrier.push(frames.frameOf(frames.RST_STREAM, 0, this.id, frames.words(code)));
-    this.localEnded = true;
-    this.remoteEnded = true;
-    this.#forget();
-    this.#carrier.closed(this);
+    this.connection.sendReset(this.id, code);
+    this.abort();
+    this.connection.closed(this);
   }
 
   /** Sends what waits, as far as the windows allow. */
   flush(): void {
     while (this.#waitingBytes > 0) {
-      const room = Math.min(this.window, this.#carrier.window, this.#carrier.maxPayload);
+      const room = Math.min(this.window, this.connection.sendable);
       if (room <= 0) {
-        if (this.window > 0) this.#carrier.blocked(this);
+        if (this.window > 0) this.connection.blocked(this);
         return;
       }
       const part = this.#take(room);
       this.window -= part.length;
-      this.#carrier.window -= part.length;
-      this.#carrier.push(frames.frameOf(frames.DATA, 0, this.id, part));
+      this.connection.sent(part.length);
+      this.connection.outbox.push(frames.frameOf(frames.DATA, 0, this.id, part));
     }
     const tail = this.#tail;
     if (tail === undefined || this.localEnded) return;
-    const flags = frames.END_HEADERS | frames.END_STREAM;
-    this.#carrier.push(frames.frameOf(frames.HEADERS, flags, this.id, tail.block));
+    this.#sendHeaders(frames.END_HEADERS | frames.END_STREAM, tail.block);
     this.#finish();
   }
 
@@ -152,10 +166,22 @@ export class ServerStream {
     this.listener?.receiveClose();
   }
 
-  /** The client has sent its last. */
-  endRemote(): void {
-    this.remoteEnded = true;
-    if (this.localEnded) this.#carrier.closed(this);
+  /** Data from the client, the end of its request, or both. */
+  receive(data: Buffer | undefined, last: boolean): void {
+    if (this.#expectedBytes !== undefined) {
+      const left = (this.#expectedBytes -= data?.length ?? 0);
+      if (last ? left !== 0 : left < 0) return this.reset(frames.PROTOCOL_ERROR);
+    }
+    // Set first: a reply to this data must see that the request is complete.
+    this.remoteEnded = last;
+    if (last && this.localEnded) this.connection.closed(this);
+    if (data !== undefined && data.length > 0) this.listener?.receive(data);
+    if (last) this.listener?.receiveEnd();
+  }
+
+  #sendHeaders(flags: number, block: Buffer): void {
+    const payload = this.connection.headerBlock(block);
+    this.connection.outbox.push(frames.frameOf(frames.HEADERS, flags, this.id, payload));
   }
 
   /** At most `room` bytes of the first that wait. */
@@ -165,12 +191,13 @@ export class ServerStream {
     if (part.length === first.length) this.#waiting.shift();
     else this.#waiting[0] = first.subarray(room);
     this.#waitingBytes -= part.length;
+    this.connection.outbox.count(-part.length);
     return part;
   }
 
   #finish(): void {
     this.localEnded = true;
-    if (this.remoteEnded) return this.#carrier.closed(this);
+    if (this.remoteEnded) return this.connection.closed(this);
     // A client that is still sending is told that nobody listens (RFC 9113, section 8.1), unless
     // its end is in what has arrived already.
     queueMicrotask(() => {
@@ -179,6 +206,7 @@ export class ServerStream {
   }
 
   #forget(): void {
+    this.connection.outbox.count(-this.#waitingBytes);
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#tail = undefined;

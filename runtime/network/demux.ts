@@ -8,7 +8,9 @@ import type { AddressInfo, Server, Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { formatAddress } from "./address.ts";
 import type { Address } from "./address.ts";
-import { unwelcome } from "./tls.ts";
+import { ConnectionLimit } from "./connection-limit.ts";
+import type { Protocol } from "./connection-limit.ts";
+import { clientTls, KEEPALIVE_MS, unwelcome } from "./tls.ts";
 import type { NodeTls } from "./tls.ts";
 
 /** Who takes over a connection. The bytes that were looked at are put back before. */
@@ -38,15 +40,23 @@ const HTTP2_PREFACE = "PRI * HTTP/2.0";
 const LISTEN_FAILURES: Readonly<Record<string, string>> = {
   EADDRINUSE: "the port is in use",
   EACCES: "permission denied",
-  EADDRNOTAVAIL: "the address is not of this machine",
+  EADDRNOTAVAIL: "the address does not belong to this host",
   ENOTFOUND: "the host is not known",
 };
 /** Enough to tell the three apart; the shortest HTTP/1.1 request is far longer. */
 const DECIDING_BYTES = 3;
 /** A connection that says nothing for this long is closed. */
 const SILENCE_MS = 10_000;
+const NAMES = { http2: "HTTP/2", http1: "HTTP/1.1", peer: "the peer protocol" } as const;
+/** File descriptors belong to the process, so all its ports share one limit. */
+const PROCESS_LIMIT = new ConnectionLimit();
 
-export function listen(address: Address, protocols: Protocols, tls?: NodeTls): Promise<Listening> {
+export function listen(
+  address: Address,
+  protocols: Protocols,
+  tls?: NodeTls,
+  limit: ConnectionLimit = PROCESS_LIMIT,
+): Promise<Listening> {
   const server = serverOf(tls, protocols, (socket) => {
     // Errors before a protocol has taken over: the peer is gone, and so is the connection.
     const forget = (): void => void socket.destroy();
@@ -63,9 +73,13 @@ export function listen(address: Address, protocols: Protocols, tls?: NodeTls): P
       socket.unshift(head);
       socket.off("error", forget);
       clearTimeout(timer);
-      route(socket, head, protocols);
+      route(socket, head, protocols, limit);
     };
     socket.on("readable", look);
+  });
+  server.on("connection", (socket) => {
+    const excess = limit.accepted(socket);
+    if (excess !== undefined) reject(excess, limit.describe(), protocols);
   });
   return new Promise((resolve) => {
     // Once it listens, an error is a single connection's that could not be accepted.
@@ -88,20 +102,17 @@ function serverOf(
   protocols: Protocols,
   accept: (socket: Socket) => void,
 ): Server {
-  const options = { noDelay: true, keepAlive: true };
+  const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS };
   if (tls === undefined) return createServer(options, accept);
-  const { ca, cert, key } = tls;
+  let context = { ...clientTls(tls), minVersion: "TLSv1.2" } as const;
   const server = createTlsServer(
     {
       ...options,
-      ca,
-      cert,
-      key,
+      ...context,
       requestCert: true,
       rejectUnauthorized: true,
       handshakeTimeout: SILENCE_MS,
       ALPNProtocols: ["h2", "http/1.1"],
-      minVersion: "TLSv1.2",
     },
     (socket) => {
       const reason = unwelcome(socket, tls);
@@ -109,34 +120,35 @@ function serverOf(
       else reject(socket, reason, protocols);
     },
   );
+  server.prependListener("connection", () => {
+    if (context.cert === tls.cert) return;
+    context = { ...context, ...clientTls(tls) };
+    server.setSecureContext(context);
+  });
   server.on("tlsClientError", (error, socket) => {
-    reject(socket, `TLS was not agreed on: ${error.message}`, protocols);
+    reject(socket, `TLS handshake failed: ${error.message}`, protocols);
   });
   return server;
 }
 
-function route(socket: Socket, head: Buffer, protocols: Protocols): void {
-  const start = head.toString("latin1", 0, HTTP2_PREFACE.length);
-  const begins = (magic: string): boolean =>
-    start.startsWith(magic.slice(0, Math.min(magic.length, start.length)));
-  if (begins(HTTP2_PREFACE)) return hand(socket, protocols.http2, "HTTP/2", protocols);
-  if (begins(PEER_MAGIC)) return hand(socket, protocols.peer, "the node transport", protocols);
-  if (/^[A-Z]{3}/.test(start)) return hand(socket, protocols.http1, "HTTP/1.1", protocols);
-  const reason =
-    head[0] === 0x16
-      ? "the connection speaks TLS, this port does not"
-      : "the connection speaks no protocol of this port";
-  return reject(socket, reason, protocols);
+function route(socket: Socket, head: Buffer, protocols: Protocols, limit: ConnectionLimit): void {
+  const protocol = protocolOf(head);
+  if (protocol === undefined) {
+    const reason = head[0] === 0x16 ? "TLS handshake on a port without TLS" : "unknown protocol";
+    return reject(socket, reason, protocols);
+  }
+  const serve = protocols[protocol];
+  if (serve === undefined) reject(socket, `this port does not serve ${NAMES[protocol]}`, protocols);
+  else if (limit.admit(socket, protocol)) serve(socket);
+  else reject(socket, limit.describe(), protocols);
 }
 
-function hand(
-  socket: Socket,
-  to: ((socket: Socket) => void) | undefined,
-  name: string,
-  protocols: Protocols,
-): void {
-  if (to === undefined) reject(socket, `this port does not speak ${name}`, protocols);
-  else to(socket);
+function protocolOf(head: Buffer): Protocol | undefined {
+  const start = head.toString("latin1", 0, HTTP2_PREFACE.length);
+  const begins = (magic: string): boolean => start.startsWith(magic.slice(0, start.length));
+  if (begins(HTTP2_PREFACE)) return "http2";
+  if (begins(PEER_MAGIC)) return "peer";
+  return /^[A-Z]{3}/.test(start) ? "http1" : undefined;
 }
 
 function reject(socket: Socket, reason: string, protocols: Protocols): void {

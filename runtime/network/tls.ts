@@ -8,32 +8,50 @@ import { connect as connectTls } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "./address.ts";
 
-/** What a node is on the network; all in PEM. */
-export interface NodeTls {
-  /** Of those who vouch for others. */
+/** In PEM. */
+export interface Certificates {
   readonly ca: Buffer;
-  /** This node's, and those that lead from it to the authority. */
+  /** This node's certificate, with its chain. */
   readonly cert: Buffer;
   readonly key: Buffer;
-  /** Common names of certificates that are let in; empty: all that are vouched for. */
-  readonly allowedNames: readonly string[];
 }
 
-/** For a connection that this node makes to a server, be it another node. */
-export function clientTls({ ca, cert, key }: NodeTls): Omit<NodeTls, "allowedNames"> {
-  return { ca, cert, key };
+/** `certificate-reload.ts` replaces the certificates in place: read them for each connection. */
+export interface NodeTls extends Certificates {
+  /** Common names of the certificates that are accepted; empty accepts all that the CA signed. */
+  readonly allowedNames: readonly string[];
+  /** Reads the files again. Throws if it cannot. */
+  readonly read?: () => Certificates;
 }
+
+/** The certificates alone, as a view that follows reloads. */
+export const clientTls = (tls: NodeTls): Certificates => ({
+  get ca() {
+    return tls.ca;
+  },
+  get cert() {
+    return tls.cert;
+  },
+  get key() {
+    return tls.key;
+  },
+});
+
+/** Idle time before the first TCP keepalive probe; the system's default is two hours. */
+export const KEEPALIVE_MS = 10_000;
 
 /** A connection to another node, and the event by which it can be written to. */
 export function connectTo(
   address: Address,
   tls: NodeTls | undefined,
 ): { readonly socket: Socket; readonly ready: "connect" | "secureConnect" } {
-  const to = { ...address, noDelay: true, keepAlive: true };
+  const to = { ...address, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS };
   if (tls === undefined) return { socket: connectTcp(to), ready: "connect" };
   // No server name is sent for an address, but the certificate must be the address's.
   const name = isIP(address.host) === 0 ? { servername: address.host } : {};
   const socket = connectTls({ ...to, ...clientTls(tls), ...name });
+  // `tls.connect` ignores these two as options.
+  socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
   return { socket, ready: "secureConnect" };
 }
 

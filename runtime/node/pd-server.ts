@@ -26,6 +26,8 @@ import { parseAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
 import { readClocks } from "../clock.ts";
 import type { PdSettings } from "../config/pd.ts";
+import { watchCertificates } from "../network/certificate-reload.ts";
+import { rejectionLog } from "../network/rejection-log.ts";
 import { listen } from "../network/demux.ts";
 import type { Listener, Protocols } from "../network/demux.ts";
 import { openDisk } from "../files/disk.ts";
@@ -101,7 +103,9 @@ async function startOnDisk(
     client_urls: settings.clientUrls.join(","),
     data_dir: settings.dataDir,
   });
+  const stopWatching = watchCertificates(settings.tls, logger);
   const stop = async (): Promise<void> => {
+    stopWatching();
     for (const listener of listening.listeners) listener.stop();
     await member.stop();
     await disk.close();
@@ -189,7 +193,12 @@ class Member {
     const { name, clientUrls, placement, tls } = settings;
     this.#members = createMemberDirectory(name, clientUrls, placement.members, tls);
     this.#health = createHealth([PD_SERVICE.name]);
-    this.#forwarder = createForwarder(FORWARD_HEADER, tls);
+    this.#forwarder = createForwarder(FORWARD_HEADER, tls, {
+      addresses: () =>
+        engine
+          .membersOf(this.#driver.state)
+          .flatMap((member) => this.#members.clientUrls(member.name)),
+    });
     const calls = new LatencyTable();
     this.#grpc = this.#serve(calls);
     this.#transport = this.#connectMembers();
@@ -211,7 +220,7 @@ class Member {
     return {
       http2: (socket) => this.#grpc.accept(socket),
       http1: (socket) => this.#http.accept(socket),
-      rejected: (reason, remote) => this.#rejected(reason, remote),
+      rejected: rejectionLog(this.#logger),
     };
   }
 
@@ -219,7 +228,7 @@ class Member {
     return {
       peer: (socket: Socket) => this.#transport.accept(socket),
       http1: (socket) => this.#peerHttp.accept(socket),
-      rejected: (reason, remote) => this.#rejected(reason, remote),
+      rejected: rejectionLog(this.#logger),
     };
   }
 
@@ -262,10 +271,6 @@ class Member {
     });
   }
 
-  #rejected(reason: string, remote: string): void {
-    this.#logger.log("warn", "closed a connection", { reason, remote });
-  }
-
   #serve(calls: LatencyTable): GrpcServer {
     const handler = createServiceHandler(this.#requests);
     return createGrpcServer({
@@ -278,6 +283,7 @@ class Member {
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ],
       maxMessageBytes: MAX_MESSAGE_BYTES,
+      rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {
         if (!clientStreaming) calls.observe(methodName(path), milliseconds, code !== 0);
       },

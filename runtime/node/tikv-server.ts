@@ -16,6 +16,9 @@ import { formatAddress } from "../network/address.ts";
 import { createBatchHandler } from "../service/batch-commands.ts";
 import { readClocks } from "../clock.ts";
 import type { TikvSettings } from "../config/tikv.ts";
+import { watchCertificates } from "../network/certificate-reload.ts";
+import { rejectionLog } from "../network/rejection-log.ts";
+import { storeAddresses } from "../network/store-addresses.ts";
 import { listen } from "../network/demux.ts";
 import type { Protocols } from "../network/demux.ts";
 import { openDisk } from "../files/disk.ts";
@@ -24,7 +27,7 @@ import { ttlProblem } from "../files/raw-ttl.ts";
 import { createDriver } from "../driver.ts";
 import type { Driver } from "../driver.ts";
 import { choosing } from "../grpc/server-call.ts";
-import { createGrpcServer } from "../grpc/server.ts";
+import { createGrpcServer, limitsFor } from "../grpc/server.ts";
 import type { GrpcServer } from "../grpc/server.ts";
 import { createHealth } from "../service/health.ts";
 import type { Health } from "../service/health.ts";
@@ -48,7 +51,6 @@ import { statusRoutes } from "../status/store-status.ts";
 import { createStoreDirectory } from "../network/store-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
 
-const MAX_MESSAGE_BYTES = 64 << 20;
 const HEALTH_EVERY_MS = 500;
 const FORWARD_HEADER = "tikv-forwarded-host";
 
@@ -76,8 +78,7 @@ async function startOnDisk(
     if (to === undefined) socket.destroy();
     else to.accept(socket);
   };
-  const rejected = (reason: string, remote: string): void =>
-    logger.log("warn", "closed a connection", { reason, remote });
+  const rejected = rejectionLog(logger);
   const clientPort: Protocols = {
     http2: (socket) => give(socket, store?.grpc),
     peer: (socket) => give(socket, store?.transport),
@@ -114,7 +115,9 @@ async function startOnDisk(
     data_dir: settings.dataDir,
   });
   const running = store;
+  const stopWatching = watchCertificates(settings.tls, logger);
   const stop = async (): Promise<void> => {
+    stopWatching();
     client.listener.stop();
     status.listener.stop();
     await running.stop();
@@ -176,10 +179,12 @@ class Store {
       cancelled: (ticket) => this.#driver.push({ type: "cancelled", ticket }),
     });
     this.#health = createHealth([TIKV_SERVICE.name]);
-    this.#forwarder = createForwarder(FORWARD_HEADER, settings.tls);
+    this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
+    const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;
+    const stores = storeAddresses(this.#placement, cluster);
+    this.#forwarder = createForwarder(FORWARD_HEADER, settings.tls, stores);
     const calls = new LatencyTable();
     this.grpc = this.#serve(calls);
-    this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
     this.transport = this.#connectPeers(settings.tls);
     this.http = createHttpServer(
       statusRoutes({
@@ -225,7 +230,8 @@ class Store {
         { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ],
-      maxMessageBytes: MAX_MESSAGE_BYTES,
+      ...limitsFor(this.#driver.state.config.throttle.memoryBytes),
+      rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {
         if (!clientStreaming) calls.observe(methodName(path), milliseconds, code !== 0);
       },

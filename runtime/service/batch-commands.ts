@@ -2,6 +2,7 @@
  * `BatchCommands`: a stream that carries many calls at once. Each command becomes a request of its
  * own; the answers that a turn of the event loop yields leave as one message, in any order.
  */
+import type { Ticket } from "../../engine/base/ids.ts";
 import {
   BatchCommandsEmptyResponse,
   BatchCommandsResponse,
@@ -12,10 +13,12 @@ import type {
 } from "../../engine/protocol/gen/tikvpb.ts";
 import { batchResponseOf, callOfBatchCommand } from "../../engine/protocol/services.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
-import { notLeader, regionErrorReply } from "../../engine/region/errors.ts";
+import { notLeader, regionErrorReply, serverIsBusy } from "../../engine/region/errors.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
-import type { Requests, Waiter } from "./requests.ts";
+import { admit } from "./admission.ts";
+import type { CallWaiter } from "./admission.ts";
+import type { Requests } from "./requests.ts";
 import { STOPPING } from "./handler.ts";
 
 /** Told of each command that was answered: its method, and how long that took. */
@@ -23,6 +26,9 @@ export type ObserveCommand = (method: string, milliseconds: number) => void;
 
 /** What a command is answered with that this version does not know, or that the store refused. */
 const NO_ANSWER: BatchCommandsResponse_Response = { cmd: undefined };
+
+/** Replies beyond this size are encoded at once, so that they count as unsent. */
+const MESSAGE_BYTES = 256 << 10;
 
 /** One stream with the answers of the current turn. */
 class Batch {
@@ -33,15 +39,18 @@ class Batch {
   draining = false;
   #responses: BatchCommandsResponse_Response[] = [];
   #requestIds: number[] = [];
+  #bytes = 0;
   #flushing = false;
 
   constructor(call: ServerCall) {
     this.call = call;
   }
 
-  add(requestId: number, response: BatchCommandsResponse_Response): void {
+  add(requestId: number, response: BatchCommandsResponse_Response, bytes = 0): void {
     this.#responses.push(response);
     this.#requestIds.push(requestId);
+    this.#bytes += bytes;
+    if (this.#bytes >= MESSAGE_BYTES) this.#send();
     if (this.#flushing) return;
     this.#flushing = true;
     queueMicrotask(() => this.#flush());
@@ -49,12 +58,17 @@ class Batch {
 
   #flush(): void {
     this.#flushing = false;
+    if (this.#responses.length > 0) this.#send();
+    this.endIfDone();
+  }
+
+  #send(): void {
     this.call.send(
       BatchCommandsResponse.make({ responses: this.#responses, requestIds: this.#requestIds }),
     );
     this.#responses = [];
     this.#requestIds = [];
-    this.endIfDone();
+    this.#bytes = 0;
   }
 
   endIfDone(): void {
@@ -64,17 +78,18 @@ class Batch {
   }
 }
 
-class CommandWaiter implements Waiter {
+class CommandWaiter implements CallWaiter {
+  ticket: Ticket | undefined = undefined;
   readonly #batch: Batch;
   readonly #requestId: number;
-  readonly #method: string;
+  readonly #method: TikvCall["method"];
   readonly #arrivedAt: number;
   readonly #observe: ObserveCommand;
 
   constructor(
     batch: Batch,
     requestId: number,
-    method: string,
+    method: TikvCall["method"],
     arrivedAt: number,
     observe: ObserveCommand,
   ) {
@@ -85,11 +100,15 @@ class CommandWaiter implements Waiter {
     this.#observe = observe;
   }
 
-  answered(response: unknown): void {
+  get call(): ServerCall {
+    return this.#batch.call;
+  }
+
+  answered(response: unknown, bytes?: number): void {
     // The machine answers a call with the response of its own method.
     const reply = { method: this.#method, response } as TikvReply;
     this.#batch.open -= 1;
-    this.#batch.add(this.#requestId, batchResponseOf(reply));
+    this.#batch.add(this.#requestId, batchResponseOf(reply), bytes);
     this.#observe(this.#method, performance.now() - this.#arrivedAt);
   }
 
@@ -97,7 +116,10 @@ class CommandWaiter implements Waiter {
    * A status would end all commands of the stream: the client gets an answer without content
    * instead.
    */
-  refused(): void {
+  refused(code: number, message: string): void {
+    if (code === status.RESOURCE_EXHAUSTED) {
+      return this.answered(regionErrorReply(this.#method, serverIsBusy(message, 0)).response);
+    }
     this.#batch.open -= 1;
     this.#batch.add(this.#requestId, NO_ANSWER);
   }
@@ -121,7 +143,7 @@ export function createBatchHandler(requests: Requests, observe: ObserveCommand):
         } else {
           batch.open += 1;
           const waiter = new CommandWaiter(batch, requestId, asked.method, arrivedAt, observe);
-          requests.ask(asked.method, asked.request, waiter);
+          admit(requests, asked.method, asked.request, waiter);
         }
       }
     },
@@ -129,6 +151,9 @@ export function createBatchHandler(requests: Requests, observe: ObserveCommand):
       const batch = batchOf(call);
       batch.halfClosed = true;
       batch.endIfDone();
+    },
+    cancelled(call) {
+      if (batchOf(call).open > 0) requests.cancelAll(call);
     },
     draining(call) {
       const batch = batchOf(call);

@@ -1,7 +1,7 @@
 /**
- * Calls for a node that their client cannot reach. The client sends them to another node, with the
- * address in a header, and that node passes them on, as TiKV's and PD's do. What comes back, be it
- * that nobody is there, is the far node's answer and not this one's.
+ * Forwards calls for a node that their client cannot reach, as TiKV and PD do: the client names the
+ * target in a header. Only members of the cluster are dialled, as the call uses this node's
+ * certificate.
  */
 import { createGrpcClient } from "../grpc/client.ts";
 import type { ClientStream, GrpcClient } from "../grpc/client.ts";
@@ -13,55 +13,88 @@ import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 
 export interface Forwarder {
-  /** Passes on the calls for others, and gives the rest to `own`. */
+  /** Forwards the calls that name a target, and gives the rest to `own`. */
   before(own: Handler): Handler;
   /** Cancels what is under way. */
   close(): void;
 }
 
-/** `header` is the one that names the address. */
-export function createForwarder(header: string, tls: NodeTls | undefined): Forwarder {
-  const clients = new Map<string, GrpcClient>();
+/** The allowed targets. */
+export interface Members {
+  /** With or without a scheme. */
+  addresses(): readonly string[];
+  /** Updates a cached list if it is old. Never rejects. */
+  refresh?(): Promise<void>;
+}
 
-  const clientOf = (address: string): GrpcClient => {
-    let client = clients.get(address);
-    if (client === undefined) {
-      client = createGrpcClient(address, tls && clientTls(tls));
-      clients.set(address, client);
+/** Undefined if the call was refused. Callbacks run in order, so messages keep theirs. */
+type Upstream = Promise<ClientStream<unknown> | undefined>;
+
+/** In each direction. A forwarded call fails beyond it, and its client retries. */
+const MAX_UNSENT_BYTES = 32 << 20;
+
+export function createForwarder(
+  header: string,
+  tls: NodeTls | undefined,
+  members: Members,
+): Forwarder {
+  const clients = new Map<string, GrpcClient>();
+  let listed: readonly string[] = [];
+  let allowed = new Set<string | undefined>();
+
+  const isMember = (target: string): boolean => {
+    const addresses = members.addresses();
+    if (addresses !== listed) {
+      listed = addresses;
+      allowed = new Set(addresses.map(normalized));
+      for (const [address, client] of clients) {
+        if (!allowed.has(address) && clients.delete(address)) client.close();
+      }
     }
-    return client;
+    return allowed.has(target);
   };
 
-  const open = (call: ServerCall): ClientStream<unknown> | undefined => {
-    const address = parseAddress(call.headers[header] ?? "");
-    if (address === undefined) {
-      call.end(status.INVALID_ARGUMENT, `${header} is no address`);
+  const open = async (call: ServerCall): Upstream => {
+    const target = normalized(call.headers[header] ?? "");
+    if (target === undefined) {
+      call.end(status.INVALID_ARGUMENT, `${header} must be host:port`);
       return undefined;
     }
-    return clientOf(formatAddress(address)).stream(call.method, {
-      message: (response) => call.send(response),
+    const refreshed = members.refresh?.();
+    if (!isMember(target)) await refreshed;
+    if (!isMember(target)) {
+      call.end(status.PERMISSION_DENIED, `${header}: ${target} is not a known cluster member`);
+    }
+    if (call.ended) return undefined;
+    const client = clients.get(target) ?? createGrpcClient(target, tls && clientTls(tls));
+    clients.set(target, client);
+    return client.stream(call.method, {
+      message(response) {
+        if (call.connection.outbox.unsentBytes < MAX_UNSENT_BYTES) call.send(response);
+        else call.abort(status.UNAVAILABLE, "the client reads forwarded replies too slowly");
+      },
       ended: ({ code, message }) => call.end(code, message),
     });
   };
 
-  const opened = ({ context }: ServerCall): ClientStream<unknown> | undefined =>
-    context as ClientStream<unknown> | undefined;
-
-  const onwards = (call: ServerCall): ClientStream<unknown> | undefined => {
-    call.context ??= open(call);
-    return opened(call);
-  };
-
   const forwarding: Required<Handler> = {
     message(call, message) {
-      const stream = onwards(call);
-      stream?.send(message);
-      if (!call.method.clientStreaming) stream?.halfClose();
+      call.context ??= open(call);
+      withUpstream(call, (stream) => {
+        if ((stream.unsentBytes ?? 0) >= MAX_UNSENT_BYTES) {
+          return call.abort(status.UNAVAILABLE, "the target reads forwarded requests too slowly");
+        }
+        stream.send(message);
+        if (!call.method.clientStreaming) stream.halfClose();
+      });
     },
-    halfClosed: (call) => onwards(call)?.halfClose(),
-    // The far node answers what it has been asked, and then ends the stream.
-    draining: (call) => opened(call)?.halfClose(),
-    cancelled: (call) => opened(call)?.cancel(),
+    halfClosed(call) {
+      call.context ??= open(call);
+      withUpstream(call, (stream) => stream.halfClose());
+    },
+    // The target answers what it has been asked, and then ends the stream.
+    draining: (call) => withUpstream(call, (stream) => stream.halfClose()),
+    cancelled: (call) => withUpstream(call, (stream) => stream.cancel()),
   };
 
   return {
@@ -70,4 +103,13 @@ export function createForwarder(header: string, tls: NodeTls | undefined): Forwa
       for (const client of clients.values()) client.close();
     },
   };
+}
+
+function withUpstream(call: ServerCall, use: (stream: ClientStream<unknown>) => void): void {
+  void (call.context as Upstream | undefined)?.then((stream) => stream && use(stream));
+}
+
+function normalized(text: string): string | undefined {
+  const address = parseAddress(text);
+  return address && formatAddress(address);
 }

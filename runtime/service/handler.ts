@@ -6,6 +6,7 @@
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
+import { admit } from "./admission.ts";
 import type { Requests, Waiter } from "./requests.ts";
 
 /** The short name of a method: what a machine's calls are told apart by. */
@@ -16,24 +17,24 @@ export const STOPPING = "the server is stopping";
 
 /** A call that has one request: the whole of it waits for one answer. */
 class UnaryWaiter implements Waiter {
-  readonly #call: ServerCall;
+  readonly call: ServerCall;
   ticket: Ticket | undefined;
 
   constructor(call: ServerCall) {
-    this.#call = call;
+    this.call = call;
   }
 
   answered(response: unknown): void {
-    if (this.#call.method.serverStreaming) {
-      this.#call.send(response);
-      this.#call.end();
+    if (this.call.method.serverStreaming) {
+      this.call.send(response);
+      this.call.end();
     } else {
-      this.#call.reply(response);
+      this.call.reply(response);
     }
   }
 
   refused(code: number, message: string): void {
-    this.#call.end(code, message);
+    this.call.end(code, message);
   }
 }
 
@@ -93,7 +94,7 @@ export function createServiceHandler(requests: Requests): Handler {
       } else {
         const waiter = new UnaryWaiter(call);
         call.context = waiter;
-        waiter.ticket = requests.ask(name, message, waiter);
+        admit(requests, name, message, waiter);
       }
     },
     halfClosed(call) {

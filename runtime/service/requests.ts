@@ -6,6 +6,9 @@ import { Ticket, nextTicket } from "../../engine/base/ids.ts";
 
 /** Who waits for the answer to one call. */
 export interface Waiter {
+  /** The gRPC call that carried the request, for `cancelAll`. */
+  readonly call?: object;
+  cancelled?(): void;
   answered(response: unknown): void;
   refused(code: number, message: string): void;
 }
@@ -48,7 +51,14 @@ export class Requests {
 
   /** Nobody waits for `ticket` any more. */
   cancel(ticket: Ticket): void {
-    if (this.#take(ticket) !== undefined) this.#asker.cancelled(ticket);
+    const waiter = this.#take(ticket);
+    if (waiter === undefined) return;
+    waiter.cancelled?.();
+    this.#asker.cancelled(ticket);
+  }
+
+  cancelAll(call: object): void {
+    for (const [ticket, waiter] of this.#waiting) if (waiter.call === call) this.cancel(ticket);
   }
 
   #take(ticket: Ticket): Waiter | undefined {

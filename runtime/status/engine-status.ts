@@ -16,6 +16,8 @@ const LEVELS = 7;
 const KV = { db: "kv" } as const;
 
 export interface ObservedEngine {
+  /** Bytes that the gRPC server holds for clients, by kind. */
+  readonly network?: () => Readonly<Record<string, number>>;
   readonly state: () => StoreState;
   readonly tables: TableCache;
   readonly jobs: JobRunner;
@@ -33,11 +35,11 @@ function memoryOf(state: StoreState, tables: TableCache): Readonly<Record<string
 }
 
 /** A part of `/status`. */
-export function engineStatus({ state, tables }: ObservedEngine): object {
+export function engineStatus({ state, tables, network }: ObservedEngine): object {
   const now = state();
   const { throttle, capacityBytes } = now.config;
   const { layers, levelZero, debtBytes, stalled } = pressure(now.storage);
-  const memory = memoryOf(now, tables);
+  const memory = { ...memoryOf(now, tables), ...network?.() };
   return {
     disk: {
       capacity_bytes: capacityBytes,
@@ -63,7 +65,12 @@ export function engineStatus({ state, tables }: ObservedEngine): object {
 }
 
 /** The families of `/metrics`. */
-export function engineFamilies({ state, tables, jobs }: ObservedEngine): readonly Family[] {
+export function engineFamilies({
+  state,
+  tables,
+  jobs,
+  network,
+}: ObservedEngine): readonly Family[] {
   const gauge = (name: string, help: string, read: () => readonly Sample[]): Family => ({
     name: `tikv_engine_${name}`,
     help,
@@ -83,7 +90,7 @@ export function engineFamilies({ state, tables, jobs }: ObservedEngine): readonl
     ),
     gauge("level_bytes", "Bytes of each level", () => perLevel(state(), sum)),
     gauge("memory_bytes", "Bytes in memory that count for the budget", () =>
-      Object.entries(memoryOf(state(), tables)).map(([type, value]) => ({
+      Object.entries({ ...memoryOf(state(), tables), ...network?.() }).map(([type, value]) => ({
         labels: { ...KV, type },
         value,
       })),

@@ -28,7 +28,12 @@ export interface Observed {
 
 export function statusRoutes(observed: Observed): Routes {
   const state = (): StoreState => observed.driver.state;
-  const storage: ObservedEngine = { state, tables: observed.tables, jobs: observed.jobs };
+  const storage: ObservedEngine = {
+    state,
+    tables: observed.tables,
+    jobs: observed.jobs,
+    network: () => observed.grpc.memory(),
+  };
   const metrics = storeMetrics(observed);
   for (const family of engineFamilies(storage)) metrics.add(family);
   return new Map<string, Answer>([

@@ -25,7 +25,7 @@ async function withNodes(
   body: (client: GrpcClient, far: EchoServer, grpc: GrpcServer) => Promise<void>,
 ): Promise<void> {
   const far = await startEchoServer();
-  const forwarder = createForwarder(HEADER, undefined);
+  const forwarder = createForwarder(HEADER, undefined, { addresses: () => [far.address] });
   const grpc = createGrpcServer({
     services: [{ service: ECHO_SERVICE, handler: forwarder.before(near) }],
     maxMessageBytes: 1 << 20,
@@ -132,6 +132,16 @@ test("that nobody is at the address is told, as is that it is none", () =>
       const none = await client.unary(Unary, "a", to(address));
       assert.is(none.ok ? 0 : none.code, status.INVALID_ARGUMENT);
     }
+  }));
+
+test("a server that is not a cluster member is never dialled", () =>
+  withNodes(async (client) => {
+    const outsider = await startEchoServer();
+    const result = await client.unary(Unary, "a", to(outsider.address));
+    const { sessions } = outsider.grpc.load();
+    await outsider.close();
+    assert.is(result.ok ? 0 : result.code, status.PERMISSION_DENIED);
+    assert.is(sessions, 0);
   }));
 
 test.run();

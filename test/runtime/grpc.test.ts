@@ -222,17 +222,22 @@ test("a broken connection cancels every call on it", async () => {
   await server.close();
 });
 
-test("compressed requests are refused by the name of their encoding", () =>
-  withServer(async (_client, server) => {
+for (const encoding of ["gzip", "deflate"] as const) {
+  test(`${encoding} requests are decompressed, up to the message limit`, async () => {
+    const server = await startEchoServer(10_000);
     const compressing = new grpc.Client(server.address, grpc.credentials.createInsecure(), {
-      "grpc.default_compression_algorithm": grpc.compressionAlgorithms.gzip,
+      "grpc.default_compression_algorithm": grpc.compressionAlgorithms[encoding],
       "grpc.use_local_subchannel_pool": 1,
     });
-    const outcome = await unary(compressing, Unary, "x".repeat(100));
+    const fitting = await unary(compressing, Unary, "x".repeat(10_000));
+    const large = await unary(compressing, Unary, "x".repeat(10_001));
     compressing.close();
-    assert.is(outcome.code, grpc.status.UNIMPLEMENTED);
-    assert.match(outcome.details, /gzip/);
-  }));
+    await server.close();
+    assert.is(fitting.answer, "X".repeat(10_000));
+    assert.is(large.code, grpc.status.RESOURCE_EXHAUSTED);
+    assert.match(large.details, "decompressed");
+  });
+}
 
 test("a thousand calls at once on one connection are all answered", () =>
   withServer(async (client, server) => {
