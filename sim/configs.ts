@@ -38,6 +38,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
     regionHeartbeatMs: knobs.regionHeartbeatMs,
     resolveMs: knobs.resolveMs,
     collection: { pollMs: knobs.pollMs, sweepRecords: knobs.sweepRecords, inCompactions: true },
+    space: { checkMs: 0, logBytes: 1 << 16, gcSpeedup: 1 },
     split: splitConfig(knobs),
     memtableBytes: knobs.freezesEagerly ? EAGER_BYTES : knobs.memtableBytes,
     cacheBytes: knobs.cacheBytes,

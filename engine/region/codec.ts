@@ -8,6 +8,7 @@
  *   about waits     [4, message], the tuple of concurrency/messages.ts
  *   safe_timestamps [5, [[region, version, index, timestamp], …]]
  *   merge_ready     [10, region, from, to, version]
+ *   disk_full       [16]
  *
  * Keys travel as one-byte strings. A Raft message is the tuple of raft/codec.ts.
  */
@@ -36,6 +37,7 @@ const SNAPSHOT_ACK = 2;
 const PEER_REMOVED = 3;
 const DETECTOR = 4;
 const SAFE_TIMESTAMPS = 5;
+const DISK_FULL = 16;
 const MERGE_READY = 10;
 const STATUSES = ["more", "done", "refused"] as const;
 
@@ -56,6 +58,8 @@ function toTuple(m: StoreMessage): readonly unknown[] {
       return [PEER_REMOVED, m.region, m.from, m.to, m.confVer, m.version];
     case "merge_ready":
       return [MERGE_READY, m.region, m.from, m.to, m.version];
+    case "disk_full":
+      return [DISK_FULL];
     case "detector":
       return [DETECTOR, detectorToTuple(m.message)];
     case "safe_timestamps": {
@@ -89,6 +93,7 @@ export const decodeStoreMessage = (bytes: Uint8Array, wire: Wire): Decoded<Store
 function fromTuple(value: unknown): StoreMessage {
   if (!Array.isArray(value)) return malformed("a store message is a tuple");
   const t = value as readonly unknown[];
+  if (t[0] === DISK_FULL) return { type: "disk_full" };
   if (t[0] === DETECTOR) return { type: "detector", message: detectorFromTuple(t[1]) };
   if (t[0] === SAFE_TIMESTAMPS) {
     return { type: "safe_timestamps", regions: expectList(t[1], safeTimestamp, "regions") };
@@ -163,6 +168,7 @@ function safeTimestamp(value: unknown, what: string): SafeTimestamp {
 
 /** One line for traces. */
 export function describeStoreMessage(m: StoreMessage): string {
+  if (m.type === "disk_full") return m.type;
   if (m.type === "detector") return m.message.type;
   if (m.type === "safe_timestamps") return `${m.type} of ${m.regions.length} regions`;
   const head = `${m.type} r${m.region} ${m.from}→${m.to}`;

@@ -17,6 +17,8 @@ export type StoreMessage =
   | SnapshotChunk
   | SnapshotAck
   | PeerRemoved
+  /** The sender has less free space than its reserve (`store/space/disk-full.ts`). */
+  | { readonly type: "disk_full" }
   | MergeReady
   /** From a leader: what is settled in these regions (`concurrency/resolved.ts`). */
   | { readonly type: "safe_timestamps"; readonly regions: readonly SafeTimestamp[] }

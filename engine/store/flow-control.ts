@@ -3,7 +3,7 @@
  * `throttle.ts`, and `docs/design/009-lsm.md`, "Debt and budget").
  */
 import { unreachable } from "../base/assert.ts";
-import { DiskFullOpt } from "../protocol/gen/kvrpcpb.ts";
+import { DiskFullOpt, Op } from "../protocol/gen/kvrpcpb.ts";
 import { logBytes } from "../raft/query.ts";
 import { diskFull, type RegionError, regionErrorReply, serverIsBusy } from "../region/errors.ts";
 import { fail, sizeOf } from "../region/propose.ts";
@@ -14,6 +14,8 @@ import { filled, judge, type Load, mayPass, taken, type Verdict, waitMs } from "
 import type { IncomingWrite, QueuedWrite } from "./state.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
+import type { RegionId } from "../base/ids.ts";
+import { fullStoreInQuorum } from "./space/disk-full.ts";
 
 /** What is to be done with writes in this step. */
 export function verdictOf(turn: StoreTurn): Verdict {
@@ -23,7 +25,16 @@ export function verdictOf(turn: StoreTurn): Verdict {
 function loadOf(turn: StoreTurn): Load {
   const { frozenBytes, levelZero, debtBytes, blocked } = pressure(turn.before.storage);
   const { freeBytes } = turn.disk;
-  return { frozenBytes, levelZero, debtBytes, memoryBytes: memoryBytes(turn), freeBytes, blocked };
+  const { lacksSpace } = turn.before.storage.tree;
+  return {
+    frozenBytes,
+    lacksSpace,
+    levelZero,
+    debtBytes,
+    memoryBytes: memoryBytes(turn),
+    freeBytes,
+    blocked,
+  };
 }
 
 /** What counts for the budget: memtables, cached tables, logs and waiting writes. */
@@ -52,6 +63,11 @@ export function admitWrite(turn: StoreTurn, write: IncomingWrite): void {
     rejectWrite(turn, write, diskFailureError(turn));
     return;
   }
+  const full = followersFullError(turn, write);
+  if (full !== undefined) {
+    rejectWrite(turn, write, full);
+    return;
+  }
   const verdict = verdictOf(turn);
   if (turn.flow.queue.length === 0 && isFree(verdict, write)) {
     startWrite(turn, write);
@@ -74,11 +90,34 @@ const isFree = (verdict: Verdict, write: IncomingWrite): boolean =>
 const isReserveOpen = (verdict: Verdict): boolean =>
   verdict.type === "full" && verdict.isReserveOpen;
 
-/** Clients allow it to transactions that make room; raw commands speak for themselves. */
-const makesRoom = (write: IncomingWrite): boolean =>
-  write.type === "raw"
-    ? write.proposal.commands.every(({ type }) => type === "delete" || type === "delete_range")
-    : (write.call.request.context?.diskFullOpt ?? 0) !== DiskFullOpt.NotAllowedOnFull;
+/** Whether background work may delete data now. */
+export function admitsDeletes(turn: StoreTurn): boolean {
+  const verdict = verdictOf(turn);
+  return verdict.type === "full" ? verdict.isReserveOpen : verdict.type !== "refuse";
+}
+
+/** Writes that add no values may use the reserve, and transactions whose client asks for it. */
+function makesRoom(write: IncomingWrite): boolean {
+  if (write.type === "raw") {
+    return write.proposal.commands.every((command) =>
+      command.type === "compare_and_swap"
+        ? command.replacement === undefined
+        : command.type !== "put",
+    );
+  }
+  const { context, mutations } = write.call.request;
+  if ((context?.diskFullOpt ?? 0) !== DiskFullOpt.NotAllowedOnFull) return true;
+  return mutations.every(({ op }) => op !== Op.Put && op !== Op.Insert);
+}
+
+/** The error for a write that adds data to a region whose followers' disks are full. */
+function followersFullError(turn: StoreTurn, write: IncomingWrite): RegionError | undefined {
+  if (turn.space.fullStores.size === 0 || makesRoom(write)) return undefined;
+  const id = write.type === "raw" ? write.region : write.call.request.context?.regionId;
+  const replica = id === undefined ? undefined : turn.replicas.get(id as RegionId);
+  const store = replica && fullStoreInQuorum(turn, replica.region);
+  return store === undefined ? undefined : diskFull(store, "too few replicas have free disk space");
+}
 
 function startWrite(turn: StoreTurn, write: IncomingWrite): void {
   if (write.type === "transactional") {

@@ -24,6 +24,7 @@ import { applySendResult } from "./storage-events.ts";
 import type { StoreTurn } from "./turn.ts";
 import { onMergeReady } from "./merges.ts";
 import { excludeOlderPeers, lookUp, type PeerCheck, tombstoneWatermark } from "./tombstones.ts";
+import { lacksSpaceFor, onDiskFull } from "./space/disk-full.ts";
 
 export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage): void {
   // It was meant for the store whose address this one has now: nothing here belongs to that.
@@ -32,11 +33,16 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
     onDetectorMessage(turn, from, message.message);
     return;
   }
+  if (message.type === "disk_full") {
+    onDiskFull(turn, from);
+    return;
+  }
   if (message.type === "safe_timestamps") {
     onSafeTimestamps(turn, message.regions);
     return;
   }
   const replica = turn.replicas.get(message.region);
+  if (replica !== undefined && lacksSpaceFor(turn, from, message, replica)) return;
   if (message.type === "raft") {
     onEnvelope(turn, from, message, replica);
     return;

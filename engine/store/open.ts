@@ -29,7 +29,7 @@ import type { TableCache } from "../storage/table/cache.ts";
 import type { OpenResult, Recovered, RecoveredGroup, Restored } from "../storage/types.ts";
 import { emptyBucket } from "./throttle.ts";
 import { quarantineDamaged } from "./damage.ts";
-import { noCollection } from "./gc/state.ts";
+import { initialGcState } from "./gc/state.ts";
 import { noSizes } from "./sizes.ts";
 import type { StoreState } from "./state.ts";
 import { noTransactions } from "./scheduler/state.ts";
@@ -37,6 +37,7 @@ import type { StoreEffect, StoreConfig } from "./types.ts";
 import { closeTurn, openTurn } from "./turn-ends.ts";
 import type { StoreTurn } from "./turn.ts";
 import { type MergeState, type Merging, mergingFrom } from "../region/merge/state.ts";
+import { initialSpaceState } from "./space/state.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -76,7 +77,8 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     },
     transactions: noTransactions(),
     safePoint: undefined,
-    collection: noCollection(),
+    space: initialSpaceState(now.monotonicMs),
+    gc: initialGcState(),
     sizes: noSizes(),
     scans: [],
     nextTicket: Ticket(1),

@@ -1,7 +1,7 @@
 /** The placement driver's answers, each handed to whoever asked. */
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
-import { onSafePoints } from "./gc/points.ts";
+import { onSafePoints } from "./gc/safe-points.ts";
 import { onRegistrationAnswer } from "./registration.ts";
 import { onMembership, onRegionOrders } from "./reports.ts";
 import { onSplitIds } from "./splits.ts";

@@ -12,7 +12,7 @@ import type { Replicas } from "../region/registry.ts";
 import type { Persisting } from "../region/turn.ts";
 import type { StorageState } from "../storage/state.ts";
 import type { Identity, StorageEffect } from "../storage/types.ts";
-import type { Collection } from "./gc/state.ts";
+import type { GcState } from "./gc/state.ts";
 import type { FullScan } from "./full-scans.ts";
 import type { Transactions } from "./scheduler/state.ts";
 import type { Sizes } from "./sizes.ts";
@@ -20,6 +20,7 @@ import type { Bucket } from "./throttle.ts";
 import type { StoreConfig, StoreDiskFailure } from "./types.ts";
 import type { StaleCheck } from "./stale-replicas.ts";
 import type { PeerCheck, TombstoneCheck } from "./tombstones.ts";
+import type { SpaceState } from "./space/state.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -35,7 +36,8 @@ export interface StoreState {
   readonly transactions: Transactions;
   /** See `Turn.safePoint`. */
   readonly safePoint: Timestamp | undefined;
-  readonly collection: Collection;
+  readonly space: SpaceState;
+  readonly gc: GcState;
   readonly sizes: Sizes;
   /** Unfinished scans of whole regions, oldest first. */
   readonly scans: readonly FullScan[];

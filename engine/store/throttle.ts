@@ -43,6 +43,8 @@ export interface Load {
   /** Room on the disk, and whether the log waits for some. */
   readonly freeBytes: number;
   readonly blocked: boolean;
+  /** A compaction is due and does not fit on the disk. */
+  readonly lacksSpace?: boolean;
 }
 
 /** Between steps. A value. */
@@ -63,7 +65,7 @@ export type Verdict =
   | { readonly type: "refuse"; readonly reason: string; readonly backoffMs: number }
   /**
    * There is too little room on the disk. What makes room may use the reserve, unless the store is
-   * behind with anything else.
+   * short of memory or behind with flushes.
    */
   | { readonly type: "full"; readonly reason: string; readonly isReserveOpen: boolean };
 
@@ -80,9 +82,12 @@ export function judge(load: Load, config: ThrottleConfig): Verdict {
     return { type: "full", reason: "there is no room for the log", isReserveOpen: false };
   }
   const verdict = judgeWork(load, config);
-  if (load.freeBytes >= config.reserveBytes) return verdict;
-  const reason = `${load.freeBytes} bytes are free, and kept in reserve`;
-  return { type: "full", reason, isReserveOpen: verdict.type === "open" };
+  const isStuck = load.lacksSpace === true && verdict.type === "refuse";
+  if (load.freeBytes >= config.reserveBytes && !isStuck) return verdict;
+  // Compactions may be waiting for the space that deletes free, so their backlog does not count.
+  const isReserveOpen = judgeWork({ ...load, levelZero: 0, debtBytes: 0 }, config).type === "open";
+  const cause = isStuck ? "too few for a compaction" : "and kept in reserve";
+  return { type: "full", reason: `${load.freeBytes} bytes are free, ${cause}`, isReserveOpen };
 }
 
 /** The same on a disk with room. */

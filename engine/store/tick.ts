@@ -10,11 +10,11 @@ import { tickReceiving } from "../region/snapshot/receive.ts";
 import { canRestore } from "../region/snapshot/restore.ts";
 import { tickSending } from "../region/snapshot/send.ts";
 import { pressure } from "../storage/lsm/pressure.ts";
-import { removeExpired } from "./gc/expiry.ts";
-import { seekSafePoints } from "./gc/points.ts";
-import { sweepOn } from "./gc/sweeping.ts";
+import { tickSpace } from "./space/reclaim.ts";
+import { pollSafePoints } from "./gc/safe-points.ts";
+import { tickGc } from "./gc/worker.ts";
 import { stepDisk } from "./disk.ts";
-import { forgetTails } from "./flush.ts";
+import { truncateFlushedLogs } from "./space/log-retention.ts";
 import { continueFullScans } from "./full-scans.ts";
 import { isMemoryLow, measureUsage } from "./flow-control.ts";
 import { isUnconfirmed, pursueRegistration } from "./registration.ts";
@@ -33,7 +33,7 @@ import { tickMerge } from "./merges.ts";
 
 export function onTick(turn: StoreTurn): void {
   measureUsage(turn);
-  if (isMemoryLow(turn)) forgetTails(turn);
+  if (isMemoryLow(turn)) truncateFlushedLogs(turn);
   retryWrites(turn);
   tickIdle(turn);
   tickReplicas(turn);
@@ -46,12 +46,12 @@ export function onTick(turn: StoreTurn): void {
     tickOracle(turn);
     measureRegions(turn);
     report(turn);
-    seekSafePoints(turn);
+    pollSafePoints(turn);
   } else {
     pursueRegistration(turn);
   }
-  sweepOn(turn);
-  removeExpired(turn);
+  tickGc(turn);
+  tickSpace(turn);
 }
 
 /** What the disk has refused is tried again: there may be room now. */

@@ -24,7 +24,8 @@ export interface StoreTurn extends Turn {
   readonly flow: Mutable<StoreState["flow"]>;
   readonly pd: Mutable<StoreState["pd"]>;
   transactions: Transactions;
-  collection: StoreState["collection"];
+  space: StoreState["space"];
+  gc: StoreState["gc"];
   sizes: StoreState["sizes"];
   scans: StoreState["scans"];
   lastTicket: Ticket;

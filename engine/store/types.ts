@@ -10,6 +10,7 @@ import type { TreeEffect, TreeInput } from "../storage/lsm/types.ts";
 import type { ThrottleConfig } from "./throttle.ts";
 import type { StorageConfig } from "../storage/types.ts";
 import type { FeatureLevel, PeerLevels } from "../base/features.ts";
+import type { SpaceConfig } from "./space/state.ts";
 
 export type { StoreMessage } from "../region/types.ts";
 
@@ -116,6 +117,7 @@ export interface StoreConfig {
   /** Bytes of tables that whoever drives the store lets its `TableCache` remember. */
   readonly cacheBytes: number;
   readonly collection: CollectionConfig;
+  readonly space: SpaceConfig;
   readonly split: SplitConfig;
   /** How many region tombstones are kept; 1,024 by default. */
   readonly maxTombstones?: number;

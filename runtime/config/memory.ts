@@ -3,6 +3,7 @@
  * and memtables (the logs' entries, waiting writes) gets what is left.
  */
 import { totalmem } from "node:os";
+import { getHeapStatistics } from "node:v8";
 
 const MIB = 1024 * 1024;
 const MEMTABLE_BYTES = 128 * MIB;
@@ -27,10 +28,17 @@ interface MemoryFile {
  * Without a limit a store may have three quarters of the machine, as TiKV's may, but takes a cache
  * that leaves room for others: the kernel's page cache serves it well enough. Who sets a limit
  * means this store to use it.
+ *
+ * Keys and log entries live on V8's heap, and the process dies at the heap's limit. So the default
+ * limit is at most that, plus a cache and memtables whose sizes the file sets.
  */
 export function memoryShares(file: MemoryFile): MemoryShares {
   const said = file["memory-usage-limit"];
-  const limit = said ?? Math.floor((machineBytes() * 3) / 4);
+  const heap = getHeapStatistics().heap_size_limit;
+  const configured =
+    (file["storage.block-cache.capacity"] ?? 0) +
+    5 * (file["rocksdb.defaultcf.write-buffer-size"] ?? 0);
+  const limit = said ?? Math.min(Math.floor((machineBytes() * 3) / 4), heap + configured);
   const share = Math.floor((limit * 3) / 8);
   return {
     limit,
@@ -39,7 +47,7 @@ export function memoryShares(file: MemoryFile): MemoryShares {
       (said === undefined ? Math.min(CACHE_BYTES, share) : share),
     memtable:
       file["rocksdb.defaultcf.write-buffer-size"] ??
-      Math.min(MEMTABLE_BYTES, Math.floor(limit / 16)),
+      Math.min(MEMTABLE_BYTES, Math.floor(limit / 16), Math.floor(heap / 8)),
   };
 }
 

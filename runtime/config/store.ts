@@ -44,6 +44,7 @@ const BOUNDS: readonly Bound<keyof TikvFile>[] = [
   ["raftstore.raft-max-inflight-msgs", 1, 16_384, "from 1 to 16384"],
   ["raftstore.raft-entry-max-size", MIB, MAX_FRAME_BYTES / 2, "from 1MiB to 32MiB"],
   ["raftstore.max-peer-down-duration", 10_000, Infinity, "at least 10s"],
+  ["raftstore.region-compact-check-interval", 100, Infinity, "at least 100ms"],
   ["raft-engine.target-file-size", 64 * KIB, 1024 * MIB, "from 64KiB to 1GiB"],
   ["raft-engine.purge-threshold", MIB, Infinity, "at least 1MiB"],
 ];
@@ -111,6 +112,7 @@ export function storeSettings(file: TikvFile): StoreSettings {
   const leaseMs =
     file["raftstore.raft-store-max-leader-lease"] ?? (electionMs * LEASE_PERCENT) / 100;
   const { limit: memoryBytes, cache: cacheBytes, memtable: memtableBytes } = memoryShares(file);
+  const freezeLogBytes = file["raft-engine.purge-threshold"] ?? 128 * MIB;
   const pipelined = file["pessimistic-txn.pipelined"] ?? true;
   return {
     version: TIKV_VERSION,
@@ -141,7 +143,12 @@ export function storeSettings(file: TikvFile): StoreSettings {
       memoryBytes,
       reserveBytes: file["storage.reserve-space"] ?? 256 * MIB,
     },
-    freezeLogBytes: file["raft-engine.purge-threshold"] ?? 128 * MIB,
+    freezeLogBytes,
+    space: {
+      checkMs: file["raftstore.region-compact-check-interval"] ?? 5000,
+      logBytes: Math.min(freezeLogBytes, Math.floor(memoryBytes / 8)),
+      gcSpeedup: 8,
+    },
     pessimistic: {
       // As in TiKV, `pipelined = false` alone makes locks durable.
       inMemory: pipelined && (file["pessimistic-txn.in-memory"] ?? true),
@@ -182,7 +189,8 @@ export function storeSettings(file: TikvFile): StoreSettings {
       retainedEntries: file["raftstore.raft-log-gc-count-limit"] ?? 10_000,
     },
     storage: {
-      segmentBytes: file["raft-engine.target-file-size"] ?? 32 * MIB,
+      segmentBytes:
+        file["raft-engine.target-file-size"] ?? Math.min(32 * MIB, Math.floor(memoryBytes / 32)),
       sliceBytes: 256 * KIB,
       lsm: lsmSettings(file, memtableBytes),
     },

@@ -46,6 +46,7 @@ const STORE_SCHEMA = {
   "pessimistic-txn.wake-up-delay-duration": "duration",
   "resolved-ts.enable": "flag",
   "resolved-ts.advance-ts-interval": "duration",
+  "raftstore.region-compact-check-interval": "duration",
   "raft-engine.target-file-size": "size",
   "raft-engine.purge-threshold": "size",
   "security.ca-path": "text",

@@ -70,11 +70,11 @@ function statusOf(state: StoreState): object {
 }
 
 /** Timestamps in text: they are greater than numbers of JSON are exact. */
-const collectionOf = ({ safePoint, collection }: StoreState): object => ({
+const collectionOf = ({ safePoint, gc }: StoreState): object => ({
   txn_safe_point: safePoint === undefined ? null : String(safePoint),
-  gc_safe_point: String(collection.garbageBelow),
-  sweeping: collection.sweep !== undefined,
-  removed: collection.removed,
+  gc_safe_point: String(gc.safePoint),
+  sweeping: gc.round !== undefined,
+  removed: gc.removed,
 });
 
 function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
@@ -104,7 +104,7 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
     [
       "tikv_store_swept_records_total",
       "Versions and values of old that the sweep has removed",
-      () => driver.state.collection.removed,
+      () => driver.state.gc.removed,
     ],
     ["tikv_raftstore_step_total", "Steps of the store's machine", () => driver.counts.steps],
     ["tikv_raftstore_input_total", "Inputs of those steps", () => driver.counts.inputs],
@@ -126,7 +126,7 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
     [
       "tikv_gcworker_autogc_safe_point",
       "What nobody at or above this timestamp sees is collected",
-      () => Number(driver.state.collection.garbageBelow),
+      () => Number(driver.state.gc.safePoint),
     ],
     ["tikv_grpc_connections", "Open client connections", () => grpc.load().sessions],
     ["tikv_grpc_calls_in_flight", "Calls that were not answered yet", () => grpc.load().calls],

@@ -66,7 +66,7 @@ export function afterStoreStep(
 export function lookAtStore(world: World, machine: StoreMachine): void {
   const { state, seen } = machine;
   if (state === undefined) return;
-  collectedAt(world, state.collection.garbageBelow);
+  collectedAt(world, state.gc.safePoint);
   if (state.replicas.byId === machine.seenReplicas) return;
   machine.seenReplicas = state.replicas.byId;
   const cursor = tree.first(state.replicas.byId);

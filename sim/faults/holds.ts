@@ -19,7 +19,7 @@ export type HoldFaultEvent = Omit<Hold, "from" | "to"> & {
 };
 
 /** What servers send each other. */
-type Message = RaftMessage["type"] | Exclude<StoreMessage["type"], "raft">;
+type Message = RaftMessage["type"] | Exclude<StoreMessage["type"], "raft" | "disk_full">;
 
 /** A record rather than a list, so that no type can be forgotten. */
 const MESSAGES: { readonly [Type in Message]: true } = {

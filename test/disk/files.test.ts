@@ -172,7 +172,7 @@ test("a slice of a job goes beside the lanes, and says which file failed", async
     undefined,
   );
   const failure = await slice({ type: "sync", file: "b" }, { type: "remove", file: "a" });
-  assert.equal(failure, { reason: "missing", file: "b" });
+  assert.equal(failure, { reason: "missing", file: "b", code: "ENOENT" });
   assert.equal(disk.read("a", 0, 9), { ok: true, bytes: bytes(7) });
   assert.ok(disk.free() > 0);
   await disk.close();

@@ -196,12 +196,12 @@ test("a region that has not changed since it was swept clean is not looked at ag
   story.write("k", 100n, "old");
   story.write("k", 200n, "new");
   story.collect(300n);
-  const { collection } = story.node.state!;
+  const { gc } = story.node.state!;
   const [, seen] = [...collectionEntries(story.node)][0]!;
-  assert.not(seen.newer);
-  assert.is(collection.sweep, undefined);
+  assert.not(seen.hasNewer);
+  assert.is(gc.round, undefined);
   story.collect(400n);
-  assert.is(story.node.state!.collection.removed, collection.removed);
+  assert.is(story.node.state!.gc.removed, gc.removed);
   story.write("k", 500n, "newest");
   story.collect(600n);
   assert.equal(story.counts("k"), ["1 0", "1 0", "1 0"]);
@@ -252,8 +252,10 @@ test("a snapshot brings the safe point of its data along", () => {
   assert.is(story.counts("k")[story.cluster.nodes.indexOf(late)], "1 0");
 });
 
-function collectionEntries(node: Node): Iterable<readonly [string, { readonly newer: boolean }]> {
-  return tree.entries(node.state!.collection.swept);
+function collectionEntries(
+  node: Node,
+): Iterable<readonly [string, { readonly hasNewer: boolean }]> {
+  return tree.entries(node.state!.gc.scanned);
 }
 
 test.run();

@@ -17,6 +17,7 @@ import type { Node } from "./harness.ts";
 
 const test = suite("expired raw values");
 
+const space = { ...testConfig(1).space, checkMs: 5000 };
 const region = { ...testConfig(1).region, raw: { ttlEnabled: true } };
 
 function contextOf({ node, replica }: ReturnType<Cluster["leaderAt"]>): {
@@ -37,7 +38,7 @@ function keysIn({ state, tables }: Node): readonly string[] {
 }
 
 test("values that have expired are removed on all replicas, and no others", () => {
-  const cluster = new Cluster(3, { region });
+  const cluster = new Cluster(3, { region, space });
   cluster.run(8000);
   const { node, context } = contextOf(cluster.leaderAt(""));
   for (let i = 0; i < 100; i++) {
@@ -47,7 +48,7 @@ test("values that have expired are removed on all replicas, and no others", () =
     cluster.call(node, { method: "RawPut", request });
   }
   assert.is(keysIn(node).length, 100);
-  cluster.run(630_000);
+  cluster.run(60_000);
   for (const each of cluster.nodes) {
     const left = keysIn(each).map((key) => Number(key.slice(1)) % 3);
     assert.equal([left.length, left.includes(1)], [67, false]);
@@ -56,7 +57,7 @@ test("values that have expired are removed on all replicas, and no others", () =
 
 test("expired values make room on a full disk, more of them than are looked at in a tick", () => {
   const throttle = { ...testConfig(1).throttle, reserveBytes: 2 << 20 };
-  const cluster = new Cluster(1, { region, throttle, memtableBytes: 1 << 20 });
+  const cluster = new Cluster(1, { region, space, throttle, memtableBytes: 1 << 20 });
   cluster.run(5000);
   const { node, context } = contextOf(cluster.leaderAt(""));
   const pairs = Array.from({ length: 5000 }, (_, i) =>
@@ -67,7 +68,7 @@ test("expired values make room on a full disk, more of them than are looked at i
   assert.is(keysIn(node).length, 5000);
   const { disk } = node;
   disk.become({ ...HEALTHY_DISK, capacityBytes: disk.usedBytes + (1 << 20) });
-  cluster.run(630_000);
+  cluster.run(60_000);
   assert.equal(keysIn(node), []);
 });
 

@@ -40,6 +40,7 @@ export const testConfig = (n: number): StoreConfig => ({
   regionHeartbeatMs: 1000,
   resolveMs: 0,
   collection: { pollMs: 1000, sweepRecords: 64, inCompactions: true },
+  space: { checkMs: 0, logBytes: 32_768, gcSpeedup: 1 },
   split: {
     checkMs: 1000,
     bytes: { max: 3 << 27, part: 1 << 28 },

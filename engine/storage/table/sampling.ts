@@ -1,0 +1,65 @@
+/**
+ * Samples a table's entries with a probability proportional to their size, so that the share of
+ * obsolete samples estimates the share of obsolete bytes, however uneven the values are.
+ */
+import type { Key } from "../../base/bytes.ts";
+import type { TableCache } from "./cache.ts";
+import type { ReadAhead } from "./stream.ts";
+import { type Entry, type TableMeta, TOMBSTONE } from "./types.ts";
+
+export interface Sample {
+  readonly key: Key;
+  readonly isTombstone: boolean;
+  /** The entry's approximate share of the file. */
+  readonly bytes: number;
+  /** Result of `expiryOf` for the entry. */
+  readonly expiresAt: number;
+}
+
+/** Tombstones are small, so it takes more samples to find many of them among values. */
+export const sampleCount = ({ entries, tombstones }: TableMeta): number =>
+  Math.min(entries, tombstones > 0 ? 64 : 16);
+
+/** Reads sample `i` of `sampleCount`, bypassing the block cache; undefined on corruption. */
+export function readSample(
+  tables: TableCache,
+  ahead: ReadAhead,
+  table: TableMeta,
+  i: number,
+  expiryOf: (entry: Entry) => number,
+): Sample | undefined {
+  const index = tables.table(table)?.index;
+  if (index === undefined) return undefined;
+  const { offsets, count } = index;
+  const position = ((i + jitter(table.number, i)) / sampleCount(table)) * offsets[count]!;
+  const block = offsets.findIndex((offset) => offset > position) - 1;
+  const blockBytes = offsets[block + 1]! - offsets[block]!;
+  const end = index.start(block + 1);
+
+  const entries: Sample[] = [];
+  let total = 0;
+  const cursor = tables.stream(table, ahead);
+  for (cursor.seek(index.start(block)!); cursor.valid; cursor.next()) {
+    const { key, entry } = cursor;
+    if (end !== undefined && key >= end) break;
+    const isTombstone = entry === TOMBSTONE;
+    const bytes = 1 + key.length + (isTombstone ? 0 : entry.length);
+    entries.push({ key, isTombstone, bytes, expiresAt: expiryOf(entry) });
+    total += bytes;
+    // A large value ends its block: another step would read the next block.
+    if (bytes > LARGE_BYTES && total > 0.99 * blockBytes) break;
+  }
+  let remaining = ((position - offsets[block]!) / blockBytes) * total;
+  const sample = entries.find(({ bytes }) => (remaining -= bytes) <= 0);
+  return sample && { ...sample, bytes: (sample.bytes * blockBytes) / total };
+}
+
+const LARGE_BYTES = 32 << 10;
+
+/** A hash in [0, 1). Evenly spaced samples could all miss a regular pattern of deletes. */
+function jitter(table: number, i: number): number {
+  let hash = Math.imul(table, 0x9e3779b1) + i;
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return ((hash ^ (hash >>> 16)) >>> 0) / 0x1_0000_0000;
+}

@@ -1,0 +1,84 @@
+/**
+ * The GC worker: scans all replicas of the store, a batch per tick, and deletes old versions.
+ *
+ * Its deletes go straight into the memtable, not through Raft. If a crash loses them, the next
+ * round repeats them.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import * as tree from "../../base/tree.ts";
+import { sweep } from "../../mvcc/sweep.ts";
+import { isSound } from "../../region/damage.ts";
+import { isInitialized } from "../../region/descriptor.ts";
+import { type Replica, regionId } from "../../region/replica.ts";
+import { admitsDeletes, verdictOf } from "../flow-control.ts";
+import type { StoreTurn } from "../turn.ts";
+import type { GcRound } from "./state.ts";
+
+export function startGcRound(turn: StoreTurn): void {
+  turn.gc = { ...turn.gc, round: { safePoint: turn.gc.safePoint, done: 0, current: undefined } };
+}
+
+/** Continues the round, unless flow control is slowing writes down. */
+export function tickGc(turn: StoreTurn): void {
+  const { round } = turn.gc;
+  if (round === undefined || turn.disk.failure !== undefined) return;
+  if (!admitsDeletes(turn) || verdictOf(turn).type === "slow") return;
+  let left = batchRecords(turn, round);
+  for (const replica of turn.replicas.all()) {
+    if (replica.region.id <= round.done) continue;
+    if (left <= 0) return;
+    left -= scanRegion(turn, round, replica, left);
+  }
+  if (left > 0) endRound(turn, round);
+}
+
+/** Batches are larger on an idle store, on a full disk, and when the next round is overdue. */
+function batchRecords(turn: StoreTurn, round: GcRound): number {
+  const { collection, space } = turn.before.config;
+  const isUrgent = verdictOf(turn).type === "full" || turn.gc.safePoint > round.safePoint;
+  return collection.sweepRecords * (isUrgent || turn.disk.idle.notified ? space.gcSpeedup : 1);
+}
+
+/** Scans about `limit` records of the region, and returns how many it scanned. */
+function scanRegion(turn: StoreTurn, round: GcRound, replica: Replica, limit: number): number {
+  const region = regionId(replica);
+  const { startKey, endKey } = replica.region;
+  const { safePoint, current } = round;
+  const resumed = current?.region === region && current.from > startKey ? current : undefined;
+  turn.gc = { ...turn.gc, round: { safePoint, done: region, current: undefined } };
+  if (!isInitialized(replica.region) || replica.damaged !== undefined) return 0;
+  if (resumed === undefined && hasNoGarbage(turn, replica)) return 0;
+
+  const range = { start: resumed?.from ?? startKey, end: endKey };
+  const batch = sweep(turn.data.snapshot(), range, safePoint, limit);
+  if (!isSound(turn)) return batch.looked;
+  for (const operation of batch.operations) turn.data.perform(operation);
+  const removed = turn.gc.removed + batch.operations.length;
+  const applied = resumed?.applied ?? replica.applied;
+  const scan = { applied, hasNewer: batch.newer || resumed?.hasNewer === true };
+  if (batch.next === undefined) {
+    turn.gc = { ...turn.gc, removed, scanned: tree.set(turn.gc.scanned, idKey(region), scan) };
+    // An empty region also has a cost.
+    return batch.looked + 1;
+  }
+  const next = { safePoint, done: region - 1, current: { ...scan, region, from: batch.next } };
+  turn.gc = { ...turn.gc, removed, round: next };
+  return limit;
+}
+
+/** True if nothing was applied since the last scan, and nothing can have become garbage. */
+function hasNoGarbage({ gc }: StoreTurn, replica: Replica): boolean {
+  const scan = tree.get(gc.scanned, idKey(regionId(replica)));
+  return scan !== undefined && !scan.hasNewer && scan.applied === replica.applied;
+}
+
+/** Starts the next round at once if the safe point has advanced. */
+function endRound(turn: StoreTurn, round: GcRound): void {
+  const present = new Set(turn.replicas.all().map((replica) => idKey(regionId(replica))));
+  let { scanned } = turn.gc;
+  for (const [key] of tree.entries(scanned)) {
+    if (!present.has(key)) scanned = tree.remove(scanned, key);
+  }
+  turn.gc = { ...turn.gc, round: undefined, scanned };
+  if (turn.gc.safePoint > round.safePoint) startGcRound(turn);
+}

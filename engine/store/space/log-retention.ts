@@ -1,0 +1,58 @@
+/** How many flushed entries a region keeps for its followers. `log-limit.ts` bounds their bytes. */
+import { type LogIndex, previousIndex } from "../../base/ids.ts";
+import { firstIndex, progress, termAt } from "../../raft/query.ts";
+import { drive } from "../../region/drive.ts";
+import { type Replica, regionId } from "../../region/replica.ts";
+import { isMemoryLow } from "../flow-control.ts";
+import type { StoreTurn } from "../turn.ts";
+
+/**
+ * Truncates logs without waiting for a flush, when memory is low or the store is idle. Retained
+ * entries may be all that blocks writes, and then no other flush would come.
+ */
+export function truncateFlushedLogs(turn: StoreTurn): void {
+  for (const replica of turn.replicas.all()) {
+    const { flushed } = replica;
+    if (flushed > 0) truncateLog(turn, replica, truncationIndex(turn, replica, flushed));
+  }
+}
+
+export function truncateLog(turn: StoreTurn, replica: Replica, index: LogIndex | undefined): void {
+  const term = index === undefined ? undefined : termAt(replica.raft, index);
+  if (index === undefined || term === undefined) return;
+  turn.records.push({ type: "compact", region: regionId(replica), index, term });
+  if (index >= firstIndex(replica.raft)) drive(turn, replica, { type: "compact", index });
+}
+
+/**
+ * The index up to which the log may be truncated now that `applied` is flushed; undefined if there
+ * is nothing to truncate. An active region retains entries for slow followers; an idle one only
+ * those that a follower lacks. Entries after a snapshot stay while it is offered, or its receiver
+ * would need another one.
+ */
+export function truncationIndex(
+  turn: StoreTurn,
+  replica: Replica,
+  applied: LogIndex,
+): LogIndex | undefined {
+  const { raft, flushed, extraction } = replica;
+  const isIdle = flushed === applied && replica.applied === applied;
+  const isShort = isMemoryLow(turn);
+  const kept = isIdle || isShort ? followerBacklog(turn, replica) : turn.config.retainedEntries;
+  const tail = Math.min(applied, replica.applied) - kept;
+  const offered = isShort ? undefined : extraction?.index;
+  const index = (offered === undefined ? tail : Math.min(tail, offered)) as LogIndex;
+  if (index >= firstIndex(raft)) return index;
+  // Truncating at the base releases the record of the snapshot that began the log.
+  const base = previousIndex(firstIndex(raft));
+  return flushed < base && base <= applied ? base : undefined;
+}
+
+/** The most applied entries that a follower lacks, among those not declared down. */
+function followerBacklog(turn: StoreTurn, { raft, applied }: Replica): number {
+  let least: number = applied;
+  for (const { matched, heardMs } of progress(raft)) {
+    if (turn.now.monotonicMs - heardMs < turn.config.downAfterMs) least = Math.min(least, matched);
+  }
+  return applied - least;
+}

@@ -1,0 +1,104 @@
+/**
+ * Finds tables with much obsolete or expired data by looking up samples of their entries in the
+ * tables around them. Such tables are marked for a purge, or queued for the TTL scan.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import * as tree from "../../base/tree.ts";
+import { isObsolete, overlapsOf } from "../../storage/lsm/compaction/purge.ts";
+import type { Overlaps } from "../../storage/lsm/types.ts";
+import { allTables } from "../../storage/lsm/version.ts";
+import { readSample, type Sample, sampleCount } from "../../storage/table/sampling.ts";
+import type { Entry, TableMeta } from "../../storage/table/types.ts";
+import { stepDisk } from "../disk.ts";
+import type { StoreTurn } from "../turn.ts";
+import { BackgroundReader } from "./background-reader.ts";
+import type { Tally } from "./state.ts";
+import { entryExpiry, hasExpired, isUnflushed, leaderOf, mayExpire, queueTtlScan } from "./ttl.ts";
+
+/** A table is purged when this share of its bytes or of its entries is obsolete. */
+const OBSOLETE_SHARE = 1 / 4;
+/** The cost of reading a sample besides its size, and of locating a table, in bytes of budget. */
+const SAMPLE_COST = 64 << 10;
+const TABLE_COST = 8 << 10;
+
+const EMPTY_TALLY: Tally = { checked: 0, obsolete: 0, expired: 0, obsoleteEntries: 0 };
+
+/** Starts a pass, unless one is running or it would repeat the last one. */
+export function startSampling(turn: StoreTurn): void {
+  const { space } = turn;
+  const { version } = turn.storage.tree;
+  if (space.pass !== undefined) return;
+  if (space.sampled === version && !turn.config.raw.ttlEnabled) return;
+  // Oldest first: a tombstone becomes obsolete when the value below it has been purged.
+  const tables = Array.from(allTables(version), ({ table }) => table).reverse();
+  const samples = tree.edit(tree.empty<readonly Sample[]>());
+  for (const { number } of tables) {
+    const known = tree.get(space.samples, idKey(number));
+    if (known !== undefined) samples.set(idKey(number), known);
+  }
+  const pass = { tables, at: 0, tally: EMPTY_TALLY };
+  turn.space = { ...space, pass, sampled: version, samples: samples.done() };
+}
+
+/** Does one tick's work of the pass. */
+export function continueSampling(turn: StoreTurn): void {
+  const { pass } = turn.space;
+  if (pass === undefined) return;
+  const { tables } = pass;
+  const reader = new BackgroundReader(turn.tables);
+  let { at, tally } = pass;
+  for (; at < tables.length && reader.hasBudget; at++, tally = EMPTY_TALLY) {
+    const table = tables[at]!;
+    reader.charge(TABLE_COST);
+    const overlaps = overlapsOf(turn.storage.tree.version, table);
+    if (overlaps === undefined || table.entries === 0) continue;
+    if (overlaps.newer.length + table.tombstones === 0 && !mayExpire(turn, table)) continue;
+    const counted = checkSamples(turn, reader, table, overlaps, tally);
+    if (reader.metCorruption() || counted === undefined) continue;
+    tally = counted;
+    if (tally.checked < sampleCount(table)) break;
+    markTable(turn, table, tally);
+  }
+  turn.space = { ...turn.space, pass: at < tables.length ? { tables, at, tally } : undefined };
+}
+
+/** Continues `tally` while the budget lasts; undefined if a sample is unreadable. */
+function checkSamples(
+  turn: StoreTurn,
+  reader: BackgroundReader,
+  table: TableMeta,
+  overlaps: Overlaps,
+  tally: Tally,
+): Tally | undefined {
+  const id = idKey(table.number);
+  const count = sampleCount(table);
+  const samples = [...(tree.get(turn.space.samples, id) ?? [])];
+  const expiryOf = (entry: Entry): number => (mayExpire(turn, table) ? entryExpiry(entry) : 0);
+  let { checked, obsolete, expired, obsoleteEntries } = tally;
+  for (; checked < count && reader.hasBudget; checked++) {
+    let sample = samples[checked];
+    if (sample === undefined) {
+      sample = readSample(turn.tables, reader.ahead, table, checked, expiryOf);
+      if (sample === undefined) return undefined;
+      reader.charge(SAMPLE_COST + sample.bytes);
+      samples.push(sample);
+    }
+    if (isObsolete(overlaps, reader, sample.key, sample.isTombstone)) {
+      obsolete += 1;
+      obsoleteEntries += table.size / count / sample.bytes;
+    } else if (hasExpired(turn, sample.expiresAt) && leaderOf(turn, sample.key) !== undefined) {
+      if (!isUnflushed(turn, sample.key)) expired += 1;
+    }
+  }
+  turn.space = { ...turn.space, samples: tree.set(turn.space.samples, id, samples) };
+  return { checked, obsolete, expired, obsoleteEntries };
+}
+
+function markTable(turn: StoreTurn, table: TableMeta, tally: Tally): void {
+  if (tally.expired > 0) queueTtlScan(turn, table);
+  const share = Math.max(tally.obsolete / tally.checked, tally.obsoleteEntries / table.entries);
+  if (share < OBSOLETE_SHARE) return;
+  stepDisk(turn, { type: "purge", table });
+  // The purge may fail and leave the version as it is. The next pass then marks the table again.
+  turn.space = { ...turn.space, sampled: undefined };
+}

@@ -1,0 +1,61 @@
+/**
+ * Periodic space reclamation. Deletes are small, so they never fill a memtable or a level: the
+ * flushes and compactions that free their space are started by time.
+ */
+import { isEmpty } from "../../storage/lsm/memtable/memtable.ts";
+import { COLUMN_FAMILIES } from "../../storage/types.ts";
+import { stepDisk } from "../disk.ts";
+import type { StoreTurn } from "../turn.ts";
+import { isDiskFull, reportDiskFull } from "./disk-full.ts";
+import { limitLog } from "./log-limit.ts";
+import { truncateFlushedLogs } from "./log-retention.ts";
+import { continueSampling, startSampling } from "./obsolete-data.ts";
+import { deleteExpired } from "./ttl.ts";
+
+/** A busy store flushes at least once in this many checks. */
+const CHECKS_PER_FLUSH = 6;
+/** The interval of checks on a full disk, at most. */
+const FULL_CHECK_MS = 1000;
+/** The share of free space that merges may fill. The log and flushes need the rest. */
+const MERGE_SHARE = 3 / 4;
+
+export function tickSpace(turn: StoreTurn): void {
+  const { checkMs } = turn.before.config.space;
+  if (checkMs === 0) return;
+  limitMerges(turn);
+  reportDiskFull(turn);
+  const intervalMs = isDiskFull(turn) ? Math.min(checkMs, FULL_CHECK_MS) : checkMs;
+  if (turn.now.monotonicMs - turn.space.checkedAt >= intervalMs) check(turn);
+  continueSampling(turn);
+  deleteExpired(turn);
+}
+
+function check(turn: StoreTurn): void {
+  const now = turn.now.monotonicMs;
+  const { checkMs } = turn.before.config.space;
+  const isIdle = turn.disk.idle.notified;
+  let { flushedAt } = turn.space;
+  if (isIdle || isDiskFull(turn) || now - flushedAt >= CHECKS_PER_FLUSH * checkMs) {
+    if (hasUnflushed(turn)) turn.wantsFreeze = true;
+    flushedAt = now;
+  }
+  turn.space = { ...turn.space, checkedAt: now, flushedAt };
+  if (isIdle) truncateFlushedLogs(turn);
+  limitLog(turn);
+  startSampling(turn);
+}
+
+const hasUnflushed = (turn: StoreTurn): boolean =>
+  !isEmpty(turn.storage.memtable) ||
+  turn.replicas.all().some(({ applied, flushed }) => applied > flushed);
+
+/** Updates the tree's limit when free space has changed by more than an eighth. */
+function limitMerges(turn: StoreTurn): void {
+  const { version, maxMergeBytes } = turn.storage.tree;
+  let tableBytes = 0;
+  for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) tableBytes += level.bytes;
+  const room = (MERGE_SHARE * turn.disk.freeBytes) / turn.storage.config.lsm.compactions;
+  const bytes = room > 2 * tableBytes ? Infinity : Math.floor(room);
+  if (bytes >= (7 / 8) * maxMergeBytes && bytes <= (9 / 8) * maxMergeBytes) return;
+  stepDisk(turn, { type: "limit_merges", bytes });
+}

@@ -1,0 +1,118 @@
+/**
+ * Deletes expired raw values. A store scans its tables and proposes deletes to the regions that it
+ * leads. A compaction filter could not do this: a replica that had dropped an expired value would
+ * apply an earlier compare-and-swap differently from the replicas that still have it.
+ */
+import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
+import * as tree from "../../base/tree.ts";
+import { isLeader, lastIndex } from "../../raft/query.ts";
+import type { RawCommand } from "../../raw/command.ts";
+import { expiryOf } from "../../raw/value.ts";
+import { propose } from "../../region/drive.ts";
+import { encodeWrites } from "../../region/propose.ts";
+import type { Replica } from "../../region/replica.ts";
+import { isObsolete, overlapsOf } from "../../storage/lsm/compaction/purge.ts";
+import { endOf } from "../../storage/lsm/version.ts";
+import { type Entry, type TableMeta, TOMBSTONE } from "../../storage/table/types.ts";
+import { admitsDeletes } from "../flow-control.ts";
+import type { StoreTurn } from "../turn.ts";
+import { BackgroundReader } from "./background-reader.ts";
+
+/** All tables are scanned this often, for expired values too few to show in samples. */
+const FULL_SCAN_MS = 600_000;
+/** In bytes of budget: starting a scan, visiting an entry, and applying its delete. */
+const SEEK_COST = 64 << 10;
+const ENTRY_COST = 512;
+const DELETE_COST = 1536;
+/** The scan waits while a region has more unapplied entries. */
+const MAX_UNAPPLIED = 256;
+
+export const mayExpire = (turn: StoreTurn, { cf }: TableMeta): boolean =>
+  turn.config.raw.ttlEnabled && cf === "default";
+
+export const entryExpiry = (entry: Entry): number =>
+  entry === TOMBSTONE ? 0 : expiryOf(entry, true);
+
+export const hasExpired = (turn: StoreTurn, expiresAt: number): boolean =>
+  expiresAt !== 0 && expiresAt * 1000 <= turn.now.wallMs;
+
+const canPropose = ({ raft, damaged }: Replica): boolean => isLeader(raft) && damaged === undefined;
+
+/** The replica that holds `key`, if it leads its region. */
+export const leaderOf = (turn: StoreTurn, key: Key): Replica | undefined =>
+  turn.replicas.overlapping(key, keyAfter(key)).find(canPropose);
+
+/** Scans `table` next, ahead of the rest of a full scan. */
+export function queueTtlScan(turn: StoreTurn, table: TableMeta): void {
+  const { ttl } = turn.space;
+  if (ttl.tables[0]?.number === table.number) return;
+  const tables = ttl.tables.filter(({ number }) => number !== table.number).toSpliced(1, 0, table);
+  turn.space = { ...turn.space, ttl: { ...ttl, tables } };
+}
+
+/** Does one tick's work of the scan. */
+export function deleteExpired(turn: StoreTurn): void {
+  if (!turn.config.raw.ttlEnabled || !admitsDeletes(turn)) return;
+  let { tables, from, fullScanAt } = turn.space.ttl;
+  if (tables.length === 0) {
+    if (turn.now.monotonicMs - fullScanAt < FULL_SCAN_MS) return;
+    tables = turn.storage.tree.version.levels.default.flat();
+    fullScanAt = turn.now.monotonicMs;
+  }
+  const reader = new BackgroundReader(turn.tables);
+  while (tables.length > 0 && reader.hasBudget) {
+    reader.charge(SEEK_COST);
+    const next = scanTable(turn, reader, tables[0]!, from);
+    if (next === undefined) tables = tables.slice(1);
+    from = next ?? EMPTY_KEY;
+  }
+  turn.space = { ...turn.space, ttl: { tables, from, fullScanAt } };
+}
+
+/** Proposes at most one entry. Returns where to continue, or undefined if the table is done. */
+function scanTable(
+  turn: StoreTurn,
+  reader: BackgroundReader,
+  table: TableMeta,
+  from: Key,
+): Key | undefined {
+  const overlaps = overlapsOf(turn.storage.tree.version, table);
+  const start = from > table.smallest ? from : table.smallest;
+  const replica = turn.replicas.overlapping(start, endOf(table)).find(canPropose);
+  if (overlaps === undefined || replica === undefined) return undefined;
+  if (lastIndex(replica.raft) - replica.applied > MAX_UNAPPLIED) return start;
+  const { startKey, endKey } = replica.region;
+  const commands: RawCommand[] = [];
+  let keyBytes = 0;
+  const cursor = turn.tables.stream(table, reader.ahead);
+  for (cursor.seek(start > startKey ? start : startKey); cursor.valid; cursor.next()) {
+    const { key, entry } = cursor;
+    if (endKey !== EMPTY_KEY && key >= endKey) break;
+    if (!reader.hasBudget || keyBytes >= turn.config.batchBytes) break;
+    reader.charge(ENTRY_COST + key.length + (entry === TOMBSTONE ? 0 : entry.length));
+    if (!hasExpired(turn, entryExpiry(entry)) || isUnflushed(turn, key)) continue;
+    if (isObsolete(overlaps, reader, key, false)) continue;
+    reader.charge(DELETE_COST);
+    commands.push(deleteIfExpired(key));
+    keyBytes += key.length;
+  }
+  const next = !reader.metCorruption() && cursor.valid ? cursor.key : undefined;
+  if (commands.length > 0) {
+    propose(turn, replica, [{ data: encodeWrites(turn, replica, commands), parts: [] }]);
+  }
+  return next;
+}
+
+/** True if the memtable has a newer entry for the key, such as the delete of an earlier scan. */
+export const isUnflushed = (turn: StoreTurn, key: Key): boolean =>
+  tree.get(turn.storage.memtable.entries.default, key) !== undefined;
+
+/** Compare-and-swap treats an expired value as absent, and leaves one that was written since. */
+const deleteIfExpired = (key: Key): RawCommand => ({
+  type: "compare_and_swap",
+  cf: "default",
+  key,
+  expected: undefined,
+  replacement: undefined,
+  expiresAt: 0,
+});
