@@ -316,7 +316,10 @@ function storeMachine(world: World, i: number): StoreMachine {
     watched: new TableCache(disk.observer(), 0),
     jobs: new Map(),
     id: 0 as StoreId,
-    config: storeConfig(world.knobs, i, seedOf(world, name)),
+    config: {
+      ...storeConfig(world.knobs, i, seedOf(world, name)),
+      maxLevel: world.knobs.featureLevel,
+    },
     state: undefined,
     inbox: [],
     leader: i,
@@ -350,7 +353,10 @@ function placementMachine(
     nextTicket: 1,
     serving: new Map(),
     id: (i + 1) as PeerId,
-    config: placementConfig(world.knobs, members, i, seedOf(world, name)),
+    config: {
+      ...placementConfig(world.knobs, members, i, seedOf(world, name)),
+      maxLevel: world.knobs.featureLevel,
+    },
     state: undefined,
     inbox: [],
   };

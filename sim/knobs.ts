@@ -10,6 +10,7 @@ import type { Scenario } from "./scenario.ts";
 import { seededDraws } from "./decisions/decisions.ts";
 import { CALM, type NetworkProfile } from "./network/network.ts";
 import { chance, MEDIAN, pick } from "./random.ts";
+import { LATEST_LEVEL } from "../engine/base/features.ts";
 
 export interface Knobs {
   readonly stores: number;
@@ -20,6 +21,8 @@ export interface Knobs {
   readonly turnUs: number;
   /** Messages are passed on as they are, not as bytes. Faster; the trace then knows less. */
   readonly byReference: boolean;
+  /** The highest feature level of the nodes. Lower only in a schedule that an older build saved. */
+  readonly featureLevel: number;
   readonly tickMs: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
@@ -117,6 +120,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     turnDelayUs: setting("turnDelayUs", 20, [1, 500, 3000]),
     turnUs: setting("turnUs", 20, [1, 400, 2000]),
     byReference,
+    featureLevel: settle(decisions, "featureLevel", LATEST_LEVEL, LATEST_LEVEL),
     tickMs: setting("tickMs", 50, [20, 100]),
     heartbeatMs: setting("heartbeatMs", 150, [50, 300]),
     electionMs,

@@ -39,6 +39,7 @@ import type { Network } from "./network/network.ts";
 import type { CoverageCounts } from "./search/coverage.ts";
 import type { Novelty } from "./search/novelty.ts";
 import type { Trace } from "./trace/trace.ts";
+import type { PeerLevels } from "../engine/base/features.ts";
 
 export interface World {
   readonly seed: string;
@@ -105,6 +106,8 @@ export type WorldEvent =
       readonly from: number;
       readonly to: number;
       readonly payload: Payload;
+      /** What the transport tells the receiver about the sender. */
+      readonly levels?: PeerLevels;
     }
   | { readonly type: "tick"; readonly machine: Machine; readonly incarnation: number }
   | { readonly type: "turn"; readonly machine: Machine; readonly incarnation: number }

@@ -22,6 +22,7 @@ import { schedule } from "./event-queue.ts";
 import { notePacket } from "./timeline/recorder.ts";
 import { messageType, type MessageType } from "./network/lanes.ts";
 import { transmit } from "./network/network.ts";
+import { BASE_LEVELS, type PeerLevels } from "../engine/base/features.ts";
 
 /** Bytes that a call or an answer counts for on a narrow link. */
 const CALL_BYTES = 120;
@@ -36,6 +37,7 @@ export function sendMessage(
   type: string,
   payload: Payload,
   message: StoreMessage | PlacementMessage,
+  levels: PeerLevels = BASE_LEVELS,
 ): void {
   const bytes = payload instanceof Uint8Array ? payload.length : CALL_BYTES;
   const packet = {
@@ -48,7 +50,8 @@ export function sendMessage(
   const copies = transmit(world.network, world.timeUs, packet);
   if (world.timeline !== undefined)
     notePacket(world.timeline, world.timeUs, packet, copies, message);
-  for (const time of copies) schedule(world.queue, time, { type: "message", from, to, payload });
+  for (const time of copies)
+    schedule(world.queue, time, { type: "message", from, to, payload, levels });
 }
 
 /** Calls `to`. The owner hears of it exactly once, unless it has gone before. */

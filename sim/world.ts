@@ -59,7 +59,7 @@ function dispatch(world: World, event: WorldEvent): void {
       mix(hash, (event.to << 4) | 1);
       mixValue(hash, event.payload);
       const machine = world.servers[event.to];
-      if (machine !== undefined) receive(world, event.from, machine, event.payload);
+      if (machine !== undefined) receive(world, event.from, machine, event.payload, event.levels);
       break;
     }
     case "tick":

@@ -8,6 +8,7 @@ import type { FaultEvent } from "../faults/fault-event.ts";
 import { isStrategy } from "../search/strategy.ts";
 import type { Choice } from "./choices.ts";
 import type { PlannedDelivery, PlannedOperation, PlannedFaultEvent, Schedule } from "./schedule.ts";
+import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
 
 export const SCHEDULE_VERSION = 1;
 
@@ -29,6 +30,7 @@ export const encodeSchedule = (file: ScheduleFile): Uint8Array =>
   new Encoder({ ignoreUndefined: true }).encode({
     type: "rutile schedule",
     version: SCHEDULE_VERSION,
+    featureLevel: LATEST_LEVEL,
     ...file,
   });
 
@@ -54,7 +56,18 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
     const faultEvent = knownFaultEvent({ ...planned.strike });
     return faultEvent === undefined ? [] : [{ ...planned, strike: faultEvent }];
   });
-  const file = { scenario, seed, check, text, schedule: { ...schedule, strikes: faultEvents } };
+  // A schedule replays at the level of the build that saved it: later features would change the
+  // run.
+  const featureLevel =
+    typeof value["featureLevel"] === "number" ? value["featureLevel"] : BASE_LEVEL;
+  const older = featureLevel < LATEST_LEVEL && { settings: { featureLevel, ...schedule.settings } };
+  const file = {
+    scenario,
+    seed,
+    check,
+    text,
+    schedule: { ...schedule, ...older, strikes: faultEvents },
+  };
   return { ok: true, file, leftOut: schedule.strikes.length - faultEvents.length };
 }
 

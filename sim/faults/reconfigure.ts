@@ -113,10 +113,16 @@ export function reconfigure(
 function change(machine: Machine, knobs: Knobs): void {
   if (machine.kind === "store") {
     const { address, statusAddress, labels, seed } = machine.config;
-    machine.config = { ...storeConfig(knobs, 0, seed), address, statusAddress, labels };
+    machine.config = {
+      ...machine.config,
+      ...storeConfig(knobs, 0, seed),
+      address,
+      statusAddress,
+      labels,
+    };
   } else {
     const { members, id, seed, clusterIdSeed, maxReplicas } = machine.config;
     const config = placementConfig(knobs, members, id - 1, seed);
-    machine.config = { ...config, clusterIdSeed, maxReplicas };
+    machine.config = { ...machine.config, ...config, clusterIdSeed, maxReplicas };
   }
 }

@@ -16,6 +16,7 @@ import { finishSlice } from "./jobs.ts";
 import { finishWrite } from "./process.ts";
 import * as placement from "./placement.ts";
 import * as store from "./store.ts";
+import { BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
 
 /** By how much a late step is put off: as by a pause of the garbage collector. */
 const LATE_US = 20_000;
@@ -73,10 +74,16 @@ function scheduleTick(world: World, machine: Machine): void {
 }
 
 /** A message from another server. One for a process that is down is lost. */
-export function receive(world: World, from: number, machine: Machine, payload: Payload): void {
+export function receive(
+  world: World,
+  from: number,
+  machine: Machine,
+  payload: Payload,
+  levels: PeerLevels = BASE_LEVELS,
+): void {
   if (!isAlive(machine)) return;
-  if (machine.kind === "store") store.receive(world, from, machine, payload);
-  else placement.receive(world, from, machine, payload);
+  if (machine.kind === "store") store.receive(world, from, machine, payload, levels);
+  else placement.receive(world, from, machine, payload, levels);
 }
 
 /** A call arrives. A process that is down refuses the connection. */

@@ -21,6 +21,7 @@ import { springs } from "../faults/traps.ts";
 import { sendMessage } from "../transport.ts";
 import { givePlacement, takeInputs } from "./inbox.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
+import type { PeerLevels } from "../../engine/base/features.ts";
 
 export function open(world: World, machine: PlacementMachine): void {
   const now = readClock(machine.clock, world.timeUs);
@@ -52,11 +53,12 @@ export function receive(
   from: number,
   machine: PlacementMachine,
   payload: Payload,
+  levels: PeerLevels,
 ): void {
   const sender = world.members.find((member) => member.node === from);
   if (sender === undefined) return;
   const message = decoded(world, payload);
-  givePlacement(world, machine, { type: "received", from: sender.id, message });
+  givePlacement(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
 export function request(machine: PlacementMachine, ticket: Ticket, call: Call): void {
@@ -112,7 +114,8 @@ function send(
   const target = world.members.find((member) => member.id === to);
   if (target === undefined) return;
   const payload = world.knobs.byReference ? message : codec.encodeMessage(message, world.wire);
-  sendMessage(world, machine.node, target.node, typeOf(message), payload, message);
+  const levels = machine.state && engine.levelsOf(machine.state);
+  sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {
     givePlacement(world, machine, { type: "unreachable", member: to });
   }

@@ -23,6 +23,7 @@ import { askPlacement, sendMessage } from "../transport.ts";
 import { giveStore, takeInputs } from "./inbox.ts";
 import { beginJob } from "./jobs.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
+import type { PeerLevels } from "../../engine/base/features.ts";
 
 /** What the checkers remember of a store's tables. */
 const WATCHED_BYTES = 4 << 20;
@@ -84,11 +85,17 @@ function restartAfterDiskFailure(
   schedule(world.queue, world.timeUs + delayUs, { type: "action", name: "operator", run });
 }
 
-export function receive(world: World, from: number, machine: StoreMachine, payload: Payload): void {
+export function receive(
+  world: World,
+  from: number,
+  machine: StoreMachine,
+  payload: Payload,
+  levels: PeerLevels,
+): void {
   const sender = world.stores.find((store) => store.node === from);
   if (sender === undefined) return;
   const message = decoded(world, payload);
-  giveStore(world, machine, { type: "received", from: sender.id, message });
+  giveStore(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
 export function request(machine: StoreMachine, ticket: Ticket, call: Call): void {
@@ -160,7 +167,8 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
   const payload = world.knobs.byReference
     ? message
     : engine.encodeStoreMessage(message, world.wire);
-  sendMessage(world, machine.node, target.node, typeOf(message), payload, message);
+  const levels = machine.state && engine.levelsOf(machine.state);
+  sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {
     giveStore(world, machine, { type: "unreachable", store: to });
   }
