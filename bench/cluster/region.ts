@@ -28,7 +28,7 @@ async function ask(client: GrpcClient, key: Key): Promise<RegionView | undefined
   const members = await client.unary(GetMembers, GetMembers.request.make(), options);
   const clusterId = members.ok ? members.response.header?.clusterId : undefined;
   if (clusterId === undefined) return undefined;
-  const header = { clusterId, senderId: 0, callerId: "", callerComponent: "" };
+  const header = { clusterId, senderId: 0n, callerId: "", callerComponent: "" };
   const found = await client.unary(
     GetRegion,
     GetRegion.request.make({ header, regionKey: key }),

@@ -35,7 +35,7 @@ async function startsAt(pd: GrpcClient, bound: Key): Promise<boolean> {
   const members = await pd.unary(GetMembers, GetMembers.request.make(), options);
   const clusterId = members.ok ? members.response.header?.clusterId : undefined;
   if (clusterId === undefined) return false;
-  const header = { clusterId, senderId: 0, callerId: "", callerComponent: "" };
+  const header = { clusterId, senderId: 0n, callerId: "", callerComponent: "" };
   const asked = GetRegion.request.make({ header, regionKey: bound });
   const found = await pd.unary(GetRegion, asked, options);
   if (!found.ok) return false;

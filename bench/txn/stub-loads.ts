@@ -65,7 +65,7 @@ export class Routes {
 
   async #routeOf(account: number): Promise<Route> {
     const [stub, pd, clusterId] = [this.#stub, this.#pd, this.#clusterId];
-    const header = { clusterId, senderId: 0, callerId: "", callerComponent: "" };
+    const header = { clusterId, senderId: 0n, callerId: "", callerComponent: "" };
     const regionKey = encodeKey(Key(accountKey(account)));
     const asked = GetRegion.request.make({ header, regionKey });
     const { region, leader } = await stub.call(pd, GetRegion, asked);

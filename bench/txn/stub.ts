@@ -46,7 +46,7 @@ class Questions {
 
 const questionTo = (clusterId: bigint): TsoRequest =>
   TsoRequest.make({
-    header: { clusterId, senderId: 0, callerId: "", callerComponent: "" },
+    header: { clusterId, senderId: 0n, callerId: "", callerComponent: "" },
     count: 1,
   });
 

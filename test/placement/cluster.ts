@@ -230,9 +230,9 @@ export class Cluster {
     }
   }
 
-  header(): { clusterId: bigint; senderId: number; callerId: string; callerComponent: string } {
+  header(): { clusterId: bigint; senderId: bigint; callerId: string; callerComponent: string } {
     const { clusterId } = this.stateOf(this.leader()).catalog;
-    return { clusterId: clusterId ?? 0n, senderId: 0, callerId: "", callerComponent: "" };
+    return { clusterId: clusterId ?? 0n, senderId: 0n, callerId: "", callerComponent: "" };
   }
 
   #deliver(): void {

@@ -17,7 +17,7 @@ test("a fresh driver draws a cluster id, and every member tells the same", () =>
     assert.ok(answer.type === "reply" && answer.reply.method === "GetMembers");
     const { response } = answer.reply;
     assert.is(response.members.length, 3);
-    assert.is(response.leader?.memberId, leader);
+    assert.is(response.leader?.memberId, BigInt(leader));
     assert.equal(response.leader?.clientUrls, [`http://pd-${leader}:2379`]);
     return response.header?.clusterId;
   });

@@ -42,7 +42,7 @@ class Clients {
 
   ask(): void {
     const { cluster } = this;
-    const header = { clusterId: this.#clusterId, senderId: 0, callerId: "", callerComponent: "" };
+    const header = { clusterId: this.#clusterId, senderId: 0n, callerId: "", callerComponent: "" };
     for (const id of MEMBERS) {
       if (cluster.node(id).state === undefined) continue;
       const count = 1 + cluster.random(cluster.random(10) === 0 ? LOGICAL_END - 1 : 50);

@@ -299,7 +299,7 @@ test("a message made of nothing has every field", () => {
   assert.equal(MvccInfo.make(), { lock: undefined, writes: [], values: [] });
   assert.equal(RequestHeader.make({ clusterId: 3n }), {
     clusterId: 3n,
-    senderId: 0,
+    senderId: 0n,
     callerId: "",
     callerComponent: "",
   });

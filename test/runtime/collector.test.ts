@@ -102,7 +102,7 @@ async function writesOf(transport: GrpcTransport, pd: string, key: Key): Promise
   assert.ok(members.ok && members.reply.method === "GetMembers");
   const { header } = members.reply.response;
   const request = GetRegionRequest.make({
-    header: { clusterId: header?.clusterId ?? 0n, senderId: 0, callerId: "", callerComponent: "" },
+    header: { clusterId: header?.clusterId ?? 0n, senderId: 0n, callerId: "", callerComponent: "" },
   });
   const found = await transport.pd(pd, { method: "GetRegion", request }, options);
   assert.ok(found.ok && found.reply.method === "GetRegion");

@@ -45,7 +45,7 @@ export function getMembers(
   const info = (member: Member): MemberInfo =>
     MemberInfo.make({
       name: member.name,
-      memberId: member.id,
+      memberId: BigInt(member.id),
       peerUrls: member.peerUrls,
       clientUrls: member.clientUrls,
       binaryVersion: config.version,
@@ -201,7 +201,7 @@ export function reportMinResolvedTs(
 
 export function getClusterConfig(context: CallContext): Answer {
   const { catalog } = context;
-  const id = Number(catalog.clusterId ?? 0n);
+  const id = catalog.clusterId ?? 0n;
   const cluster = Cluster.make({ id, maxPeerCount: maxReplicas(context) });
   return reply("GetClusterConfig", { header: header(catalog), cluster });
 }

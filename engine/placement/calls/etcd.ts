@@ -65,7 +65,7 @@ const etcdHeader = (
   term: number,
 ): ResponseHeader => ({
   clusterId: clusterId ?? 0n,
-  memberId: config.id,
+  memberId: BigInt(config.id),
   revision: EMPTY_REVISION + safePoints.moves,
   raftTerm: term,
 });

@@ -72,7 +72,7 @@ export const WatchCreateRequest_FilterTypeName = (value: WatchCreateRequest_Filt
 /** Who answered, and at which revision. */
 export interface ResponseHeader {
   readonly clusterId: bigint;
-  readonly memberId: number;
+  readonly memberId: bigint;
   /** The revision of the store when the request was applied. Never goes back. */
   readonly revision: number;
   readonly raftTerm: number;
@@ -88,7 +88,7 @@ export const ResponseHeader: MessageCodec<ResponseHeader> = messageCodec(
 function makeResponseHeader(partial: Partial<ResponseHeader> = {}): ResponseHeader {
   return {
     clusterId: partial.clusterId ?? 0n,
-    memberId: partial.memberId ?? 0,
+    memberId: partial.memberId ?? 0n,
     revision: partial.revision ?? 0,
     raftTerm: partial.raftTerm ?? 0,
   };
@@ -96,7 +96,7 @@ function makeResponseHeader(partial: Partial<ResponseHeader> = {}): ResponseHead
 
 export function readResponseHeader(r: Reader, end: number): ResponseHeader {
   let clusterId: bigint = 0n;
-  let memberId: number = 0;
+  let memberId: bigint = 0n;
   let revision: number = 0;
   let raftTerm: number = 0;
   while (r.at < end) {
@@ -106,7 +106,7 @@ export function readResponseHeader(r: Reader, end: number): ResponseHeader {
         clusterId = reader.uint64(r);
         break;
       case 16:
-        memberId = reader.safeUint64(r);
+        memberId = reader.uint64(r);
         break;
       case 24:
         revision = reader.safeInt64(r);
@@ -134,8 +134,8 @@ export function writeResponseHeader(w: Writer, m: ResponseHeader): void {
   if (m.revision !== 0) {
     writer.safe64Field(w, 24, m.revision);
   }
-  if (m.memberId !== 0) {
-    writer.safe64Field(w, 16, m.memberId);
+  if (m.memberId !== 0n) {
+    writer.big64Field(w, 16, m.memberId);
   }
   if (m.clusterId !== 0n) {
     writer.big64Field(w, 8, m.clusterId);

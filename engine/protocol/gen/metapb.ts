@@ -42,7 +42,7 @@ export const PeerRoleName = (value: PeerRole): string => enumName(PeerRole, valu
 
 /** The configuration that the cluster was bootstrapped with. */
 export interface Cluster {
-  readonly id: number;
+  readonly id: bigint;
   /** How many replicas a region should have. */
   readonly maxPeerCount: number;
 }
@@ -56,19 +56,19 @@ export const Cluster: MessageCodec<Cluster> = messageCodec(
 
 function makeCluster(partial: Partial<Cluster> = {}): Cluster {
   return {
-    id: partial.id ?? 0,
+    id: partial.id ?? 0n,
     maxPeerCount: partial.maxPeerCount ?? 0,
   };
 }
 
 export function readCluster(r: Reader, end: number): Cluster {
-  let id: number = 0;
+  let id: bigint = 0n;
   let maxPeerCount: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
       case 8:
-        id = reader.safeUint64(r);
+        id = reader.uint64(r);
         break;
       case 16:
         maxPeerCount = reader.uint32(r);
@@ -88,8 +88,8 @@ export function writeCluster(w: Writer, m: Cluster): void {
   if (m.maxPeerCount !== 0) {
     writer.uint32Field(w, 16, m.maxPeerCount);
   }
-  if (m.id !== 0) {
-    writer.safe64Field(w, 8, m.id);
+  if (m.id !== 0n) {
+    writer.big64Field(w, 8, m.id);
   }
 }
 

@@ -536,7 +536,7 @@ export function writeGlobalConfigItem(w: Writer, m: GlobalConfigItem): void {
 export interface RequestHeader {
   /** Must be that of the cluster; 0 where the client does not know it yet. */
   readonly clusterId: bigint;
-  readonly senderId: number;
+  readonly senderId: bigint;
   readonly callerId: string;
   readonly callerComponent: string;
 }
@@ -551,7 +551,7 @@ export const RequestHeader: MessageCodec<RequestHeader> = messageCodec(
 function makeRequestHeader(partial: Partial<RequestHeader> = {}): RequestHeader {
   return {
     clusterId: partial.clusterId ?? 0n,
-    senderId: partial.senderId ?? 0,
+    senderId: partial.senderId ?? 0n,
     callerId: partial.callerId ?? "",
     callerComponent: partial.callerComponent ?? "",
   };
@@ -559,7 +559,7 @@ function makeRequestHeader(partial: Partial<RequestHeader> = {}): RequestHeader 
 
 export function readRequestHeader(r: Reader, end: number): RequestHeader {
   let clusterId: bigint = 0n;
-  let senderId: number = 0;
+  let senderId: bigint = 0n;
   let callerId: string = "";
   let callerComponent: string = "";
   while (r.at < end) {
@@ -569,7 +569,7 @@ export function readRequestHeader(r: Reader, end: number): RequestHeader {
         clusterId = reader.uint64(r);
         break;
       case 16:
-        senderId = reader.safeUint64(r);
+        senderId = reader.uint64(r);
         break;
       case 26:
         callerId = reader.string(r);
@@ -597,8 +597,8 @@ export function writeRequestHeader(w: Writer, m: RequestHeader): void {
   if (m.callerId.length !== 0) {
     writer.stringField(w, 26, m.callerId);
   }
-  if (m.senderId !== 0) {
-    writer.safe64Field(w, 16, m.senderId);
+  if (m.senderId !== 0n) {
+    writer.big64Field(w, 16, m.senderId);
   }
   if (m.clusterId !== 0n) {
     writer.big64Field(w, 8, m.clusterId);
@@ -2907,7 +2907,7 @@ export function writePutClusterConfigResponse(w: Writer, m: PutClusterConfigResp
 /** One process of the placement driver. */
 export interface Member {
   readonly name: string;
-  readonly memberId: number;
+  readonly memberId: bigint;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly leaderPriority: number;
@@ -2927,7 +2927,7 @@ export const Member: MessageCodec<Member> = messageCodec(
 function makeMember(partial: Partial<Member> = {}): Member {
   return {
     name: partial.name ?? "",
-    memberId: partial.memberId ?? 0,
+    memberId: partial.memberId ?? 0n,
     peerUrls: partial.peerUrls ?? NO_ITEMS,
     clientUrls: partial.clientUrls ?? NO_ITEMS,
     leaderPriority: partial.leaderPriority ?? 0,
@@ -2940,7 +2940,7 @@ function makeMember(partial: Partial<Member> = {}): Member {
 
 export function readMember(r: Reader, end: number): Member {
   let name: string = "";
-  let memberId: number = 0;
+  let memberId: bigint = 0n;
   let peerUrls: string[] | undefined;
   let clientUrls: string[] | undefined;
   let leaderPriority: number = 0;
@@ -2955,7 +2955,7 @@ export function readMember(r: Reader, end: number): Member {
         name = reader.string(r);
         break;
       case 16:
-        memberId = reader.safeUint64(r);
+        memberId = reader.uint64(r);
         break;
       case 26:
         (peerUrls ??= []).push(reader.string(r));
@@ -3018,8 +3018,8 @@ export function writeMember(w: Writer, m: Member): void {
   for (let i = m.peerUrls.length - 1; i >= 0; i--) {
     writer.stringField(w, 26, m.peerUrls[i]!);
   }
-  if (m.memberId !== 0) {
-    writer.safe64Field(w, 16, m.memberId);
+  if (m.memberId !== 0n) {
+    writer.big64Field(w, 16, m.memberId);
   }
   if (m.name.length !== 0) {
     writer.stringField(w, 10, m.name);
