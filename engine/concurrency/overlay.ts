@@ -41,6 +41,10 @@ class LockCursor implements KvCursor {
     return this.#at !== undefined;
   }
 
+  get stoppedAt(): Key | undefined {
+    return this.#under.stoppedAt;
+  }
+
   get key(): Key {
     assert(this.#at !== undefined, "a cursor is read where it stands");
     return this.#at.key;
@@ -79,7 +83,11 @@ class LockCursor implements KvCursor {
 
   #stand(isNearer: (under: Key, over: Key) => boolean): void {
     const under = this.#under;
-    const over = this.#over;
+    const { stoppedAt } = under;
+    let over = this.#over;
+    // Locks at or beyond the key where the lower cursor stopped belong to the next slice.
+    if (over !== undefined && stoppedAt !== undefined && isNearer(over.key, stoppedAt))
+      over = undefined;
     if (over !== undefined && (!under.valid || isNearer(under.key, over.key))) {
       this.#at = { key: over.key, value: over.value };
     } else {

@@ -6,13 +6,11 @@ import { fail, unreachable } from "../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import { type KeyRange, within } from "../base/range.ts";
 import type { RawCommand, RawMode, RawResult } from "./command.ts";
-import type {
-  RawBatchPutRequest,
-  RawBatchScanRequest,
-  RawCASRequest,
-  RawScanRequest,
-} from "../protocol/gen/kvrpcpb.ts";
 import {
+  type RawBatchPutRequest,
+  type RawBatchScanRequest,
+  type RawCASRequest,
+  type RawScanRequest,
   KeyError,
   KvPair,
   RawBatchDeleteResponse,
@@ -94,9 +92,9 @@ function strayStart({ startKey, reverse }: RawScanRequest, bounds: KeyRange): Ke
 }
 
 /** An exclusive upper end may equal the region's own. */
-function strayRange(start: Key, end: Key, bounds: KeyRange): Key | undefined {
+export function strayRange(start: Key, end: Key, bounds: KeyRange): Key | undefined {
   if (start < bounds.start || (bounds.end !== EMPTY_KEY && start >= bounds.end)) return start;
-  if (bounds.end !== EMPTY_KEY && end !== EMPTY_KEY && end > bounds.end) return end;
+  if (bounds.end !== EMPTY_KEY && (end === EMPTY_KEY || end > bounds.end)) return end;
   return end !== EMPTY_KEY && end < bounds.start ? end : undefined;
 }
 
@@ -231,8 +229,10 @@ export function answerRead(call: RawRead, view: RawView, bounds: KeyRange): Tikv
         response: RawGetResponse.make(value === undefined ? { notFound: true } : { value }),
       };
     }
-    case "RawBatchGet":
-      return { method: call.method, response: batchGet(call.request.keys, call.request.cf, view) };
+    case "RawBatchGet": {
+      const keys = call.request.keys.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));
+      return { method: call.method, response: batchGet(keys, call.request.cf, view) };
+    }
     case "RawScan":
       return { method: call.method, response: rawScan(call.request, view, bounds) };
     case "RawBatchScan":
@@ -270,18 +270,18 @@ export function answerRead(call: RawRead, view: RawView, bounds: KeyRange): Tikv
   }
 }
 
-function batchGet(keys: readonly Key[], family: string, view: RawView): RawBatchGetResponse {
+export function batchGet(keys: Iterable<Key>, family: string, view: RawView): RawBatchGetResponse {
   const cf = columnFamily(family);
   if (cf === undefined) return RawBatchGetResponse.make({ pairs: errorPairs(badFamily(family)) });
   const pairs: KvPair[] = [];
-  for (const key of keys.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0))) {
+  for (const key of keys) {
     const value = get(view, cf, key);
     if (value !== undefined) pairs.push(KvPair.make({ key, value }));
   }
   return RawBatchGetResponse.make({ pairs });
 }
 
-function rawScan(request: RawScanRequest, view: RawView, bounds: KeyRange): RawScanResponse {
+export function rawScan(request: RawScanRequest, view: RawView, bounds: KeyRange): RawScanResponse {
   const cf = columnFamily(request.cf);
   if (cf === undefined) {
     return RawScanResponse.make({ kvs: errorPairs(badFamily(request.cf)) });
@@ -289,7 +289,7 @@ function rawScan(request: RawScanRequest, view: RawView, bounds: KeyRange): RawS
   return RawScanResponse.make({ kvs: scanned(view, cf, request, request, request.limit, bounds) });
 }
 
-function batchScan(
+export function batchScan(
   request: RawBatchScanRequest,
   view: RawView,
   bounds: KeyRange,

@@ -94,6 +94,16 @@ export const serverIsBusy = (reason: string, backoffMs: number): RegionError =>
     serverIsBusy: ServerIsBusy.make({ reason, backoffMs }),
   });
 
+/** client-go recognises this reason. */
+export const deadlineExceeded = (): RegionError => serverIsBusy("deadline is exceeded", 0);
+
+/** Sent as `RaftEntryTooLarge`: the one error about size, and one that client-go does not retry. */
+export const replyTooLarge = (regionId: number, entrySize: number, limit: number): RegionError =>
+  RegionError.make({
+    message: `reply is too large: over ${limit} bytes from region ${regionId}; ask for fewer keys`,
+    raftEntryTooLarge: RaftEntryTooLarge.make({ regionId, entrySize }),
+  });
+
 export const raftEntryTooLarge = (regionId: number, entrySize: number): RegionError =>
   RegionError.make({
     message: `raft entry is too large, region ${regionId}, entry size ${entrySize}`,
@@ -115,14 +125,14 @@ export const dataIsNotReady = (regionId: number, peerId: number, safeTs: bigint)
 
 export const maxTimestampNotSynced = (): RegionError =>
   RegionError.make({
-    message: "the greatest timestamp read before this leader's term is not known yet",
+    message: "max timestamp is not synced: the new leader is waiting for a timestamp from PD",
     maxTimestampNotSynced: MaxTimestampNotSynced.make(),
   });
 
 /** The timestamp lies further ahead than the oracle can have come. Clients know the first words. */
 export const invalidMaxTs = (attempted: bigint, limitMs: number): RegionError =>
   RegionError.make({
-    message: `invalid max_ts update: ${attempted} is beyond what the oracle gives, which is at most ${limitMs} ms`,
+    message: `invalid max_ts update: ${attempted} is ahead of PD's timestamp oracle, whose physical time is at most ${limitMs} ms`,
   });
 
 export const flashbackInProgress = ({ id, flashbackStartTs }: Region): RegionError =>

@@ -57,6 +57,8 @@ export interface KvCursor {
   readonly valid: boolean;
   readonly key: Key;
   readonly value: Uint8Array;
+  /** Set when a budget has stopped the cursor before this key (`read-budget.ts`). */
+  readonly stoppedAt?: Key | undefined;
   /** To the first key >= `key` within the bounds. */
   seek(key: Key): void;
   /** To the last key < `key` within the bounds; an empty key is no bound. */

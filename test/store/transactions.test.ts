@@ -328,7 +328,7 @@ test("a leader that does not know what its predecessor has read calculates no ti
   const next = story.cluster.leaderAt("");
   const context = contextOf(next.replica);
   const onePc = story.prewrite("k", "v", LATE, { tryOnePc: true, context });
-  assert.match(said(story.cluster.call(next.node, onePc)), "region: the greatest timestamp");
+  assert.match(said(story.cluster.call(next.node, onePc)), "region: max timestamp is not synced");
   assert.ok(asked > 0);
   const plain = story.prewrite("l", "v", LATE, { context });
   assert.is(said(story.cluster.call(next.node, plain)), "done");

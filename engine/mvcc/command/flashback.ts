@@ -144,14 +144,13 @@ export function partOfFlashback(
   const reader = new MvccReader(view);
   const startTs = Timestamp(request.startTs);
   const whole = within(rangeOf(request), range);
-  const locked = ownLock(reader, whole, startTs);
   const keys: Key[] = [];
   let bytes = 0;
   for (const key of userKeys(reader, whole)) {
     if (keys.length === LOCKS_AT_ONCE || bytes >= BYTES_AT_ONCE) {
       return { keys, next: key, damage: reader.damage };
     }
-    if (key === locked || !isChanged(reader, key, request)) continue;
+    if (!isChanged(reader, key, request) || reader.lock(key)?.startTs === startTs) continue;
     keys.push(key);
     const old = visible(reader, key, Timestamp(request.version));
     bytes += old === undefined ? 0 : (reader.value(key, old.write)?.length ?? 0);

@@ -34,9 +34,13 @@ export const get = (view: KvView, request: GetRequest): Answer<GetResponse> =>
   });
 
 /** Keys without a value are left out; a lock in the way is told in its key's place. */
-export const batchGet = (view: KvView, request: BatchGetRequest): Answer<BatchGetResponse> =>
+export const batchGet = (
+  view: KvView,
+  request: BatchGetRequest,
+  keys: Iterable<Key> = request.keys,
+): Answer<BatchGetResponse> =>
   answer(view, REFUSE.KvBatchGet, (reader) => {
-    const { context, keys, version, needCommitTs } = request;
+    const { context, version, needCommitTs } = request;
     const snapshot = snapshotOf(context, version);
     const options = { keyOnly: false, needCommitTs };
     const pairs: KvPair[] = [];
@@ -58,11 +62,12 @@ export const batchGet = (view: KvView, request: BatchGetRequest): Answer<BatchGe
 export const bufferBatchGet = (
   view: KvView,
   request: BufferBatchGetRequest,
+  keys: Iterable<Key> = new Set(request.keys.toSorted(byKey)),
 ): Answer<BufferBatchGetResponse> =>
   answer(view, REFUSE.KvBufferBatchGet, (reader) => {
     const startTs = Timestamp(request.version);
     const pairs: KvPair[] = [];
-    for (const key of new Set(request.keys.toSorted(byKey))) {
+    for (const key of keys) {
       const value = flushedValue(reader, key, startTs);
       if (value !== undefined) pairs.push(KvPair.make({ key, value }));
     }

@@ -2,7 +2,7 @@
  * Everything there is of a key, for people who look for a fault.
  */
 import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import type { KeyRange } from "../../base/range.ts";
+import { type KeyRange, EVERYWHERE, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import {
   type MvccGetByKeyRequest,
@@ -17,7 +17,7 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Answer, answer } from "../answer.ts";
-import { encodeKey, keyOfVersion, timestampOfVersion, versionsOf } from "../keys.ts";
+import { encodeKey, keyOfVersion, timestampOfVersion, afterVersions } from "../keys.ts";
 import { done } from "../outcome.ts";
 import type { MvccReader } from "../read/reader.ts";
 import type { Version } from "../read/versions.ts";
@@ -50,7 +50,7 @@ export const mvccByStartTs = (
     return done(MvccGetByStartTsResponse.make({ key: user, info: infoOf(reader, key) }));
   });
 
-function keyWrittenBy(
+export function keyWrittenBy(
   reader: MvccReader,
   startTs: bigint,
   { start, end }: KeyRange,
@@ -66,29 +66,34 @@ function keyWrittenBy(
 
 /** Lock, versions and values of an encoded key. */
 function infoOf(reader: MvccReader, key: Key): MvccInfo {
-  const writes: MvccWrite[] = [];
-  const versions = reader.versions(key);
-  for (let version = versions.newest(); version !== undefined; version = versions.older()) {
-    writes.push(writeInfo(version));
-  }
-  const lock = reader.lock(key);
-  return MvccInfo.make({
-    lock: lock === undefined ? undefined : lockInfo(lock),
-    writes,
-    values: valuesOf(reader, key),
-  });
+  const { values } = infoWithin(reader, key, "default", EVERYWHERE);
+  return { ...infoWithin(reader, key, "write", EVERYWHERE), values };
 }
 
-function valuesOf(reader: MvccReader, key: Key): readonly MvccValue[] {
+/** The lock of an encoded key, and its records of one family that lie in `bounds`. */
+export function infoWithin(
+  reader: MvccReader,
+  key: Key,
+  cf: "write" | "default",
+  bounds: KeyRange,
+): MvccInfo {
+  const writes: MvccWrite[] = [];
   const values: MvccValue[] = [];
-  const { lower, upper } = versionsOf(key);
-  // Without the filter: it knows values by their whole keys.
-  const cursor = reader.view.cursor("default", { lower, upper });
-  for (cursor.seek(key); cursor.valid; cursor.next()) {
-    const startTs = timestampOfVersion(cursor.key);
-    if (startTs !== undefined) values.push(MvccValue.make({ startTs, value: cursor.value }));
+  const { start: lower, end: upper } = within({ start: key, end: afterVersions(key) }, bounds);
+  const cursor = reader.view.cursor(cf, { lower, upper });
+  for (cursor.seek(lower); cursor.valid; cursor.next()) {
+    const ts = timestampOfVersion(cursor.key);
+    if (ts === undefined) continue;
+    if (cf === "default") {
+      values.push(MvccValue.make({ startTs: ts, value: cursor.value }));
+      continue;
+    }
+    const write = reader.writeOf(cursor.key, cursor.value);
+    if (write === undefined) break;
+    writes.push(writeInfo({ commitTs: ts, write }));
   }
-  return values;
+  const lock = reader.lock(key);
+  return MvccInfo.make({ lock: lock === undefined ? undefined : lockInfo(lock), writes, values });
 }
 
 function lockInfo(lock: Lock): MvccLock {

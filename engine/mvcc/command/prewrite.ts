@@ -11,8 +11,11 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp, ZERO_TIMESTAMP, maxTimestamp } from "../../base/timestamp.ts";
-import type { KeyError } from "../../protocol/gen/kvrpcpb.ts";
-import { type PrewriteRequest, PrewriteResponse } from "../../protocol/gen/kvrpcpb.ts";
+import {
+  type KeyError,
+  type PrewriteRequest,
+  PrewriteResponse,
+} from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { committedWrite } from "../key/commit.ts";
@@ -140,7 +143,7 @@ function hasNoVersions(reader: MvccReader, mutations: readonly KeyMutation[]): b
   }
   const cursor = reader.view.cursor("write", { lower: first, upper: afterVersions(last) });
   cursor.seek(first);
-  return !cursor.valid;
+  return !cursor.valid && cursor.stoppedAt === undefined;
 }
 
 /**

@@ -15,7 +15,7 @@ import type { KvView } from "../../storage/view.ts";
 import { type Answer, answer } from "../answer.ts";
 import { encodeBound, encodeKey, rangeOf } from "../keys.ts";
 import { done } from "../outcome.ts";
-import { scan } from "../read/scan.ts";
+import { scan, type ScanProgress } from "../read/scan.ts";
 import { scanLocks } from "../read/locks.ts";
 import { snapshotOf } from "../read/snapshot.ts";
 import { keyErrorOf, lockInfoOf } from "../refusal.ts";
@@ -33,12 +33,13 @@ export const scanData = (
   view: KvView,
   request: ScanRequest,
   bounds: KeyRange,
+  progress?: ScanProgress,
 ): Answer<ScanResponse> =>
   answer(view, REFUSE.KvScan, (reader) => {
     const { context, version, limit, keyOnly, reverse, sampleStep } = request;
     const { start: lower, end: upper } = within(rangeOfScan(request), bounds);
     const range = { lower, upper, limit, keyOnly, reverse, sampleStep };
-    const items = scan(reader, snapshotOf(context, version), range);
+    const items = scan(reader, snapshotOf(context, version), range, progress);
     if (!items.ok) return items;
     const pairs = items.value.map((item) =>
       item.ok

@@ -15,6 +15,9 @@ import { type Found, foundInLock, isReadable } from "./point.ts";
 import type { MvccReader } from "./reader.ts";
 import { type Snapshot, checksLocks, conflictOf, newerVersion } from "./snapshot.ts";
 import { type Version, Versions } from "./versions.ts";
+import type { KeyRange } from "../../base/range.ts";
+import type { ReadBudget } from "../../storage/read-budget.ts";
+import type { KvCursor } from "../../storage/view.ts";
 
 export interface ScanRange {
   /** Encoded, inclusive. */
@@ -35,6 +38,15 @@ export type ScanItem =
   | { readonly ok: true; readonly key: Key; readonly value: Uint8Array }
   | { readonly ok: false; readonly refusal: Refusal };
 
+/** Makes a scan resumable. The reader's view charges `budget`, whose scan family is "lock". */
+export interface ScanProgress {
+  readonly budget: ReadBudget;
+  /** In and out: keys found so far, for sampling. */
+  seen: number;
+  /** Out: the unread part of the range, if the budget ended the scan. */
+  rest: KeyRange | undefined;
+}
+
 const NO_COMMIT_TS = false;
 /** Keys that are read ahead at most. */
 const AHEAD = 256;
@@ -44,10 +56,11 @@ export function scan(
   reader: MvccReader,
   snapshot: Snapshot,
   range: ScanRange,
+  progress?: ScanProgress,
 ): Outcome<readonly ScanItem[]> {
-  const walk = new Walk(reader, snapshot, range);
+  const walk = new Walk(reader, snapshot, range, progress?.budget);
   const items: ScanItem[] = [];
-  let seen = 0;
+  let seen = progress?.seen ?? 0;
   while (items.length < range.limit) {
     const step = walk.next();
     if (!step.ok) return step;
@@ -56,6 +69,12 @@ export function scan(
     const isTaken = !item.ok || range.sampleStep === 0 || seen % range.sampleStep === 0;
     if (item.ok) seen += 1;
     if (isTaken) items.push(item);
+  }
+  const { resumeAt } = walk;
+  if (progress !== undefined && resumeAt !== undefined) {
+    const { lower: start, upper: end } = range;
+    progress.seen = seen;
+    progress.rest = range.reverse ? { start, end: resumeAt } : { start: resumeAt, end };
   }
   return done(items);
 }
@@ -68,6 +87,8 @@ interface Row {
 }
 
 class Walk {
+  /** The bound of the unread keys, once the budget has ended the walk. */
+  resumeAt: Key | undefined;
   private readonly reader: MvccReader;
   private readonly snapshot: Snapshot;
   private readonly range: ScanRange;
@@ -76,16 +97,21 @@ class Walk {
   /** Of `rows`, the next one. */
   private at = 0;
   /** Over the locks from the first key of `rows` to the last; undefined where none matter. */
-  private locks: NearCursor | undefined;
+  private locks: KvCursor | undefined;
   /** Where `rows` and `locks` end. */
   private edge: Key;
   private isLast = false;
 
-  constructor(reader: MvccReader, snapshot: Snapshot, range: ScanRange) {
+  constructor(
+    reader: MvccReader,
+    snapshot: Snapshot,
+    range: ScanRange,
+    budget: ReadBudget | undefined,
+  ) {
     this.reader = reader;
     this.snapshot = snapshot;
     this.range = range;
-    this.data = new Data(reader, snapshot, range);
+    this.data = new Data(reader, snapshot, range, budget);
     this.edge = range.reverse ? range.upper : range.lower;
   }
 
@@ -95,7 +121,13 @@ class Walk {
       if (this.reader.damage !== undefined) return done(undefined);
       const row = this.rows[this.at];
       const lockKey = this.locks?.valid === true ? this.locks.key : undefined;
+      const unchecked = lockKey === undefined ? this.locks?.stoppedAt : undefined;
+      if (unchecked !== undefined && (row === undefined || !this.isBefore(row, unchecked))) {
+        this.resumeAt = this.range.reverse ? afterVersions(unchecked) : unchecked;
+        return done(undefined);
+      }
       if (row === undefined && lockKey === undefined) {
+        if (this.data.isStopped) this.resumeAt = this.edge;
         if (this.isLast) return done(undefined);
         this.readAhead();
         continue;
@@ -123,11 +155,15 @@ class Walk {
     const end = rows.at(-1);
     const last = rows.length >= most || end?.item.ok === false ? end : undefined;
     this.isLast = last === undefined;
-    if (range.reverse) this.edge = last?.key ?? range.lower;
+    if (this.data.isStopped) {
+      const { lastKey } = this.data;
+      if (lastKey === undefined) return;
+      this.edge = range.reverse ? lastKey : afterVersions(lastKey);
+    } else if (range.reverse) this.edge = last?.key ?? range.lower;
     else this.edge = last === undefined ? range.upper : keyAfter(last.key);
     if (!checksLocks(this.snapshot)) return;
     const [lower, upper] = range.reverse ? [this.edge, edge] : [edge, this.edge];
-    this.locks = new NearCursor(this.reader.view.cursor("lock", { lower, upper }));
+    this.locks = this.reader.view.cursor("lock", { lower, upper });
     if (range.reverse) this.locks.seekBefore(upper);
     else this.locks.seek(lower);
   }
@@ -163,8 +199,19 @@ class Data {
   private readonly snapshot: Snapshot;
   private readonly range: ScanRange;
   private readonly writes: NearCursor;
+  private readonly budget: ReadBudget | undefined;
+  /** The last key that was read completely. */
+  lastKey: Key | undefined;
+  /** True if the budget ended before the range. */
+  isStopped = false;
 
-  constructor(reader: MvccReader, snapshot: Snapshot, range: ScanRange) {
+  constructor(
+    reader: MvccReader,
+    snapshot: Snapshot,
+    range: ScanRange,
+    budget: ReadBudget | undefined,
+  ) {
+    this.budget = budget;
     this.reader = reader;
     this.snapshot = snapshot;
     this.range = range;
@@ -175,17 +222,22 @@ class Data {
   }
 
   next(): Row | undefined {
-    const { reader, writes } = this;
+    const { reader, writes, budget } = this;
     while (writes.valid && reader.damage === undefined) {
+      this.isStopped = budget?.isExhausted === true && this.lastKey !== undefined;
+      if (this.isStopped) return undefined;
       const key = keyOfVersion(writes.key);
       const user = reader.userKey("write", key);
       if (user === undefined) return undefined;
       const version = this.visible(key, user);
+      if (budget?.interrupted === true) break;
+      this.lastKey = key;
       this.leave(key);
       if (!version.ok) return { key, item: version };
       const item = itemOf(user, this.found(key, version.value));
       if (item !== undefined) return { key, item: done(item) };
     }
+    this.isStopped = budget?.interrupted === true;
     return undefined;
   }
 
@@ -216,7 +268,10 @@ class Data {
 
   /** Goes on to the next key's records, wherever among those of `key` the cursor stands. */
   private leave(key: Key): void {
-    if (this.range.reverse) this.writes.backwardBefore(key);
-    else this.writes.forwardTo(afterVersions(key));
+    const { writes } = this;
+    if (!this.range.reverse) writes.forwardTo(afterVersions(key));
+    else if (writes.valid) writes.backwardBefore(key);
+    // The search for the version may have run off the upper end of the range.
+    else writes.seekBefore(key);
   }
 }

@@ -365,6 +365,8 @@ export interface ScanRequest {
   readonly endKey: Key;
   /** Take each n-th key only; 0 takes all. */
   readonly sampleStep: number;
+  /** Not in TiKV. If set, the reply may end after about this many bytes, with `has_more`. */
+  readonly pageBytes: number;
 }
 
 export const ScanRequest: MessageCodec<ScanRequest> = messageCodec(
@@ -384,6 +386,7 @@ function makeScanRequest(partial: Partial<ScanRequest> = {}): ScanRequest {
     reverse: partial.reverse ?? false,
     endKey: partial.endKey ?? EMPTY_KEY,
     sampleStep: partial.sampleStep ?? 0,
+    pageBytes: partial.pageBytes ?? 0,
   };
 }
 
@@ -396,6 +399,7 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
   let reverse: boolean = false;
   let endKey: Key = EMPTY_KEY;
   let sampleStep: number = 0;
+  let pageBytes: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -423,6 +427,9 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
       case 64:
         sampleStep = reader.uint32(r);
         break;
+      case 8000:
+        pageBytes = reader.uint32(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -437,10 +444,14 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
     reverse,
     endKey,
     sampleStep,
+    pageBytes,
   };
 }
 
 export function writeScanRequest(w: Writer, m: ScanRequest): void {
+  if (m.pageBytes !== 0) {
+    writer.uint32Field(w, 8000, m.pageBytes);
+  }
   if (m.sampleStep !== 0) {
     writer.uint32Field(w, 64, m.sampleStep);
   }
@@ -474,6 +485,8 @@ export interface ScanResponse {
   readonly regionError: errorpb.Error | undefined;
   readonly pairs: readonly KvPair[];
   readonly error: KeyError | undefined;
+  /** Not in TiKV. The scan ended at `page_bytes`: continue after the last pair. */
+  readonly hasMore: boolean;
 }
 
 export const ScanResponse: MessageCodec<ScanResponse> = messageCodec(
@@ -488,6 +501,7 @@ function makeScanResponse(partial: Partial<ScanResponse> = {}): ScanResponse {
     regionError: partial.regionError,
     pairs: partial.pairs ?? NO_ITEMS,
     error: partial.error,
+    hasMore: partial.hasMore ?? false,
   };
 }
 
@@ -495,6 +509,7 @@ export function readScanResponse(r: Reader, end: number): ScanResponse {
   let regionError: errorpb.Error | undefined;
   let pairs: KvPair[] | undefined;
   let error: KeyError | undefined;
+  let hasMore: boolean = false;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -507,6 +522,9 @@ export function readScanResponse(r: Reader, end: number): ScanResponse {
       case 26:
         error = readKeyError(r, reader.nestedEnd(r));
         break;
+      case 8000:
+        hasMore = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -516,10 +534,14 @@ export function readScanResponse(r: Reader, end: number): ScanResponse {
     regionError,
     pairs: pairs ?? NO_ITEMS,
     error,
+    hasMore,
   };
 }
 
 export function writeScanResponse(w: Writer, m: ScanResponse): void {
+  if (m.hasMore) {
+    writer.boolField(w, 8000, m.hasMore);
+  }
   if (m.error !== undefined) {
     const before = w.size;
     writeKeyError(w, m.error);
@@ -557,6 +579,8 @@ export interface PrewriteRequest {
   readonly maxCommitTs: bigint;
   readonly assertionLevel: AssertionLevel;
   readonly forUpdateTsConstraints: readonly PrewriteRequest_ForUpdateTSConstraint[];
+  /** File-based transactions are refused. */
+  readonly txnFileChunks: readonly bigint[];
 }
 
 export const PrewriteRequest: MessageCodec<PrewriteRequest> = messageCodec(
@@ -584,6 +608,7 @@ function makePrewriteRequest(partial: Partial<PrewriteRequest> = {}): PrewriteRe
     maxCommitTs: partial.maxCommitTs ?? 0n,
     assertionLevel: partial.assertionLevel ?? 0,
     forUpdateTsConstraints: partial.forUpdateTsConstraints ?? NO_ITEMS,
+    txnFileChunks: partial.txnFileChunks ?? NO_ITEMS,
   };
 }
 
@@ -604,6 +629,7 @@ export function readPrewriteRequest(r: Reader, end: number): PrewriteRequest {
   let maxCommitTs: bigint = 0n;
   let assertionLevel: AssertionLevel = 0;
   let forUpdateTsConstraints: PrewriteRequest_ForUpdateTSConstraint[] | undefined;
+  let txnFileChunks: bigint[] | undefined;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -662,6 +688,13 @@ export function readPrewriteRequest(r: Reader, end: number): PrewriteRequest {
           readPrewriteRequest_ForUpdateTSConstraint(r, reader.nestedEnd(r)),
         );
         break;
+      case 802:
+        txnFileChunks ??= [];
+        for (const stop = reader.nestedEnd(r); r.at < stop;) txnFileChunks.push(reader.uint64(r));
+        break;
+      case 800:
+        (txnFileChunks ??= []).push(reader.uint64(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -684,10 +717,18 @@ export function readPrewriteRequest(r: Reader, end: number): PrewriteRequest {
     maxCommitTs,
     assertionLevel,
     forUpdateTsConstraints: forUpdateTsConstraints ?? NO_ITEMS,
+    txnFileChunks: txnFileChunks ?? NO_ITEMS,
   };
 }
 
 export function writePrewriteRequest(w: Writer, m: PrewriteRequest): void {
+  if (m.txnFileChunks.length !== 0) {
+    const before = w.size;
+    for (let i = m.txnFileChunks.length - 1; i >= 0; i--) {
+      writer.big64(w, m.txnFileChunks[i]!);
+    }
+    writer.lengthPrefix(w, 802, before);
+  }
   for (let i = m.forUpdateTsConstraints.length - 1; i >= 0; i--) {
     const before = w.size;
     writePrewriteRequest_ForUpdateTSConstraint(w, m.forUpdateTsConstraints[i]!);
@@ -4380,6 +4421,8 @@ export interface RawScanRequest {
   readonly reverse: boolean;
   /** In reverse the inclusive lower bound. Empty is no bound. */
   readonly endKey: Key;
+  /** Not in TiKV. If set, the reply may end after about this many bytes, with `has_more`. */
+  readonly pageBytes: number;
 }
 
 export const RawScanRequest: MessageCodec<RawScanRequest> = messageCodec(
@@ -4398,6 +4441,7 @@ function makeRawScanRequest(partial: Partial<RawScanRequest> = {}): RawScanReque
     cf: partial.cf ?? "",
     reverse: partial.reverse ?? false,
     endKey: partial.endKey ?? EMPTY_KEY,
+    pageBytes: partial.pageBytes ?? 0,
   };
 }
 
@@ -4409,6 +4453,7 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
   let cf: string = "";
   let reverse: boolean = false;
   let endKey: Key = EMPTY_KEY;
+  let pageBytes: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -4433,6 +4478,9 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
       case 58:
         endKey = reader.key(r);
         break;
+      case 8000:
+        pageBytes = reader.uint32(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -4446,10 +4494,14 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
     cf,
     reverse,
     endKey,
+    pageBytes,
   };
 }
 
 export function writeRawScanRequest(w: Writer, m: RawScanRequest): void {
+  if (m.pageBytes !== 0) {
+    writer.uint32Field(w, 8000, m.pageBytes);
+  }
   if (m.endKey.length !== 0) {
     writer.keyField(w, 58, m.endKey);
   }
@@ -4479,6 +4531,8 @@ export function writeRawScanRequest(w: Writer, m: RawScanRequest): void {
 export interface RawScanResponse {
   readonly regionError: errorpb.Error | undefined;
   readonly kvs: readonly KvPair[];
+  /** Not in TiKV. The scan ended at `page_bytes`: continue after the last pair. */
+  readonly hasMore: boolean;
 }
 
 export const RawScanResponse: MessageCodec<RawScanResponse> = messageCodec(
@@ -4492,12 +4546,14 @@ function makeRawScanResponse(partial: Partial<RawScanResponse> = {}): RawScanRes
   return {
     regionError: partial.regionError,
     kvs: partial.kvs ?? NO_ITEMS,
+    hasMore: partial.hasMore ?? false,
   };
 }
 
 export function readRawScanResponse(r: Reader, end: number): RawScanResponse {
   let regionError: errorpb.Error | undefined;
   let kvs: KvPair[] | undefined;
+  let hasMore: boolean = false;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -4507,6 +4563,9 @@ export function readRawScanResponse(r: Reader, end: number): RawScanResponse {
       case 18:
         (kvs ??= []).push(readKvPair(r, reader.nestedEnd(r)));
         break;
+      case 8000:
+        hasMore = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -4515,10 +4574,14 @@ export function readRawScanResponse(r: Reader, end: number): RawScanResponse {
   return {
     regionError,
     kvs: kvs ?? NO_ITEMS,
+    hasMore,
   };
 }
 
 export function writeRawScanResponse(w: Writer, m: RawScanResponse): void {
+  if (m.hasMore) {
+    writer.boolField(w, 8000, m.hasMore);
+  }
   for (let i = m.kvs.length - 1; i >= 0; i--) {
     const before = w.size;
     writeKvPair(w, m.kvs[i]!);

@@ -33,6 +33,8 @@ export function describeTreeInput(input: TreeInput): string {
       return `limit_merges ${input.bytes} bytes`;
     case "rest":
       return "rest";
+    case "pin":
+      return `pin ${input.numbers.size} tables`;
     case "retry":
       return "retry";
     default:

@@ -54,6 +54,8 @@ export function enterTreeInput(
       return withTree(state, { ...tree, maxMergeBytes: input.bytes, settled: false });
     case "rest":
       return withTree(state, { ...tree, resting: true, settled: false });
+    case "pin":
+      return withTree(state, { ...tree, pinned: input.numbers });
     case "retry":
       return withTree(state, { ...tree, stalled: false, settled: false });
     default:

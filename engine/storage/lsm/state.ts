@@ -35,6 +35,8 @@ export interface TreeState extends Facts {
   readonly files: readonly FilesRequest[];
   /** Tables that nothing names any more; their files go when no job reads them. */
   readonly doomed: readonly number[];
+  /** Tables that suspended reads still use. Their files are kept. */
+  readonly pinned: ReadonlySet<number>;
   /** The one write of this lane under way. */
   readonly writing: TreeWriting | undefined;
   /** The disk has refused: jobs and edits wait for `retry` or a `freeze`. */
@@ -154,6 +156,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   extractions: tree.extractions,
   files: tree.files,
   doomed: tree.doomed,
+  pinned: tree.pinned,
   writing: tree.writing,
   stalled: tree.stalled,
   rewriteBytes: tree.rewriteBytes,
@@ -176,6 +179,7 @@ export const emptyTree = (): TreeState => ({
   extractions: [],
   files: [],
   doomed: [],
+  pinned: new Set(),
   writing: undefined,
   stalled: false,
   rewriteBytes: 0,

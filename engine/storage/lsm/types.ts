@@ -241,7 +241,9 @@ export type TreeInput =
   /** From now on no merge begins whose input is larger: its output might not fit on the disk. */
   | { readonly type: "limit_merges"; readonly bytes: number }
   /** Try again what the disk has refused: there may be room now. */
-  | { readonly type: "retry" };
+  | { readonly type: "retry" }
+  /** Replaces the set of tables whose files must be kept for readers. */
+  | { readonly type: "pin"; readonly numbers: ReadonlySet<number> };
 
 /** What the tree asks of its owner and tells it. Part of `StorageEffect`. */
 export type TreeEffect =

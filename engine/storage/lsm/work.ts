@@ -236,7 +236,7 @@ function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState
 }
 
 /** Some of the files that can go: those that no job reads. */
-function removable({ doomed, compactions, extractions }: TreeState): readonly number[] {
+function removable({ doomed, compactions, extractions, pinned }: TreeState): readonly number[] {
   const consulted = compactions.flatMap(({ merge }) => overlappingTables(merge.purge));
   const isRead = (number: number): boolean =>
     consulted.some((table) => table.number === number) ||
@@ -247,7 +247,7 @@ function removable({ doomed, compactions, extractions }: TreeState): readonly nu
   const free: number[] = [];
   for (const number of doomed) {
     if (free.length === REMOVALS) break;
-    if (!isRead(number)) free.push(number);
+    if (!pinned.has(number) && !isRead(number)) free.push(number);
   }
   return free;
 }

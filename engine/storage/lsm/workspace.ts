@@ -5,14 +5,12 @@
 import type { Key } from "../../base/bytes.ts";
 import { unreachable } from "../../base/assert.ts";
 import type { KeyRange } from "../../base/range.ts";
-import { TOMBSTONE } from "../table/types.ts";
-import type { TableDamage } from "../table/types.ts";
+import { TOMBSTONE, type TableDamage } from "../table/types.ts";
 import type { ColumnFamily, KvOperation } from "../types.ts";
 import type { KvView } from "../view.ts";
 import { isExposed } from "./exposure.ts";
 import { MemtableEdit } from "./memtable/memtable.ts";
-import { findOlder, lookUp } from "./reading/stack.ts";
-import type { TableReader } from "./reading/stack.ts";
+import { findOlder, lookUp, type TableReader } from "./reading/stack.ts";
 import type { Memtable, Stack } from "./types.ts";
 import { stackView } from "./reading/view.ts";
 
@@ -55,6 +53,12 @@ export class Workspace {
   snapshot(): KvView {
     this.close();
     return (this.view ??= stackView(this.stack, this.tables));
+  }
+
+  /** The sources of this instant, which later changes leave as they are. */
+  current(): Stack {
+    this.close();
+    return this.stack;
   }
 
   /** Whether a part of what `damage` has made unknown may be seen (`exposure.ts`). */

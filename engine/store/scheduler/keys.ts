@@ -13,6 +13,7 @@ import { keyNotInRegion } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
 import { answerError } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
+import { strayRange } from "../../raw/request.ts";
 
 /** Whether the call's keys lie in the region; it is answered where not. */
 export function isInside(
@@ -22,25 +23,36 @@ export function isInside(
   call: MvccCall,
   footprint: Footprint = footprintOf(call),
 ): boolean {
-  if (footprint.type === "range") return true;
-  const stray = footprint.keys.find((key) => !containsKey(region, key));
+  // Scans are cut to the region. A deletion that was cut would report success for keys it left.
+  if (footprint.type === "range" && call.method !== "KvDeleteRange") return true;
+  const stray =
+    footprint.type === "keys"
+      ? footprint.keys.find((key) => !containsKey(region, key))
+      : strayRange(footprint.range.start, footprint.range.end, {
+          start: region.startKey,
+          end: region.endKey,
+        });
   if (stray === undefined) return true;
   answerError(turn, ticket, call, keyNotInRegion(stray, region));
   return false;
 }
 
-/** The answer to a call that would lock a key above the limit. As in TiKV, its encoding counts. */
-export function keyTooLong(
+/** Refuses what no evaluation could accept. As in TiKV, the encoded length of a key counts. */
+export function refuseInvalid(
   turn: StoreTurn,
   call: MvccWrite,
   footprint: Footprint,
 ): TikvReply | undefined {
   const { method } = call;
+  if (method === "KvPrewrite" && call.request.txnFileChunks.length > 0) {
+    const detail = "file-based transactions (txn_file_chunks) are not supported";
+    return refuseCall(method, { type: "invalid_request", detail });
+  }
   const locks = method === "KvPrewrite" || method === "KvPessimisticLock" || method === "KvFlush";
   if (!locks || footprint.type !== "keys") return undefined;
   const { maxKeyBytes } = turn.config;
   const key = footprint.keys.find(({ length }) => length > maxKeyBytes);
   if (key === undefined) return undefined;
-  const detail = `max key size exceeded, size: ${key.length}, limit: ${maxKeyBytes}`;
+  const detail = `max key size exceeded, size: ${key.length}, limit: ${maxKeyBytes} (the encoded key counts: 9 bytes for every 8)`;
   return refuseCall(method, { type: "invalid_request", detail });
 }

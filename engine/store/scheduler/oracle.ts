@@ -17,6 +17,7 @@ import type { Purpose } from "../state.ts";
 import { callPdOnce, isPdCallPending } from "../pd-calls.ts";
 import type { StoreTurn } from "../turn.ts";
 import { setParts } from "./parts.ts";
+import { newestTimestampOf } from "../../mvcc/timestamps.ts";
 
 export interface Oracle {
   /** Its latest answer; undefined before the first. */
@@ -81,13 +82,13 @@ export function recordTso(turn: StoreTurn, askedAt: number, { timestamp }: TsoRe
   setOracle(turn, { sample: { ms: timestamp.physical, askedAt } });
 }
 
-/** Why the call must not raise `max_ts` as it would, if so. */
+/** The error for a request with a timestamp ahead of the oracle, if it has one. */
 export function checkTimestamp(
   turn: StoreTurn,
   replica: Replica,
   call: MvccCall,
 ): RegionError | undefined {
-  const ts = maxTsOf(call);
+  const ts = newestTimestampOf(call);
   if (isPlausible(turn, ts)) return undefined;
   const { action } = turn.before.config.maxTs;
   const limit = limitMs(turn);
@@ -102,7 +103,8 @@ export function checkTimestamp(
     message: "invalid max_ts update",
     fields: { method: call.method, attempted: String(ts), limit_ms: limit },
   });
-  if (action === "panic") turn.effects.push({ type: "stop", reason: error.message });
+  if (action === "panic" && ts === maxTsOf(call))
+    turn.effects.push({ type: "stop", reason: error.message });
   return action === "log" && ts < IMPOSSIBLE_TS ? undefined : error;
 }
 
@@ -140,4 +142,12 @@ function isConfirmed({ transactions }: StoreTurn, ts: Timestamp): boolean {
 function setOracle(turn: StoreTurn, part: Partial<Oracle>): void {
   const oracle = { ...turn.transactions.oracle, ...part };
   setParts(turn, { oracle });
+}
+
+/** True if the oracle has reached `ts`, going by its last response and the time since. */
+export function isPast(turn: StoreTurn, ts: Timestamp): boolean {
+  const { sample } = turn.transactions.oracle;
+  return (
+    sample !== undefined && physicalOf(ts) <= sample.ms + turn.now.monotonicMs - sample.askedAt
+  );
 }

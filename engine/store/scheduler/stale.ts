@@ -19,6 +19,7 @@ import type { Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import type { StoreTurn } from "../turn.ts";
 import { learn, leastSafeTs, safeTsOf } from "./resolver.ts";
+import { isPast } from "./oracle.ts";
 
 /** Why `replica` can't be read at `version` yet, if it can't. */
 export function notReady(
@@ -64,6 +65,8 @@ export function onCheckLeader(
     agreed.push(info.regionId);
     const { readState } = info;
     if (readState === undefined || readState.safeTs === 0n) continue;
+    // Stale reads would miss commits still to come below it. No drift is allowed here.
+    if (!isPast(turn, Timestamp(readState.safeTs))) continue;
     const { version } = epochOf(replica.region);
     const index = readState.appliedIndex as LogIndex;
     learn(turn, replica, { version, index, ts: Timestamp(readState.safeTs) });

@@ -51,7 +51,7 @@ import {
   proposeGate,
   readdress,
 } from "./flashback.ts";
-import { isInside, keyTooLong } from "./keys.ts";
+import { isInside, refuseInvalid } from "./keys.ts";
 import { onWritten, takeInMemory, viewOf } from "./memory.ts";
 import { checkTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
@@ -64,7 +64,7 @@ export function onMvccWrite(turn: StoreTurn, ticket: Ticket, call: MvccWrite): v
   if (replica === undefined) return;
   const footprint = footprintOf(call);
   if (!isInside(turn, replica, ticket, call, footprint)) return;
-  const refusal = keyTooLong(turn, call, footprint);
+  const refusal = refuseInvalid(turn, call, footprint);
   if (refusal !== undefined) {
     reply(turn, ticket, refusal);
     return;

@@ -6,11 +6,11 @@
  * is a step of that source and one comparison.
  */
 import { assert } from "../../../base/assert.ts";
-import { EMPTY_KEY } from "../../../base/bytes.ts";
-import type { Key } from "../../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
-import type { Entry, EntryCursor } from "../../table/types.ts";
+import { type Entry, type EntryCursor, TOMBSTONE } from "../../table/types.ts";
 import { RangeTombstoneFinder } from "../range-tombstones.ts";
+import { ENTRY_WORK, type ReadBudget } from "../../read-budget.ts";
 
 /** One source of a merge, and the union of the range tombstones of all that are newer. */
 export interface MergeInput {
@@ -29,9 +29,11 @@ export class MergeCursor implements EntryCursor {
    * backward at its last one up to here, and the greatest is ahead. Of equal keys the newest is.
    */
   private forward = true;
+  private readonly budget: ReadBudget | undefined;
 
-  /** Newest first. */
-  constructor(inputs: readonly MergeInput[]) {
+  /** Newest first. `budget` is charged for entries that newer ones shadow. */
+  constructor(inputs: readonly MergeInput[], budget?: ReadBudget) {
+    this.budget = budget;
     this.sources = inputs.map((input, age) => new Source(input, age));
   }
 
@@ -99,6 +101,10 @@ export class MergeCursor implements EntryCursor {
   private pass(key: Key): void {
     const { heap, forward } = this;
     for (let top = heap[0]; top !== undefined && top.key === key; top = heap[0]) {
+      if (this.budget !== undefined) {
+        const { entry } = top.cursor;
+        this.budget.used += ENTRY_WORK + (entry === TOMBSTONE ? 0 : entry.length);
+      }
       if (forward) top.next();
       else top.previous();
       if (top.valid) this.sink(0);

@@ -1,11 +1,9 @@
 /** Reading a stack: what its sources say together, without tombstones. */
 import { assert } from "../../../base/assert.ts";
-import { EMPTY_BYTES, EMPTY_KEY } from "../../../base/bytes.ts";
-import type { Key } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import { afterFilterKey } from "../../table/filter-key.ts";
-import type { EntryCursor, TableMeta } from "../../table/types.ts";
-import { TOMBSTONE } from "../../table/types.ts";
+import { type EntryCursor, type TableMeta, TOMBSTONE } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import {
   type Bounds,
@@ -15,29 +13,33 @@ import {
   type KvView,
 } from "../../view.ts";
 import { NO_RANGE_TOMBSTONES, rangeTombstonesWithin, unite } from "../range-tombstones.ts";
-import { MergeCursor } from "./merge.ts";
-import type { MergeInput } from "./merge.ts";
+import { MergeCursor, type MergeInput } from "./merge.ts";
 import { firstEntry, HIDDEN } from "./point.ts";
 import { MemtableEntries, RunEntries } from "./source.ts";
-import { lookUp } from "./stack.ts";
-import type { TableReader } from "./stack.ts";
+import { lookUp, type TableReader } from "./stack.ts";
 import type { Memtable, Stack } from "../types.ts";
+import { LOOKUP_WORK, type ReadBudget } from "../../read-budget.ts";
+import { BudgetedCursor } from "./budgeted-cursor.ts";
 
 /** What `stack` holds, its tables read through `tables`. */
-export const stackView = (stack: Stack, tables: TableReader): KvView =>
-  new StackView(stack, tables);
+export const stackView = (stack: Stack, tables: TableReader, budget?: ReadBudget): KvView =>
+  new StackView(stack, tables, budget);
 
 class StackView implements KvView {
   private readonly stack: Stack;
   private readonly tables: TableReader;
+  private readonly budget: ReadBudget | undefined;
 
-  constructor(stack: Stack, tables: TableReader) {
+  constructor(stack: Stack, tables: TableReader, budget: ReadBudget | undefined) {
+    this.budget = budget;
     this.stack = stack;
     this.tables = tables;
   }
 
   get(cf: ColumnFamily, key: Key): Uint8Array | undefined {
-    return lookUp(this.stack, this.tables, cf, key);
+    const value = lookUp(this.stack, this.tables, cf, key);
+    if (this.budget !== undefined) this.budget.used += LOOKUP_WORK + (value?.length ?? 0);
+    return value;
   }
 
   first(
@@ -47,6 +49,7 @@ class StackView implements KvView {
     settles?: (value: Uint8Array) => boolean,
   ): KvVersion | undefined {
     const found = firstEntry(this.stack, this.tables, cf, prefix, rest, settles);
+    if (this.budget !== undefined) this.budget.used += LOOKUP_WORK;
     if (found !== HIDDEN) return found;
     const bounds = { lower: prefix, upper: afterFilterKey(prefix), filterKey: prefix };
     return firstByCursor(this.cursor(cf, bounds), prefix, rest);
@@ -64,6 +67,8 @@ class StackView implements KvView {
       if (level === 0) sources.addTables(run);
       else sources.addRun(run);
     });
+    if (this.budget !== undefined)
+      return new BudgetedCursor(sources.inputs, cf, bounds, this.budget);
     return new ViewCursor(sources.inputs, bounds);
   }
 }
