@@ -19,12 +19,12 @@ import { refuseUsage } from "./serve.ts";
 const DAMAGED_STATUS = 1;
 
 export function addCtl(program: Command): void {
-  const ctl = program.command("ctl").description("look into the files of a stopped node");
+  const ctl = program.command("ctl").description("inspect the files of a stopped node");
   ctl
     .command("verify")
     .description("check every checksum and every reference of a stopped store or member")
-    .requiredOption("--data-dir <directory>", "where the data lie")
-    .option("--json", "say it as one JSON object")
+    .requiredOption("--data-dir <directory>", "data directory")
+    .option("--json", "print one JSON object")
     .action((options: { readonly dataDir: string; readonly json?: true }) =>
       verifyDirectory(options.dataDir, options.json === true),
     );
@@ -32,9 +32,9 @@ export function addCtl(program: Command): void {
     .command("dump")
     .description("print a log segment, a manifest or a table")
     .argument("<file>", "which one")
-    .option("--json", "a JSON object a line; keys and values in hexadecimal")
+    .option("--json", "one JSON object per line; keys and values in hexadecimal")
     .option("--keys-only", "without values and records")
-    .option("--limit <count>", "entries, batches or edits at most", as("count"))
+    .option("--limit <count>", "maximum number of entries, batches or edits", as("count"))
     .action((file: string, options: DumpFlags) => dumpFile(file, options));
 }
 
@@ -107,7 +107,7 @@ function sayReport(report: Report, seconds: number): void {
   const { identity, findings, quarantined, undescribed, leftovers } = report;
   const whose =
     identity === undefined
-      ? "a node whose name cannot be read"
+      ? "a node whose id cannot be read"
       : `node ${identity.store} of cluster ${identity.cluster}`;
   say(
     `${whose}: ${plural(report.logs, "log segment")}, ${plural(report.tables, "table")}, ` +
@@ -118,19 +118,19 @@ function sayReport(report: Report, seconds: number): void {
     say(`quarantined, waiting for a snapshot: regions ${quarantined.join(" ")}`);
   }
   if (undescribed.length > 0) {
-    say(`compared only with what they say of themselves: ${undescribed.join(" ")}`);
+    say(`not checked against the manifest: ${undescribed.join(" ")}`);
   }
   if (leftovers.length > 0) {
-    say(`not needed, removed at the next start: ${leftovers.join(" ")}`);
+    say(`obsolete files, removed at the next start: ${leftovers.join(" ")}`);
   }
-  say(findings.length === 0 ? "no damage" : plural(findings.length, "damaged place"));
+  say(findings.length === 0 ? "no damage" : plural(findings.length, "corruption"));
 }
 
 function findingText({ file, offset, reason, detail, keys }: Finding): string {
   const place = `${file} at byte ${offset}: ${reason}: ${detail}`;
   if (keys === undefined) return place;
   const end = keys.end === "" ? "the end" : escaped(keys.end);
-  return `${place} (unknown: ${keys.cf} from ${escaped(keys.start)} to ${end})`;
+  return `${place} (unreadable keys: ${keys.cf} from ${escaped(keys.start)} to ${end})`;
 }
 
 const jsonOf = (report: Report): object => ({
@@ -156,7 +156,7 @@ function dumpFile(path: string, flags: DumpFlags): void {
     keysOnly: flags.keysOnly === true,
     limit: flags.limit ?? Number.POSITIVE_INFINITY,
   });
-  if (lines === undefined) refuseUsage(`${path} is no file of ours`);
+  if (lines === undefined) refuseUsage(`${path} is not a log segment, manifest or table`);
   for (const { text, isDamage } of lines) {
     say(text);
     if (isDamage) process.exitCode = DAMAGED_STATUS;

@@ -27,7 +27,11 @@ export function addPlayground(program: Command): void {
     .command("playground")
     .description("run a placement driver and three stores here, and check that they work")
     .option("--once", "stop after the check, with status 0, or 1 if it failed")
-    .option("--data-dir <directory>", "where data and logs lie, kept between runs", "rutile-data")
+    .option(
+      "--data-dir <directory>",
+      "directory for data and logs, kept between runs",
+      "rutile-data",
+    )
     .option("--stores <count>", "how many stores", whole(1, MAX_STORES), 3)
     .option(
       "--port-base <port>",
@@ -62,13 +66,13 @@ async function run({ once, dataDir, stores, portBase }: Options): Promise<number
   sayPlan(playground);
   const outcome = await Promise.race([bringUp(playground, interrupted), interrupted]);
   if (outcome === "good" && once === undefined) {
-    playground.onLoss = (node) => sayFailure(`${node.name} has ended: ${node.ended() ?? ""}`);
+    playground.onLoss = (node) => sayFailure(`${node.name} ${node.ended() ?? ""}`);
     say("");
     say(`Serving. Point any TiKV client at ${paint("bold", playground.pdAddress)}; Ctrl-C stops.`);
     await interrupted;
   }
   const clean = await playground.stop();
-  if (!clean && outcome !== "bad") sayFailure("a node did not stop by itself; its log says more");
+  if (!clean && outcome !== "bad") sayFailure("a node did not shut down cleanly; see its log");
   if (outcome !== "bad") say(clean ? "Stopped." : "");
   return outcome === "bad" || !clean ? 1 : 0;
 }
@@ -85,7 +89,7 @@ function openPlayground(plan: PlaygroundPlan): Playground {
 function sayPlan(playground: Playground): void {
   const { directory, stores } = playground.plan;
   const shown = relative(".", directory);
-  sayEntry("data, logs", `${shown}${playground.kept ? " (kept from before)" : ""}`);
+  sayEntry("data, logs", `${shown}${playground.kept ? " (existing data)" : ""}`);
   sayEntry("placement", `http://${playground.pdAddress}`);
   sayEntry(stores === 1 ? "store" : "stores", playground.storeAddresses.join("  "));
   sayEntry("status", playground.statusAddresses.map((a) => `http://${a}/status`).join("  "));

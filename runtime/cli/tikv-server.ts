@@ -1,11 +1,13 @@
 /** `rutile tikv-server`: one store. Flags are those of tikv-server. */
 import { randomInt } from "node:crypto";
+import { Option } from "commander";
 import type { Command } from "commander";
 import { TIKV_SCHEMA, tikvSettings } from "../config/tikv.ts";
 import type { TikvFlags } from "../config/tikv.ts";
 import { TIKV_UPSTREAM } from "../config/upstream.ts";
 import { startTikvServer } from "../node/tikv-server.ts";
 import { RUTILE_VERSION } from "../version.ts";
+import { configInfo, sampleConfig } from "./config-output.ts";
 import { as, loadConfig, reportCheck, withoutEmpty } from "./flags.ts";
 import type { ConfigFlags } from "./flags.ts";
 import { serve } from "./serve.ts";
@@ -13,6 +15,8 @@ import { serve } from "./serve.ts";
 interface Options extends TikvFlags, ConfigFlags {
   readonly pd?: readonly string[];
   readonly pdEndpoint?: readonly string[];
+  readonly configInfo?: "json";
+  readonly printSampleConfig?: true;
   readonly store?: string;
   readonly log?: TikvFlags["logLevel"];
   readonly label?: TikvFlags["labels"];
@@ -37,8 +41,8 @@ export function addTikvServer(program: Command): void {
       as("address"),
     )
     .option("-s, --data-dir <directory>", "data directory (default ./)")
-    .option("--capacity <size>", "what the store may use of its disk (default all)", as("size"))
-    .option("--labels <labels>", 'where the store is, as "zone=a,host=b"', as("labels"))
+    .option("--capacity <size>", "capacity reported to PD (default: the whole disk)", as("size"))
+    .option("--labels <labels>", 'location labels, such as "zone=a,host=b"', as("labels"))
     .option("-f, --log-file <file>", "log file (default: standard error)")
     .option("-L, --log-level <level>", "debug, info, warn or error (default info)", as("level"))
     .option("-C, --config <file>", "a TOML file with TiKV's keys; flags override it")
@@ -47,6 +51,12 @@ export function addTikvServer(program: Command): void {
     .option("--log <level>", "the same as --log-level", as("level"))
     .option("--label <labels>", "the same as --labels", as("labels"))
     .option("--config-check", "check the configuration and exit")
+    .addOption(
+      new Option("--config-info <format>", "print each key with its default and exit").choices([
+        "json",
+      ]),
+    )
+    .option("--print-sample-config", "print a configuration file with the defaults and exit")
     .option("--metrics-addr <address>", "has no effect: metrics are not pushed, scrape /metrics")
     .version(`rutile ${RUTILE_VERSION}`, "-V, --version", "print the version")
     .action((options: Options) => run(withAliases(withoutEmpty(options))));
@@ -64,10 +74,12 @@ function withAliases(options: Options): Options {
 }
 
 async function run(options: Options): Promise<void> {
+  if (options.printSampleConfig === true) return void process.stdout.write(sampleConfig());
   const { made, ignored } = loadConfig(options, TIKV_SCHEMA, TIKV_UPSTREAM, (file) =>
     tikvSettings(options, file, randomInt(2 ** 32)),
   );
   const { settings } = made;
+  if (options.configInfo !== undefined) return void process.stdout.write(configInfo(settings));
   if (options.configCheck === true) return reportCheck(ignored);
   return serve("the store", settings, ignored, (logger, failed) =>
     startTikvServer(settings, logger, failed),

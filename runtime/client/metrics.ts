@@ -18,15 +18,19 @@ export class ClientMetrics {
   /** A registry takes one of these: clients share it. */
   constructor(registry: Registry) {
     const families = familiesIn(registry);
-    const calls = "Calls of stores and of the placement driver";
+    const calls = "RPCs to stores and the placement driver";
     families.addLatency("rutile_client_request_duration_seconds", calls, this.#calls);
-    const commits = "Commits, by how they were made or why they failed";
+    const commits = "Commits, by mode or failure reason";
     families.addLatency("rutile_client_commit_duration_seconds", commits, this.#commits);
     const counter = (name: string, help: string, tally: Tally): void =>
       families.add({ name, help, type: "counter", read: () => tally.samples() });
-    counter("rutile_client_backoff_total", "Pauses before another attempt", this.#pauses);
-    counter("rutile_client_backoff_seconds_total", "Time in such pauses", this.#pausedSeconds);
-    counter("rutile_client_locks_cleared_total", "Locks of others cleared away", this.#cleared);
+    counter("rutile_client_backoff_total", "Backoffs before a retry", this.#pauses);
+    counter("rutile_client_backoff_seconds_total", "Time spent in backoff", this.#pausedSeconds);
+    counter(
+      "rutile_client_locks_cleared_total",
+      "Locks of other transactions resolved",
+      this.#cleared,
+    );
   }
 
   /** Counts the event. */

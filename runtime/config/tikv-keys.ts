@@ -195,3 +195,13 @@ export const TIKV_KEYS: KeyNames = {
     purge-rewrite-threshold purge-threshold recovery-mode recovery-read-block-size
     recovery-threads spill-dir target-file-size`,
 };
+
+/** Keys of older versions, which files in use still have. */
+export const RETIRED_TIKV_KEYS: KeyNames = {
+  "readpool.storage readpool.coprocessor": "max-tasks-high max-tasks-normal max-tasks-low",
+  server: "notify-capacity messages-per-tick",
+  storage: "scheduler-messages-per-tick",
+  raftstore: "apply-before-pause-wait-us store-before-pause-wait-us",
+  import: "import-dir",
+  "pessimistic-txn": "enabled",
+};

@@ -1,7 +1,7 @@
 /** What becomes of the keys of TiKV's and PD's files that Rutile does not implement. */
 import { machineBytes } from "./memory.ts";
 import { PD_KEYS } from "./pd-keys.ts";
-import { TIKV_KEYS } from "./tikv-keys.ts";
+import { RETIRED_TIKV_KEYS, TIKV_KEYS } from "./tikv-keys.ts";
 
 /** Table names to key names, both separated by white space. A key's value is not looked into. */
 export type KeyNames = Readonly<Record<string, string>>;
@@ -44,13 +44,16 @@ export const NO_UPSTREAM: Upstream = {
 };
 
 export const TIKV_UPSTREAM: Upstream = {
-  keys: pathsOf(TIKV_KEYS),
+  keys: new Set([...pathsOf(TIKV_KEYS), ...pathsOf(RETIRED_TIKV_KEYS)]),
   restricted: new Map<string, Restriction>([
     ...SECURITY,
     ["storage.api-version", [[1], "only API version 1 is implemented"]],
     ["dfs", [[{}], "data is stored on the local disk only"]],
   ]),
   translate(key, value) {
+    // These two may be plain milliseconds.
+    if (typeof value === "number" && /^pessimistic-txn\.(wait-for|wake-up)-/.test(key))
+      return `${value}ms`;
     // TiKV turns its status server off. The nearest to that is a loopback port that nobody needs.
     if (key === "server.status-addr" && value === "") return "127.0.0.1:0";
     if (key !== "memory-usage-limit" && key !== "storage.block-cache.capacity") return value;

@@ -83,7 +83,7 @@ async function collectOnce(
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     if (error.reason === "cancelled") return;
-    logger.log("warn", "garbage was not collected", { because: error.message });
+    logger.log("warn", "garbage collection failed", { because: error.message });
   } finally {
     clearInterval(watch);
   }

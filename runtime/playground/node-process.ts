@@ -14,7 +14,7 @@ export interface NodeProcess {
   readonly name: string;
   /** Whether it has taken its ports. Whoever else answers there is not it. */
   listening(): boolean;
-  /** Set once it has ended; a sentence that says how. */
+  /** Set once it has ended; how it did, to be printed after its name. */
   ended(): string | undefined;
   /** False where it had to be killed, or failed. */
   stop(): Promise<boolean>;
@@ -39,7 +39,9 @@ export function startNode(
   const closed = new Promise<boolean>((resolve) => {
     child.once("close", (status, signal) => {
       const detail = said.trim().replace(/^error: /, "");
-      const sentence = detail === "" ? `it ended with ${signal ?? `status ${status}`}` : detail;
+      const how =
+        typeof signal === "string" ? `was killed by ${signal}` : `exited with status ${status}`;
+      const sentence = detail === "" ? how : `${how}: ${detail}`;
       // Before it listens a node has nothing to finish, and the signal ends it.
       const clean = status === 0 || (signal === "SIGTERM" && !listening);
       end = { sentence, clean };

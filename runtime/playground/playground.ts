@@ -64,7 +64,7 @@ export class Playground {
     const found = readdirSync(directory).filter((name) => /^store-\d+$/.test(name));
     if (found.length <= stores) return;
     throw new PlaygroundFailure(
-      `${directory} has the data of ${found.length} stores (${found.sort().join(", ")}): start as many, or use another directory`,
+      `${directory} has the data of ${found.length} stores (${found.sort().join(", ")}): pass --stores ${found.length}, or use another directory`,
     );
   }
 
@@ -110,7 +110,7 @@ export class Playground {
   /** Waits until every region has all its replicas; returns their stores, region by region. */
   replicated(): Promise<readonly RegionReplicas[]> {
     const wanted = Math.min(REPLICAS, this.plan.stores);
-    return this.#until(`every region has ${wanted} replicas`, async () => {
+    return this.#until(`every region has ${wanted} replica${wanted === 1 ? "" : "s"}`, async () => {
       if (!this.#listening()) return undefined;
       const regions = readRegions(await this.#get("/pd/api/v1/regions"));
       const done = ({ leader, voters }: RegionReplicas): boolean =>
@@ -152,14 +152,14 @@ export class Playground {
       if (this.stopping) throw new PlaygroundFailure("the playground was stopped");
       for (const node of this.#nodes) {
         const ended = node.ended();
-        if (ended !== undefined) throw new PlaygroundFailure(`${node.name}: ${ended}`);
+        if (ended !== undefined) throw new PlaygroundFailure(`${node.name} ${ended}`);
       }
       if (found !== undefined) return found;
       await sleep(LOOK_EVERY_MS);
     }
     const seconds = READY_WITHIN_MS / 1000;
     throw new PlaygroundFailure(
-      `${what}: not within ${seconds} seconds; the logs in ${this.plan.directory} say more`,
+      `timed out after ${seconds} s waiting until ${what}; see the logs in ${this.plan.directory}`,
     );
   }
 

@@ -275,7 +275,7 @@ test("verify and dump end with 0 where all is whole and with 1 where something i
     const damaged = await ctl("verify", "--data-dir", directory);
     assert.is(damaged.status, 1);
     assert.match(damaged.out, `${TABLE} at byte 0: corrupt: `);
-    assert.match(damaged.out, "(unknown: default from key-000 to key-");
+    assert.match(damaged.out, "(unreadable keys: default from key-000 to key-");
     const [machine, bad] = await Promise.all([
       ctl("verify", "--json", "--data-dir", directory),
       ctl("dump", "--json", table),

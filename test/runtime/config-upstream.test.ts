@@ -1,0 +1,101 @@
+/** Files that were written for TiKV and PD, and the settings printed back under their keys. */
+import { stringify } from "smol-toml";
+import * as assert from "uvu/assert";
+import type { StoreConfig } from "../../engine/store/index.ts";
+import { sampleConfig } from "../../runtime/cli/config-output.ts";
+import { effectiveValues, nested } from "../../runtime/config/effective.ts";
+import { parseConfig } from "../../runtime/config/file.ts";
+import { READERS } from "../../runtime/config/kinds.ts";
+import { PD_SCHEMA } from "../../runtime/config/pd.ts";
+import { TIKV_SCHEMA, tikvSettings } from "../../runtime/config/tikv.ts";
+import type { TikvSettings } from "../../runtime/config/tikv.ts";
+import { PD_UPSTREAM, TIKV_UPSTREAM } from "../../runtime/config/upstream.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("runtime/config: TiKV's and PD's files");
+
+function settingsOf(text: string): readonly [TikvSettings, StoreConfig] {
+  const loaded = parseConfig(text, "f", TIKV_SCHEMA, TIKV_UPSTREAM);
+  const made = loaded.ok ? tikvSettings({}, loaded.values, 1) : loaded;
+  if (!made.ok) throw new Error(made.detail);
+  const { settings } = made;
+  return [settings, settings.store(settings.addr, settings.statusAddr)];
+}
+
+test("keys without effect are listed, and written defaults set nothing", () => {
+  const text = `memory-usage-limit = "0B"
+server.advertise-addr = ""
+log.file.filename = ""
+pd.endpoints = []
+storage.api-version = 1
+raftdb.max-open-files = 9223372036854775807
+rocksdb.titan.enabled = false
+[quota]`;
+  const ignored = ["raftdb.max-open-files", "rocksdb.titan.enabled"];
+  assert.equal(parseConfig(text, "f", TIKV_SCHEMA, TIKV_UPSTREAM), {
+    ok: true,
+    values: {},
+    ignored,
+  });
+  const pd =
+    'initial-cluster = ""\nadvertise-client-urls = ""\nkeyspace.pre-alloc = []\n[dashboard]';
+  assert.equal(parseConfig(pd, "f", PD_SCHEMA, PD_UPSTREAM), { ok: true, values: {}, ignored: [] });
+});
+
+test("a key in the schema is neither ignored nor refused", () => {
+  const loaded = parseConfig(
+    'lease = 3\njoin = "a"',
+    "f",
+    { lease: "count", join: "text" },
+    PD_UPSTREAM,
+  );
+  assert.equal(loaded, { ok: true, values: { lease: 3, join: "a" }, ignored: [] });
+});
+
+test("misspellings, wrong values and unsupported features are refused together", () => {
+  const text = `constructor = 1
+raftdb.max_open_files = 1
+server.labels = ["zone=a"]
+storage.api-version = 2
+security.encryption = { data-encryption-method = "aes128-ctr" }`;
+  const loaded = parseConfig(text, "f", TIKV_SCHEMA, TIKV_UPSTREAM);
+  assert.match(
+    loaded.ok ? "" : loaded.detail,
+    /^f:1: unknown.*\nf:2: .*mean raftdb.max-open-files.*\nf:3: server.labels must.*\nf:4: .*API version 1.*\nf:5: .*not encrypted at rest$/,
+  );
+});
+
+test("sizes, durations, levels and lists are read as TiKV and PD write them", () => {
+  for (const [kind, text, value] of [
+    ["size", "1G", 2 ** 30],
+    ["size", "64K", 65_536],
+    ["size", "1PB", 2 ** 50],
+    ["size", "0.5 mib", 2 ** 19],
+    ["duration", "500000us", 500],
+    ["duration", "1h 1m1ms", 3_660_001],
+    ["duration", "1us", 1],
+    ["level", "INFO", "info"],
+    ["level", "warning", "warn"],
+    ["level", "fatal", "error"],
+    ["texts", "zone, host", ["zone", "host"]],
+  ] as const) {
+    assert.equal(READERS[kind](text), { ok: true, value });
+  }
+  for (const text of ["1,5G", "-1s", "1min", "1iB"])
+    assert.not.ok(READERS.size(text).ok || READERS.duration(text).ok, text);
+});
+
+test("pipelined = false alone makes pessimistic locks durable", () => {
+  assert.is(settingsOf("")[1].pessimistic.inMemory, true);
+  assert.is(settingsOf("pessimistic-txn.pipelined = false")[1].pessimistic.inMemory, false);
+});
+
+test("printed settings read back as the same configuration", () => {
+  assert.equal(settingsOf(sampleConfig())[1], settingsOf("")[1]);
+  const [settings, config] = settingsOf(
+    'memory-usage-limit = "300M"\nserver.labels = { "a.b" = "c" }\nraftstore.raft-base-tick-interval = "1s"',
+  );
+  assert.equal(settingsOf(stringify(nested(effectiveValues(settings, config))))[1], config);
+});
+
+test.run();
