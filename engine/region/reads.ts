@@ -2,31 +2,13 @@
  * Linearizable reads: at once under the leader's lease, else as soon as Raft has named an index and
  * the data holds it. Followers go the second way too.
  */
-import type { Key } from "../base/bytes.ts";
 import type { LogIndex, Ticket } from "../base/ids.ts";
-import { answerRead as answerMvcc, isMvccRead, isMvccWrite, refuseCall } from "../mvcc/calls.ts";
-import type { MvccRead, MvccWrite } from "../mvcc/calls.ts";
+import { isMvccRead, isMvccWrite, refuseCall, type MvccWrite } from "../mvcc/calls.ts";
 import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import { decodeVerdicts } from "../concurrency/questions.ts";
-import type { TikvReply } from "../protocol/services.ts";
-import { answerRead, type RawRead } from "../raw/request.ts";
-import { isSound } from "./damage.ts";
 import { epochOf } from "./descriptor.ts";
-import {
-  epochNotMatch,
-  readIndexNotReady,
-  type RegionError,
-  regionErrorReply,
-  regionNotFound,
-} from "./errors.ts";
-import {
-  type ReadCall,
-  regionId,
-  type Replica,
-  type WaitingReads,
-  withReplica,
-} from "./replica.ts";
-import { tooOld } from "./safe-point.ts";
+import { epochNotMatch, readIndexNotReady, type RegionError, regionErrorReply } from "./errors.ts";
+import { type ReadCall, type Replica, type WaitingReads, withReplica } from "./replica.ts";
 import { reply, type Turn } from "./turn.ts";
 
 /**
@@ -34,39 +16,11 @@ import { reply, type Turn } from "./turn.ts";
  * answer: the client looks for another replica.
  */
 export function answerNow(turn: Turn, replica: Replica, { ticket, call }: ReadCall): void {
-  if (isWrite(call)) {
-    turn.readyWrites.push(ticket);
-    return;
-  }
-  if (call.method === "RawChecksum" || call.method === "MvccGetByStartTs") {
-    const { version } = epochOf(replica.region);
-    turn.fullScans.push({ ticket, call, region: regionId(replica), version });
-    return;
-  }
-  const { startKey: start, endKey: end } = replica.region;
-  const answer = answerWithin(turn, replica, call, { start, end });
-  if (replica.damaged === undefined && isSound(turn)) reply(turn, ticket, answer);
-  else reply(turn, ticket, regionErrorReply(call.method, regionNotFound(replica.region.id)));
+  if (isWrite(call)) turn.readyWrites.push(ticket);
+  else turn.startRead(replica, ticket, call);
 }
 
 const isWrite = (call: ReadCall["call"]): call is MvccWrite => isMvccWrite(call.method);
-
-/** What `replica` says to `call` as if its region were `bounds`, which lie in it. */
-export function answerWithin(
-  turn: Turn,
-  replica: Replica,
-  call: RawRead | MvccRead,
-  bounds: { readonly start: Key; readonly end: Key },
-): TikvReply {
-  if (isMvccRead(call.method)) {
-    const read = call as MvccRead;
-    const refusal = tooOld(turn, replica.region.id, read);
-    return refusal ?? answerMvcc(turn.viewOf(replica), read, bounds).response;
-  }
-  const data = turn.data.snapshot();
-  const nowSeconds = Math.floor(turn.now.wallMs / 1000);
-  return answerRead(call as RawRead, { data, mode: turn.config.raw, nowSeconds }, bounds);
-}
 
 /** Lets `calls` wait for Raft's answer to the question `ticket`. */
 export function awaitIndex(

@@ -83,17 +83,6 @@ export interface ReadCall {
   readonly call: RawRead | MvccRead | MvccWrite;
 }
 
-/** A read that looks at every key of its region, of this version. */
-export interface FullScanCall {
-  readonly ticket: Ticket;
-  readonly call: Extract<
-    RawRead | MvccRead,
-    { readonly method: "RawChecksum" | "MvccGetByStartTs" }
-  >;
-  readonly region: RegionId;
-  readonly version: number;
-}
-
 /**
  * A snapshot on its way to one follower. Before `sending` it waits for tables at or above
  * `atLeast`.

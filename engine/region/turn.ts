@@ -15,11 +15,12 @@ import type { TableCache } from "../storage/table/cache.ts";
 import type { TableDamage, TableMeta } from "../storage/table/types.ts";
 import type { LogRecord } from "../storage/types.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
-import type { KvView } from "../storage/view.ts";
-import type { FullScanCall, Replica } from "./replica.ts";
+import type { Replica } from "./replica.ts";
 import type { Registry } from "./registry.ts";
 import type { RegionConfig, RegionEffect } from "./types.ts";
 import type { FeatureLevel } from "../base/features.ts";
+import type { MvccRead } from "../mvcc/calls.ts";
+import type { RawRead } from "../raw/request.ts";
 
 export interface Turn {
   readonly now: Now;
@@ -47,8 +48,8 @@ export interface Turn {
   data: Workspace;
   /** The tables under it. Whoever has read asks it for damage before acting on what it read. */
   readonly tables: TableCache;
-  /** What a replica's transactional reads see: the data beneath locks that are in memory only. */
-  readonly viewOf: (replica: Replica) => KvView;
+  /** Starts a read of what the replica has applied. It may be answered in a later step. */
+  readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;
   readonly tree: TreePort;
   readonly replicas: Registry;
   /** Out: regions of which the placement driver should hear at once; most steps have no news. */
@@ -62,8 +63,6 @@ export interface Turn {
    * when they asked.
    */
   readonly readyWrites: Ticket[];
-  /** Out: reads that may begin now, but are too long for one step. */
-  readonly fullScans: FullScanCall[];
   /** Out: what became of transactional writes. */
   readonly applyResults: ApplyResult[];
   /** Out: replicas that a split has made, to be started at the end of the step. */

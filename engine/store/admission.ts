@@ -144,3 +144,13 @@ export function refuse(turn: StoreTurn, ticket: Ticket, code: number, message: s
  */
 export const holdsCommitted = (replica: Replica): boolean =>
   replica.applied >= committed(replica.raft);
+
+/** The monotonic time after which a request that arrives now is no longer worked on. */
+export function deadlineOf(
+  { now }: StoreTurn,
+  context: Context | undefined,
+  defaultMs: number = Number.POSITIVE_INFINITY,
+): number {
+  const namedMs = context?.maxExecutionDurationMs ?? 0;
+  return now.monotonicMs + (namedMs > 0 ? namedMs : defaultMs);
+}

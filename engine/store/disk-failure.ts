@@ -11,6 +11,7 @@ import { rejectWrite } from "./flow-control.ts";
 import type { StoreState } from "./state.ts";
 import { abandonWrites } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
+import { EMPTY_POOL } from "./reads/state.ts";
 
 /** Answers all who wait. Returns the state before the step, with nobody waiting in it. */
 export function failAllRequests(turn: StoreTurn): StoreState {
@@ -18,7 +19,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   if (before.disk.failure !== undefined) return before;
   const error = diskFailureError(turn);
   for (const { write } of turn.flow.queue) rejectWrite(turn, write, error);
-  for (const { ticket, call } of [...turn.scans, ...turn.fullScans.splice(0)]) {
+  for (const { ticket, call } of [...turn.readPool.tasks, ...turn.staged.work.suspendedReads]) {
     answerError(turn, ticket, call, error);
   }
   for (const { purpose } of turn.pd.calls) {
@@ -36,7 +37,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     disk: { ...before.disk, failure: turn.disk.failure, events: [] },
     flow: { ...before.flow, queue: [], queuedBytes: 0 },
     pd: { ...before.pd, calls: [] },
-    scans: [],
+    readPool: EMPTY_POOL,
     replicas: replicas.done(),
     transactions: turn.transactions,
   };

@@ -5,7 +5,13 @@
 import { unreachable } from "../base/assert.ts";
 import { DiskFullOpt, Op } from "../protocol/gen/kvrpcpb.ts";
 import { logBytes } from "../raft/query.ts";
-import { diskFull, type RegionError, regionErrorReply, serverIsBusy } from "../region/errors.ts";
+import {
+  diskFull,
+  type RegionError,
+  regionErrorReply,
+  serverIsBusy,
+  deadlineExceeded,
+} from "../region/errors.ts";
 import { fail, sizeOf } from "../region/propose.ts";
 import { reply } from "../region/turn.ts";
 import { pressure } from "../storage/lsm/pressure.ts";
@@ -58,7 +64,7 @@ export function measureUsage(turn: StoreTurn): void {
 }
 
 /** A write is at the door: in with it, or into the line, or away. */
-export function admitWrite(turn: StoreTurn, write: IncomingWrite): void {
+export function admitWrite(turn: StoreTurn, write: IncomingWrite, deadlineAt: number): void {
   if (turn.disk.failure !== undefined) {
     rejectWrite(turn, write, diskFailureError(turn));
     return;
@@ -70,7 +76,7 @@ export function admitWrite(turn: StoreTurn, write: IncomingWrite): void {
   }
   const verdict = verdictOf(turn);
   if (turn.flow.queue.length === 0 && isFree(verdict, write)) {
-    startWrite(turn, write);
+    startWrite(turn, write, deadlineAt);
     return;
   }
   const bytes = bytesOf(write);
@@ -79,7 +85,7 @@ export function admitWrite(turn: StoreTurn, write: IncomingWrite): void {
     rejectWrite(turn, write, error);
     return;
   }
-  turn.flow.queue = [...turn.flow.queue, { write, bytes, since: turn.now.monotonicMs }];
+  turn.flow.queue = [...turn.flow.queue, { write, bytes, since: turn.now.monotonicMs, deadlineAt }];
   turn.flow.queuedBytes += bytes;
 }
 
@@ -119,9 +125,9 @@ function followersFullError(turn: StoreTurn, write: IncomingWrite): RegionError 
   return store === undefined ? undefined : diskFull(store, "too few replicas have free disk space");
 }
 
-function startWrite(turn: StoreTurn, write: IncomingWrite): void {
+function startWrite(turn: StoreTurn, write: IncomingWrite, deadlineAt: number): void {
   if (write.type === "transactional") {
-    onMvccWrite(turn, write.ticket, write.call);
+    onMvccWrite(turn, write.ticket, write.call, deadlineAt);
     return;
   }
   turn.staged.writes ??= new Map();
@@ -176,11 +182,13 @@ export function admitQueuedWrites(turn: StoreTurn): void {
     turn.flow.bucket = filled(turn.flow.bucket, now, verdict.bytesPerSecond);
   const left: QueuedWrite[] = [];
   for (const waiting of turn.flow.queue) {
-    const { write, bytes, since } = waiting;
+    const { write, bytes, since, deadlineAt } = waiting;
     const isPaid = verdict.type === "slow" && mayPass(turn.flow.bucket);
-    if (left.length === 0 && (isPaid || isFree(verdict, write))) {
+    if (now >= deadlineAt) {
+      rejectWrite(turn, write, deadlineExceeded());
+    } else if (left.length === 0 && (isPaid || isFree(verdict, write))) {
       if (isPaid) turn.flow.bucket = taken(turn.flow.bucket, bytes);
-      startWrite(turn, write);
+      startWrite(turn, write, deadlineAt);
     } else if (verdict.type === "refuse" || verdict.type === "full") {
       rejectWrite(turn, write, refusalOf(turn, verdict, bytes) as RegionError);
     } else if (now - since >= throttle.lineMs) {

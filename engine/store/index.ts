@@ -6,3 +6,4 @@ export { damage, identity, isJoined, replicas, storeId, diskFailure, view } from
 export type { StoreState } from "./state.ts";
 export { step, type StoreStep } from "./step.ts";
 export type * from "./types.ts";
+export { isDrained } from "./drain.ts";

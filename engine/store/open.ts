@@ -38,6 +38,7 @@ import { closeTurn, openTurn } from "./turn-ends.ts";
 import type { StoreTurn } from "./turn.ts";
 import { type MergeState, type Merging, mergingFrom } from "../region/merge/state.ts";
 import { initialSpaceState } from "./space/state.ts";
+import { EMPTY_POOL } from "./reads/state.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -74,13 +75,14 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
       registration: { type: "find_cluster" },
       calls: [],
       heartbeatAt: Number.NEGATIVE_INFINITY,
+      drain: undefined,
     },
     transactions: noTransactions(),
     safePoint: undefined,
     space: initialSpaceState(now.monotonicMs),
     gc: initialGcState(),
     sizes: noSizes(),
-    scans: [],
+    readPool: EMPTY_POOL,
     nextTicket: Ticket(1),
     startedSeconds: Math.floor(now.wallMs / 1000),
   };

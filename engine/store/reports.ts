@@ -80,6 +80,7 @@ function reportStore(turn: StoreTurn, replicas: readonly Replica[]): void {
         header: header(turn),
         stats: StoreStats.make({
           storeId: turn.store,
+          isStopping: turn.pd.drain !== undefined,
           capacity,
           available: Math.min(capacity, turn.disk.freeBytes),
           regionCount: replicas.length,

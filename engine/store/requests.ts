@@ -30,7 +30,7 @@ import { pack, type RawProposal } from "../region/propose.ts";
 import { answerNow, awaitIndex, noteReadIndex, serveReads } from "../region/reads.ts";
 import { type ReadCall, type Replica, regionId } from "../region/replica.ts";
 import { reply } from "../region/turn.ts";
-import { admit, answerError, holdsCommitted, refuse } from "./admission.ts";
+import { admit, answerError, holdsCommitted, refuse, deadlineOf } from "./admission.ts";
 import { admitWrite } from "./flow-control.ts";
 import { onSplitCall } from "./splits.ts";
 import { onUnsafeDestroyRange } from "./scheduler/destroying.ts";
@@ -86,7 +86,11 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
     case "KvPrewrite":
     case "KvPessimisticLock":
     case "KvFlush":
-      admitWrite(turn, { type: "transactional", ticket, call });
+      admitWrite(
+        turn,
+        { type: "transactional", ticket, call },
+        deadlineOf(turn, call.request.context),
+      );
       return;
     case "KvCommit":
     case "KvBatchRollback":
@@ -99,7 +103,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
     case "KvDeleteRange":
     case "KvPrepareFlashbackToVersion":
     case "KvFlashbackToVersion":
-      onMvccWrite(turn, ticket, call);
+      onMvccWrite(turn, ticket, call, deadlineOf(turn, call.request.context));
       return;
     case "SplitRegion": {
       const replica = admit(turn, ticket, call, call.request.context, true);
@@ -186,7 +190,11 @@ function onWrite(turn: StoreTurn, ticket: Ticket, call: RawWrite): void {
   const part = { ticket, method: call.method, commands: translated.commands.length };
   const { version } = epochOf(replica.region);
   const proposal = { part, version, commands: translated.commands };
-  admitWrite(turn, { type: "raw", region: regionId(replica), proposal });
+  admitWrite(
+    turn,
+    { type: "raw", region: regionId(replica), proposal },
+    deadlineOf(turn, call.request.context),
+  );
 }
 
 function add<T>(lists: Map<RegionId, T[]>, region: RegionId, item: T): void {

@@ -13,7 +13,6 @@ import type { Persisting } from "../region/turn.ts";
 import type { StorageState } from "../storage/state.ts";
 import type { Identity, StorageEffect } from "../storage/types.ts";
 import type { GcState } from "./gc/state.ts";
-import type { FullScan } from "./full-scans.ts";
 import type { Transactions } from "./scheduler/state.ts";
 import type { Sizes } from "./sizes.ts";
 import type { Bucket } from "./throttle.ts";
@@ -21,6 +20,8 @@ import type { StoreConfig, StoreDiskFailure } from "./types.ts";
 import type { StaleCheck } from "./stale-replicas.ts";
 import type { PeerCheck, TombstoneCheck } from "./tombstones.ts";
 import type { SpaceState } from "./space/state.ts";
+import type { ReadPool } from "./reads/state.ts";
+import type { Drain } from "./drain.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -39,8 +40,7 @@ export interface StoreState {
   readonly space: SpaceState;
   readonly gc: GcState;
   readonly sizes: Sizes;
-  /** Unfinished scans of whole regions, oldest first. */
-  readonly scans: readonly FullScan[];
+  readonly readPool: ReadPool;
   readonly nextTicket: Ticket;
   /** Wall clock at the start, in seconds of the Unix epoch. */
   readonly startedSeconds: number;
@@ -85,6 +85,8 @@ export interface PdState {
   readonly calls: readonly PendingPdCall[];
   /** Monotonic time of the last store heartbeat. */
   readonly heartbeatAt: number;
+  /** Set once the store has been asked to stop. */
+  readonly drain: Drain | undefined;
 }
 
 export interface UnsyncedBatch {
@@ -119,6 +121,7 @@ export interface QueuedWrite {
   readonly bytes: number;
   /** Monotonic time at which it came. */
   readonly since: number;
+  readonly deadlineAt: number;
 }
 
 /** How far the store has come in joining its cluster. */

@@ -14,7 +14,6 @@ import type { TableCache } from "../storage/table/cache.ts";
 import { onPlacementAnswer } from "./pd-responses.ts";
 import { quarantineDamaged } from "./damage.ts";
 import { isCompletion, reopenData, stepDisk } from "./disk.ts";
-import { beginFullScans, dropFullScan } from "./full-scans.ts";
 import { onStorageEvent } from "./storage-events.ts";
 import { admitQueuedWrites } from "./flow-control.ts";
 import { onMessage } from "./messages.ts";
@@ -25,17 +24,22 @@ import { syncMaxTs, forgetSync } from "./scheduler/sync.ts";
 import { splitMemoryLocks } from "./scheduler/memory.ts";
 import { reportLockWaits } from "./scheduler/deadlock-reporting.ts";
 import { dismissWaiters } from "./scheduler/lock-manager.ts";
-import { advance, retry } from "./scheduler/writes.ts";
+import { advance, retry, resumeWrites } from "./scheduler/writes.ts";
 import { failAllRequests } from "./disk-failure.ts";
 import { closeTurn, openTurn } from "./turn-ends.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { StoreEffect, StoreInput } from "./types.ts";
 import { onTick } from "./tick.ts";
 import { adoptLevel } from "./feature-level.ts";
+import { resumeReads, yieldIfSuspended } from "./reads/pool.ts";
+import { cancelScan } from "./scheduler/budget.ts";
+import { beginDrain } from "./drain.ts";
 
 export interface StoreStep {
   readonly state: StoreState;
   readonly effects: readonly StoreEffect[];
+  /** What requests have read in this step, in the units of `ReadBudget`. */
+  readonly readWork: number;
 }
 
 /**
@@ -57,11 +61,16 @@ export function step(
   const splitOff = startSplitRegions(turn);
   runScheduler(turn);
   splitMemoryLocks(turn, splitOff);
+  if (resumeWrites(turn)) runScheduler(turn);
+  resumeReads(turn);
   while (quarantineDamaged(turn)) runScheduler(turn);
   failWaitersOfFormerLeaders(turn);
   reportLockWaits(turn);
   reportChangesToPd(turn);
-  return closeTurn(turn);
+  yieldIfSuspended(turn);
+  const { state: next, effects } = closeTurn(turn);
+  const { newReads, resumedReads, writes } = turn.staged.work;
+  return { state: next, effects, readWork: newReads + resumedReads + writes };
 }
 
 /** Handles disk and job completions first: they can change the set of tables. */
@@ -87,7 +96,6 @@ function handleInputs(turn: StoreTurn, inputs: readonly StoreInput[]): void {
 /** Evaluates and proposes the transactional writes that are ready, and answers applied ones. */
 function runScheduler(turn: StoreTurn): void {
   advance(turn, () => submitStaged(turn));
-  beginFullScans(turn);
 }
 
 function failWaitersOfFormerLeaders(turn: StoreTurn): void {
@@ -125,13 +133,20 @@ function failedStep(turn: StoreTurn): StoreStep {
   const effects = turn.effects.filter(
     ({ type }) => type === "reply" || type === "refuse" || type === "log" || type === "stop",
   );
-  return { state, effects };
+  return { state, effects, readWork: 0 };
 }
 
 function handle(turn: StoreTurn, input: StoreInput): void {
   switch (input.type) {
     case "tick":
+      turn.staged.work.resumes = true;
       onTick(turn);
+      return;
+    case "resume":
+      turn.staged.work.resumes = true;
+      return;
+    case "drain":
+      beginDrain(turn);
       return;
     case "received":
       if (input.levels !== undefined) adoptLevel(turn, input.levels.active);
@@ -141,8 +156,8 @@ function handle(turn: StoreTurn, input: StoreInput): void {
       onRequest(turn, input.ticket, input.call);
       return;
     case "cancelled":
-      // A write may be in the log already, and goes on. Its answer finds nobody.
-      dropFullScan(turn, input.ticket);
+      (turn.staged.work.cancelled ??= new Set()).add(input.ticket);
+      cancelScan(turn, input.ticket);
       return;
     case "unreachable":
       onUnreachable(turn, input.store);

@@ -15,7 +15,6 @@ import { pollSafePoints } from "./gc/safe-points.ts";
 import { tickGc } from "./gc/worker.ts";
 import { stepDisk } from "./disk.ts";
 import { truncateFlushedLogs } from "./space/log-retention.ts";
-import { continueFullScans } from "./full-scans.ts";
 import { isMemoryLow, measureUsage } from "./flow-control.ts";
 import { isUnconfirmed, pursueRegistration } from "./registration.ts";
 import { report } from "./reports.ts";
@@ -30,6 +29,8 @@ import { tickWaiters } from "./scheduler/lock-manager.ts";
 import { retry } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { tickMerge } from "./merges.ts";
+import { limitSnapshots } from "./reads/pool.ts";
+import { tickDrain } from "./drain.ts";
 
 export function onTick(turn: StoreTurn): void {
   measureUsage(turn);
@@ -37,7 +38,8 @@ export function onTick(turn: StoreTurn): void {
   retryWrites(turn);
   tickIdle(turn);
   tickReplicas(turn);
-  continueFullScans(turn);
+  tickDrain(turn);
+  limitSnapshots(turn);
   tickWaiters(turn, (woken) => retry(turn, woken));
   tickMemoryLocks(turn);
   tickDetector(turn);

@@ -12,9 +12,10 @@ import { shaped } from "./gc/state.ts";
 import { freeze, handBack, logRecords, stepDisk, TurnTree } from "./disk.ts";
 import { isFreezeDue } from "./flush.ts";
 import type { StoreState } from "./state.ts";
-import { viewOf } from "./scheduler/memory.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 import type { StoreEffect } from "./types.ts";
+import { startRead } from "./reads/pool.ts";
+import { noWork } from "./reads/state.ts";
 
 /** `replaying`: the store is being opened. */
 export function openTurn(
@@ -39,13 +40,12 @@ export function openTurn(
     persisting: [],
     data: new Workspace(stackOf(state.storage), tables),
     tables,
-    viewOf: (replica) => viewOf(turn, replica),
+    startRead: (replica, ticket, call) => startRead(turn, replica, ticket, call),
     tree,
     replicas: new Registry(state.replicas),
     changedRegions: undefined,
     started: [],
     readyWrites: [],
-    fullScans: [],
     applyResults: [],
     wantsFreeze: false,
     damage: [],
@@ -59,14 +59,20 @@ export function openTurn(
       bucket: flow.bucket,
       raftBytes: flow.raftBytes,
     },
-    pd: { registration: pd.registration, calls: pd.calls, heartbeatAt: pd.heartbeatAt },
+    pd: {
+      registration: pd.registration,
+      calls: pd.calls,
+      heartbeatAt: pd.heartbeatAt,
+      drain: pd.drain,
+    },
     transactions: state.transactions,
     space: state.space,
     gc: state.gc,
     sizes: state.sizes,
-    scans: state.scans,
+    readPool: state.readPool,
     lastTicket: state.nextTicket,
     staged: {
+      work: noWork(state.config),
       writes: undefined,
       reads: undefined,
       batches: undefined,
@@ -123,7 +129,7 @@ export function closeTurn(turn: StoreTurn): {
     space: turn.space,
     gc: turn.gc === turn.before.gc ? turn.gc : shaped(turn.gc),
     sizes: turn.sizes,
-    scans: turn.scans,
+    readPool: turn.readPool,
     nextTicket: turn.lastTicket,
     startedSeconds,
   };

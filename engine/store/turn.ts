@@ -11,6 +11,7 @@ import type { StoreState } from "./state.ts";
 import type { Transactions } from "./scheduler/state.ts";
 import type { Batch } from "./scheduler/batch.ts";
 import type { StoreEffect } from "./types.ts";
+import type { StepWork } from "./reads/state.ts";
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
@@ -27,13 +28,14 @@ export interface StoreTurn extends Turn {
   space: StoreState["space"];
   gc: StoreState["gc"];
   sizes: StoreState["sizes"];
-  scans: StoreState["scans"];
+  readPool: StoreState["readPool"];
   lastTicket: Ticket;
   readonly staged: Staged;
 }
 
 /** What one phase of a step leaves for a later one. None of it outlives the step. */
 export interface Staged {
+  readonly work: StepWork;
   /** Raw writes to propose, and reads that need a read index: one batch per region. */
   writes: Map<RegionId, RawProposal[]> | undefined;
   reads: Map<RegionId, ReadCall[]> | undefined;

@@ -13,6 +13,7 @@ import type { FeatureLevel, PeerLevels } from "../base/features.ts";
 import type { SpaceConfig } from "./space/state.ts";
 
 export type { StoreMessage } from "../region/types.ts";
+import type { ReadConfig } from "./reads/state.ts";
 
 export type StoreInput =
   /** Time has passed; comes at least every `tickMs`. */
@@ -28,6 +29,10 @@ export type StoreInput =
    * outcome is known: a write may wait for its region to have a quorum again.
    */
   | { readonly type: "request"; readonly ticket: Ticket; readonly call: TikvCall }
+  /** Follows a `yield` effect. */
+  | { readonly type: "resume" }
+  /** The store is about to stop: it transfers its leaders until `isDrained`. */
+  | { readonly type: "drain" }
   /** The client no longer waits. */
   | { readonly type: "cancelled"; readonly ticket: Ticket }
   /** The connection to this store broke. */
@@ -53,6 +58,8 @@ export type StoreEffect =
    * leader, and gives up after a few seconds.
    */
   | { readonly type: "ask_placement"; readonly ticket: Ticket; readonly call: PdCall }
+  /** Work is suspended: handle pending I/O, then input `resume`. */
+  | { readonly type: "yield" }
   /** The store can go on no more: end it. */
   | { readonly type: "stop"; readonly reason: string };
 
@@ -126,6 +133,8 @@ export interface StoreConfig {
   /** Log bytes after which it is frozen all the same, so that the log can be shortened. */
   readonly freezeLogBytes: number;
   readonly pessimistic: PessimisticConfig;
+  /** Overrides the default work budgets of reads. */
+  readonly reads?: ReadConfig;
   readonly maxTs: MaxTsConfig;
   readonly region: RegionConfig;
   readonly storage: StorageConfig;

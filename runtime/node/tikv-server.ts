@@ -8,8 +8,7 @@ import type { StoreId, Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { runStoreJob } from "../../engine/store/jobs.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
-import { HEALTH_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
-import type { TikvCall } from "../../engine/protocol/services.ts";
+import { HEALTH_SERVICE, TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import * as engine from "../../engine/store/index.ts";
 import type { StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
@@ -19,38 +18,28 @@ import type { TikvSettings } from "../config/tikv.ts";
 import { watchCertificates } from "../network/certificate-reload.ts";
 import { rejectionLog } from "../network/rejection-log.ts";
 import { storeAddresses } from "../network/store-addresses.ts";
-import { listen } from "../network/demux.ts";
-import type { Protocols } from "../network/demux.ts";
-import { openDisk } from "../files/disk.ts";
-import type { FileDisk } from "../files/disk.ts";
+import { listen, type Protocols } from "../network/demux.ts";
+import { openDisk, type FileDisk } from "../files/disk.ts";
 import { ttlProblem } from "../files/raw-ttl.ts";
-import { createDriver } from "../driver.ts";
-import type { Driver } from "../driver.ts";
+import { createDriver, type Driver } from "../driver.ts";
 import { choosing } from "../grpc/server-call.ts";
-import { createGrpcServer, limitsFor } from "../grpc/server.ts";
-import type { GrpcServer } from "../grpc/server.ts";
-import { createHealth } from "../service/health.ts";
-import type { Health } from "../service/health.ts";
-import { createHttpServer } from "../http/server.ts";
-import type { HttpServer } from "../http/server.ts";
+import { createGrpcServer, limitsFor, type GrpcServer } from "../grpc/server.ts";
+import { createHealth, type Health } from "../service/health.ts";
+import { createHttpServer, type HttpServer } from "../http/server.ts";
 import { JobRunner } from "../jobs/jobs.ts";
-import { describeError } from "../log.ts";
-import type { Logger } from "../log.ts";
+import { describeError, type Logger } from "../log.ts";
 import { LatencyTable } from "../metrics/latency.ts";
-import { createTransport } from "../network/network.ts";
-import type { Transport } from "../network/network.ts";
-import { DRAIN_MS, logEffect } from "./node.ts";
-import type { Failed, Started } from "./node.ts";
-import { createPlacementClient } from "../network/placement-client.ts";
-import type { PlacementClient } from "../network/placement-client.ts";
+import { createTransport, type Transport } from "../network/network.ts";
+import { DRAIN_MS, logEffect, type Failed, type Started } from "./node.ts";
+import { createPlacementClient, type PlacementClient } from "../network/placement-client.ts";
 import { Requests } from "../service/requests.ts";
-import { createForwarder } from "../service/forwarder.ts";
-import type { Forwarder } from "../service/forwarder.ts";
+import { createForwarder, type Forwarder } from "../service/forwarder.ts";
 import { createServiceHandler, methodName } from "../service/handler.ts";
 import { statusRoutes } from "../status/store-status.ts";
 import { createStoreDirectory } from "../network/store-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
 
+const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
 const FORWARD_HEADER = "tikv-forwarded-host";
 
@@ -117,6 +106,7 @@ async function startOnDisk(
   const running = store;
   const stopWatching = watchCertificates(settings.tls, logger);
   const stop = async (): Promise<void> => {
+    await running.drain();
     stopWatching();
     client.listener.stop();
     status.listener.stop();
@@ -206,6 +196,22 @@ class Store {
     }, HEALTH_EVERY_MS);
   }
 
+  /** Serves on until the leaders and their in-memory locks are handed over. */
+  async drain(): Promise<void> {
+    const deadline = performance.now() + HANDOVER_MS;
+    this.#driver.push({ type: "drain" });
+    while (!engine.isDrained(this.#driver.state)) {
+      if (performance.now() >= deadline) {
+        this.#logger.log(
+          "warn",
+          "leader transfer timed out: the remaining regions will elect leaders",
+        );
+        return;
+      }
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+  }
+
   async stop(): Promise<void> {
     clearInterval(this.#healthTimer);
     this.#health.set(false);
@@ -289,6 +295,9 @@ class Store {
         return;
       case "ask_placement":
         this.#ask(effect);
+        return;
+      case "yield":
+        this.#driver.push({ type: "resume" });
         return;
       case "log":
         logEffect(this.#logger, effect);

@@ -145,6 +145,9 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
         askPlacement(world, origin, effect.call, ASK_US);
         break;
       }
+      case "yield":
+        giveStore(world, machine, { type: "resume" });
+        break;
       case "log":
         logged(world, machine, effect);
         break;

@@ -14,7 +14,6 @@ import { propose } from "../../region/drive.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { INITIAL_TERM } from "../../region/split.ts";
 import type { KvOperation } from "../../storage/types.ts";
-import type { KvView } from "../../storage/view.ts";
 import {
   areLocks,
   type HeldLocks,
@@ -24,7 +23,6 @@ import {
   recordsOf,
   supersede,
 } from "../../concurrency/held.ts";
-import { withLocks } from "../../concurrency/overlay.ts";
 import type { StoreTurn } from "../turn.ts";
 import { setParts } from "./parts.ts";
 import { isInMerge } from "../../region/merge/propose.ts";
@@ -38,14 +36,8 @@ export interface MemoryLocks {
 
 export const noMemoryLocks = (): MemoryLocks => ({ tables: tree.empty(), bytes: 0 });
 
-/** What `replica` has applied, beneath the locks that it holds as the leader. */
-export function viewOf(turn: StoreTurn, replica: Replica): KvView {
-  const held = heldBy(turn, replica);
-  const data = turn.data.snapshot();
-  return held === undefined ? data : withLocks(data, held.locks);
-}
-
-function heldBy(turn: StoreTurn, replica: Replica): HeldLocks | undefined {
+/** The in-memory locks of `replica`, if it leads in their term. */
+export function heldBy(turn: StoreTurn, replica: Replica): HeldLocks | undefined {
   const { tables } = turn.transactions.held;
   if (tables.size === 0 || !isLeader(replica.raft)) return undefined;
   const held = tree.get(tables, idKey(regionId(replica)));
@@ -62,7 +54,7 @@ export function takeInMemory(
   const { inMemory, regionBytes, storeBytes } = turn.before.config.pessimistic;
   if (!inMemory || method !== "KvPessimisticLock" || !areLocks(operations)) return false;
   // What was handed over must not be changed behind the next leader's back.
-  if (isTransferring(replica.raft)) return false;
+  if (isTransferring(replica.raft) || turn.pd.drain !== undefined) return false;
   if (isInMerge(turn, replica)) return false;
   const data = turn.data.snapshot();
   if (operations.some(({ key }) => data.get("lock", key) !== undefined)) return false;

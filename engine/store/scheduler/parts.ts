@@ -1,6 +1,8 @@
 /** How a step changes what a store knows of its transactions. */
+import { idKey } from "../../base/big-endian.ts";
+import * as tree from "../../base/tree.ts";
 import type { StoreTurn } from "../turn.ts";
-import type { Transactions } from "./state.ts";
+import type { Running, Transactions } from "./state.ts";
 
 /** Sets some parts, in the one shape of all (`docs/design/001-base-and-tree.md`). */
 export function setParts(turn: StoreTurn, parts: Partial<Transactions>): void {
@@ -18,4 +20,9 @@ export function setParts(turn: StoreTurn, parts: Partial<Transactions>): void {
     oracle: parts.oracle ?? transactions.oracle,
     destroying: parts.destroying ?? transactions.destroying,
   };
+}
+
+export function setRunning(turn: StoreTurn, running: Running): void {
+  const { running: all } = turn.transactions;
+  setParts(turn, { running: tree.set(all, idKey(running.ticket), running) });
 }

@@ -29,6 +29,8 @@ import { callPdOnce, isPdCallPending } from "../pd-calls.ts";
 import type { StoreTurn } from "../turn.ts";
 import { requestTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
+import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
 
 /** Work of one step: locks looked at, and what a look into one more region costs beside them. */
 const LOCKS_AT_ONCE = 2048;
@@ -112,10 +114,17 @@ function continueScans(turn: StoreTurn): void {
     // After a split the locks of one part say nothing of the other's.
     if (replica === undefined || epochOf(replica.region).version !== scan.version) continue;
     const range = { start: scan.from, end: replica.region.endKey };
-    const part = boundInData(turn.data.snapshot(), range, scan.bound, budget);
-    budget -= part.count + REGION_COST;
+    const work = new ReadBudget(budget * ENTRY_WORK, "lock");
+    const part = boundInData(
+      stackView(turn.data.current(), turn.tables, work),
+      range,
+      scan.bound,
+      budget,
+    );
+    const next = part.next ?? work.stoppedAt;
+    budget -= Math.ceil(work.used / ENTRY_WORK) + REGION_COST;
     if (!part.isSound || !isSound(turn)) continue;
-    if (part.next !== undefined) under = { ...scan, bound: part.bound, from: part.next };
+    if (next !== undefined) under = { ...scan, bound: part.bound, from: next };
     else found.push(resolveRegion(turn, replica, part.bound));
   }
   const left = scans.slice(done);

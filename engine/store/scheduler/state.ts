@@ -1,6 +1,6 @@
 /** What a store remembers of transactional calls between steps. */
 import { idKey } from "../../base/big-endian.ts";
-import type { RegionId, StoreId, Ticket } from "../../base/ids.ts";
+import type { RegionId, StoreId, Ticket, Term } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { MvccWrite, Part } from "../../mvcc/calls.ts";
@@ -16,6 +16,8 @@ import { type Oracle, newOracle } from "./oracle.ts";
 import { newResolver, type Resolver } from "./resolver.ts";
 import { noWaiters, type WaitQueues } from "../../concurrency/wait-queues.ts";
 import type { SyncPoint } from "./sync.ts";
+import type { Key } from "../../base/bytes.ts";
+import type { TombstoneRuns } from "../../storage/read-budget.ts";
 
 export interface Transactions {
   readonly concurrency: Concurrency;
@@ -66,6 +68,14 @@ export interface Running {
   readonly answered: boolean;
   /** Monotonic time up to which it may wait for locks; undefined before it has met one. */
   readonly waitsUntil: number | undefined;
+  /** Monotonic time after which it is no longer evaluated. */
+  readonly deadlineAt: number;
+  /** Where the search for its next part continues. */
+  readonly from: Key | undefined;
+  /** Progress of an interrupted evaluation; see `readForWrite`. */
+  readonly skipped:
+    | { readonly term: Term; readonly applied: number; readonly runs: TombstoneRuns | undefined }
+    | undefined;
 }
 
 export const noTransactions = (): Transactions => ({

@@ -13,26 +13,22 @@ import {
   type MvccWrite,
   needsSyncedMaxTs,
   type Part,
-  partOf,
   wholePart,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { leaseValid } from "../../raft/query.ts";
-import { encodeEntry } from "../../region/command.ts";
 import { isSound } from "../../region/damage.ts";
-import { epochOf } from "../../region/descriptor.ts";
-import { propose } from "../../region/drive.ts";
 import {
-  epochNotMatch,
   maxTimestampNotSynced,
   raftEntryTooLarge,
   type RegionError,
   regionErrorReply,
   regionNotFound,
+  deadlineExceeded,
 } from "../../region/errors.ts";
 import { sizeOf } from "../../region/propose.ts";
-import { type PendingPart, type Replica, regionId } from "../../region/replica.ts";
+import { type Replica, regionId } from "../../region/replica.ts";
 import { tooOld } from "../../region/safe-point.ts";
 import { reply, type ApplyResult } from "../../region/turn.ts";
 import { forget, show } from "../../concurrency/concurrency.ts";
@@ -52,14 +48,21 @@ import {
   readdress,
 } from "./flashback.ts";
 import { isInside, refuseInvalid } from "./keys.ts";
-import { onWritten, takeInMemory, viewOf } from "./memory.ts";
+import { onWritten, takeInMemory } from "./memory.ts";
 import { checkTimestamp } from "./oracle.ts";
-import { setParts } from "./parts.ts";
+import { setParts, setRunning } from "./parts.ts";
 import { type Running, runningOf } from "./state.ts";
 import { park, wakeWaiters } from "./lock-manager.ts";
 import { isSynced } from "./sync.ts";
+import { findPart, readForWrite } from "./budget.ts";
+import { submitBatches } from "./proposals.ts";
 
-export function onMvccWrite(turn: StoreTurn, ticket: Ticket, call: MvccWrite): void {
+export function onMvccWrite(
+  turn: StoreTurn,
+  ticket: Ticket,
+  call: MvccWrite,
+  deadlineAt: number,
+): void {
   const replica = admit(turn, ticket, call, call.request.context, true);
   if (replica === undefined) return;
   const footprint = footprintOf(call);
@@ -88,6 +91,9 @@ export function onMvccWrite(turn: StoreTurn, ticket: Ticket, call: MvccWrite): v
     gate: undefined,
     answered: false,
     waitsUntil: undefined,
+    deadlineAt,
+    from: undefined,
+    skipped: undefined,
   };
   setRunning(turn, running);
   if (running.part === undefined) confirm(turn, running);
@@ -96,7 +102,7 @@ export function onMvccWrite(turn: StoreTurn, ticket: Ticket, call: MvccWrite): v
 
 /** Takes the keys of `part`; the call goes on when it has them all. */
 function latch(turn: StoreTurn, running: Running, part: Part): void {
-  setRunning(turn, { ...running, part });
+  setRunning(turn, { ...running, part, skipped: undefined });
   const { latches, granted } = acquire(turn.transactions.latches, running.ticket, part.keys);
   setParts(turn, { latches });
   if (granted) confirm(turn, running);
@@ -130,6 +136,20 @@ export function advance(turn: StoreTurn, submitReads: () => void): void {
   }
 }
 
+/** Makes suspended writes ready, with a budget of their own. False if there are none. */
+export function resumeWrites(turn: StoreTurn): boolean {
+  const { work } = turn.staged;
+  const { writes } = turn.readPool;
+  if (!work.resumes || writes.length === 0) return false;
+  turn.readPool = { ...turn.readPool, writes: [] };
+  work.writeLimit = work.writes + work.config.stepWork;
+  for (const ticket of writes) {
+    const running = runningOf(turn.transactions, ticket);
+    if (running !== undefined) confirm(turn, running);
+  }
+  return true;
+}
+
 function evaluateCall(turn: StoreTurn, ticket: Ticket): void {
   const running = runningOf(turn.transactions, ticket);
   if (running === undefined) return;
@@ -142,9 +162,15 @@ function evaluateCall(turn: StoreTurn, ticket: Ticket): void {
     endWith(turn, running, error ?? regionNotFound(id));
     return;
   }
-  if (running.part === undefined) {
-    if (isFlashback(call)) beginFlashback(turn, running, replica, call);
-    else nextPart(turn, running, replica, EMPTY_KEY);
+  const { work } = turn.staged;
+  if (turn.now.monotonicMs >= running.deadlineAt) {
+    endWith(turn, running, deadlineExceeded());
+  } else if (work.writes >= work.writeLimit) {
+    work.suspendedWrites.push(ticket);
+  } else if (running.part === undefined) {
+    if (isFlashback(call) && running.from === undefined)
+      beginFlashback(turn, running, replica, call);
+    else nextPart(turn, running, replica);
   } else if (needsSyncedMaxTs(call) && !isSynced(turn, replica)) {
     endWith(turn, running, maxTimestampNotSynced());
   } else {
@@ -159,14 +185,17 @@ function beginFlashback(
   replica: Replica,
   call: FlashbackCall,
 ): void {
-  const admission = admitFlashback(viewOf(turn, replica), replica, call);
+  const admission = readForWrite(turn, running, replica, undefined, (view) =>
+    admitFlashback(view, replica, call),
+  );
+  if (admission === undefined) return;
   if (!isSound(turn)) {
     endWith(turn, running, regionNotFound(replica.region.id));
     return;
   }
   switch (admission.type) {
     case "passes":
-      nextPart(turn, running, replica, EMPTY_KEY);
+      nextPart(turn, { ...running, from: EMPTY_KEY }, replica);
       return;
     case "close_first":
       passGate(turn, running, replica, call, "close");
@@ -209,11 +238,14 @@ function onGatePassed(turn: StoreTurn, running: Running, call: FlashbackCall): v
 }
 
 function evaluatePart(turn: StoreTurn, running: Running, part: Part, replica: Replica): void {
-  const { startKey, endKey } = replica.region;
-  const evaluation = evaluateWrite(viewOf(turn, replica), running.call, part, {
-    bounds: { start: startKey, end: endKey },
-    maxTs: turn.transactions.concurrency.maxTs,
-  });
+  const bounds = { start: replica.region.startKey, end: replica.region.endKey };
+  const { maxTs } = turn.transactions.concurrency;
+  // A prewrite scans only to save lookups, and may give that up.
+  const family = isFlashback(running.call) ? undefined : "write";
+  const evaluation = readForWrite(turn, running, replica, family, (view) =>
+    evaluateWrite(view, running.call, part, { bounds, maxTs }),
+  );
+  if (evaluation === undefined) return;
   if (!isSound(turn)) {
     endWith(turn, running, regionNotFound(replica.region.id));
   } else if (park(turn, running, evaluation, (next) => free(turn, next))) {
@@ -245,42 +277,6 @@ function replicate(
   setRunning(turn, { ...running, response, memoryLocks, released, operations });
   const { ticket, call } = running;
   addToBatch(turn, replica, operations, { ticket, method: call.method, commands: 0 });
-}
-
-/** Gives each region's log what was evaluated since the last call. */
-function submitBatches(turn: StoreTurn): void {
-  const { batches } = turn.staged;
-  turn.staged.batches = undefined;
-  for (const [id, { version, entries }] of batches ?? []) {
-    const replica = turn.replicas.get(id);
-    const parts = entries.flatMap((entry) => entry.parts);
-    if (replica === undefined || version !== epochOf(replica.region).version) {
-      const error = replica === undefined ? regionNotFound(id) : epochNotMatch([replica.region]);
-      for (const { ticket } of parts) turn.applyResults.push({ ticket, error });
-      continue;
-    }
-    const proposals = entries.map((entry) => ({
-      data: encodeEntry({ type: "write", version, operations: entry.operations }, turn.wire),
-      parts: entry.parts,
-    }));
-    propose(turn, replica, proposals);
-    if (turn.before.config.pessimistic.pipelined) answerLocks(turn, parts);
-  }
-}
-
-/**
- * Pessimistic locks are answered when they are in the leader's log: to lose one is no harm. Their
- * latches stay taken until the entry is applied.
- */
-function answerLocks(turn: StoreTurn, parts: readonly PendingPart[]): void {
-  for (const { ticket, method } of parts) {
-    if (method !== "KvPessimisticLock") continue;
-    if (turn.applyResults.some((result) => result.ticket === ticket)) continue;
-    const running = runningOf(turn.transactions, ticket);
-    if (running?.response === undefined) continue;
-    reply(turn, ticket, running.response);
-    setRunning(turn, { ...running, answered: true });
-  }
 }
 
 /** The log has decided, or will never know of it. */
@@ -329,22 +325,18 @@ function onPartDone(
       memoryLocks: [],
       released: [],
       operations: [],
+      from: next,
     };
-    nextPart(turn, rest, replica, next);
+    setRunning(turn, rest);
+    confirm(turn, rest);
   }
 }
 
-function nextPart(
-  turn: StoreTurn,
-  running: Running,
-  replica: Replica,
-  from: NonNullable<Part["next"]>,
-): void {
-  const { region } = replica;
-  const bounds = { start: region.startKey, end: region.endKey };
-  const part = partOf(viewOf(turn, replica), running.call, bounds, from);
+function nextPart(turn: StoreTurn, running: Running, replica: Replica): void {
+  const part = findPart(turn, running, replica);
+  if (part === undefined) return;
   if (isSound(turn)) latch(turn, running, part);
-  else endWith(turn, running, regionNotFound(region.id));
+  else endWith(turn, running, regionNotFound(running.region));
 }
 
 /** A call that waited for a lock tries again. */
@@ -381,9 +373,4 @@ function free(turn: StoreTurn, { ticket }: Running): void {
     const waiting = runningOf(turn.transactions, next);
     if (waiting !== undefined) confirm(turn, waiting);
   }
-}
-
-function setRunning(turn: StoreTurn, running: Running): void {
-  const { running: all } = turn.transactions;
-  setParts(turn, { running: tree.set(all, idKey(running.ticket), running) });
 }

@@ -1,0 +1,92 @@
+/**
+ * The clean stop of a store. It replicates its in-memory pessimistic locks and transfers its
+ * leaders, so that no transaction loses a lock and no region waits for an election timeout.
+ */
+import { idKey } from "../base/big-endian.ts";
+import type { PeerId } from "../base/ids.ts";
+import * as tree from "../base/tree.ts";
+import { isLacking } from "../raft/progress.ts";
+import { configuration, isLeader, quorumActive } from "../raft/query.ts";
+import { drive } from "../region/drive.ts";
+import { regionId, type Replica } from "../region/replica.ts";
+import { heldBy, proposeMemoryLocks } from "./scheduler/memory.ts";
+import type { StoreState } from "./state.ts";
+import type { StoreTurn } from "./turn.ts";
+
+export interface Drain {
+  /** Monotonic time. */
+  readonly since: number;
+  /** Handovers begun, by `idKey` of the region. */
+  readonly attempts: tree.Tree<number>;
+  readonly isDone: boolean;
+}
+
+/** When all stores stop together, leaders must not circle between them. */
+const MAX_ATTEMPTS = 3;
+const TRANSFERS_IN_FLIGHT = 128;
+
+/** True once the store has handed over all that it can. */
+export const isDrained = ({ pd, disk }: StoreState): boolean =>
+  pd.drain?.isDone === true || !disk.opened || disk.failure !== undefined;
+
+export function beginDrain(turn: StoreTurn): void {
+  turn.pd.drain ??= { since: turn.now.monotonicMs, attempts: tree.empty(), isDone: false };
+  // The next heartbeat tells PD to send no leaders here.
+  turn.pd.heartbeatAt = Number.NEGATIVE_INFINITY;
+}
+
+export function tickDrain(turn: StoreTurn): void {
+  const { drain } = turn.pd;
+  if (drain === undefined) return;
+  const now = turn.now.monotonicMs;
+  const attempts = tree.edit(drain.attempts);
+  let busy = 0;
+  for (const id of turn.replicas.all().map(regionId)) {
+    if (busy === TRANSFERS_IN_FLIGHT) break;
+    const replica = turn.replicas.get(id);
+    if (replica === undefined || !isLeader(replica.raft) || !quorumActive(replica.raft, now))
+      continue;
+    const targets = targetsOf(turn, replica);
+    const attempt = attempts.get(idKey(id)) ?? 0;
+    const { transfer } = replica.raft;
+    if (transfer !== undefined && targets.includes(transfer.to)) {
+      busy += 1;
+    } else if (attempt < (targets.length === 0 ? 1 : MAX_ATTEMPTS)) {
+      busy += 1;
+      // `proposeMemoryLocks` leaves out latched keys.
+      if (now - drain.since < turn.config.raft.electionMs && hasLatchedLock(turn, replica))
+        continue;
+      attempts.set(idKey(id), attempt + 1);
+      const current = proposeMemoryLocks(turn, replica);
+      const to = targets[(busy + attempt) % targets.length];
+      if (current !== undefined && to !== undefined)
+        drive(turn, current, { type: "transfer_leader", to });
+    } else if (replica.pending.some(({ parts }) => parts.length === 0)) {
+      // No peer can take over, but the locks must reach the log.
+      busy += 1;
+    }
+  }
+  turn.pd.drain = { since: drain.since, attempts: attempts.done(), isDone: busy === 0 };
+}
+
+/** The live voters that can take over; those that have caught up, if there are any. */
+function targetsOf({ now, config }: StoreTurn, { raft }: Replica): readonly PeerId[] {
+  const { electionMs } = config.raft;
+  const live = raft.peers.filter(
+    (peer) =>
+      configuration(raft).voters.includes(peer.peer) &&
+      peer.state === "replicate" &&
+      now.monotonicMs - peer.heardMs < electionMs &&
+      !isLacking(peer, now.monotonicMs, electionMs),
+  );
+  const current = live.filter(
+    ({ peer, matched }) => matched >= raft.commit || peer === raft.transfer?.to,
+  );
+  return (current.length > 0 ? current : live).map(({ peer }) => peer);
+}
+
+function hasLatchedLock(turn: StoreTurn, replica: Replica): boolean {
+  const { queues } = turn.transactions.latches;
+  const held = heldBy(turn, replica);
+  return held !== undefined && [...tree.entries(held.locks)].some(([key]) => tree.has(queues, key));
+}

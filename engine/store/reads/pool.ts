@@ -1,0 +1,153 @@
+/**
+ * Schedules reads so that none blocks the thread. A read takes a snapshot and runs one slice at
+ * once, which completes most reads. The others take turns in later steps, between which the driver
+ * handles I/O.
+ */
+import type { Ticket } from "../../base/ids.ts";
+import { isSound } from "../../region/damage.ts";
+import { epochOf, idOf } from "../../region/descriptor.ts";
+import {
+  deadlineExceeded,
+  epochNotMatch,
+  type RegionError,
+  regionNotFound,
+  serverIsBusy,
+  staleCommand,
+} from "../../region/errors.ts";
+import type { Replica } from "../../region/replica.ts";
+import { tooOld } from "../../region/safe-point.ts";
+import { reply } from "../../region/turn.ts";
+import { answerError, deadlineOf } from "../admission.ts";
+import type { StoreTurn } from "../turn.ts";
+import { overMemoryLimit, pinTables } from "./pins.ts";
+import { START } from "./slice.ts";
+import { takeSnapshot } from "./snapshot.ts";
+import { EMPTY_POOL } from "./state.ts";
+import { isMvcc, type ReadTask, runTask } from "./task.ts";
+
+const MAX_TASKS = 16_384;
+/** The deadline of a read that names none. */
+const DEFAULT_DEADLINE_MS = 60_000;
+const BACKOFF_MS = 100;
+
+/** Starts a read of what `replica` has applied by now. */
+export function startRead(
+  turn: StoreTurn,
+  replica: Replica,
+  ticket: Ticket,
+  call: ReadTask["call"],
+): void {
+  const { region } = replica;
+  if (replica.damaged !== undefined)
+    return answerError(turn, ticket, call, regionNotFound(region.id));
+  const isTransactional = isMvcc(call);
+  const refusal = isTransactional ? tooOld(turn, region.id, call) : undefined;
+  if (refusal !== undefined) return reply(turn, ticket, refusal);
+  const { work } = turn.staged;
+  let task: ReadTask | undefined = {
+    ticket,
+    call,
+    region,
+    snapshot: takeSnapshot(turn, replica, isTransactional),
+    deadlineAt: deadlineOf(turn, call.request.context, DEFAULT_DEADLINE_MS),
+    at: START,
+    skipped: undefined,
+    parts: undefined,
+    bytes: 0,
+  };
+  const { stepWork, replyBytes } = turn.staged.work.config;
+  const unstarted = task;
+  if (work.newReads < stepWork) task = run(turn, task, "newReads");
+  if (task === undefined) return;
+  const { tasks } = turn.readPool;
+  if (tasks.length + work.suspendedReads.length >= MAX_TASKS) {
+    fail(turn, task, serverIsBusy("the read queue is full", BACKOFF_MS));
+  } else {
+    // Without memory for its first part, the read starts again later.
+    work.suspendedReads.push(task.bytes > 0 && heldBytes(tasks) >= replyBytes ? unstarted : task);
+  }
+}
+
+/** Continues suspended reads in turn until the budget of the step is spent. */
+export function resumeReads(turn: StoreTurn): void {
+  const { work } = turn.staged;
+  if (!work.resumes || turn.readPool.tasks.length === 0) return;
+  const { stepWork, replyBytes } = turn.staged.work.config;
+  const queue = withoutAbandoned(turn, turn.readPool.tasks);
+  // When partial replies fill their memory, the largest finishes first.
+  const isFull = heldBytes(queue) >= replyBytes;
+  if (isFull) queue.sort((a, b) => b.bytes - a.bytes);
+  let at = 0;
+  while (at < queue.length && work.resumedReads < stepWork) {
+    const task = queue[at++]!;
+    const error = regionChange(turn, task);
+    if (error !== undefined) {
+      fail(turn, task, error);
+      continue;
+    }
+    const rest = run(turn, task, "resumedReads");
+    if (rest !== undefined) queue[isFull ? --at : queue.length] = rest;
+  }
+  turn.readPool = { ...turn.readPool, tasks: queue.slice(at) };
+}
+
+/** Queues what this step has suspended, and asks the driver for another step. */
+export function yieldIfSuspended(turn: StoreTurn): void {
+  const { readPool: pool } = turn;
+  const { suspendedReads, suspendedWrites, resumes } = turn.staged.work;
+  if (pool === EMPTY_POOL && suspendedReads.length + suspendedWrites.length === 0) return;
+  const tasks = withoutAbandoned(turn, [...pool.tasks, ...suspendedReads]);
+  const writes = [...pool.writes, ...suspendedWrites];
+  const pinned = pinTables(turn, tasks);
+  const hasWork = tasks.length + writes.length > 0;
+  if (hasWork && (resumes || !pool.hasYielded)) turn.effects.push({ type: "yield" });
+  turn.readPool = hasWork ? { tasks, writes, pinned, hasYielded: true } : EMPTY_POOL;
+}
+
+/** At every tick: fails the oldest reads if their snapshots hold too much memory. */
+export function limitSnapshots(turn: StoreTurn): void {
+  const { tasks, pinned } = turn.readPool;
+  if (pinned.length < 2) return;
+  const over = overMemoryLimit(turn.data.current(), tasks, turn.staged.work.config.replyBytes);
+  for (const task of over) {
+    fail(turn, task, serverIsBusy("snapshots of long reads hold too much memory", BACKOFF_MS));
+  }
+  turn.readPool = { ...turn.readPool, tasks: tasks.filter((task) => !over.has(task)) };
+}
+
+/** Runs one slice. Returns the rest of the task, or undefined if it has been answered. */
+function run(
+  turn: StoreTurn,
+  task: ReadTask,
+  account: "newReads" | "resumedReads",
+): ReadTask | undefined {
+  const result = runTask(task, turn.tables, turn.staged.work.config);
+  turn.staged.work[account] += result.work;
+  if (!isSound(turn)) fail(turn, task, regionNotFound(task.region.id));
+  else if (result.type === "done") reply(turn, task.ticket, result.reply);
+  else return result.task;
+  return undefined;
+}
+
+function withoutAbandoned(turn: StoreTurn, tasks: readonly ReadTask[]): ReadTask[] {
+  const { cancelled } = turn.staged.work;
+  return tasks.filter((task) => {
+    if (cancelled?.has(task.ticket) === true) fail(turn, task, staleCommand());
+    else if (turn.now.monotonicMs >= task.deadlineAt) fail(turn, task, deadlineExceeded());
+    else return true;
+    return false;
+  });
+}
+
+function regionChange(turn: StoreTurn, { region }: ReadTask): RegionError | undefined {
+  const replica = turn.replicas.get(idOf(region));
+  if (replica === undefined || replica.damaged !== undefined) return regionNotFound(region.id);
+  const isSame = epochOf(replica.region).version === epochOf(region).version;
+  return isSame ? undefined : epochNotMatch([replica.region]);
+}
+
+const heldBytes = (tasks: readonly ReadTask[]): number =>
+  tasks.reduce((sum, { bytes }) => sum + bytes, 0);
+
+const fail = (turn: StoreTurn, { ticket, call }: ReadTask, error: RegionError): void =>
+  answerError(turn, ticket, call, error);

@@ -1,0 +1,109 @@
+/** The parts of a reply that slices produce: their size, and how they are joined. */
+import { type KvPair, type LockInfo, MvccInfo } from "../../protocol/gen/kvrpcpb.ts";
+import type { TikvReply } from "../../protocol/services.ts";
+
+/** A persistent list, newest part first. */
+export interface ReplyParts {
+  readonly part: TikvReply;
+  readonly earlier: ReplyParts | undefined;
+}
+
+/** Counted for each item beside its keys and values. */
+const ITEM_BYTES = 64;
+
+/** True if the part fails the whole read and replaces all earlier parts. */
+export function isFailure(part: TikvReply): boolean {
+  switch (part.method) {
+    case "RawBatchGet":
+    case "RawScan":
+    case "RawBatchScan":
+      return pairsOf(part)[0]?.error !== undefined;
+    case "KvBatchGet":
+    case "KvBufferBatchGet":
+    case "KvScan":
+    case "KvScanLock":
+      return part.response.error !== undefined;
+    case "MvccGetByKey":
+    case "MvccGetByStartTs":
+      return part.response.error !== "";
+    default:
+      return false;
+  }
+}
+
+export function replyBytes(part: TikvReply): number {
+  let bytes = 0;
+  for (const { key, value, error } of pairsOf(part)) {
+    bytes += ITEM_BYTES + key.length + value.length;
+    if (error?.locked !== undefined) bytes += lockBytes(error.locked);
+  }
+  for (const lock of locksOf(part)) bytes += lockBytes(lock);
+  for (const { shortValue } of infoOf(part)?.writes ?? []) bytes += ITEM_BYTES + shortValue.length;
+  for (const { value } of infoOf(part)?.values ?? []) bytes += ITEM_BYTES + value.length;
+  return bytes;
+}
+
+const lockBytes = ({ key, primaryLock, secondaries }: LockInfo): number =>
+  secondaries.reduce(
+    (sum, { length }) => sum + length,
+    ITEM_BYTES + key.length + primaryLock.length,
+  );
+
+/** `hasMore` marks a scan that ends early because its client asked for pages. */
+export function joinParts(parts: ReplyParts, hasMore: boolean): TikvReply {
+  const all: TikvReply[] = [];
+  for (let at: ReplyParts | undefined = parts; at !== undefined; at = at.earlier) all.push(at.part);
+  all.reverse();
+  const last = parts.part;
+  switch (last.method) {
+    case "RawScan":
+      return withFields(last, { kvs: all.flatMap(pairsOf), hasMore });
+    case "KvScan":
+      return withFields(last, { pairs: all.flatMap(pairsOf), hasMore });
+    case "RawBatchScan":
+      return withFields(last, { kvs: all.flatMap(pairsOf) });
+    case "RawBatchGet":
+    case "KvBatchGet":
+    case "KvBufferBatchGet":
+      return withFields(last, { pairs: all.flatMap(pairsOf) });
+    case "KvScanLock":
+      return withFields(last, { locks: all.flatMap(locksOf) });
+    case "RawChecksum": {
+      const sum = { checksum: 0n, totalKvs: 0, totalBytes: 0 };
+      for (const { method, response } of all) {
+        if (method !== "RawChecksum") continue;
+        sum.checksum ^= response.checksum;
+        sum.totalKvs += response.totalKvs;
+        sum.totalBytes += response.totalBytes;
+      }
+      return withFields(last, sum);
+    }
+    case "MvccGetByKey":
+    case "MvccGetByStartTs": {
+      const writes = all.flatMap((part) => infoOf(part)?.writes ?? []);
+      const values = all.flatMap((part) => infoOf(part)?.values ?? []);
+      return withFields(last, {
+        info: MvccInfo.make({ lock: infoOf(last)?.lock, writes, values }),
+      });
+    }
+    default:
+      return last;
+  }
+}
+
+const withFields = <Reply extends TikvReply>(
+  reply: Reply,
+  fields: Partial<Reply["response"]>,
+): Reply => ({
+  ...reply,
+  response: { ...reply.response, ...fields },
+});
+
+const pairsOf = ({ response }: TikvReply): readonly KvPair[] =>
+  "kvs" in response ? response.kvs : "pairs" in response ? response.pairs : [];
+
+const locksOf = ({ method, response }: TikvReply): readonly LockInfo[] =>
+  method === "KvScanLock" ? response.locks : [];
+
+const infoOf = ({ method, response }: TikvReply): MvccInfo | undefined =>
+  method === "MvccGetByKey" || method === "MvccGetByStartTs" ? response.info : undefined;

@@ -1,0 +1,73 @@
+/**
+ * The contract of a resumable read: a function from a position in a snapshot to a part of the reply
+ * and the next position. Positions are plain data, so a suspended read is part of the state.
+ */
+import { type Key, keyAfter } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
+import type { TikvReply } from "../../protocol/services.ts";
+import type { ReadBudget } from "../../storage/read-budget.ts";
+import type { KvView } from "../../storage/view.ts";
+import type { RegionSnapshot } from "./snapshot.ts";
+
+export interface Position {
+  /** The key, range or stage of the request that is read next. */
+  readonly index: number;
+  /** What is left of the region for that range; undefined at its start. */
+  readonly rest: KeyRange | undefined;
+  /** Items returned from that range, which count towards its limit. */
+  readonly count: number;
+  /** Keys that a sampling scan has found. */
+  readonly seen: number;
+  /** The keys to read, once they have been sorted or found. */
+  readonly keys: readonly Key[] | undefined;
+}
+
+export const START: Position = { index: 0, rest: undefined, count: 0, seen: 0, keys: undefined };
+
+export interface SliceInput {
+  readonly snapshot: RegionSnapshot;
+  /** Reads the snapshot and charges `budget`. */
+  readonly view: KvView;
+  readonly budget: ReadBudget;
+  readonly at: Position;
+}
+
+export interface Slice {
+  /** Undefined if the slice was interrupted. */
+  readonly part: TikvReply | undefined;
+  /** Undefined if the read is complete. */
+  readonly next: Position | undefined;
+}
+
+export const boundsOf = ({ at, snapshot }: SliceInput): KeyRange => at.rest ?? snapshot.bounds;
+
+/** Where a scan continues that returned `count` items; undefined if it was not stopped. */
+export function afterStop(
+  input: SliceInput,
+  count: number,
+  reverse: boolean,
+): Position | undefined {
+  const { stoppedAt } = input.budget;
+  if (stoppedAt === undefined) return undefined;
+  const { start, end } = boundsOf(input);
+  const rest = reverse ? { start, end: keyAfter(stoppedAt) } : { start: stoppedAt, end };
+  return { ...input.at, rest, count: input.at.count + count };
+}
+
+/** A slice of a batch get: `read` is given keys until the budget is spent. */
+export function sliceOfKeys(
+  { at, budget }: SliceInput,
+  keys: readonly Key[],
+  read: (some: Iterable<Key>) => TikvReply,
+): Slice {
+  let { index } = at;
+  function* affordable(): Iterable<Key> {
+    while (index < keys.length && !budget.isExhausted) yield keys[index++]!;
+  }
+  const part = read(affordable());
+  if (budget.interrupted) return { part: undefined, next: at };
+  return { part, next: index < keys.length ? { ...at, index, keys } : undefined };
+}
+
+export const sortedKeys = (keys: readonly Key[]): readonly Key[] =>
+  keys.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));

@@ -1,0 +1,43 @@
+/** The state of a region at one instant, which a read may keep over many steps. */
+import type { KeyRange } from "../../base/range.ts";
+import type { Tree } from "../../base/tree.ts";
+import { withLocks } from "../../concurrency/overlay.ts";
+import type { RawMode } from "../../raw/command.ts";
+import type { Replica } from "../../region/replica.ts";
+import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
+import type { Stack } from "../../storage/lsm/types.ts";
+import type { ReadBudget } from "../../storage/read-budget.ts";
+import type { KvView } from "../../storage/view.ts";
+import { heldBy } from "../scheduler/memory.ts";
+import type { StoreTurn } from "../turn.ts";
+
+/** A value. Beyond the step that took it, its tables must be pinned (`pins.ts`). */
+export interface RegionSnapshot {
+  readonly stack: Stack;
+  /** In-memory pessimistic locks. */
+  readonly locks: Tree<Uint8Array> | undefined;
+  readonly bounds: KeyRange;
+  readonly mode: RawMode;
+  /** The time by which raw values expire. */
+  readonly nowSeconds: number;
+}
+
+export function takeSnapshot(turn: StoreTurn, replica: Replica, isMvcc: boolean): RegionSnapshot {
+  return {
+    stack: turn.data.current(),
+    locks: isMvcc ? heldBy(turn, replica)?.locks : undefined,
+    bounds: { start: replica.region.startKey, end: replica.region.endKey },
+    mode: turn.config.raw,
+    nowSeconds: Math.floor(turn.now.wallMs / 1000),
+  };
+}
+
+export function budgetedView(
+  { stack, locks }: RegionSnapshot,
+  tables: TableReader,
+  budget: ReadBudget,
+): KvView {
+  const view = stackView(stack, tables, budget);
+  return locks === undefined ? view : withLocks(view, locks);
+}

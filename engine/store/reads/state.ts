@@ -1,0 +1,63 @@
+/** The settings and state of the read pool. Work is in the units of `storage/read-budget.ts`. */
+import type { Ticket } from "../../base/ids.ts";
+import type { Older } from "../../storage/lsm/reading/stack.ts";
+import type { ReadTask } from "./task.ts";
+import type { StoreConfig } from "../types.ts";
+
+export interface ReadConfig {
+  /** Work after which a request lets others run. */
+  readonly sliceWork: number;
+  /** Work per step, each for new reads, suspended reads, new writes and suspended writes. */
+  readonly stepWork: number;
+  /** Largest reply. Also bounds the partial replies, and the flushed memtables, that reads hold. */
+  readonly replyBytes: number;
+}
+
+const defaultReads = (memoryBytes: number): ReadConfig => ({
+  sliceWork: 256 << 10,
+  stepWork: 2 << 20,
+  replyBytes: Math.min(Math.max(Math.floor(memoryBytes / 8), 64 << 20), 1 << 30),
+});
+
+export interface ReadPool {
+  /** Suspended reads, next to run first. */
+  readonly tasks: readonly ReadTask[];
+  /** Transactional writes whose evaluation continues in a later step. */
+  readonly writes: readonly Ticket[];
+  /** The sets of tables that `tasks` read. */
+  readonly pinned: readonly Older[];
+  /** True while a `resume` input is expected. */
+  readonly hasYielded: boolean;
+}
+
+export const EMPTY_POOL: ReadPool = { tasks: [], writes: [], pinned: [], hasYielded: false };
+
+/** The work done in one step, and what it has put off. */
+export interface StepWork {
+  readonly config: ReadConfig;
+  newReads: number;
+  resumedReads: number;
+  writes: number;
+  /** The value of `writes` from which further writes are suspended. */
+  writeLimit: number;
+  /** True if suspended work continues in this step. */
+  resumes: boolean;
+  readonly suspendedReads: ReadTask[];
+  readonly suspendedWrites: Ticket[];
+  cancelled: Set<Ticket> | undefined;
+}
+
+export function noWork({ reads, throttle }: StoreConfig): StepWork {
+  const config = reads ?? defaultReads(throttle.memoryBytes);
+  return {
+    config,
+    newReads: 0,
+    resumedReads: 0,
+    writes: 0,
+    writeLimit: config.stepWork,
+    resumes: false,
+    suspendedReads: [],
+    suspendedWrites: [],
+    cancelled: undefined,
+  };
+}

@@ -1,0 +1,93 @@
+/** One read in progress. To add a resumable method, give it a slice function and a way to join. */
+import type { Ticket } from "../../base/ids.ts";
+import { isMvccRead, type MvccRead } from "../../mvcc/calls.ts";
+import type { Region } from "../../protocol/gen/metapb.ts";
+import type { TikvReply } from "../../protocol/services.ts";
+import { columnFamily, type RawRead } from "../../raw/request.ts";
+import { regionErrorReply, replyTooLarge } from "../../region/errors.ts";
+import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import { ENTRY_WORK, ReadBudget, type TombstoneRuns } from "../../storage/read-budget.ts";
+import type { ColumnFamily } from "../../storage/types.ts";
+import type { ReadConfig } from "./state.ts";
+import { inspectedFamily, mvccSlice } from "./mvcc-slices.ts";
+import { rawSlice } from "./raw-slices.ts";
+import { isFailure, joinParts, replyBytes, type ReplyParts } from "./replies.ts";
+import type { Position } from "./slice.ts";
+import { budgetedView, type RegionSnapshot } from "./snapshot.ts";
+
+export interface ReadTask {
+  readonly ticket: Ticket;
+  readonly call: RawRead | MvccRead;
+  readonly region: Region;
+  readonly snapshot: RegionSnapshot;
+  /** Monotonic time. */
+  readonly deadlineAt: number;
+  readonly at: Position;
+  readonly skipped: TombstoneRuns | undefined;
+  readonly parts: ReplyParts | undefined;
+  /** Size of `parts`. */
+  readonly bytes: number;
+}
+
+export type TaskStep =
+  | { readonly type: "done"; readonly work: number; readonly reply: TikvReply }
+  | { readonly type: "suspended"; readonly work: number; readonly task: ReadTask };
+
+export const isMvcc = (call: ReadTask["call"]): call is MvccRead => isMvccRead(call.method);
+
+/** Does about `sliceWork` of the task. */
+export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig): TaskStep {
+  const { call, snapshot } = task;
+  let { at, skipped, parts, bytes } = task;
+  let work = 0;
+  while (work < config.sliceWork) {
+    const budget = new ReadBudget(config.sliceWork, scanFamilyOf(call, at), skipped);
+    const input = { snapshot, view: budgetedView(snapshot, tables, budget), budget, at };
+    const { part, next } = isMvcc(call) ? mvccSlice(call, input) : rawSlice(call, input);
+    work += Math.max(budget.used, ENTRY_WORK);
+    if (part !== undefined) {
+      const isWhole = (next === undefined && parts === undefined) || isFailure(part);
+      if (isWhole) return { type: "done", work, reply: part };
+      parts = { part, earlier: parts };
+      bytes += replyBytes(part);
+      if (isPageFull(call, bytes, config) || (next === undefined && bytes <= config.replyBytes)) {
+        return { type: "done", work, reply: joinParts(parts, next !== undefined) };
+      }
+      // TiKV's clients take a short reply for the end of the region, so it cannot be cut.
+      if (bytes > config.replyBytes) {
+        const error = replyTooLarge(task.region.id, bytes, config.replyBytes);
+        return { type: "done", work, reply: regionErrorReply(call.method, error) };
+      }
+    }
+    at = next ?? at;
+    ({ skipped } = budget);
+  }
+  return { type: "suspended", work, task: { ...task, at, skipped, parts, bytes } };
+}
+
+function isPageFull(
+  { method, request }: ReadTask["call"],
+  bytes: number,
+  config: ReadConfig,
+): boolean {
+  if (method !== "RawScan" && method !== "KvScan") return false;
+  return request.pageBytes > 0 && bytes >= Math.min(request.pageBytes, config.replyBytes);
+}
+
+function scanFamilyOf(call: ReadTask["call"], at: Position): ColumnFamily | undefined {
+  switch (call.method) {
+    case "RawScan":
+    case "RawBatchScan":
+      return columnFamily(call.request.cf);
+    case "RawChecksum":
+      return "default";
+    case "KvScan":
+    case "KvScanLock":
+      return "lock";
+    case "MvccGetByKey":
+    case "MvccGetByStartTs":
+      return inspectedFamily(at);
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,65 @@
+/** The work budget of the reads inside transactional writes. */
+import type { Replica } from "../../region/replica.ts";
+import { isSound } from "../../region/damage.ts";
+import { regionNotFound } from "../../region/errors.ts";
+import { ReadBudget } from "../../storage/read-budget.ts";
+import type { ColumnFamily } from "../../storage/types.ts";
+import type { KvView } from "../../storage/view.ts";
+import { budgetedView, takeSnapshot } from "../reads/snapshot.ts";
+import type { StoreTurn } from "../turn.ts";
+import { setRunning } from "./parts.ts";
+import { type Running, runningOf } from "./state.ts";
+import { EMPTY_KEY } from "../../base/bytes.ts";
+import type { Ticket } from "../../base/ids.ts";
+import { type Part, partOf } from "../../mvcc/calls.ts";
+
+/**
+ * Runs `read` on the current data. Returns undefined if it was interrupted: the write is then
+ * evaluated again in a later step. The tombstones it has skipped stay valid within the term,
+ * because its keys are latched. A flashback reads beyond its latches, but only entries applied
+ * while the region is closed can change its result.
+ */
+export function readForWrite<T>(
+  turn: StoreTurn,
+  running: Running,
+  replica: Replica,
+  scanFamily: ColumnFamily | undefined,
+  read: (view: KvView, budget: ReadBudget) => T,
+): T | undefined {
+  const { ticket, skipped } = running;
+  const { term } = replica.raft;
+  const applied = replica.region.isInFlashback ? replica.applied : 0;
+  const known = skipped?.term === term && skipped.applied === applied ? skipped.runs : undefined;
+  const budget = new ReadBudget(turn.staged.work.config.sliceWork, scanFamily, known);
+  const result = read(budgetedView(takeSnapshot(turn, replica, true), turn.tables, budget), budget);
+  turn.staged.work.writes += budget.used;
+  if (!budget.interrupted) return result;
+  if (isSound(turn)) {
+    const next: Running = { ...running, skipped: { term, applied, runs: budget.skipped } };
+    setRunning(turn, next);
+    turn.staged.work.suspendedWrites.push(ticket);
+  } else {
+    turn.applyResults.push({ ticket, error: regionNotFound(running.region) });
+  }
+  return undefined;
+}
+
+/** Finds the keys of the next part. A search that runs out of budget gives a part with fewer. */
+export function findPart(turn: StoreTurn, running: Running, replica: Replica): Part | undefined {
+  const { call, from = EMPTY_KEY } = running;
+  const bounds = { start: replica.region.startKey, end: replica.region.endKey };
+  const family = call.method === "KvFlashbackToVersion" ? "write" : "lock";
+  return readForWrite(turn, running, replica, family, (view, budget) => {
+    const part = partOf(view, call, bounds, from);
+    return { ...part, next: part.next ?? budget.stoppedAt };
+  });
+}
+
+/** Ends a cancelled write at its next evaluation if it is scanning. Other writes run to the end. */
+export function cancelScan(turn: StoreTurn, ticket: Ticket): void {
+  const running = runningOf(turn.transactions, ticket);
+  if (running === undefined) return;
+  if (running.skipped === undefined && (running.from ?? EMPTY_KEY) === EMPTY_KEY) return;
+  const next: Running = { ...running, deadlineAt: Number.NEGATIVE_INFINITY };
+  setRunning(turn, next);
+}
