@@ -58,6 +58,7 @@ import { createForwarder } from "../service/forwarder.ts";
 import type { Forwarder } from "../service/forwarder.ts";
 import { createServiceHandler, methodName } from "../service/handler.ts";
 import type { NodeTls } from "../network/tls.ts";
+import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
 
 const MAX_MESSAGE_BYTES = 16 << 20;
 const FORWARD_HEADER = "pd-forwarded-host";
@@ -67,10 +68,11 @@ export async function startPdServer(
   logger: Logger,
   failed: Failed,
 ): Promise<Started> {
-  const opened = openDisk(settings.dataDir);
+  const opened = openDisk(settings.dataDir, logger);
   if (!opened.ok) return opened;
   const started = await startOnDisk(settings, opened.disk, logger, failed);
-  if (!started.ok) await opened.disk.close();
+  if (started.ok) opened.disk.reserveSpace(MEMBER_RESERVE_BYTES, () => MEMBER_RESERVE_BYTES);
+  else await opened.disk.close();
   return started;
 }
 

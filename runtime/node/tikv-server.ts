@@ -38,6 +38,7 @@ import { createServiceHandler, methodName } from "../service/handler.ts";
 import { statusRoutes } from "../status/store-status.ts";
 import { createStoreDirectory } from "../network/store-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
+import { recoveryBytes } from "./reserved-space.ts";
 
 const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
@@ -48,7 +49,7 @@ export async function startTikvServer(
   logger: Logger,
   failed: Failed,
 ): Promise<Started> {
-  const opened = openDisk(settings.dataDir);
+  const opened = openDisk(settings.dataDir, logger);
   if (!opened.ok) return opened;
   const started = await startOnDisk(settings, opened.disk, logger, failed);
   if (!started.ok) await opened.disk.close();
@@ -189,6 +190,8 @@ class Store {
   }
 
   start(): void {
+    const { reserveBytes } = this.#driver.state.config.throttle;
+    this.#disk.reserveSpace(reserveBytes, () => recoveryBytes(this.#driver.state));
     this.#driver.start();
     this.#healthTimer = setInterval(() => {
       const { state } = this.#driver;
