@@ -4,6 +4,7 @@ import { bank } from "./bank.ts";
 import { bridgePartitions } from "./bridge-partitions.ts";
 import { briefStays } from "./brief-stays.ts";
 import { calm } from "./calm.ts";
+import { churn, churnTransactions } from "./churn.ts";
 import { clockTrouble } from "./clock-trouble.ts";
 import { crashStorm } from "./crash-storm.ts";
 import { deposedLeaders } from "./deposed-leaders.ts";
@@ -51,6 +52,8 @@ export const SCENARIOS: readonly Scenario[] = [
   slowDisks,
   oneSlowDisk,
   fullDisks,
+  churn,
+  churnTransactions,
   rottingDisks,
   lostDisks,
   lostMembers,

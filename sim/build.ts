@@ -53,6 +53,7 @@ import { splitClient } from "./workloads/splitter.ts";
 import { strayClient } from "./workloads/future-reads.ts";
 import { timestampClient } from "./workloads/timestamps.ts";
 import { transactionalSplitter } from "./workloads/transactional-splitter.ts";
+import { churnClient } from "./workloads/churn.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -193,6 +194,7 @@ function clientCount({ workload }: Scenario): number {
     workload.collectors +
     workload.lockResolvers +
     workload.deleters +
+    (workload.churn === undefined ? 0 : 1) +
     workload.futureReaders +
     workload.flashbackUsers +
     single +
@@ -202,7 +204,7 @@ function clientCount({ workload }: Scenario): number {
 
 function addClients(
   world: World,
-  { workload }: Scenario,
+  { workload, safetyMs }: Scenario,
   inserts: Inserts,
   bank: Bank | undefined,
   workloadState: WorkloadState | undefined,
@@ -254,6 +256,10 @@ function addClients(
   }
   for (let i = 0; i < workload.deleters; i++) {
     add((node, name) => resurrectionClient(world, node, name, thinkUs));
+  }
+  const { churn } = workload;
+  if (churn !== undefined) {
+    add((node, name) => churnClient(world, node, name, churn, (safetyMs / 2) * 1000));
   }
   for (let i = 0; i < workload.flashbackUsers; i++) {
     add((node, name) => flashbackClient(world, node, name, thinkUs));

@@ -38,7 +38,11 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
     regionHeartbeatMs: knobs.regionHeartbeatMs,
     resolveMs: knobs.resolveMs,
     collection: { pollMs: knobs.pollMs, sweepRecords: knobs.sweepRecords, inCompactions: true },
-    space: { checkMs: 0, logBytes: 1 << 16, gcSpeedup: 1 },
+    space: {
+      checkMs: knobs.spaceCheckMs,
+      logBytes: 1 << 15,
+      gcSpeedup: knobs.spaceCheckMs === 0 ? 1 : 8,
+    },
     split: splitConfig(knobs),
     memtableBytes: knobs.freezesEagerly ? EAGER_BYTES : knobs.memtableBytes,
     cacheBytes: knobs.cacheBytes,
@@ -67,7 +71,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
     maxTs: { action: "error", syncMs: 15_000, driftMs: 60_000 },
     region: {
       raft: raftConfig(knobs, knobs.checkQuorum),
-      raw: { ttlEnabled: false },
+      raw: { ttlEnabled: knobs.ttlEnabled },
       maxKeyBytes: 4096,
       maxEntryBytes: 8 << 20,
       batchBytes: knobs.batchBytes,

@@ -84,6 +84,9 @@ export interface Knobs {
   readonly regionEntries: number;
   /** Whether the placement driver is told of racks, and keeps replicas on different ones. */
   readonly spreadsReplicas: boolean;
+  /** Interval of space reclamation; 0: off. */
+  readonly spaceCheckMs: number;
+  readonly ttlEnabled: boolean;
 }
 
 /**
@@ -172,6 +175,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     regionHeartbeatMs: setting("regionHeartbeatMs", 1000, [200, 3000]),
     lineBytes: setting("lineBytes", 1 << 14, [0]),
     regionEntries: setting("regionEntries", 1_000_000, [40, 160]),
+    spaceCheckMs: setting("spaceCheckMs", 0, [200, 1000]),
+    ttlEnabled: scenario.workload.churn === "raw",
     spreadsReplicas: setting("spreadsReplicas", false, [true]),
   };
 }

@@ -27,6 +27,7 @@ import { applyStrategy } from "./search/strategy.ts";
 import { close, traceText } from "./trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { runUntil } from "./world.ts";
+import { awaitReclamation } from "./liveness/reclamation.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -109,6 +110,10 @@ async function runPhases(
   let undecided = 0;
   if (!over(world)) checkInserts(world, built.audit, built.inserts);
   if (!over(world)) checkStores(world);
+  if (!over(world) && scenario.workload.churn !== undefined) {
+    await awaitReclamation(world, built.audit.client);
+    if (!over(world)) compareAll(world);
+  }
   if (!over(world)) undecided = checkHistories(world).undecided;
   world.phase = "over";
   const { violation } = world.checks;

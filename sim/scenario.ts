@@ -80,6 +80,8 @@ export interface Workload {
   readonly lockResolvers: number;
   /** Clients that delete what they wrote. They have the same needs as those of the bank. */
   readonly deleters: number;
+  /** A client that writes large values and removes them; disk space is checked at the end. */
+  readonly churn?: "raw" | "transactional";
   /** Clients that read as of timestamps that nobody gave. */
   readonly futureReaders: number;
   /** Clients that take keys of their own back to what they were, beside those of the bank. */

@@ -12,5 +12,7 @@ export function recoveryBytes({ storage }: StoreState): number {
   const { memtableBytes, frozenBytes } = pressure(storage);
   const levels = Object.values(storage.tree.version.sums).flat();
   const tableBytes = levels.reduce((sum, { bytes }) => sum + bytes, 0);
-  return MIB + memtableBytes + frozenBytes + Math.min(tableBytes, 2 * storage.config.lsm.tableBytes);
+  return (
+    MIB + memtableBytes + frozenBytes + Math.min(tableBytes, 2 * storage.config.lsm.tableBytes)
+  );
 }

@@ -18,6 +18,7 @@ import { checkMembers } from "./members.ts";
 import { noteSafePoint } from "./safe-points.ts";
 import { collectedAt, replicaApplied } from "./replicas.ts";
 import { checkDamage } from "./tables.ts";
+import { checkRetainedLog } from "./space.ts";
 
 /** The replicas of a store that is up, in order of region. */
 export function replicasOf(machine: StoreMachine): Replica[] {
@@ -69,6 +70,7 @@ export function lookAtStore(world: World, machine: StoreMachine): void {
   collectedAt(world, state.gc.safePoint);
   if (state.replicas.byId === machine.seenReplicas) return;
   machine.seenReplicas = state.replicas.byId;
+  checkRetainedLog(world, machine, state);
   const cursor = tree.first(state.replicas.byId);
   for (; cursor.valid; cursor.next()) {
     const replica = cursor.value;

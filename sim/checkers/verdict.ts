@@ -28,6 +28,10 @@ export type CheckName =
   | "equal replicas"
   /** What a store's tables hold is there and whole, as far as nobody damaged it. */
   | "tables"
+  /** Flushed Raft entries are bounded in bytes. */
+  | "log size"
+  /** The files of an idle store are bounded by its live data. */
+  | "disk space"
   | "timestamps"
   | "linearizability"
   | "durability"

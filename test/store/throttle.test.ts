@@ -64,7 +64,7 @@ test("each kind of debt, and memory, is named when it is too much", () => {
   }
 });
 
-test("the reserve is open to what makes room, unless the store is behind", () => {
+test("the reserve is open to what makes room, unless memory is short or flushes are behind", () => {
   const isOpen = (load: object): boolean => {
     const verdict = judge({ ...idle, freeBytes: 0, ...load }, { ...throttle, reserveBytes: 1 });
     return verdict.type === "full" && verdict.isReserveOpen;
@@ -72,7 +72,9 @@ test("the reserve is open to what makes room, unless the store is behind", () =>
   assert.ok(isOpen({}));
   assert.not(isOpen({ blocked: true }));
   assert.not(isOpen({ memoryBytes: 1 << 26 }));
-  assert.not(isOpen({ levelZero: 60 }));
+  assert.not(isOpen({ frozenBytes: 1 << 20 }));
+  assert.ok(isOpen({ levelZero: 200 }), "compactions may be waiting for space");
+  assert.ok(isOpen({ levelZero: 200, freeBytes: 1000, lacksSpace: true }));
 });
 
 test("a bucket lets in its rate over time, whatever the size of the writes", () => {

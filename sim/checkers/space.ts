@@ -1,0 +1,82 @@
+/** The Raft log is bounded in bytes, and the files of an idle store by its live data. */
+import { nextIndex } from "../../engine/base/ids.ts";
+import { slice } from "../../engine/raft/log.ts";
+import { isLive } from "../../engine/raw/value.ts";
+import { isInitialized } from "../../engine/region/descriptor.ts";
+import { fileNumber } from "../../engine/storage/files.ts";
+import { stackView } from "../../engine/storage/lsm/reading/view.ts";
+import { stackOf } from "../../engine/storage/state.ts";
+import { tableNumber } from "../../engine/storage/table/file.ts";
+import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
+import { replicas, type StoreState } from "../../engine/store/index.ts";
+import { readClock } from "../clock/clock.ts";
+import type { World } from "../model.ts";
+import { garbageOf } from "./garbage.ts";
+import { passed, violated } from "./verdict.ts";
+
+type Store = World["stores"][number];
+
+/** Of `space.logBytes`: 8 times while a follower catches up, and rewritten entries. */
+const RETAINED_FACTOR = 9;
+/** Format overhead, which is large in the simulator's small tables and blocks. */
+const ENTRY_BYTES = 24;
+const TABLE_BYTES = 250;
+const SLACK_BYTES = 8192;
+
+/** After each step: the flushed entries that a store keeps in memory. */
+export function checkRetainedLog(world: World, { name }: Store, state: StoreState): void {
+  const { checkMs, logBytes } = state.config.space;
+  if (checkMs === 0) return;
+  if (state.flow.raftBytes <= RETAINED_FACTOR * logBytes) return passed(world, "log size");
+  let retained = 0;
+  for (const { raft, flushed } of replicas(state)) {
+    if (flushed > raft.log.last) continue;
+    for (const entry of slice(raft.log, nextIndex(raft.log.base), flushed)) {
+      retained += entry.data.length;
+    }
+  }
+  const limit = RETAINED_FACTOR * logBytes + largestSegment(state);
+  if (retained <= limit) return passed(world, "log size");
+  const text = `${name} retains ${retained} bytes of flushed Raft entries; the limit is ${limit}`;
+  violated(world, "log size", text, { nodes: [name] });
+}
+
+/** Describes the files that are too large for an idle store, if any are. */
+export function excessSpace(world: World, store: Store): string | undefined {
+  const { state, name } = store;
+  if (state === undefined) return undefined;
+  const disk = store.disk.observer();
+  const sizeOf = (files: readonly string[]): number =>
+    files.reduce((sum, file) => sum + (disk.size(file) ?? 0), 0);
+  const log = sizeOf(disk.list().filter((file) => fileNumber("log", file) !== undefined));
+  const logLimit = state.config.space.logBytes + largestSegment(state);
+  if (log > logLimit) return `${name} has ${log} bytes of Raft log; the limit is ${logLimit}`;
+  const tables = disk.list().filter((file) => tableNumber(file) !== undefined);
+  const live = liveBytes(world, store, state);
+  if (sizeOf(tables) <= 1.5 * live + TABLE_BYTES * tables.length + SLACK_BYTES) return undefined;
+  return `${name} has ${sizeOf(tables)} bytes of tables for ${live} bytes of live data`;
+}
+
+/** One batch may exceed the configured size of a segment. */
+const largestSegment = ({ storage }: StoreState): number =>
+  storage.log.segments.reduce((most, { size }) => Math.max(most, size), 0);
+
+/** The data of the store's replicas, without expired values and versions below the safe point. */
+function liveBytes(world: World, store: Store, state: StoreState): number {
+  const view = stackView(stackOf(state.storage), store.watched);
+  const nowSeconds = readClock(store.clock, world.timeUs).wallMs / 1000;
+  const { ttlEnabled } = state.config.region.raw;
+  let bytes = 0;
+  for (const { region } of replicas(state)) {
+    if (!isInitialized(region)) continue;
+    const garbage = garbageOf(view, region.startKey, region.endKey, state.gc.safePoint);
+    for (const cf of COLUMN_FAMILIES) {
+      const cursor = view.cursor(cf, { lower: region.startKey, upper: region.endKey });
+      for (cursor.seek(region.startKey); cursor.valid; cursor.next()) {
+        if (garbage[cf].has(cursor.key) || !isLive(cursor.value, ttlEnabled, nowSeconds)) continue;
+        bytes += ENTRY_BYTES + cursor.key.length + cursor.value.length;
+      }
+    }
+  }
+  return bytes;
+}

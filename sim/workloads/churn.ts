@@ -1,0 +1,98 @@
+/**
+ * Writes batches of large values and later removes most of them by key delete, range delete,
+ * overwrite or TTL. One key of each batch stays, and must stay readable.
+ */
+import { Cluster } from "../../engine/client/cluster.ts";
+import { RawClient } from "../../engine/client/raw-client.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import type { Client, World } from "../model.ts";
+import { between, chance, pick, type Random } from "../random.ts";
+import { asyncClient, endpointsOf } from "./async-client.ts";
+import { countOutcome } from "./history.ts";
+import { failureOf, libraryOf, PATIENCE } from "./library.ts";
+import { valueBytes } from "./value.ts";
+
+export type ChurnKind = "raw" | "transactional";
+
+interface Api {
+  put(keys: readonly string[], value: Uint8Array): Promise<void>;
+  remove(keys: readonly string[], random: Random): Promise<void>;
+  get(key: string): Promise<Uint8Array | undefined>;
+}
+
+const KEYS_PER_BATCH = 8;
+const VALUE_BYTES: readonly number[] = [20, 1000, 3000];
+const THINK_US = 100_000;
+const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
+
+/** Mostly writes until `growUntilUs`, and only removes and reads afterwards. */
+export function churnClient(
+  world: World,
+  node: number,
+  name: string,
+  kind: ChurnKind,
+  growUntilUs: number,
+): Client {
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const api =
+      kind === "raw"
+        ? rawApi(new RawClient(new Cluster(ports, endpointsOf(world), "raw")))
+        : transactionalApi(libraryOf(world, ports).txn);
+    const kept: string[] = [];
+    const removable: (readonly string[])[] = [];
+    const attempt = async (what: string, operation: Promise<unknown>): Promise<boolean> => {
+      const isOk = (await failureOf(operation)) === undefined;
+      countOutcome(world, name, what, isOk ? "ok" : "unknown");
+      return isOk;
+    };
+    const read = async (key: string): Promise<void> => {
+      if ((await api.get(key)) !== undefined) return passed(world, "durability");
+      violated(world, "durability", `${key} was never deleted, and is missing`, { nodes: [name] });
+    };
+    await operate(THINK_US, async (random, number) => {
+      if (world.timeUs < growUntilUs && chance(random, 800_000)) {
+        const prefix = `churn/${between(random, 10, 99)}/${name}/${number}/`;
+        const keys = Array.from({ length: KEYS_PER_BATCH }, (_, i) => `${prefix}${i}`);
+        removable.push(keys.slice(1));
+        const value = valueBytes(number + 1, pick(random, VALUE_BYTES));
+        if (await attempt("put batch", api.put(keys, value))) kept.push(`${prefix}0`);
+      } else if (removable.length > 0 && chance(random, 900_000)) {
+        if (await attempt("remove batch", api.remove(removable[0]!, random))) removable.shift();
+      } else if (kept.length > 0) {
+        await attempt("get kept key", read(pick(random, kept)));
+      }
+    });
+  });
+}
+
+function rawApi(raw: RawClient): Api {
+  const put = (keys: readonly string[], value: Uint8Array, ttlSeconds = 0): Promise<void> =>
+    raw.batchPut(
+      keys.map((key) => [key, value] as const),
+      { ...TIMEOUT, ttlSeconds },
+    );
+  return {
+    put,
+    get: (key) => raw.get(key, TIMEOUT),
+    remove: (keys, random) =>
+      pick(random, [
+        () => raw.batchDelete(keys, TIMEOUT),
+        () => raw.deleteRange(keys[0]!, `${keys.at(-1)}\0`, TIMEOUT),
+        () => put(keys, valueBytes(1, 8)),
+        () => put(keys, valueBytes(1, 2000), 2),
+      ])(),
+  };
+}
+
+const transactionalApi = (txn: TxnClient): Api => ({
+  put: (keys, value) =>
+    txn.transaction(async (transaction) => {
+      for (const key of keys) await transaction.put(key, value);
+    }, PATIENCE),
+  remove: (keys) =>
+    txn.transaction(async (transaction) => {
+      for (const key of keys) await transaction.delete(key);
+    }, PATIENCE),
+  get: async (key) => (await txn.snapshot(undefined, TIMEOUT)).get(key, TIMEOUT),
+});
