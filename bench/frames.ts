@@ -78,7 +78,7 @@ async function live(stage: Theatre): Promise<[string, Frames][]> {
   await page.waitForTimeout(1500);
   const rest = (await page.evaluate(standing(2000))) as Frames;
   await play.click();
-  await page.locator("#speed").selectOption({ label: "as fast as it goes" });
+  await page.locator("#speed").selectOption({ label: "maximum speed" });
   const ran = (await page.evaluate(running(LIVE_EVENTS))) as Frames;
   await play.click();
   await page.locator("canvas").focus();

@@ -5,7 +5,7 @@ import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 export const bank: Scenario = {
   name: "bank",
   summary:
-    "transactions move money between regions while locks expire, leaders move and stores fall",
+    "transactions move money between regions while locks expire, leaders move and stores crash",
   cluster: ANY_CLUSTER,
   workload: {
     ...WORKLOAD,

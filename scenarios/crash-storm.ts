@@ -4,7 +4,7 @@ import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 /** Servers crash and come back all the time, some without what they had not synced. */
 export const crashStorm: Scenario = {
   name: "crash-storm",
-  summary: "servers crash, lose power and stand still, and come back",
+  summary: "servers crash, lose power, pause and restart",
   cluster: ANY_CLUSTER,
   workload: WORKLOAD,
   faults: [

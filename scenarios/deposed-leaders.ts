@@ -4,7 +4,7 @@ import { WORKLOAD } from "./common.ts";
 /** Leaders fall soon after they have been elected, and come back. */
 export const deposedLeaders: Scenario = {
   name: "deposed-leaders",
-  summary: "whoever stands for election or has just won it is struck, and leaders are abandoned",
+  summary: "faults hit candidates and new leaders; leaders are isolated from their followers",
   cluster: { stores: [3, 3, 3, 5], members: [1, 3], replicas: [3, 5] },
   workload: WORKLOAD,
   faults: [

@@ -4,7 +4,7 @@ import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 /** Ranges go back to what they were, in regions that others use as well. */
 export const flashbacks: Scenario = {
   name: "flashbacks",
-  summary: "ranges are flashed back, in regions where money moves, while leaders move and fall",
+  summary: "ranges are flashed back, in regions where money moves, while leaders move and crash",
   cluster: ANY_CLUSTER,
   workload: {
     ...WORKLOAD,

@@ -5,7 +5,7 @@ import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 export const isolation: Scenario = {
   name: "isolation",
   summary:
-    "recorded transactions of fourteen workloads, judged by isolation while locks expire and leaders move",
+    "recorded transactions of fourteen workloads, checked for isolation while locks expire and leaders move",
   cluster: ANY_CLUSTER,
   workload: {
     ...WORKLOAD,

@@ -7,7 +7,7 @@ import { WORKLOAD } from "./common.ts";
  */
 export const laggingFollowers: Scenario = {
   name: "lagging-followers",
-  summary: "followers fall behind logs that are cut short, and are caught up by snapshots",
+  summary: "followers fall behind truncated logs and catch up by snapshots",
   cluster: { stores: [3, 3, 4], members: [1, 3], replicas: [3] },
   workload: { ...WORKLOAD, thinkMs: 15 },
   faults: [

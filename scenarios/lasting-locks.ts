@@ -7,7 +7,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
  */
 export const lastingLocks: Scenario = {
   name: "lasting-locks",
-  summary: "locks outlast their transactions, and are met in one snapshot after another",
+  summary: "locks outlast their transactions, and block successive snapshot reads",
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

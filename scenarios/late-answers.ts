@@ -7,7 +7,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
  */
 export const lateAnswers: Scenario = {
   name: "late-answers",
-  summary: "leaders that are cut off are believed by answers that come late",
+  summary: "delayed replies reach a partitioned leader",
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

@@ -7,7 +7,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
  */
 export const lateCalls: Scenario = {
   name: "late-calls",
-  summary: "calls of recorded transactions come late, twice or to the next leader",
+  summary: "transactional RPCs arrive late, twice or to the next leader",
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

@@ -8,7 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
  */
 export const lateCollections: Scenario = {
   name: "late-collections",
-  summary: "old versions are collected before calls come that began long ago",
+  summary: "GC removes old versions before delayed requests arrive",
   cluster: { stores: [3, 5], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

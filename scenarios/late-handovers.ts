@@ -7,7 +7,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
  */
 export const lateHandovers: Scenario = {
   name: "late-handovers",
-  summary: "followers that were told to lead campaign late, when their leaders go on leading",
+  summary: "the target of a leader transfer campaigns after the transfer was aborted",
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: { ...WORKLOAD, registers: 4, timestamps: 0, thinkMs: 80, splits: 6 },
   faults: [

@@ -4,7 +4,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 /** Little but timestamps: who grants them changes all the time, and forth and back. */
 export const movingOracle: Scenario = {
   name: "moving-oracle",
-  summary: "the placement driver's leadership goes forth and back under requests for timestamps",
+  summary: "PD leadership moves back and forth under timestamp requests",
   cluster: { stores: [1], members: [3, 3, 5], replicas: [1] },
   workload: { ...WORKLOAD, registers: 0, inserts: 1, timestamps: 6, thinkMs: 15, splits: 0 },
   faults: [

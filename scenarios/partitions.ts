@@ -4,7 +4,7 @@ import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 /** The network breaks into parts that do not see each other. */
 export const partitions: Scenario = {
   name: "partitions",
-  summary: "the network breaks into parts, and messages are lost, doubled, held and overtaken",
+  summary: "network partitions, with lost, duplicated, delayed and reordered messages",
   cluster: ANY_CLUSTER,
   workload: WORKLOAD,
   faults: [

@@ -7,7 +7,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
  */
 export const rearrangements: Scenario = {
   name: "rearrangements",
-  summary: "regions are rearranged through joint configurations, and changes of members are struck",
+  summary: "faults hit membership changes that use joint consensus",
   cluster: { stores: [3, 4, 4, 5], members: [1, 3], replicas: [2, 3, 3] },
   workload: { ...WORKLOAD, registers: 3, splits: 1, replicaCounts: [2, 3, 3] },
   faults: [

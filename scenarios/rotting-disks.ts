@@ -7,7 +7,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
  */
 export const rottingDisks: Scenario = {
   name: "rotting-disks",
-  summary: "tables rot, cannot be read and are written over, on a minority of each region's disks",
+  summary: "bit flips, bad sectors and misdirected writes, on a minority of each region's disks",
   cluster: { stores: [3, 3, 4, 5], members: [1, 3], replicas: [3, 3, 5] },
   workload: { ...WORKLOAD, thinkMs: 10, splits: 3 },
   faults: [

@@ -7,7 +7,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
  */
 export const struckSnapshots: Scenario = {
   name: "struck-snapshots",
-  summary: "stores crash while snapshots replace what they have",
+  summary: "stores crash while snapshots are applied",
   cluster: { stores: [3, 4, 4], members: [1], replicas: [2, 3] },
   workload: { ...WORKLOAD, splits: 8, replicaCounts: [1, 2, 2, 3, 3] },
   faults: [

@@ -89,7 +89,7 @@ const EVERYTHING: readonly Fault[] = [
  */
 export const swarm: Scenario = {
   name: "swarm",
-  summary: "any faults at once: each seed has a random part of all there are",
+  summary: "any faults at once: each seed has a random subset",
   cluster: ANY_CLUSTER,
   workload: { ...WORKLOAD, splits: 5, replicaCounts: [3, 3, 4, 5] },
   faults: EVERYTHING,
@@ -105,7 +105,7 @@ export const swarm: Scenario = {
 export const swarmTransactions: Scenario = {
   ...swarm,
   name: "swarm-transactions",
-  summary: "any faults at once around recorded transactions, judged by their isolation",
+  summary: "any faults at once around recorded transactions, checked for isolation",
   workload: {
     ...WORKLOAD,
     registers: 0,

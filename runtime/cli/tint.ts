@@ -11,8 +11,8 @@ const TINTS: readonly (readonly [what: RegExp, style: Style])[] = [
   [/^FAIL\b/gm, ["bold", "red"]],
   [/^.* is violated at .*$/gm, "red"],
   [/^violated: .*$/gm, "red"],
-  [/^excused: .*$/gm, "yellow"],
-  [/^(?:replay|shrink|debug|draw): +(?=npm )/gm, "dim"],
+  [/^expected unavailability: .*$/gm, "yellow"],
+  [/^(?:replay|shrink|debug|draw|html): +(?=npm |npx |rutile )/gm, "dim"],
   // Roles in the debugger's tables.
   [/(?<=^(?:region \d+ +\d+|members) +)leader\b/gm, "green"],
   [/(?<=^(?:region \d+ +\d+|members) +)(?:pre_)?candidate\b/gm, "yellow"],

@@ -28,7 +28,7 @@ export function readJournal(
     number += 1;
     const line = readLine(text);
     if (ledger === undefined) {
-      if (line?.type !== "campaign") return "it holds no campaign's journal";
+      if (line?.type !== "campaign") return "it has no campaign journal";
       if (line.version !== JOURNAL_VERSION) {
         return `its journal has version ${line.version}, and this code writes ${JOURNAL_VERSION}`;
       }
@@ -48,13 +48,13 @@ export function mismatch(wanted: Header, found: Header): string | undefined {
   if (found.build !== wanted.build) {
     return (
       `its runs are of build ${found.build}, and this is build ${wanted.build}: ` +
-      "what two builds do is not counted together; another --dir begins anew"
+      "results of different builds cannot be combined; use another --dir"
     );
   }
   const difference = differenceOf(found.plan, wanted.plan);
   return difference === undefined
     ? undefined
-    : `it was begun with ${difference}; another --dir begins anew`;
+    : `it was started with ${difference}; use another --dir`;
 }
 
 export type BookOpened =

@@ -3,15 +3,21 @@ import { formatNumber } from "../cli/table.ts";
 import { type CoveragePoint, COVERAGE_POINTS } from "../search/coverage.ts";
 import { barOf, type Column, escaped, tableOf } from "./markup.ts";
 import type { Coverage } from "./report.ts";
+import { displayName, operationName } from "../labels.ts";
 
 const number = (title: string): Column => ({ title, isNumber: true });
 const words = (title: string): Column => ({ title, isNumber: false });
 
 /** `runs` is how many there were. */
-export function coverageSection(coverage: Coverage, runs: number): string {
+export function coverageSection(coverage: Coverage, runs: number, scenario: string): string {
   return (
     '<section id="coverage" aria-labelledby="h-coverage"><h2 id="h-coverage">Coverage</h2>\n' +
-    [marks(coverage), faults(coverage, runs), operations(coverage), checks(coverage)].join("\n") +
+    [
+      marks(coverage),
+      faults(coverage, runs),
+      operations(coverage, scenario),
+      checks(coverage),
+    ].join("\n") +
     "</section>"
   );
 }
@@ -21,18 +27,18 @@ function marks({ marks: { reached, never } }: Coverage): string {
   const meaning = (name: string): string => escaped(COVERAGE_POINTS[name as CoveragePoint] ?? "");
   const all = met.length + never.length;
   const missing = never.map(
-    (name) => `<li><strong>${escaped(name)}</strong>: ${meaning(name)}</li>`,
+    (name) => `<li><strong>${escaped(displayName(name))}</strong>: ${meaning(name)}</li>`,
   );
   const list =
-    missing.length === 0 ? "" : `<p>Never met:</p><ul class="never">${missing.join("\n")}</ul>`;
+    missing.length === 0 ? "" : `<p>Never reached:</p><ul class="never">${missing.join("\n")}</ul>`;
   const rows = met
     .sort(([, a], [, b]) => a - b)
-    .map(([name, times]) => [escaped(name), formatNumber(times), meaning(name)]);
+    .map(([name, times]) => [escaped(displayName(name)), formatNumber(times), meaning(name)]);
   return (
-    `<h3>${met.length} of ${all} marks ${barOf(all === 0 ? 0 : met.length / all)}</h3>${list}` +
+    `<h3>${met.length} of ${all} coverage points ${barOf(all === 0 ? 0 : met.length / all)}</h3>${list}` +
     folded(
-      "Marks that were met, the rarest first",
-      [words("Mark"), number("Times"), words("When")],
+      "Coverage points reached, rarest first",
+      [words("Coverage point"), number("Times"), words("When")],
       rows,
     )
   );
@@ -40,20 +46,20 @@ function marks({ marks: { reached, never } }: Coverage): string {
 
 function faults({ faults }: Coverage, runs: number): string {
   const rows = Object.entries(faults).map(([name, times]) => [
-    escaped(name),
+    escaped(displayName(name)),
     formatNumber(times),
     withFigure(runs > 0 ? times / runs : 0),
   ]);
-  const columns = [words("Fault"), number("Runs that had it"), words("Of all")];
+  const columns = [words("Fault"), number("Runs that had it"), words("Share of runs")];
   return `<h3>Faults</h3>${folded(`${rows.length} kinds`, columns, rows)}`;
 }
 
-function operations({ operations }: Coverage): string {
+function operations({ operations }: Coverage, scenario: string): string {
   const rows = Object.entries(operations).map(([kind, outcomes]) => {
     const times = ["ok", "refused", "unknown"].map((outcome) => outcomes[outcome] ?? 0);
     const sum = times.reduce((a, b) => a + b, 0);
     return [
-      escaped(kind),
+      escaped(operationName(kind, scenario)),
       ...times.map(formatNumber),
       withFigure((times[0] ?? 0) / Math.max(1, sum)),
     ];
@@ -63,14 +69,17 @@ function operations({ operations }: Coverage): string {
     number("Done"),
     number("Refused"),
     number("Unknown"),
-    words("Done of all"),
+    words("Success rate"),
   ];
   return `<h3>Operations</h3>${folded(`${rows.length} kinds`, columns, rows)}`;
 }
 
 function checks({ checks }: Coverage): string {
-  const rows = Object.entries(checks).map(([name, looks]) => [escaped(name), formatNumber(looks)]);
-  const columns = [words("Check"), number("Looks")];
+  const rows = Object.entries(checks).map(([name, looks]) => [
+    escaped(displayName(name)),
+    formatNumber(looks),
+  ]);
+  const columns = [words("Check"), number("Evaluations")];
   return `<h3>Checks</h3>${folded(`${rows.length} checks`, columns, rows)}`;
 }
 

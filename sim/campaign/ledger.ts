@@ -74,7 +74,7 @@ export class Ledger {
       case "again":
         return this.#addAgain(line);
       default:
-        return "a second beginning";
+        return "a duplicate header";
     }
   }
 
@@ -84,7 +84,7 @@ export class Ledger {
     const { counts } = run;
     for (let i = 0; i < counts.length; i += 2) {
       if (counts[i + 1] === undefined || this.#names[counts[i] as number] === undefined) {
-        return `it counts name ${counts[i]}, which there is not`;
+        return `it refers to the undefined name ${counts[i]}`;
       }
     }
     this.spentSeconds = Math.max(this.spentSeconds, run.at);

@@ -36,7 +36,7 @@ export function runMerge({ directories, out }: Merge, host: Host): number {
       return ledger;
     });
     if (problem !== undefined) return refuse(`${directory}: ${problem}`);
-    if (headers.length === at) return refuse(`${directory}: no campaign has begun there`);
+    if (headers.length === at) return refuse(`${directory}: the journal is empty`);
   }
   const [first, ...others] = headers;
   if (first === undefined || ledger === undefined) return refuse("nothing to merge");
@@ -57,7 +57,7 @@ function strangeness(first: Header, header: Header): string | undefined {
   if (header.build !== first.build) {
     return (
       `its runs are of build ${header.build}, those before it of build ${first.build}: ` +
-      "what two builds do is not counted together"
+      "results of different builds cannot be combined"
     );
   }
   const { first: from, last, shard } = first.plan;

@@ -5,6 +5,7 @@ import { durationText, kindsText, runsText } from "./duration.ts";
 import { barOf, type Column, commandOf, escaped, tableOf } from "./markup.ts";
 import type { FailureReport, Report, ScenarioReport, SeedReport } from "./report.ts";
 import { NO_LAST } from "./plan.ts";
+import { displayName } from "../labels.ts";
 
 export function pageBody(report: Report): string {
   return [
@@ -14,7 +15,7 @@ export function pageBody(report: Report): string {
     failureSection(report),
     scenarioSection(report),
     repetitionSection(report),
-    coverageSection(report.coverage, report.runs),
+    coverageSection(report.coverage, report.runs, report.scenarios[0]?.name ?? ""),
     originSection(report),
     "</main>",
   ].join("\n");
@@ -47,8 +48,8 @@ function tiles(report: Report): string {
   const all: readonly (readonly [name: string, value: string, more: string])[] = [
     ["runs", formatNumber(runs), rate],
     ["failed", formatNumber(failed), runs > 0 ? `${percent(failed / runs)} of the runs` : ""],
-    ["excused", formatNumber(excused), "with proof"],
-    ["simulated", durationText(virtualSeconds), "of a cluster's life"],
+    ["unrecoverable", formatNumber(excused), "expected, with proof"],
+    ["simulated", durationText(virtualSeconds), "of simulated time"],
     ["events", formatNumber(events), `${formatNumber(pace)} a second, each worker`],
     ["operations", formatNumber(operations), "of clients"],
   ];
@@ -61,7 +62,7 @@ function tiles(report: Report): string {
 }
 
 function failureSection({ failures }: Report): string {
-  const none = "<p>No check was violated, and no run went otherwise when it was repeated.</p>";
+  const none = "<p>No check was violated, and every repeated run was identical.</p>";
   const all = failures.map((failure, at) => failureArticle(failure, at === 0));
   return (
     `<section id="failures" aria-labelledby="h-failures"><h2 id="h-failures">Failures</h2>\n` +
@@ -85,7 +86,7 @@ function failureArticle(
   const more =
     others.length === 0 ? "" : `<h4>Other short runs</h4>${others.map(otherRun).join("")}`;
   return (
-    `<details class="failure"${isOpen ? " open" : ""}><summary><h3>${escaped(signature)}</h3> ` +
+    `<details class="failure"${isOpen ? " open" : ""}><summary><h3>${escaped(displayName(signature))}</h3> ` +
     `<span class="count">${runsText(runs)}</span> <span class="soft">${named.join(", ")}${unnamed}</span>` +
     `</summary>\n` +
     `${shortest === undefined ? "" : shortestRun(shortest)}${more}</details>`
@@ -94,10 +95,10 @@ function failureArticle(
 
 const TITLES: readonly (readonly [command: string, title: string])[] = [
   ["twice", "Run it twice"],
-  ["replay", "Tell it"],
-  ["shrink", "Cut it down"],
-  ["html", "Draw it"],
-  ["debug", "Go through it"],
+  ["replay", "Replay"],
+  ["shrink", "Shrink"],
+  ["html", "Draw"],
+  ["debug", "Debug"],
 ];
 
 function shortestRun({
@@ -131,7 +132,7 @@ function scenarioSection({ scenarios, workerSeconds }: Report): string {
   const columns = [
     words("Scenario"),
     words("Share of the time"),
-    ...["Runs", "Failed", "Excused", "Operations", "Events", "Events/s", "Time", "A run"].map(
+    ...["Runs", "Failed", "Unrecoverable", "Operations", "Events", "Events/s", "Time", "A run"].map(
       number,
     ),
   ];
@@ -168,8 +169,8 @@ function repetitionSection({ reproducibility }: Report): string {
       : `${runsText(repeated)} repeated, twice each, in a process that had done nothing else: ` +
         (differing === 0
           ? "every event was the same."
-          : `<strong class="bad">${formatNumber(differing)} went otherwise.</strong>`);
-  const rest = waiting > 0 ? ` ${formatNumber(waiting)} more are chosen.` : "";
+          : `<strong class="bad">${formatNumber(differing)} diverged.</strong>`);
+  const rest = waiting > 0 ? ` ${formatNumber(waiting)} more are queued.` : "";
   return (
     '<section id="repetition" aria-labelledby="h-repetition"><h2 id="h-repetition">Repetition</h2>' +
     `<p>${done}${rest}</p></section>`
@@ -197,10 +198,10 @@ function originSection({
       ].map(escaped),
   );
   return (
-    '<section id="origin" aria-labelledby="h-origin"><h2 id="h-origin">Where it comes from</h2>' +
+    '<section id="origin" aria-labelledby="h-origin"><h2 id="h-origin">Build</h2>' +
     `<p>Build <code>${escaped(build)}</code>, strategy ${escaped(strategy)}` +
-    `${byReference ? ", messages by reference" : ""}, ${durationText(seconds)} of the clock, ` +
-    `${durationText(workerSeconds)} of workers.</p>${tableOf("shards", columns, rows)}</section>`
+    `${byReference ? ", messages by reference" : ""}, ${durationText(seconds)} of wall time, ` +
+    `${durationText(workerSeconds)} of worker time.</p>${tableOf("shards", columns, rows)}</section>`
   );
 }
 

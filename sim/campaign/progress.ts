@@ -12,6 +12,7 @@ import type { Run } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { runNameIn } from "./plan.ts";
 import type { Campaign } from "./session.ts";
+import { displayName } from "../labels.ts";
 
 export interface Progress {
   /** Time goes by. */
@@ -63,7 +64,7 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
       known.add(signature);
       const [first] = failure.text.split("\n");
       tell(
-        `FAIL ${scenario} seed=${seed}: ${failure.check}: ${first}\n` +
+        `FAIL ${scenario} seed=${seed}: ${displayName(failure.check)}: ${first}\n` +
           `     ${replayCommand(runNameIn(plan, { scenario, seed }))}\n`,
       );
     },

@@ -99,12 +99,14 @@ class Session {
     const { ledger } = this.#book;
     if (ledger.runs > 0) {
       const had = `${runsText(ledger.runs)} in ${durationText(this.#spentBefore)}`;
-      this.#host.write(`going on with ${directory}: ${had} so far\n`);
+      this.#host.write(`resuming ${directory}: ${had} so far\n`);
     } else if (plan.last === NO_LAST) {
       this.#host.write(`seeds from ${plan.first} on (--seeds A..B runs certain ones)\n`);
     }
     if (this.#spentBefore >= seconds) {
-      this.#host.write(`it has had its ${durationText(seconds)}; a longer time goes on\n`);
+      this.#host.write(
+        `its time limit of ${durationText(seconds)} is reached; raise it to continue\n`,
+      );
     }
     let interrupted = false;
     const stopped = new Promise<void>((resolve) => {
@@ -125,7 +127,7 @@ class Session {
     endTicks();
     for (const pool of this.#pools) pool.stop();
     this.#progress.end();
-    if (interrupted) this.#host.write("\ninterrupted; the same command goes on from here\n");
+    if (interrupted) this.#host.write("\ninterrupted; run the same command to resume\n");
     return this.#finish();
   }
 
@@ -228,8 +230,8 @@ class Session {
     const { otherBuild } = summary;
     if (otherBuild !== undefined) {
       this.#fail(
-        `the code was built anew while the campaign ran: this is build ${otherBuild} now, not ` +
-          `${job.build}. Nothing of it was counted; another --dir begins anew`,
+        `the code changed while the campaign ran: this is build ${otherBuild} now, not ` +
+          `${job.build}. Nothing of it was counted; use another --dir`,
       );
     }
     return this.#stopped ? undefined : summary;

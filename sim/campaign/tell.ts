@@ -8,8 +8,17 @@ import { inOrder } from "./failures.ts";
 import type { Ledger, ScenarioTotals } from "./ledger.ts";
 import { type Plan, runNameIn } from "./plan.ts";
 import { partOf, UNDECIDED } from "./tally.ts";
+import { displayName } from "../labels.ts";
 
-const HEADINGS = ["scenario", "runs", "failed", "excused", "operations", "events", "worker s"];
+const HEADINGS = [
+  "scenario",
+  "runs",
+  "failed",
+  "unrecoverable",
+  "operations",
+  "events",
+  "worker s",
+];
 
 /** A table, what was met, what was repeated, and the failures with what to type. */
 export function tellLedger(ledger: Ledger, plan: Plan): string {
@@ -46,7 +55,7 @@ const rowOf = (name: string, sum: (part: Part) => number): (string | number)[] =
 ];
 
 function tellRepeats({ repeated, differing, toRepeat }: Ledger): string {
-  const waiting = toRepeat.size === 0 ? "" : ` (${toRepeat.size} more are chosen)`;
+  const waiting = toRepeat.size === 0 ? "" : ` (${toRepeat.size} more are queued)`;
   const verdict =
     differing === 0 ? "all the same, event by event" : `${differing} were not the same`;
   if (repeated === 0) return `no run has been repeated yet${waiting}\n`;
@@ -59,7 +68,7 @@ function tellFailures(ledger: Ledger, plan: Plan): string {
     if (shortest === undefined) return "";
     const commands = Object.values(commandsOf(runNameIn(plan, shortest), check)).slice(0, 2);
     const [first = ""] = shortest.text.split("\n");
-    return `\n${[`${signature}, in ${runsText(runs)}: ${first}`, ...commands].join("\n     ")}\n`;
+    return `\n${[`${displayName(signature)}, in ${runsText(runs)}: ${first}`, ...commands].join("\n     ")}\n`;
   });
   return parts.length === 0 ? "" : `${parts.join("")}\n`;
 }

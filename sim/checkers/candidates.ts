@@ -27,7 +27,7 @@ export function checkCandidate(
   if (index > raft.commit && previous !== undefined) {
     if (isVoter(previous.configuration, member.peer)) return;
   }
-  const text = `${nameOf(group, member)} stands for election in term ${raft.term}, and is no voter`;
+  const text = `${nameOf(group, member)} campaigns in term ${raft.term} but is not a voter`;
   const problem = `${text}: ${inWords(configuration)}`;
   violated(world, "candidates", problem, aboutMembers(group, member));
 }

@@ -67,7 +67,7 @@ function wrongBase(world: World, group: Group, raft: RaftState): string | undefi
   passed(world, "one configuration");
   const words = inWords(configuration);
   if (words === known.words) return undefined;
-  return `begins behind entry ${index} with ${words}; committed there is ${known.words}`;
+  return `starts after entry ${index} with ${words}; committed there is ${known.words}`;
 }
 
 /** A configuration that the member goes by, and whose entry is not in its log. */
@@ -75,7 +75,7 @@ function stranger({ history, log }: RaftState): string | undefined {
   for (let i = 1; i < history.length; i++) {
     const { index } = history[i] as Placed;
     if (isChange(log, index)) continue;
-    return `goes by a configuration of entry ${index}, which is none of its log`;
+    return `uses the configuration of entry ${index}, which is not in its log`;
   }
   return undefined;
 }
@@ -85,7 +85,7 @@ function ignored({ history, log }: RaftState, seen: number): string | undefined 
   const first = Math.max(log.base, (history[0] as Placed).index, seen) + 1;
   for (let index = first; index <= log.last; index++) {
     if (!isChange(log, index) || history.some((placed) => placed.index === index)) continue;
-    return `does not go by the configuration of entry ${index}, which is in its log`;
+    return `does not use the configuration of entry ${index}, which is in its log`;
   }
   return undefined;
 }

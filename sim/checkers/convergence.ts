@@ -205,7 +205,7 @@ function* missingReplicas(
   // Those that are no more count: their peers stay until others have taken their place.
   const stores = world.stores.reduce((sum, { losses }) => sum + 1 + losses.length, 0);
   if (region.peers.length > stores) yield "it has more peers than there are stores";
-  if (isJoint(configurationOf(region))) yield "it is between two configurations";
+  if (isJoint(configurationOf(region))) yield "it is still in a joint configuration";
   const expected = expectedOf(world, region.id, raft.log.last);
   for (const peer of region.peers) {
     const host = world.stores.find(({ id }) => id === peer.storeId);
@@ -220,7 +220,7 @@ function* missingReplicas(
       !world.leftOut.has(machine) && !region.peers.some(({ id }) => id === replica.peer.id),
   );
   if (orphan !== undefined) {
-    yield `peer ${orphan.replica.peer.id} on ${orphan.machine.name} is no member, and still there`;
+    yield `peer ${orphan.replica.peer.id} on ${orphan.machine.name} was removed but not destroyed`;
   }
 }
 
@@ -262,7 +262,7 @@ function misunderstood({ region, peer }: Replica, leadership: Leadership): strin
     const view = describeRegion(known.region);
     return `the placement driver knows ${view}, its leader ${describeRegion(region)}`;
   }
-  if (isRearranging(leadership, region.id)) return "an operator's wish for it is not done";
+  if (isRearranging(leadership, region.id)) return "a requested membership change is unfinished";
   if (known.leader?.id !== peer.id) {
     const leader = known.leader === undefined ? "nobody" : `peer ${known.leader.id}`;
     return `it is led by peer ${peer.id}, for the placement driver by ${leader}`;
@@ -281,7 +281,7 @@ function* missingRange(leaders: readonly Replica[]): Generator<Lack, void> {
   let end: Key | undefined = EMPTY_KEY;
   for (const region of regions) {
     if (end === undefined || region.startKey !== end) {
-      const text = `the regions do not meet at key "${escaped(region.startKey)}"`;
+      const text = `regions have a gap or overlap at key "${escaped(region.startKey)}"`;
       yield { text, of: { type: "range", start: end ?? region.startKey } };
     }
     end = region.endKey === EMPTY_KEY ? undefined : region.endKey;

@@ -44,8 +44,8 @@ function checkHeart(world: World, client: string, startTs: bigint): void {
   violated(
     world,
     "heartbeats",
-    `${client} goes on with transaction ${startTs}, whose locks were to live for ` +
-      `${seconds(ttlUs)}, and has not asked for more since ${seconds(lastUs)}`,
+    `${client} continues transaction ${startTs}, whose locks have a TTL of ` +
+      `${seconds(ttlUs)}, and has sent no heartbeat since ${seconds(lastUs)}`,
     { nodes: [client] },
   );
 }

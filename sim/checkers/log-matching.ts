@@ -39,7 +39,7 @@ export function checkLog(
         world,
         "log matching",
         `${nameOf(group, member)} holds entry ${index} of term ${entry.term} with other contents, ` +
-          `or behind another entry, than a member before it`,
+          `or another predecessor, than another peer`,
         aboutEntry(group, member, index, entry.term),
       );
       return;

@@ -84,12 +84,12 @@ export function checkPromises(world: World, group: Group, member: Member, raft: 
   const name = nameOf(group, member);
   const about = aboutMembers(group, member);
   if (raft.term < member.term) {
-    const text = `${name} is back in term ${raft.term}, but had sent promises of term ${member.term}`;
+    const text = `${name} restarted in term ${raft.term}, but had voted or acknowledged in term ${member.term}`;
     return violated(world, "kept promises", text, about);
   }
   const vote = member.votes.get(raft.term);
   if (vote !== undefined && vote !== raft.vote) {
-    const text = `${name} is back with a vote for ${raft.vote} in term ${raft.term}; it voted for ${vote}`;
+    const text = `${name} restarted with a vote for ${raft.vote} in term ${raft.term}; it voted for ${vote}`;
     return violated(world, "kept promises", text, about);
   }
   const { last, lastTerm } = raft.log;
@@ -99,8 +99,8 @@ export function checkPromises(world: World, group: Group, member: Member, raft: 
   violated(
     world,
     "kept promises",
-    `${name} is back with entries up to ${last} (term ${lastTerm}), but had acknowledged ` +
-      `entry ${ackIndex}${entry} to the leader of term ${ackTerm}, and has it no more`,
+    `${name} restarted with entries up to ${last} (term ${lastTerm}), but had acknowledged ` +
+      `entry ${ackIndex}${entry} to the leader of term ${ackTerm}, and has lost it`,
     about,
   );
 }

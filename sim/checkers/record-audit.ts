@@ -114,7 +114,7 @@ function judgeKey(
     }
   }
   if (lockedBy !== undefined && isOver(lockedBy)) {
-    return `transaction ${lockedBy} holds a lock, and is over`;
+    return `transaction ${lockedBy} has ended but still holds a lock`;
   }
   const stray = values.find(({ needed, startTs }) => !needed && startTs > txnStatuses.safePoint);
   return stray === undefined ? undefined : `the value of ${stray.startTs} belongs to no version`;
@@ -182,7 +182,7 @@ function rewindProblem(
   const was = old?.write.type === "put" ? old.value : undefined;
   if (was === undefined && value === undefined) return undefined;
   if (was !== undefined && value !== undefined && equalBytes(was, value)) return undefined;
-  return `it is taken back to ${to}, and does not hold what it held then`;
+  return `it was flashed back to ${to}, and does not hold what it held then`;
 }
 
 /** A record that changes nothing names the last one that does. */
@@ -223,7 +223,7 @@ function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefin
     const missed = [...writes.keys()].some(
       (key) => !isGarbage(author, key, told.commitTs, txnStatuses),
     );
-    return missed ? "was acknowledged, and is nowhere" : undefined;
+    return missed ? "was acknowledged, but has no commit record" : undefined;
   }
   if (told.type === "refused") return `was refused (${told.reason}), and is committed`;
   const [[first, at] = []] = committed;

@@ -102,13 +102,18 @@ export function compareReplicas(world: World, a: Applied, b: Applied): void {
       const more = left.valid;
       if (more !== right.valid) {
         const cursor = more ? left : right;
-        return differ(world, a, b, `in key "${escaped(cursor.key)}" of ${family}: one has it not`);
+        return differ(
+          world,
+          a,
+          b,
+          `in key "${escaped(cursor.key)}" of ${family}: one replica lacks it`,
+        );
       }
       if (!more) break;
       world.checks.replicas.compared += 1;
       if (left.key !== right.key) {
         const first = left.key < right.key ? left.key : right.key;
-        return differ(world, a, b, `in key "${escaped(first)}" of ${family}: one has it not`);
+        return differ(world, a, b, `in key "${escaped(first)}" of ${family}: one replica lacks it`);
       }
       if (left.value !== right.value && !equalBytes(left.value, right.value)) {
         return differ(world, a, b, `in the value of key "${escaped(left.key)}" of ${family}`);

@@ -23,7 +23,7 @@ export function checkDamage(world: World, machine: StoreMachine, replica: Replic
     world,
     "tables",
     `${machine.name} takes region ${region.id} out of service for ${file} at ${offset}: ` +
-      `${detail}; nobody has harmed that file`,
+      `${detail}; no fault has damaged that file`,
     { nodes: [machine.name], group: region.id },
   );
 }

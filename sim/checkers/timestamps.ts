@@ -36,7 +36,7 @@ export function timestampsGranted(world: World, floor: Grant | undefined, grant:
   passed(world, "timestamps");
   const first = grant.logical - grant.count + 1;
   if (grant.count < 1 || first < 0) {
-    const problem = `${client} got ${text(grant)}: not so many logical parts`;
+    const problem = `${client} got ${text(grant)}: the logical part is out of range`;
     violated(world, "timestamps", problem, about(grant));
     return;
   }

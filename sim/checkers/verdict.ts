@@ -1,6 +1,7 @@
 /** How checkers report: that they have looked, and what is wrong. */
 import type { World } from "../model.ts";
 import { narrate } from "../trace/trace.ts";
+import { displayName } from "../labels.ts";
 
 export type CheckName =
   /** The engine's own assertions, and anything else it throws. */
@@ -118,5 +119,5 @@ export function violated(
   const answers = (about.operations ?? []).map(({ endUs }) => endUs).filter(Number.isFinite);
   const happenedUs = answers.length > 0 ? Math.max(...answers) : timeUs;
   world.checks.violation = { check, timeUs, happenedUs, text, about, detail };
-  narrate(world.trace, timeUs, "check", `${check} is violated: ${text}`);
+  narrate(world.trace, timeUs, "check", `${displayName(check)} is violated: ${text}`);
 }

@@ -56,7 +56,7 @@ function wrongVersion(
 ): string | undefined {
   const { key, type, startTs, commitTs, numbers } = version;
   const what = `a ${type} of ${key} begun at ${startTs} and committed at ${commitTs}`;
-  if (author === undefined) return `${what} has no author`;
+  if (author === undefined) return `${what} was written by no known transaction`;
   const who = `${what} is of ${author.name}`;
   if (author.outcome === "fail") return `${who}, which was told that it failed`;
   if (author.commitTs !== undefined && author.commitTs !== commitTs) {

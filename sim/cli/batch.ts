@@ -81,7 +81,7 @@ function summaryTable(summaries: readonly Summary[], scenarios: readonly string[
     "scenario",
     "runs",
     "failed",
-    "excused",
+    "unrecoverable",
     "operations",
     "events",
     "events/s",

@@ -8,6 +8,7 @@ import {
 } from "../search/coverage.ts";
 import type { Summary } from "./summary.ts";
 import { formatNumber } from "./table.ts";
+import { displayName } from "../labels.ts";
 
 export function coverageCountsOf(summaries: readonly Summary[]): CoverageCounts {
   const sum: CoverageCounts = new Map();
@@ -19,8 +20,10 @@ export function coverageCountsOf(summaries: readonly Summary[]): CoverageCounts 
 export function coverageText(marks: ReadonlyMap<CoveragePoint, number>): string {
   const all = coveragePointNames().length;
   const missing = neverReached(marks);
-  const head = `${all - missing.length} of ${all} marks reached`;
-  return missing.length === 0 ? `${head}\n` : `${head}; never: ${missing.join(", ")}\n`;
+  const head = `${all - missing.length} of ${all} coverage points reached`;
+  return missing.length === 0
+    ? `${head}\n`
+    : `${head}; never: ${missing.map(displayName).join(", ")}\n`;
 }
 
 /** The same for machines. */
@@ -36,7 +39,9 @@ export const coverageJson = (
 
 /** Says how many key histories nobody has judged, if there are any. */
 export const undecidedText = (histories: number): string =>
-  histories === 0 ? "" : `${formatNumber(histories)} key histories were too entangled to decide\n`;
+  histories === 0
+    ? ""
+    : `${formatNumber(histories)} key histories exceeded the linearizability search budget\n`;
 
 /** How many abstract states there were, where they were counted. */
 export function noveltyText(summaries: readonly Summary[]): string {
@@ -44,5 +49,5 @@ export function noveltyText(summaries: readonly Summary[]): string {
   for (const { scenario, novelty = [] } of summaries) {
     for (const [state] of novelty) states.add(`${scenario}/${state}`);
   }
-  return states.size === 0 ? "" : `${formatNumber(states.size)} abstract states met\n`;
+  return states.size === 0 ? "" : `${formatNumber(states.size)} abstract states reached\n`;
 }

@@ -77,7 +77,7 @@ export async function differenceOf(
   start: () => Workers,
   number: number,
 ): Promise<string> {
-  if (again.trace === "") return `it came to no end when it was repeated: ${again.text}`;
+  if (again.trace === "") return `the repeated run did not finish: ${again.text}`;
   const traces = `traces ${first.trace}, ${again.trace}, ${again.secondTrace}`;
   if (number > MOST_EXPLAINED) return traces;
   return `${traces}\n${await whereTheyPart(job, [first, again], start)}`;
@@ -101,7 +101,7 @@ async function whereTheyPart(
   start: () => Workers,
 ): Promise<string> {
   const [one, two] = await recorded(start(), [], { ...job, twice: true });
-  const within = divergenceText(one, two, ["in a fresh process", "when it did it again"]);
+  const within = divergenceText(one, two, ["in a fresh process", "in its second run"]);
   if (within !== undefined) return within;
   const [other] = await recorded(start(), [], job);
   const between = divergenceText(one, other, ["in one fresh process", "in another"]);
@@ -109,11 +109,11 @@ async function whereTheyPart(
   for (const { before = [] } of runs) {
     if (before.length === 0) continue;
     const [later] = await recorded(start(), before, job);
-    const sides = ["in a fresh process", `behind ${before.length} other runs`] as const;
+    const sides = ["in a fresh process", `after ${before.length} other runs`] as const;
     const behind = divergenceText(one, later, sides);
     if (behind !== undefined) return behind;
   }
-  return "recorded in fresh processes, and behind the same runs as before, it is always the same";
+  return "recorded in fresh processes, and after the same runs as before, it is always the same";
 }
 
 async function recorded(

@@ -7,6 +7,7 @@ import type { Summary } from "./summary.ts";
 import { replayCommand } from "./summary.ts";
 import { formatLine, type Line } from "../trace/trace.ts";
 import { formatNumber } from "./table.ts";
+import { displayName } from "../labels.ts";
 
 /** Takes away what was written over one line of a terminal. */
 export const clearLine = (host: Host): void =>
@@ -65,7 +66,7 @@ export function progressOf(host: Host, total: number): Progress {
         if (host.isTerminal) clearLine(host);
         const [first] = summary.text.split("\n");
         host.write(
-          `FAIL ${summary.scenario} seed=${summary.seed}: ${summary.check}: ${first}\n` +
+          `FAIL ${summary.scenario} seed=${summary.seed}: ${displayName(summary.check)}: ${first}\n` +
             `     ${replayCommand(summary)}\n`,
         );
       }

@@ -11,6 +11,7 @@ import { seconds } from "../trace/trace.ts";
 import { shellWord } from "./shell.ts";
 import type { Host } from "./host.ts";
 import { type OutputOptions, tellRun } from "./one.ts";
+import { counted, displayName } from "../labels.ts";
 
 /** The run that a command is about: a schedule's, where there is a file, or else a seed's. */
 export interface Subject {
@@ -46,7 +47,7 @@ export function readSchedule(
   const { file, leftOut } = decoded;
   if (leftOut > 0) {
     const which = `${leftOut} of its faults ${leftOut === 1 ? "is" : "are"}`;
-    host.writeError(`sim: ${path}: ${which} of no kind that this version knows, and left out\n`);
+    host.writeError(`sim: ${path}: ${which} of an unknown type and ignored\n`);
   }
   if (scenarios === "any" || scenarios.some(({ name }) => name === file.scenario)) return file;
   return refuse(`there is no scenario "${file.scenario}" any more`);
@@ -105,13 +106,13 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
     ...faultEvents.map(
       ({ atUs, lastsUs, strike: faultEvent }) => [atUs, wordsOf(faultEvent, lastsUs)] as const,
     ),
-    ...operations.map((one) => [one.atUs, wordsOfOperation(one)] as const),
+    ...operations.map((one) => [one.atUs, wordsOfOperation(one, scenario)] as const),
   ].sort(([a], [b]) => a - b);
   const lines = [
-    `${scenario}, seed ${seed}${check === "" ? "" : `: ${check} is violated`}`,
+    `${scenario}, seed ${seed}${check === "" ? "" : `: ${displayName(check)} is violated`}`,
     ...(text === "" ? [] : [`  ${text.split("\n").join("\n  ")}`]),
     "",
-    `${sizeOf(schedule)} decisions:`,
+    `${counted(sizeOf(schedule), "decision")}:`,
     ...Object.entries(settings).map(([name, one]) => `            ${wordsOfSetting(name, one)}`),
     ...timed.map(([atUs, what]) => `${seconds(atUs).padStart(10)}  ${what}`),
     ...deliveries.map((delivery) => `            ${wordsOfDelivery(delivery)}`),
@@ -121,8 +122,8 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
     }),
     ...(safetyUs === undefined ? [] : [`${seconds(safetyUs).padStart(10)}  faults end`]),
     ...(strategy === undefined ? [] : [`            searched by ${strategyText(strategy)}`]),
-    ...(byReference === true ? ["            messages are handed on by reference"] : []),
-    "            everything else takes the middle of what it could be, or does not happen",
+    ...(byReference === true ? ["            messages are passed by reference"] : []),
+    "            all other delays are median; no other faults",
   ];
   return `${lines.join("\n")}\n`;
 }

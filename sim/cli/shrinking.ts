@@ -16,6 +16,7 @@ import { clearLine, drawBar, isLineDue } from "./progress.ts";
 import { runOf, type Subject, tellSchedule } from "./schedules.ts";
 import { formatNumber } from "./table.ts";
 import { runsText } from "../campaign/duration.ts";
+import { counted, displayName } from "../labels.ts";
 
 /** How much longer than the failure took a candidate may run, where the failure came early. */
 const PATIENCE_US = 3_000_000;
@@ -66,14 +67,14 @@ export async function runShrink(
   host.write(`\n${tellSchedule(fileOf(failed, schedule, last))}\n`);
   const wall = ((host.elapsedMs() - startMs) / 1000).toFixed(1);
   host.write(
-    `from ${formatNumber(laid.strikes.length + laid.operations.length)} strikes and operations, ` +
-      `and all messages, to ${sizeOf(schedule)} decisions in ${runsText(trials.runs)}, ${wall}s\n`,
+    `from ${formatNumber(laid.strikes.length + laid.operations.length)} faults and operations, ` +
+      `and all messages, to ${counted(sizeOf(schedule), "decision")} in ${runsText(trials.runs)}, ${wall}s\n`,
   );
   const kinds = schedule.drawn.filter((name) => wordsOfKind(name) !== undefined);
-  if (kinds.length > 0) host.write(`still left to the seed as a whole: ${kinds.join(", ")}\n`);
-  if (trials.isSpent) host.write("it was broken off: there may be less\n");
+  if (kinds.length > 0) host.write(`still drawn from the seed: ${kinds.join(", ")}\n`);
+  if (trials.isSpent) host.write("stopped early: a smaller schedule may exist\n");
   host.write(`schedule: ${out}\nreplay: npm run sim -- replay ${shellWord(out)}\n`);
-  if (trials.isSpent) host.write(`go on: npm run sim -- shrink ${shellWord(out)}\n`);
+  if (trials.isSpent) host.write(`resume: npm run sim -- shrink ${shellWord(out)}\n`);
   return 0;
 }
 
@@ -94,7 +95,7 @@ async function runFirst(
     host.writeError(`sim: ${name}, does not fail: there is nothing to shrink\n`);
     return undefined;
   }
-  host.write(`${name}: ${violation.check}: ${violation.text.split("\n")[0]}\n`);
+  host.write(`${name}: ${displayName(violation.check)}: ${violation.text.split("\n")[0]}\n`);
   const laid =
     command.file === undefined
       ? laidDown(decisionLog, violation.timeUs, whole)
@@ -174,10 +175,10 @@ interface Bar {
 /** Shows how many of the runs that it may take are made, and what they are for. */
 function barOf(host: Host, total: number): Bar {
   let size = 0;
-  let trying = "a beginning";
+  let trying = "the recorded schedule";
   let made = 0;
   const draw = (isDue: boolean): void => {
-    const left = size === 0 ? "" : `${formatNumber(size)} decisions; `;
+    const left = size === 0 ? "" : `${counted(size, "decision")}; `;
     const text = `${formatNumber(made)}/${formatNumber(total)} runs, ${left}trying ${trying}`;
     if (host.isTerminal) drawBar(host, made, total, text);
     else if (isDue) host.write(`${text}\n`);

@@ -11,6 +11,7 @@ import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { formatLine, type Line } from "../trace/trace.ts";
 import { undecidedText } from "./coverage.ts";
 import { formatTable } from "./table.ts";
+import { counted, displayName, operationName } from "../labels.ts";
 
 /** Commands that lead on from a run, by what they do. */
 export type Next = Readonly<Record<string, string>>;
@@ -23,8 +24,9 @@ export function tellStory(scenario: Scenario, result: RunResult, verbose: boolea
   const { knobs } = result;
   const parts = [
     `${scenario.name}: ${scenario.summary}\n`,
-    `${knobs.stores} stores, ${knobs.members} placement members, ${knobs.replicas} replicas; ` +
-      `faults of this seed: ${[...new Set(result.faults)].join(", ") || "none"}\n\n`,
+    `${counted(knobs.stores, "store")}, ${counted(knobs.members, "placement member")}, ` +
+      `${counted(knobs.replicas, "replica")}; ` +
+      `faults of this seed: ${[...new Set(result.faults.map(displayName))].join(", ") || "none"}\n\n`,
     tellEvents(result, verbose),
     "\n",
     tellOperations(result),
@@ -42,7 +44,7 @@ export function withOperations(
   if (operations.length > MOST_OPERATIONS) return result;
   const begun = operations.filter(({ atUs }) => atUs <= result.virtualUs);
   const told = begun.map((one): Line => {
-    return { timeUs: one.atUs, topic: "client", text: wordsOfOperation(one) };
+    return { timeUs: one.atUs, topic: "client", text: wordsOfOperation(one, result.scenario) };
   });
   return { ...result, lines: [...result.lines, ...told].sort((a, b) => a.timeUs - b.timeUs) };
 }
@@ -67,19 +69,20 @@ function shortened(lines: readonly string[]): readonly string[] {
 
 function tellOperations(result: RunResult): string {
   const rows = [...result.operations].map(
-    ([kind, count]) => [kind, count.ok, count.refused, count.unknown] as const,
+    ([kind, count]) =>
+      [operationName(kind, result.scenario), count.ok, count.refused, count.unknown] as const,
   );
   return formatTable(["operations", "answered", "refused", "unknown"], rows);
 }
 
 function tellChecks(result: RunResult): string {
-  const rows = [...result.checks].map(([check, count]) => [check, count] as const);
+  const rows = [...result.checks].map(([check, count]) => [displayName(check), count] as const);
   return formatTable(["checks", "times"], rows) + undecidedText(result.undecided);
 }
 
 /** What could not converge, and the proof that it could not. */
 export const describeExemptions = ({ exemptions }: RunResult): string =>
-  exemptions.map((exemption) => `\nexcused: ${exemption}\n`).join("");
+  exemptions.map((exemption) => `\nexpected unavailability: ${exemption}\n`).join("");
 
 /** What went wrong and what to type next, or nothing. */
 export function tellViolation({ violation }: Pick<RunResult, "violation">, next: Next): string {
@@ -89,7 +92,7 @@ export function tellViolation({ violation }: Pick<RunResult, "violation">, next:
     ([name, command]) => `${`${name}:`.padEnd(8)}${command}\n`,
   );
   return (
-    `\n${violation.check} is violated at ${(violation.timeUs / 1_000_000).toFixed(6)}s of virtual time:\n` +
+    `\n${displayName(violation.check)} is violated at ${(violation.timeUs / 1_000_000).toFixed(6)}s of virtual time:\n` +
     `${violation.text}\n${detail}\n${commands.join("")}`
   );
 }
@@ -101,7 +104,8 @@ export function tellRepeated(
   { strikes: faultEvents, operations }: Schedule,
   decisionLog: DecisionLog,
 ): string {
-  const told = (check: string | undefined): string => `${check || "nothing"} is violated`;
+  const told = (check: string | undefined): string =>
+    `${displayName(check || "nothing")} is violated`;
   const again = violation !== undefined && signatureOf(violation) === signatureOf(recorded);
   const now = again ? "the same" : told(violation?.check);
   const struck = faultEvents.filter(({ name, atUs }) =>

@@ -81,6 +81,6 @@ export const tellBranches = ({ branches, current }: Debugger): string =>
       const what = changes
         .map(({ event, deed: userAction }) => `#${event} ${describeUserAction(userAction)}`)
         .join("; ");
-      return `${mark} ${i + 1}  at #${session.at}  ${what === "" ? "the run as it is" : what}\n`;
+      return `${mark} ${i + 1}  at #${session.at}  ${what === "" ? "the original run" : what}\n`;
     })
     .join("");

@@ -12,10 +12,10 @@ import type { Session } from "./session.ts";
 import { linesText, listText } from "./show.ts";
 import { goTo, readCount, seek, stride, toViolation, where } from "./travel.ts";
 
-export const HELP = `step [N|TIME]    N events or so much time on (s)
-back [N|TIME]    N events or so much time back (b)
+export const HELP = `step [N|TIME]    forward by N events or a time (s)
+back [N|TIME]    back by N events or a time (b)
 goto EVENT|TIME  to a moment: "goto 5000", "goto 2.5s", "goto 2500ms" (g)
-next TEXT        to the next event whose words contain TEXT (n)
+next TEXT        to the next event whose text contains TEXT (n)
 prev TEXT        to the last one before (p)
 violation        to where a check was violated, or the end of the run (v)
 where            the moment and its event (w)
@@ -27,10 +27,10 @@ node NAME PATH   any part of a server's state: "node store 1 region 2 raft";
 diff A [B] [NAME [PATH]]
                  what differs after A and after B (or now), which are events or
                  times: in all servers, in one, or in a part of its state
-pending [TEXT]   what is on its way, without deadlines; or all with TEXT (e)
-log [N]          the last lines of the story (l)
-do ORDER         changes one thing here and goes on in another timeline
-do               lists the orders
+pending [TEXT]   pending events, without deadlines; or all with TEXT (e)
+log [N]          the last lines of the log (l)
+do ACTION        applies an action here and continues on a new branch
+do               lists the actions
 branches         the timelines
 branch N         goes to another one
 quit             (q)

@@ -60,7 +60,7 @@ export const monotonicAt = ({ clock }: Moment, timeUs: number): number =>
 /** As `0.03s ahead`: natural drift does not show in differences. */
 function wallText(clock: Clock, timeUs: number): string {
   const errorUs = wallErrorUs(clock, timeUs);
-  const stands = clock.frozenWallUs === undefined ? "" : ", stands still";
+  const stands = clock.frozenWallUs === undefined ? "" : ", frozen";
   const error = `${(Math.abs(errorUs) / 1_000_000).toFixed(2)}s`;
   return `${error} ${errorUs < 0 ? "behind" : "ahead"}${stands}`;
 }

@@ -3,13 +3,13 @@ import type { UserAction, Operation } from "../live/user-action.ts";
 import { readUserAction } from "../live/read-user-action.ts";
 
 export const ORDERS = `crash|power|start NAME     a process ends, loses power, starts
-pause|resume NAME          it stands still, goes on
+pause|resume NAME          pauses or resumes a process
 cut|mend A > B, A <> B     a link, one way or both: "cut store 1 <> store 2"
 drift NAME PERCENT         its clocks are too fast, or (negative) too slow
 shift NAME MS              its wall clock steps
-freeze|thaw NAME           its wall clock stands still, goes on
+freeze|thaw NAME           freezes or resumes its wall clock
 slow NAME TIMES            its disk is so many times slower
-fill|failsync|repair NAME  its disk is full, fails at the next sync, is whole again
+fill|failsync|repair NAME  its disk is full, fails at the next sync, is repaired
 heal                       every fault ends
 `;
 
@@ -21,7 +21,7 @@ export function readOrder(
 ): Exclude<UserAction, Operation> | string {
   const [verb = "", ...rest] = words.trim().split(/\s+/);
   const value = valueOf(verb, rest.join(" "));
-  if (value === undefined) return `unknown order "${verb}"`;
+  if (value === undefined) return `unknown action "${verb}"`;
   const userAction = readUserAction(value);
   if (typeof userAction === "string") return userAction;
   if ("machine" in userAction && !servers.includes(userAction.machine)) {

@@ -3,6 +3,7 @@ import { wordsOfEvent } from "../trace/label.ts";
 import { seconds } from "../trace/trace.ts";
 import { type EventLog, eventsUntil, timeAt } from "./event-log.ts";
 import { isAtEnd, type Session } from "./session.ts";
+import { displayName } from "../labels.ts";
 
 /** Events that are run before somebody looks whether it is enough. */
 const PIECE = 1000;
@@ -104,7 +105,7 @@ function verdict(session: Session): string {
   if (violation !== undefined && session.at === violatedAfter(session)) {
     const { check, text, timeUs, happenedUs } = violation;
     const found = timeUs > happenedUs ? `found by a check at ${seconds(timeUs)}\n` : "";
-    return `violated: ${check}: ${text}\n${found}`;
+    return `violated: ${displayName(check)}: ${text}\n${found}`;
   }
   return isAtEnd(session) ? "the run ends here\n" : "";
 }

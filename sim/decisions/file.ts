@@ -39,10 +39,10 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
   try {
     value = new Decoder().decode(bytes);
   } catch {
-    return { ok: false, reason: "no schedule" };
+    return { ok: false, reason: "not a schedule file" };
   }
   if (!isRecord(value) || value["type"] !== "rutile schedule") {
-    return { ok: false, reason: "no schedule" };
+    return { ok: false, reason: "not a schedule file" };
   }
   const { version } = value;
   if (version !== SCHEDULE_VERSION) {
@@ -73,10 +73,10 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
 
 function problemOf(value: Readonly<Record<string, unknown>>): string | undefined {
   for (const field of ["scenario", "seed", "check", "text"]) {
-    if (typeof value[field] !== "string") return `its ${field} is no text`;
+    if (typeof value[field] !== "string") return `field ${field} is not a string`;
   }
   const { schedule } = value;
-  if (!isRecord(schedule)) return "it has no decisions";
+  if (!isRecord(schedule)) return "field schedule is missing";
   const {
     drawn,
     settings,
@@ -87,14 +87,20 @@ function problemOf(value: Readonly<Record<string, unknown>>): string | undefined
     strategy,
     byReference,
   } = schedule;
-  if (!isListOf(drawn, (name) => typeof name === "string")) return "its drawn names are no list";
-  if (settings !== undefined && !isRecordOf(settings, isSetting)) return "its settings are none";
-  if (!isListOf(faultEvents, isPlannedFaultEvent)) return "one of its strikes is none";
-  if (!isListOf(operations, isOperation)) return "one of its operations is none";
-  if (!isListOf(deliveries, isDelivery)) return "one of its messages is none";
-  if (safetyUs !== undefined && !isTime(safetyUs)) return "its end of the faults is no time";
-  if (strategy !== undefined && !isStrategy(strategy)) return "its strategy is none";
-  if (byReference !== undefined && byReference !== true) return "its by-reference is no flag";
+  if (!isListOf(drawn, (name) => typeof name === "string"))
+    return "field drawn is not a list of strings";
+  if (settings !== undefined && !isRecordOf(settings, isSetting))
+    return "field settings is malformed";
+  if (!isListOf(faultEvents, isPlannedFaultEvent))
+    return "a fault event in field strikes is malformed";
+  if (!isListOf(operations, isOperation)) return "an entry of field operations is malformed";
+  if (!isListOf(deliveries, isDelivery)) return "a message delivery in field fates is malformed";
+  if (safetyUs !== undefined && !isTime(safetyUs))
+    return "field safetyUs is not a non-negative integer";
+  if (strategy !== undefined && !isStrategy(strategy))
+    return "field strategy is not a known strategy";
+  if (byReference !== undefined && byReference !== true)
+    return "field byReference must be true or absent";
   return undefined;
 }
 

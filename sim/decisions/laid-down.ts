@@ -5,13 +5,13 @@ import type { DecisionLog } from "./decision-log.ts";
 
 /** What is left to the seed of a run that is laid down, and what it decides in words. */
 const WORDS: ReadonlyMap<string, string> = new Map([
-  ["net", "what becomes of all messages"],
-  ["disk", "how long all disks take, and what fails there"],
-  ["clock", "how all clocks go"],
+  ["net", "delay, loss and duplication of all messages"],
+  ["disk", "latency and errors of all disks"],
+  ["clock", "offset and drift of all clocks"],
   ["crash", "what is left of unsynced data in all crashes"],
-  ["start", "when all servers start first"],
-  ["operator", "when all servers that have stopped start again"],
-  ["liveness", "who recovers at the end, and when"],
+  ["start", "start times of all servers"],
+  ["operator", "restart times of stopped servers"],
+  ["liveness", "which servers recover at the end, and when"],
 ]);
 
 export const KINDS: readonly string[] = [...WORDS.keys()];

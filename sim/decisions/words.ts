@@ -3,9 +3,10 @@ import { describeLatency } from "../network/latency.ts";
 import { seconds } from "../trace/trace.ts";
 import { isKey } from "./choices.ts";
 import type { PlannedDelivery, PlannedOperation, Setting } from "./schedule.ts";
+import { operationName } from "../labels.ts";
 
 /** Who does what to which keys, how, and what came of it. */
-export function wordsOfOperation(operation: PlannedOperation): string {
+export function wordsOfOperation(operation: PlannedOperation, scenario = ""): string {
   const { client, number, choices = {}, outcomes = [] } = operation;
   const { kind = "", ...others } = choices;
   const entries = Object.entries(others);
@@ -13,10 +14,10 @@ export function wordsOfOperation(operation: PlannedOperation): string {
   const how = entries
     .filter(([name, value]) => !isKey(name) && value !== false && value !== 0)
     .map(([name, value]) => (value === true ? name : `${name} ${value}`));
-  const what = [kind, ...new Set(keys)].join(" ").trim();
+  const what = [operationName(String(kind), scenario), ...new Set(keys)].join(" ").trim();
   const told = what === "" ? "" : `: ${what}${how.length === 0 ? "" : ` (${how.join(", ")})`}`;
   const end = outcomes.length === 0 ? "" : `, ${outcomes.join(" and ")}`;
-  return `${client} does its operation ${number}${told}${end}`;
+  return `${client} runs operation ${number}${told}${end}`;
 }
 
 export function wordsOfDelivery({ lane, number, held, delays }: PlannedDelivery): string {
@@ -36,7 +37,7 @@ export function wordsOfSetting(name: string, setting: Setting): string {
   const parts = [
     `messages take ${describeLatency(latency)}`,
     ...(loss > 0 ? [`${percent(loss)} are lost`] : []),
-    ...(duplication > 0 ? [`${percent(duplication)} come twice`] : []),
+    ...(duplication > 0 ? [`${percent(duplication)} are duplicated`] : []),
     ...(ordered ? [] : ["in any order"]),
     ...(bytesPerMs > 0 ? [`${bytesPerMs} bytes in ${seconds(1000)}`] : []),
   ];

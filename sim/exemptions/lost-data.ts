@@ -39,7 +39,7 @@ export function lostData(world: World, group: Group): string | undefined {
     ...(dead === "" ? [] : [`gone are ${dead}`]),
   ];
   if (why.length === 0) return undefined;
-  return `nobody has the data of region ${group.region} whole: ${why.join("; ")}`;
+  return `no replica has the complete data of region ${group.region}: ${why.join("; ")}`;
 }
 
 /**

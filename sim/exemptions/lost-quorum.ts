@@ -53,7 +53,7 @@ function lostEntry(group: Group, gone: Gone): string {
     ({ peer, raft }) => !gone.has(peer) && (raft?.log.last ?? 0) >= index,
   );
   if (kept || terms.length === 0) return "";
-  return `; entry ${index} of term ${terms.at(-1)} was committed, and nobody has it any more`;
+  return `; entry ${index} of term ${terms.at(-1)} was committed, and no remaining peer has it`;
 }
 
 /** Whether those who do are a quorum. */

@@ -16,7 +16,7 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
     case "clog":
       return `the links from ${listed(faultEvent.nodes.map(({ name }) => name))} stall`;
     case "flap": {
-      const pacing = `${seconds(faultEvent.cutUs)} cut, ${seconds(faultEvent.wholeUs)} whole`;
+      const pacing = `${seconds(faultEvent.cutUs)} cut, ${seconds(faultEvent.wholeUs)} connected`;
       return `links of ${listed(faultEvent.nodes)} flap ${lasts}: ${pacing}`;
     }
     case "swizzle":
@@ -27,7 +27,7 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
     }
     case "trap": {
       const skipped = faultEvent.skip === 0 ? "the first" : `${faultEvent.skip} others and a`;
-      return `${faultEvent.machine} is to crash in a step, behind ${skipped} ${faultEvent.after}`;
+      return `${faultEvent.machine} will crash during a step, after ${skipped} ${faultEvent.after}`;
     }
     case "reconfigure": {
       const settings = Object.entries(faultEvent.settings).map(
@@ -48,16 +48,16 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
       );
     case "log_rot": {
       const place = `${faultEvent.file} at ${faultEvent.offset}`;
-      return `${faultEvent.machine}: ${place} rots, and it comes back empty in ${seconds(lastsUs)}`;
+      return `${faultEvent.machine}: ${place} is corrupted, and it comes back empty in ${seconds(lastsUs)}`;
     }
     case "blackout":
       return `all servers lose power ${lasts}`;
     case "pause":
-      return `${faultEvent.machine} stands still ${lasts}`;
+      return `${faultEvent.machine} is paused ${lasts}`;
     case "pause_client":
-      return `${faultEvent.client} stands still ${lasts}`;
+      return `${faultEvent.client} is paused ${lasts}`;
     case "crash_client":
-      return `${faultEvent.client} crashes ${faultEvent.restarts ? lasts : "for good"}`;
+      return `${faultEvent.client} crashes ${faultEvent.restarts ? lasts : "permanently"}`;
     case "betray": {
       const remainingFollowers = faultEvent.friends.map(({ machine }) => machine).join(", ");
       return (
@@ -84,7 +84,7 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
     case "clock_step":
       return `the wall clock of ${faultEvent.machine} steps by ${seconds(faultEvent.us)}`;
     case "clock_freeze":
-      return `the wall clock of ${faultEvent.machine} stands still ${lasts}`;
+      return `the wall clock of ${faultEvent.machine} is frozen ${lasts}`;
     case "slow_disk":
       return `the disk of ${faultEvent.machine} is ${faultEvent.times} times slower ${lasts}`;
     case "sticking_disk": {
@@ -100,7 +100,7 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
     case "full_disk":
       return `the disk of ${faultEvent.machine} has room for ${faultEvent.roomBytes} bytes ${lasts}`;
     case "rot":
-      return `${faultEvent.machine}: a bit of ${faultEvent.file} rots at ${faultEvent.offset}`;
+      return `${faultEvent.machine}: a bit of ${faultEvent.file} flips at ${faultEvent.offset}`;
     case "bad_sector":
       return `${faultEvent.machine}: the sector of ${faultEvent.file} at ${faultEvent.offset} cannot be read any more`;
     case "stray_write":
@@ -122,7 +122,7 @@ function severed({ shape, nodes, links }: CutFaultEvent, lasts: string): string 
     case "mute":
       return `${first} can send to no other ${kind} ${lasts}`;
     case "deaf":
-      return `${first} hears no other ${kind} ${lasts}`;
+      return `${first} receives from no other ${kind} ${lasts}`;
     case "halves":
       return `partition ${lasts}: ${sidesOf(nodes, links).join(" | ")}`;
     case "one_way":

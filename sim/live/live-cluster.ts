@@ -108,7 +108,7 @@ export async function follow(
 /** No fault but those of the play; clients that read and write a few keys. */
 const scenarioOf = ({ stores, members, clients }: ClusterPlan): Scenario => ({
   name: "live",
-  summary: "a cluster that somebody drives by hand",
+  summary: "an interactive cluster",
   cluster: {
     stores: [stores],
     members: [members],

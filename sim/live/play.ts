@@ -74,10 +74,10 @@ export function readPlay(text: string): ReadPlay {
   } catch (error) {
     return wrong(`not JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
-  if (!isRecord(value)) return wrong("a play is an object with version, cluster and actions");
+  if (!isRecord(value)) return wrong("a recording is an object with version, cluster and actions");
   const { version, cluster, actions } = value as { [Name in string]?: unknown };
   if (version !== PLAY_VERSION) {
-    return wrong(`a play of version ${String(version)}, not ${PLAY_VERSION}`);
+    return wrong(`a recording of version ${String(version)}, not ${PLAY_VERSION}`);
   }
   const plan = readPlan(cluster);
   if (typeof plan === "string") return wrong(plan);
@@ -110,8 +110,8 @@ export function readPlan(value: unknown): ClusterPlan | string {
 function readAction(value: unknown, last: Action | undefined): Action | string {
   if (!isRecord(value)) return "must be an object";
   const { atUs, after, deed: said } = value as { [Name in string]?: unknown };
-  if (!isWhole(atUs) || atUs < (last?.atUs ?? 0)) return "atUs must be a time that grows";
-  if (!isWhole(after) || after < (last?.after ?? 0)) return "after must be a count that grows";
+  if (!isWhole(atUs) || atUs < (last?.atUs ?? 0)) return "atUs must be a non-decreasing time";
+  if (!isWhole(after) || after < (last?.after ?? 0)) return "after must be a non-decreasing count";
   const userAction = readUserAction(said);
   return typeof userAction === "string" ? userAction : { atUs, after, deed: userAction };
 }

@@ -44,13 +44,13 @@ const FIELDS: Readonly<Record<UserAction["type"], Readonly<Record<string, Check>
 
 /** The deed that a value is; what is wrong with it where it is none. */
 export function readUserAction(value: unknown): UserAction | string {
-  if (!isRecord(value)) return "a deed must be an object";
+  if (!isRecord(value)) return "an action must be an object";
   const { type } = value as { readonly type?: unknown };
   const known = Object.entries(FIELDS).find(([one]) => one === type);
-  if (known === undefined) return `there is no deed ${String(type)}`;
+  if (known === undefined) return `unknown action type ${String(type)}`;
   const fields = Object.entries(known[1]);
   const bad = fields.find(([field, check]) => !check(value[field]));
-  if (bad !== undefined) return `${String(type)}: ${bad[0]} makes no sense`;
+  if (bad !== undefined) return `${String(type)}: ${bad[0]} is invalid`;
   // What else it says is left behind.
   const own = fields.map(([field]) => [field, value[field]]);
   return { type, ...(Object.fromEntries(own) as object) } as UserAction;

@@ -49,9 +49,9 @@ export function describeUserAction(userAction: UserAction): string {
     case "start":
       return `${userAction.machine} is started`;
     case "pause":
-      return `${userAction.machine} stands still`;
+      return `${userAction.machine} is paused`;
     case "resume":
-      return `${userAction.machine} goes on`;
+      return `${userAction.machine} resumes`;
     case "cut":
       return `cut: ${linksText(userAction.links)}`;
     case "mend":
@@ -61,9 +61,9 @@ export function describeUserAction(userAction: UserAction): string {
     case "clock_step":
       return `the wall clock of ${userAction.machine} steps by ${userAction.us / 1_000_000} s`;
     case "clock_freeze":
-      return `the wall clock of ${userAction.machine} stands still`;
+      return `the wall clock of ${userAction.machine} is frozen`;
     case "clock_thaw":
-      return `the wall clock of ${userAction.machine} goes on`;
+      return `the wall clock of ${userAction.machine} resumes`;
     case "slow_disk":
       return `the disk of ${userAction.machine} ${userAction.times === 1 ? "has its usual speed" : `is ${userAction.times} times slower`}`;
     case "failing_sync":
@@ -71,7 +71,7 @@ export function describeUserAction(userAction: UserAction): string {
     case "full_disk":
       return `the disk of ${userAction.machine} is full`;
     case "mend_disk":
-      return `the disk of ${userAction.machine} is mended`;
+      return `the disk of ${userAction.machine} is repaired`;
     case "heal":
       return "every fault ends";
     case "put":

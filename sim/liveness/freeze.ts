@@ -88,7 +88,7 @@ function leave(world: World, machine: Machine, permanentFault: PermanentFault): 
     world.trace,
     world.timeUs,
     "phase",
-    `${machine.name} is left out: ${stateOf(world, machine)}`,
+    `${machine.name} is not healed: ${stateOf(world, machine)}`,
   );
 }
 
@@ -160,7 +160,7 @@ function stateOf(world: World, machine: Machine): string {
   const { slowdown, sticking } = disk.model;
   const drift = clock.driftMillionths;
   const words = [
-    status === "up" ? "" : status === "paused" ? "it stands still" : `it is ${status}`,
+    status === "up" ? "" : status === "paused" ? "it is paused" : `it is ${status}`,
     linksOf(world, machine),
     slowdown > 1 ? `its disk is ${slowdown} times slower` : "",
     sticking > 0 ? "its disk is stuck now and then" : "",
@@ -176,5 +176,5 @@ function linksOf({ network, servers, leftOut }: World, { node }: Machine): strin
   const out = isCut(network, node, other);
   const into = isCut(network, other, node);
   if (out && into) return "it is cut off";
-  return out ? "nobody hears it" : into ? "it hears nobody" : "";
+  return out ? "it cannot send" : into ? "it cannot receive" : "";
 }

@@ -41,7 +41,7 @@ export function slowness(world: World, tookUs: number): string | undefined {
   const calmUs = calmPutUs(world);
   if (slowed || eachUs <= SLACK * calmUs) return undefined;
   const [each, calm] = [eachUs, calmUs].map((us) => `${(us / 1000).toFixed(1)} ms`);
-  return `finds that a put takes ${each} on average, where calm ones take ${calm}`;
+  return `finds that a put takes ${each} on average, against ${calm} without faults`;
 }
 
 const hasSlowDisk = (model: { readonly slowdown: number; readonly sticking: number }): boolean =>

@@ -61,7 +61,7 @@ export async function heal(
   leftOut: LeftOut,
   latecomer?: Latecomer,
 ): Promise<void> {
-  const who = leftOut.size === 0 ? "everything" : "all that are not left out";
+  const who = leftOut.size === 0 ? "everything" : "the remaining nodes";
   narrate(world.trace, world.timeUs, "phase", `faults end; ${who} must converge`);
   freeze(world, leftOut);
   if (latecomer !== undefined) await wait(world, latecomer);
@@ -114,7 +114,7 @@ function excused(world: World, left: Iterable<Lack> = lacks(world)): boolean {
   const { checks } = world;
   const news = [...found].filter(([group]) => !checks.exemptions.has(group));
   for (const [group, text] of news) {
-    narrate(world.trace, world.timeUs, "check", `excused: ${text}`);
+    narrate(world.trace, world.timeUs, "check", `expected unavailability: ${text}`);
     checks.exemptions.set(group, text);
   }
   if (news.length > 0) checks.lost = lostRanges(world);

@@ -76,7 +76,7 @@ export function crash(world: World, machine: Machine, kind: Crash): void {
 /** The process ends between two effects of a step. */
 export function fallInto(world: World, machine: Machine, trap: Trap): void {
   const { after, power, downUs } = trap;
-  const text = `${machine.name} ${power ? "loses power" : "crashes"} behind a ${after} of a step`;
+  const text = `${machine.name} ${power ? "loses power" : "crashes"} during a step, after a ${after}`;
   narrate(world.trace, world.timeUs, "fault", `${text} for ${seconds(downUs)}`);
   crash(world, machine, power ? "power" : "process");
   startLater(world, machine, downUs);

@@ -75,7 +75,12 @@ function restartAfterDiskFailure(
   if (machine.state === undefined || engine.diskFailure(before) !== undefined) return;
   const trouble = engine.diskFailure(machine.state);
   if (trouble === undefined) return;
-  narrate(world.trace, world.timeUs, "node", `${machine.name} is in trouble: ${trouble.reason}`);
+  narrate(
+    world.trace,
+    world.timeUs,
+    "node",
+    `${machine.name} has a disk failure: ${trouble.reason}`,
+  );
   const { incarnation } = machine;
   const run = (): void => {
     if (machine.incarnation === incarnation) stopped(world, machine, "restarted by the operator");

@@ -90,7 +90,7 @@ function problemOfFaults(faults: SimulationOptions["faults"]): string | undefine
 function problemOfSchedule(schedule: Schedule): string | undefined {
   const file = { scenario: "simulation", seed: "", check: "", text: "", schedule };
   const decoded = decodeSchedule(encodeSchedule(file));
-  return decoded.ok ? undefined : `schedule is none: ${decoded.reason}`;
+  return decoded.ok ? undefined : `schedule is invalid: ${decoded.reason}`;
 }
 
 const whole = (name: string, value: number, least: number, most: number): string | undefined =>

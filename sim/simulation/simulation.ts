@@ -222,7 +222,7 @@ export async function runSimulation<T>(
 
 /** What is wrong with the code itself, for the picture. */
 function problemOf(end: End<unknown>): string | undefined {
-  if (end.type === "late") return "the code has not come to its end";
+  if (end.type === "late") return "the code has not returned";
   if (end.type === "idle") return end.why;
   if (end.type !== "threw") return undefined;
   return end.error instanceof Error ? end.error.message : String(end.error);

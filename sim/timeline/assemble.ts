@@ -19,6 +19,7 @@ import {
 import { type NotedOperation, type Recorder, wordOf } from "./recorder.ts";
 import { firstOf, named } from "./table.ts";
 import { transactionsOf } from "./transactions.ts";
+import { displayName } from "../labels.ts";
 
 /** Faults that do their work at one moment, whatever time they were drawn. */
 const MOMENTARY = ["clock_drift", "clock_step", "transfer_leader", "damage"];
@@ -120,7 +121,7 @@ function faultOf(
 ): TimelineFault {
   const { type, timeUs, text } = fault;
   const endUs = MOMENTARY.includes(type) ? timeUs : Math.min(fault.endUs, Math.max(end, timeUs));
-  return { type, timeUs, endUs, text, nodes: namedIn(text, names) };
+  return { type: displayName(type), timeUs, endUs, text, nodes: namedIn(text, names) };
 }
 
 /** The nodes that a text names. */
@@ -230,7 +231,17 @@ export function violationOf(
     ...nodes.map((node) => ({ node, timeUs })),
     ...spans.map(({ node, endUs }) => ({ node, timeUs: endUs })),
   ]);
-  return { check, timeUs, foundUs, text, detail, nodes, group, operations: spans, cutUs };
+  return {
+    check: displayName(check),
+    timeUs,
+    foundUs,
+    text,
+    detail,
+    nodes,
+    group,
+    operations: spans,
+    cutUs,
+  };
 }
 
 /** All copies that arrived up to `untilUs` where there was a process to take them. */

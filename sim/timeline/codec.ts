@@ -22,10 +22,13 @@ export function decodeTimeline(bytes: Uint8Array): DecodedTimeline {
   } catch (error) {
     return { ok: false, reason: error instanceof Error ? error.message : String(error) };
   }
-  if (typeof value !== "object" || value === null) return { ok: false, reason: "not a film" };
+  if (typeof value !== "object" || value === null) return { ok: false, reason: "not a timeline" };
   const { version } = value as Partial<Timeline>;
   if (version !== TIMELINE_VERSION) {
-    return { ok: false, reason: `a film of version ${String(version)}, not ${TIMELINE_VERSION}` };
+    return {
+      ok: false,
+      reason: `a timeline of version ${String(version)}, not ${TIMELINE_VERSION}`,
+    };
   }
   return { ok: true, timeline: withTimes(value as Timeline, sums) };
 }

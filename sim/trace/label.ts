@@ -9,6 +9,7 @@ import type { StoreMessage } from "../../engine/store/types.ts";
 import type { Call, Payload, World, WorldEvent } from "../model.ts";
 import { nameOf } from "../names.ts";
 import { seconds } from "./trace.ts";
+import { displayName } from "../labels.ts";
 
 export function labelOf(world: World, event: WorldEvent): string {
   return `${seconds(world.timeUs)} ${wordsOfEvent(world, event)}`;
@@ -39,7 +40,7 @@ export function wordsOfEvent(world: World, event: WorldEvent): string {
     case "wake":
       return `wake of ${event.client.name}, ${event.tag}`;
     case "action":
-      return `action ${event.name}`;
+      return `action ${displayName(event.name)}`;
     default:
       return unreachable(event);
   }

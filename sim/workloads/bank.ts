@@ -179,7 +179,7 @@ async function transfer(
   }
   const { reason, message } = failure;
   if (reason === "exists" || reason === "misuse" || reason === "cancelled") {
-    const text = `${one.client} is told of ${one.entry}: ${reason}: ${message}`;
+    const text = `${one.client} got an unexpected error from ${one.entry}: ${reason}: ${message}`;
     violated(world, "answers", text, { nodes: [one.client] });
   }
   const txnStatus = reason === "undetermined" ? "unknown" : "refused";

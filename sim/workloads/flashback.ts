@@ -270,7 +270,7 @@ function compare({ world, name, keys }: FlashbackUser, found: Moment, wanted: Mo
       world,
       "flashbacks",
       `${name} reads ${text(seen)} under ${key} at ${found.timestamp}, where there was ` +
-        `${text(was)} at ${wanted.timestamp}, to which it was taken back`,
+        `${text(was)} at ${wanted.timestamp}, to which it was flashed back`,
       { nodes: [name] },
     );
     return;

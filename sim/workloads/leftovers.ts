@@ -45,7 +45,7 @@ export async function clearLocks(
   await clearPresentLocks(ports, cluster, audit);
   const { heldUntilUs } = world.network;
   if (world.timeUs > heldUntilUs) return;
-  audit.doing = "waits for what was held back";
+  audit.doing = "waits for delayed messages";
   await ports.clock.sleep((heldUntilUs - world.timeUs) / 1000 + RETRY_MS, undefined);
   await clearPresentLocks(ports, cluster, audit);
 }
@@ -68,7 +68,7 @@ export async function clearPresentLocks(
       })(),
     );
     const held = left.map(({ key, lockVersion }) => `${key} by ${lockVersion}`).join(", ");
-    audit.doing = `clears locks away: ${failure?.message ?? held}`;
+    audit.doing = `resolves locks: ${failure?.message ?? held}`;
     return failure === undefined && left.length === 0;
   });
 }

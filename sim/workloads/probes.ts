@@ -113,7 +113,7 @@ async function readStale(
   if (answer.reply.method !== "KvGet") return "it answers something else";
   const { regionError, error, value } = answer.reply.response;
   if (regionError !== undefined) return regionError.message;
-  if (error !== undefined) return "a lock is in the way";
+  if (error !== undefined) return "the key is locked";
   if (!equalBytes(value, PROBE)) {
     const text = `peer ${peer.id} of region ${regionId} does not know what was committed at`;
     violated(world, "answers", `${text} "${escaped(key)}" before ${version}`, {

@@ -147,5 +147,5 @@ const failed = (text: string): { readonly type: "error"; readonly text: string }
 
 const damaged = (bytes: Uint8Array): { readonly type: "error"; readonly text: string } => ({
   type: "error",
-  text: `the value of ${bytes.length} bytes is none that was ever written`,
+  text: `the value of ${bytes.length} bytes was never written`,
 });

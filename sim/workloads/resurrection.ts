@@ -53,7 +53,8 @@ export function resurrectionClient(
     });
     await operate(thinkUs, (random) => {
       digger.random = random;
-      const act = pickNamed(random, "kind", ACTS, (one) => one.name);
+      // Saved schedules call a delete "bury".
+      const act = pickNamed(random, "kind", ACTS, (one) => (one === deleteKey ? "bury" : one.name));
       const place = pickKey(random, DELETABLE_KEYS, (i) => deletableKeyName(name, i));
       return act(digger, deletableKeys[place] as DeletableKey);
     });

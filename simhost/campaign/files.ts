@@ -62,7 +62,7 @@ function open(directory: string): CampaignOpened {
   makeDirectory(directory);
   const stranger = readdirSync(directory).find((name) => !name.startsWith(CLAIM_PREFIX));
   if (stranger !== undefined && !existsSync(join(directory, JOURNAL))) {
-    const problem = `${directory} is no campaign's directory: it holds ${stranger}, no ${JOURNAL}`;
+    const problem = `${directory} is not a campaign directory: it holds ${stranger}, no ${JOURNAL}`;
     return { ok: false, problem };
   }
   const locked = lockDirectory(directory);
@@ -82,7 +82,7 @@ function open(directory: string): CampaignOpened {
 function openReports(directory: string): CampaignOpened {
   makeDirectory(directory);
   if (existsSync(join(directory, JOURNAL))) {
-    return { ok: false, problem: `${directory} is a campaign's own: --out names another` };
+    return { ok: false, problem: `${directory} holds a campaign; choose another --out` };
   }
   return { ok: true, files: filesOf(directory, undefined, () => undefined) };
 }

@@ -63,7 +63,7 @@ function addWeb(program: Command, { host, end }: Simulator): void {
   program
     .command("web")
     .description("serve a page in which you drive a cluster by hand")
-    .option("--port <n>", "0 for any that is free", whole(0, 65_535), 8765)
+    .option("--port <n>", "0 picks a free port", whole(0, 65_535), 8765)
     .addOption(new Option("--out <file>", "write the page instead").conflicts("port"))
     .action(async (flags: { readonly port: number; readonly out?: string }) =>
       end(await runWeb(flags, host)),

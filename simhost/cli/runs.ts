@@ -47,7 +47,7 @@ Strategies:
   pct     links have priorities: some messages wait behind all others
   hold    one to three kinds of messages are starved
   guided  in a batch: some runs go back to a rare moment of an earlier one, and
-          take another turn there`;
+          continue from there with another seed`;
 
 /** Flags of one run; those of many, some of them for a batch only; those that make a campaign. */
 const ONE = ["seed", "verbose", "twice", "html", "save"];
@@ -64,36 +64,36 @@ function declare(program: Command, names: readonly string[]): Command {
       );
     })
     .addOption(
-      new Option("--strategy <name>", "how trouble is searched for")
+      new Option("--strategy <name>", "search strategy")
         .argParser(batchStrategy)
         .default(RANDOM, "random"),
     )
-    .option("--by-reference", "hand messages on without encoding them, which is faster");
+    .option("--by-reference", "pass messages without encoding them, which is faster");
   program
     .optionsGroup("One run:")
-    .option("--seed <n>", "which", whole(0), 1)
-    .option("--verbose", "print the whole story, however long it is")
+    .option("--seed <n>", "random seed", whole(0), 1)
+    .option("--verbose", "print the full log")
     .option("--twice", "run it once more, and compare event by event")
-    .option("--html <file>", "draw the run: one page for any browser")
-    .option("--save <file>", "write what was decided in it, for later versions to replay");
+    .option("--html <file>", "write the run's timeline as an HTML page")
+    .option("--save <file>", "save the run's schedule for replay");
   program
     .optionsGroup("A batch of runs:")
     .option(
       "--seeds <a..b>",
-      "of every scenario these (default: 1..20; of a campaign, new ones)",
+      "seed range per scenario (default: 1..20; a campaign picks new seeds)",
       seeds,
     )
-    .option("--jobs <n>", "processes at a time", jobs, 1)
+    .option("--jobs <n>", "worker processes", jobs, 1)
     .option("--json <file>", "write all results")
-    .option("--novelty", "count the abstract states that the batch has met");
+    .option("--novelty", "count the abstract states that the batch reaches");
   program
-    .optionsGroup("A campaign, which goes on where it was stopped:")
-    .option("--hours <n>", "until the time is up, or --seeds are", time(3600))
-    .option("--minutes <n>", "the same", time(60))
-    .option("--seconds <n>", "the same", time(1))
-    .option("--dir <directory>", "where it keeps what it has done", "campaign")
+    .optionsGroup("A resumable campaign:")
+    .option("--hours <n>", "time limit in hours", time(3600))
+    .option("--minutes <n>", "time limit in minutes", time(60))
+    .option("--seconds <n>", "time limit in seconds", time(1))
+    .option("--dir <directory>", "directory of the journal and reports", "campaign")
     .addOption(
-      new Option("--shard <i/n>", "of n machines this one, from 0: each takes every nth seed")
+      new Option("--shard <i/n>", "run shard i (from 0) of n: every nth seed")
         .argParser(shard)
         .default({ index: 0, count: 1 }, "0/1"),
     );
@@ -112,11 +112,11 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
     const given = (those: readonly string[]): string | undefined =>
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
-    if (name === undefined) return refuse(`which scenario? ${LIST}`);
+    if (name === undefined) return refuse(`missing scenario; ${LIST}`);
     const chosen = (name === ALL ? names : [name]).map((source) => formatReference(source, flags));
     const loaded = await loadScenarios(chosen, scenarios, command);
     const one = given(ONE);
-    if (name === ALL && one !== undefined) return refuse(`--${one} goes with one scenario`);
+    if (name === ALL && one !== undefined) return refuse(`--${one} needs a single scenario`);
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
       return runCampaign(campaignOf(chosen, flags, first, refuse), hostFor(host, loaded));
@@ -147,7 +147,8 @@ const oneOf = (scenario: string, flags: Flags, refuse: Refuse): One => ({
 
 function batchOf(scenarios: readonly string[], flags: Flags, refuse: Refuse): Batch {
   const { seeds: range = { first: 1, last: 20 }, jobs: at, json, strategy } = flags;
-  if (range.last === NO_LAST) return refuse("how long? --hours N, or --seeds A..B with an end");
+  if (range.last === NO_LAST)
+    return refuse("missing limit: give --hours N, or --seeds A..B with an end");
   return {
     ...range,
     scenarios,
@@ -169,7 +170,7 @@ function campaignOf(
   const range = flags.seeds ?? { first, last: NO_LAST };
   const total = hours + minutes + seconds;
   if (total === 0 && range.last === NO_LAST) {
-    return refuse("how long? --hours N or --minutes N, or --seeds A..B with an end");
+    return refuse("missing limit: give --hours N or --minutes N, or --seeds A..B with an end");
   }
   const unguided = (): never =>
     refuse("strategy guided goes with a batch, not with a campaign (--hours, --dir, --shard)");

@@ -31,10 +31,10 @@ export function addSchedules(program: Command, simulator: Simulator): void {
     .action((file: string) => end(showSchedule(file, host)));
   program
     .command("replay")
-    .description("run a schedule, and tell what happens")
+    .description("replay a schedule")
     .argument("<file>", "the schedule")
-    .option("--verbose", "print the whole story, however long it is")
-    .option("--html <file>", "draw the run: one page for any browser")
+    .option("--verbose", "print the full log")
+    .option("--html <file>", "write the run's timeline as an HTML page")
     .action(
       async (
         file: string,
@@ -52,15 +52,15 @@ export function addSchedules(program: Command, simulator: Simulator): void {
       },
     );
   aboutRun(program.command("debug"))
-    .description('go through a run event by event, forth and back; "help" lists what to type')
+    .description('step through a run in both directions; "help" lists the commands')
     .action(async (what: string, flags: SeedFlags, command: Command) => {
       const subject = subjectOf(what, flags, simulator, command);
       end(await runDebug(subject, await scenariosFor(subject, simulator, command), host));
     });
   aboutRun(program.command("shrink"))
-    .description("cut a failing run down to the few decisions that make it fail")
-    .option("--jobs <n>", "processes at a time; the result is the same", jobs, 1)
-    .option("--runs <n>", "at most", whole(1), 2000)
+    .description("reduce a failing run to the few decisions that make it fail")
+    .option("--jobs <n>", "worker processes; the result is the same", jobs, 1)
+    .option("--runs <n>", "maximum number of runs", whole(1), 2000)
     .option(
       "--out <file>",
       "where the schedule goes (default: the file, or SCENARIO-SEED.schedule)",
@@ -85,13 +85,13 @@ interface ShrinkFlags extends SeedFlags {
 const aboutRun = (command: Command): Command =>
   addOverrides(command)
     .argument("<what>", "a built-in scenario, a scenario file or a schedule file")
-    .option("--seed <n>", "of the scenario (default: 1)", whole(0))
+    .option("--seed <n>", "random seed (default: 1)", whole(0))
     .addOption(
-      new Option("--strategy <name>", "with which it was found (default: random)").argParser(
+      new Option("--strategy <name>", "search strategy of the run (default: random)").argParser(
         strategy,
       ),
     )
-    .option("--by-reference", "where it was found so");
+    .option("--by-reference", "the run used --by-reference");
 
 /** The scenario that a schedule file names; undefined if the file is not a readable schedule. */
 function referenceIn(file: string, { host }: Simulator): string | undefined {

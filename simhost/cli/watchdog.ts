@@ -48,7 +48,7 @@ export class Watchdog {
     }
     this.#idleLooks += 1;
     if (this.#idleLooks < idleLooks) return undefined;
-    return "the run does not end: it waits for something that does not come";
+    return "the run does not end: the worker is idle";
   }
 }
 

@@ -20,10 +20,10 @@ export type Ambient = "refuse" | "simulate";
 
 /** What a simulation has instead. */
 const HINTS: Readonly<Record<Exclude<Matter, "clearing">, string>> = {
-  clock: 'ask for nowMs() instead, or set the option ambient: "simulate"',
-  timer: 'ask for sleep() instead, or set the option ambient: "simulate"',
-  chance: 'ask for random() instead, or set the option ambient: "simulate"',
-  network: "ask for a client of the cluster instead",
+  clock: 'use nowMs() instead, or set the option ambient: "simulate"',
+  timer: 'use sleep() instead, or set the option ambient: "simulate"',
+  chance: 'use random() instead, or set the option ambient: "simulate"',
+  network: "use a client of the cluster instead",
 };
 
 const REAL = "the real world is not part of the simulation";
@@ -73,9 +73,9 @@ export class Guard implements Watch {
   whyIdle(): string {
     const last = this.#turns.lastBegun();
     if (last?.isBack === false) return whyNot(last.call);
-    const waits = "the code waits for what the simulation does not have";
+    const waits = "the code waits for something outside the simulation";
     if (last !== undefined) return `${waits}; it began ${last.call.called}${at(last.call)}`;
-    return `${waits}: a promise that nobody settles, or a module that was not loaded before`;
+    return `${waits}: a promise that never settles, or a module that was not loaded before`;
   }
 
   /** `body` for the simulation to run; the processes that it starts are watched, too. */
@@ -110,7 +110,7 @@ export class Guard implements Watch {
 
 /** Why a call that takes real time is none for simulated code. */
 function whyNot(call: Caller | undefined): string {
-  if (call === undefined) return `the code goes on because of something outside: ${REAL}`;
+  if (call === undefined) return `the code was resumed by an external event: ${REAL}`;
   if (call.isOurs) return `a client was connected outside of the simulation, and used${at(call)}`;
   const waits = `${call.called}${at(call)}: the code waits for it, and ${REAL}`;
   return call.called === "import()" ? `${waits}; load the module before` : waits;

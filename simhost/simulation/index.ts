@@ -23,6 +23,7 @@ import { smallest } from "../../sim/simulation/shrinking.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
+import { displayName } from "../../sim/labels.ts";
 
 export { defineScenario } from "../scenarios/compile.ts";
 export type {
@@ -82,7 +83,7 @@ export class SimulationError extends Error {
 
   constructor(problem: string, options: SimulationOptions, failed: Failed, cause?: unknown) {
     const { setup: _, html: __, ...given } = { seed: DEFAULTS.seed, ...options };
-    const again = `The same again: ${JSON.stringify(given)}`;
+    const again = `To reproduce: ${JSON.stringify(given)}`;
     const message = [problem, endOf(failed.story), ...decided(given), again].join("\n\n");
     super(message, cause === undefined ? undefined : { cause });
     this.#options = options;
@@ -182,7 +183,7 @@ async function simulateOnce<T>(
   const problems = caught === undefined ? problemsOf(end, whole.limitMs) : [caught.message];
   if (violation !== undefined) {
     const { check, text } = violation;
-    problems.push(`the cluster itself is wrong: ${check} is violated: ${text}`);
+    problems.push(`a bug in Rutile: ${displayName(check)} is violated: ${text}`);
   }
   if (end.type === "returned" && problems.length === 0) {
     return { value: end.value, trace, events, virtualMs, story };
@@ -236,7 +237,7 @@ function problemsOf(end: End<unknown>, limitMs: number): string[] {
     case "threw":
       return [end.error instanceof Error ? end.error.message : String(end.error)];
     case "late":
-      return [`the code has not come to its end in ${limitMs} virtual milliseconds`];
+      return [`the code has not returned in ${limitMs} virtual milliseconds`];
     case "idle":
       return [end.why];
     default:

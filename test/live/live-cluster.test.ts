@@ -193,7 +193,7 @@ test("each deed does what it says, and healing takes all of it back", async () =
   assert.is(world.checks.violation, undefined);
 });
 
-test("a deed that makes no sense at its moment does nothing", async () => {
+test("a deed that is invalid at its moment does nothing", async () => {
   const one = start();
   await run(one, 1_000_000);
   await act(one, { type: "crash", machine: "store 9", power: false });

@@ -45,21 +45,21 @@ test("what is wrong with a play is named", () => {
   const play = (change: object, actions: readonly unknown[] = []): string =>
     JSON.stringify({ version: 1, cluster: { ...FIRST_PLAN, ...change }, actions });
   assert.match(wrong("{"), "not JSON");
-  assert.match(wrong("[]"), "a play is an object");
+  assert.match(wrong("[]"), "a recording is an object");
   assert.match(wrong('{"version":9}'), "version 9");
   assert.match(wrong('{"version":1}'), "the cluster must be an object");
   assert.is(wrong(play({ stores: 99 })), "stores must be a whole number from 1 to 7, not 99");
   assert.is(wrong(play({ members: 2 })), "members must be 1, 3 or 5, not 2");
   assert.match(wrong(play({ seed: "x" })), "seed must be");
   const does = (value: unknown): string => wrong(play({}, [{ atUs: 5, after: 1, deed: value }]));
-  assert.is(does({ type: "explode" }), "action 1: there is no deed explode");
-  assert.is(does({ type: "crash", machine: "store 1" }), "action 1: crash: power makes no sense");
-  assert.is(does({ type: "constructor" }), "action 1: there is no deed constructor");
+  assert.is(does({ type: "explode" }), "action 1: unknown action type explode");
+  assert.is(does({ type: "crash", machine: "store 1" }), "action 1: crash: power is invalid");
+  assert.is(does({ type: "constructor" }), "action 1: unknown action type constructor");
   const back = [
     { atUs: 5, after: 1, deed: { type: "heal" } },
     { atUs: 4, after: 2, deed: { type: "heal" } },
   ];
-  assert.is(wrong(play({}, back)), "action 2: atUs must be a time that grows");
+  assert.is(wrong(play({}, back)), "action 2: atUs must be a non-decreasing time");
 });
 
 test("a fault lasts until it is taken back, and until then it shows at every moment", () => {

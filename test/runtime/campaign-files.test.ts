@@ -51,7 +51,8 @@ test("a directory that holds anything else is refused and left as it is", () =>
     writeFileSync(join(directory, "thesis.txt"), "mine");
     const result = CAMPAIGNS.open(directory);
     assert.not(result.ok);
-    if (!result.ok) assert.match(result.problem, "is no campaign's directory: it holds thesis.txt");
+    if (!result.ok)
+      assert.match(result.problem, "is not a campaign directory: it holds thesis.txt");
   }));
 
 test("a file in the way and a missing campaign are told, not thrown", () =>

@@ -70,7 +70,7 @@ test("so is one that waits for something that does not come", async () => {
   const looks = [1, 2, 3].map(() => patience.look());
   idle.kill();
   assert.equal(looks.slice(0, 2), [undefined, undefined]);
-  assert.match(looks[2] ?? "", "it waits for something that does not come");
+  assert.match(looks[2] ?? "", "the worker is idle");
 });
 
 test("a worker leaves a job alone that is for another build", async () => {

@@ -115,7 +115,7 @@ test("what is wrong with the command line is named in one line, and the status i
     ["all --seeds x", "'x' is invalid"],
     ["all --seeds 1..", "how long?"],
     ["all --seeds 1..2 --jobs 0", "'0' is invalid. It must be a whole number from 1 to 256"],
-    ["all --seed 3", "--seed goes with one scenario"],
+    ["all --seed 3", "--seed needs a single scenario"],
     ["calm --strategy luck", "'luck' is invalid. It must be random, pct, hold or guided"],
     ["calm --strategy guided", "strategy guided goes with a batch: --seeds A..B"],
     ["calm --strategy guided --seeds 1..9 --hours 1", "not with a campaign (--hours, --dir,"],
@@ -151,7 +151,7 @@ test("a batch runs every scenario on every seed, and sums up", async () => {
   assert.is(status, 0);
   assert.is(seen.size, 3 * SCENARIOS.length);
   assert.match(out, new RegExp(`^all +${3 * SCENARIOS.length} +0 `, "m"));
-  assert.match(out, /^0 of \d+ marks reached; never: election won, /m);
+  assert.match(out, /^0 of \d+ coverage points reached; never: election won, /m);
   assert.match(out.trim().split("\n").at(-1) ?? "", /^PASS runs=\d+ failed=0 wall=/);
 });
 
@@ -227,7 +227,7 @@ test("some runs are done again elsewhere, and one that differs fails the batch",
   const differs = await said(["calm", "--seeds", "1..3"], fickle);
   assert.is(differs.status, 1);
   assert.match(differs.out, /not deterministic: traces 0123456789abcdef, 0123456789abcdef, x/);
-  assert.match(differs.out, /event 2 differs: "A" in a fresh process, "B" when it did it again/);
+  assert.match(differs.out, /event 2 differs: "A" in a fresh process, "B" in its second run/);
   assert.match(differs.out, /^FAIL runs=3 failed=1/m);
   assert.ok(asked.some(({ twice }) => twice === true));
 });
@@ -319,7 +319,7 @@ test("a run's schedule is saved, shown in words and played again with the same s
   const shown = await said(["show", "a.schedule"], undefined, false, files);
   assert.is(shown.status, 0);
   assert.match(shown.out, /^partitions, seed 3\n\n[0-9]+ decisions:/);
-  assert.match(shown.out, /client1 does its operation 0: (put|get|scan) r\d{3}\b.*, ok\n/);
+  assert.match(shown.out, /client1 runs operation 0: (put|get|scan) r\d{3}\b.*, ok\n/);
   assert.match(shown.out, /drawn by the seed: net/);
   const again = await said(["replay", "a.schedule"], undefined, false, files);
   assert.is(again.status, 0);
@@ -342,7 +342,7 @@ test("a run by reference is called so wherever it is named, and its schedule kno
   const command = "calm --seed 2 --by-reference";
   assert.ok((await run("calm --seeds 1..2 --by-reference")).out.includes(`-- ${command}\n`));
   assert.is((await run(`${command} --save a.schedule`)).status, 0);
-  assert.match((await run("show a.schedule")).out, "messages are handed on by reference");
+  assert.match((await run("show a.schedule")).out, "messages are passed by reference");
   assert.is((await run("replay a.schedule")).status, 0);
   assert.is((await run(`debug ${command}`, ["log 1"])).status, 0);
   assert.match((await run(`shrink ${command}`)).err, "calm, seed 2, does not fail");

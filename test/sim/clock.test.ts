@@ -42,7 +42,7 @@ test("no step, freeze or change of rate moves the monotonic clock back or makes 
   );
 });
 
-test("a frozen wall clock stands still and either lags or catches up afterwards", () => {
+test("a frozen wall clock is paused and either lags or catches up afterwards", () => {
   for (const caughtUp of [true, false]) {
     const clock = clockOf(0, 0, 0);
     const before = readClock(clock, 1_000_000).wallMs;

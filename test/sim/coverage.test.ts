@@ -55,7 +55,7 @@ test("a batch is told how many marks it has reached, and the names of the others
   const most = neverReached(new Map([["election won", 3]]));
   const marks: CoverageCounts = new Map(most.slice(1).map((name) => [name, 1]));
   const text = coverageText(marks);
-  assert.match(text, /^\d+ of \d+ marks reached; never: /);
+  assert.match(text, /^\d+ of \d+ coverage points reached; never: /);
   assert.ok(text.includes("election won") && text.includes(most[0] ?? "?"));
   assert.is(text.split(",").length, 2);
 });

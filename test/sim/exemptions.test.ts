@@ -261,7 +261,9 @@ test("data that nobody has whole is an excuse only where the run itself has dama
   three.disk.flip(last, 0, 1);
   assert.match(
     lostData(world, group) ?? "",
-    new RegExp(`^nobody has the data of region ${region} whole: damaged are \\S+ of peer \\d+ on`),
+    new RegExp(
+      `^no replica has the complete data of region ${region}: damaged are \\S+ of peer \\d+ on`,
+    ),
   );
 });
 
@@ -282,7 +284,7 @@ test("data that only lost disks had is an excuse, too", async () => {
   lose(world, "store 3");
   assert.match(
     lostData(world, group) ?? "",
-    /^nobody has the data of region \d+ whole: gone are peer \d+ on store 3 \(its disk was lost/,
+    /^no replica has the complete data of region \d+: gone are peer \d+ on store 3 \(its disk was lost/,
   );
 });
 

@@ -192,7 +192,7 @@ test("partitions say who does not reach whom", () => {
   const words: readonly (readonly [Shape, string])[] = [
     ["isolate", `${one} is cut off from all other nodes for 2.000s`],
     ["mute", `${one} can send to no other node for 2.000s`],
-    ["deaf", `${one} hears no other node for 2.000s`],
+    ["deaf", `${one} receives from no other node for 2.000s`],
     ["halves", `partition for 2.000s: ${side} \\| ${side}`],
     ["one_way", `partition for 2.000s: ${side} cannot send to ${side}`],
     ["bridge", `partition for 2.000s: ${side} \\| ${side}, and ${one} reaches both`],

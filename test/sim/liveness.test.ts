@@ -165,7 +165,7 @@ test("who is left out is part of what is laid down, and nobody is where it is no
 });
 
 for (const permanentFault of ["down", "still", "cut off", "mute", "deaf", "slow disk"] as const) {
-  test(`a majority recovers without a leader that is left out: ${permanentFault}`, async () => {
+  test(`a majority recovers without a leader that is not healed: ${permanentFault}`, async () => {
     const world = await running();
     const leader = world.stores.find((store) =>
       replicasOf(store).some(({ raft }) => raft.role === "leader"),

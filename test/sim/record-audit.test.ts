@@ -73,10 +73,10 @@ test("only what nobody misses after the safe point may be gone", () => {
     undefined,
   );
   const above = judgeRecords(authors, left, 6n) ?? "";
-  assert.match(above, /6 of client1 was acknowledged, and is nowhere/);
+  assert.match(above, /6 of client1 was acknowledged, but has no commit record/);
   // The newest put at the safe point stays, unless somebody has deleted it.
   const bare = judgeRecords(authorsOf(), [], 9n) ?? "";
-  assert.match(bare, /1 of client1 was acknowledged, and is nowhere/);
+  assert.match(bare, /1 of client1 was acknowledged, but has no commit record/);
 });
 
 test("a late rollback counts unless it stands where a commit may have been collected", () => {
@@ -100,7 +100,7 @@ test("a flashback writes what was there, and what it rolls back need not be whol
   const gone = stored("a", record(8n, 7n, { type: "delete" }), record(3n, 1n));
   assert.match(
     judgeRecords(authorsOf(flashbackUser), [gone, stored("b", record(3n, 1n))]) ?? "",
-    /at 8 it is taken back to 4, and does not hold what it held then/,
+    /at 8 it was flashed back to 4, and does not hold what it held then/,
   );
   const elsewhere = stored("b", rollback(5n), record(3n, 1n));
   const torn = [stored("a", record(6n, 5n), record(3n, 1n)), elsewhere];
@@ -118,7 +118,7 @@ test("each broken rule is told in words", () => {
   const lastChange = { type: "at", commitTs: Timestamp(2n), versions: 1 } as const;
   const other = Uint8Array.of(2);
   const cases: readonly (readonly [string, Authors, readonly KeyRecords[]])[] = [
-    ["was acknowledged, and is nowhere", authorsOf(), []],
+    ["was acknowledged, but has no commit record", authorsOf(), []],
     ['committed on "a", and not on "b"', authorsOf(), [stored("a", record(3n, 1n))]],
     ['at 3 on "a", and at 4 on "b"', authorsOf(), [whole[0]!, stored("b", record(4n, 1n))]],
     [
@@ -179,9 +179,9 @@ test("each broken rule is told in words", () => {
       authorsOf(),
       [stored("a", record(3n, 1n, { gcFence: Timestamp(6n) })), b],
     ],
-    ["1 holds a lock, and is over", authorsOf(), [{ ...whole[0]!, lockedBy: 1n }, b]],
+    ["1 has ended but still holds a lock", authorsOf(), [{ ...whole[0]!, lockedBy: 1n }, b]],
     [
-      "5 holds a lock, and is over",
+      "5 has ended but still holds a lock",
       authorsOf(),
       [{ ...stored("a", rollback(5n), record(3n, 1n)), lockedBy: 5n }, b],
     ],

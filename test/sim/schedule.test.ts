@@ -144,7 +144,7 @@ test("what is no schedule is refused with the reason", () => {
     [Uint8Array.of(0xc1), /^no schedule$/],
     [encode([1]), /^no schedule$/],
     [encode({ type: "rutile schedule", version: 99 }), /of version 99, not 1/],
-    [encode({ type: "rutile schedule", version: 1 }), /its scenario is no text/],
+    [encode({ type: "rutile schedule", version: 1 }), /field scenario is not a string/],
     [damaged({ drawn: [7] }), /drawn names/],
     [damaged({ settings: { stores: [3] } }), /settings/],
     [damaged({ strikes: [{ name: "x", atUs: "soon", lastsUs: 1, strike: {} }] }), /strikes/],

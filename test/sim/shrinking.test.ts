@@ -77,7 +77,7 @@ test("the smallest schedule so far is kept, and Ctrl-C leaves it", async () => {
     sizes,
     sizes.toSorted((a, b) => b - a),
   );
-  assert.match(out, /it was broken off: there may be less/);
+  assert.match(out, /stopped early: a smaller schedule may exist/);
 });
 
 test("the runs that it may take are shown as a bar, elsewhere as a line now and then", async () => {

@@ -129,7 +129,7 @@ test("a film comes back from its bytes as it was; one of another version is refu
   if (decoded.ok) assert.equal(decoded.timeline, JSON.parse(JSON.stringify(timeline)));
   assert.equal(decodeTimeline(encodeTimeline({ ...timeline, version: 99 })), {
     ok: false,
-    reason: "a film of version 99, not 2",
+    reason: "a timeline of version 99, not 2",
   });
   assert.is(decodeTimeline(new Uint8Array([0xc1])).ok, false);
 });

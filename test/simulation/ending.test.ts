@@ -96,7 +96,7 @@ test("a broken promise of the cluster is told even where the code fails", async 
       await txn.transaction((t) => t.put("key", "value"));
       throw new Error("the total is wrong");
     });
-    assert.match(failure.message, /^the total is wrong\nthe cluster itself is wrong: records is/);
+    assert.match(failure.message, /^the total is wrong\na bug in Rutile: records is/);
   } finally {
     Committer.prototype.commit = commit;
   }

@@ -30,7 +30,7 @@ test("what the code throws is the cause, and the error tells the story and how t
   assert.match(failure.message, /client {3}the total is looked at/);
   assert.match(failure.message, /leads the placement driver/);
   const { seed, ...others } = options;
-  assert.ok(failure.message.endsWith(`The same again: ${JSON.stringify({ seed, ...others })}`));
+  assert.ok(failure.message.endsWith(`To reproduce: ${JSON.stringify({ seed, ...others })}`));
   assert.is(failure.options, options);
   assert.ok(failure.message.includes(failure.story.join("\n")));
   assert.equal(Object.keys(failure), ["name"], "runners print each property once more");
@@ -51,7 +51,7 @@ test("a message tells the end of a long story, and the error all of it", async (
 
 test("an error names the seed where the code has left it open", async () => {
   const failure = await failureOf(() => Promise.reject(new Error("no")), { faults: [] });
-  assert.match(failure.message, 'The same again: {"seed":1,"faults":[]}');
+  assert.match(failure.message, 'To reproduce: {"seed":1,"faults":[]}');
 });
 
 test("code that never ends is ended", async () => {
@@ -59,7 +59,7 @@ test("code that never ends is ended", async () => {
     for (;;) await sleep(10);
   };
   const failure = await failureOf(forever, { ...CALM, limitMs: 1000 });
-  assert.match(failure.message, /has not come to its end in 1000 virtual milliseconds/);
+  assert.match(failure.message, /has not returned in 1000 virtual milliseconds/);
 });
 
 /** Process 1 hears no store while the test commits. */
@@ -147,7 +147,7 @@ test("a failure is cut down to few faults, which do it again, and is drawn", asy
     assert.match(least.message, /^10 deposits made a balance of 1\d\n/);
     const left = least.schedule.strikes.length;
     assert.ok(left < 4 && left < schedule.strikes.length, `${left} of ${schedule.strikes.length}`);
-    const told = /The same again: (.*)$/.exec(least.message)?.[1] ?? "";
+    const told = /To reproduce: (.*)$/.exec(least.message)?.[1] ?? "";
     const again = await failureOf(deposits, JSON.parse(told) as SimulationOptions);
     assert.equal(again.story, least.story);
   } finally {

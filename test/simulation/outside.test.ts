@@ -74,7 +74,7 @@ test("code that nobody will wake ends at once", async () => {
   });
   assert.match(
     failure.message,
-    /^the code waits for what the simulation does not have: a promise that/,
+    /^the code waits for something outside the simulation: a promise that/,
   );
 });
 

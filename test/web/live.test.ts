@@ -171,7 +171,7 @@ played("clocks, disks and processes are troubled from their menus", async (stage
   await says(page, "store 3", "100 × slow");
   await page.getByLabel("Pause store 3").click();
   await says(page, "store 3", "paused");
-  await page.getByLabel("Let store 3 go on").click();
+  await page.getByLabel("Resume store 3").click();
   await page.getByLabel("store 3 loses power").click();
   await says(page, "store 3", "down");
   await page.getByLabel("Start store 3").click();
@@ -198,7 +198,7 @@ played("in the past things are as they were; a deed there begins another course"
   await until(page, `document.querySelectorAll(".links .cut").length === 2`);
   await until(page, `document.querySelectorAll(".deeds li").length === 1`);
   await says(page, first, "● up");
-  const courses = page.getByLabel("Courses that were left");
+  const courses = page.getByLabel("Earlier branches");
   await courses.selectOption("0");
   await says(page, first, "down");
 });
@@ -233,16 +233,13 @@ played("an address brings the moment back, in Node too, to the same trace", asyn
   assert.is(figures, `${events} events, trace ${traceText(world.trace)}`);
 });
 
-played(
-  "an address that makes no sense is said to, and a cluster runs all the same",
-  async (stage) => {
-    const { page } = await stage.live("#at=1&play=e30");
-    assert.match((await page.locator("#notice").textContent()) ?? "", "version undefined");
-    assert.ok((await leader(page)).startsWith("store"));
-  },
-);
+played("an address that is invalid is said to, and a cluster runs all the same", async (stage) => {
+  const { page } = await stage.live("#at=1&play=e30");
+  assert.match((await page.locator("#notice").textContent()) ?? "", "version undefined");
+  assert.ok((await leader(page)).startsWith("store"));
+});
 
-played("another cluster is built, and what makes no sense is refused in words", async (stage) => {
+played("another cluster is built, and what is invalid is refused in words", async (stage) => {
   const { page } = await stage.live();
   await page.keyboard.press("b");
   const dialog = page.locator("dialog[open]");
@@ -316,7 +313,7 @@ played("a simulation that has stopped says so, and another one is begun", async 
   const before = await seconds(page);
   await page.waitForTimeout(600);
   assert.ok((await seconds(page)) > before + 0.1);
-  assert.match((await page.getByLabel("Courses that were left").textContent()) ?? "", "deeds: 1");
+  assert.match((await page.getByLabel("Earlier branches").textContent()) ?? "", "deeds: 1");
 });
 
 played("a moment far into a run is shown while it is played up to there", async (stage) => {

@@ -146,7 +146,7 @@ played("filters by type, group, node and past show only what they say", async (s
   await page.locator("#node").selectOption("-2");
   await page.locator("#group").selectOption("1");
   assert.is(await inSight(page), 8);
-  await page.getByLabel("only the past of the violation").check();
+  await page.getByLabel("only the violation's causal past").check();
   // All but the lost one: the late one arrives at 1.0 s, and copies count one by one.
   assert.is(await inSight(page), 7);
 });
@@ -163,7 +163,7 @@ played("a click on a message tells its fate; on a lane, the state of its node", 
   const y = 54 + 1.5 * 74 * stretch;
   await page.mouse.click(box.x + middle + 1, box.y + y - 3);
   const text = await page.locator("#details").textContent();
-  assert.ok(text?.includes("lost on its way") && text.includes("store 2"), text ?? "");
+  assert.ok(text?.includes("dropped") && text.includes("store 2"), text ?? "");
   await page.mouse.click(box.x + middle + 200, box.y + y + 12);
   const state = await page.locator("#details").textContent();
   assert.ok(state?.includes("leader, lease") && state.includes("42"), state ?? "");

@@ -9,7 +9,7 @@ const STYLE = fileURLToPath(new URL("../../../web/picture/style.css", import.met
 
 /** What is read, also on panels; and marks on the ground of the picture. By WCAG 2.2, AA. */
 const TEXTS = ["text", "soft", "bad", "call", "select"];
-const COVERAGE_POINTS = ["cone", "fault", "down"];
+const MARKS = ["cone", "fault", "down"];
 /** Bands of leaders, on which their names stand in the colour of the ground. */
 const BANDS = ["raft", "snapshot", "call", "vote", "other", "olive", "navy", "brown"];
 
@@ -41,7 +41,7 @@ for (const theme of ["light", "dark"]) {
     const weak = [
       ...TEXTS.flatMap((name) => ["ground", "panel"].map((on) => [name, on, 4.5] as const)),
       ...BANDS.map((name) => [name, "ground", 4.5] as const),
-      ...COVERAGE_POINTS.map((name) => [name, "ground", 3] as const),
+      ...MARKS.map((name) => [name, "ground", 3] as const),
     ].filter(([name, ground, least]) => !(contrast(name, ground) >= least));
     assert.equal(weak, []);
   });

@@ -61,7 +61,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
       if (turnout === "over") {
         say("The run has ended with the violation. Go back to a moment before it to go on.", true);
       } else if (turnout === "begun") {
-        say(`Another course begins at ${at}. The one you left is kept with the deeds.`);
+        say(`A new branch starts at ${at}. The previous one is listed under Actions.`);
         stage.moved();
       }
     },
@@ -136,7 +136,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     type: "search",
     id: "search",
     placeholder: "Search (/)",
-    "aria-label": "Search messages, calls, faults and the story",
+    "aria-label": "Search messages, calls, faults and the log",
   });
   field.addEventListener("input", () => stage.seek(field.value));
   field.addEventListener("keydown", (event) => {
@@ -192,7 +192,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     words = undefined;
     const until = engine.replayUntilUs;
     document.body.classList.toggle("replaying", until !== undefined);
-    if (until !== undefined && until > 5_000_000) say(`Playing again up to ${clockText(until)}…`);
+    if (until !== undefined && until > 5_000_000) say(`Replaying up to ${clockText(until)}…`);
     const now = engine.now();
     if (now === undefined) return;
     furnish(now);
@@ -268,7 +268,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
       field,
       menu,
       button("Build…", "Build a cluster (b)", building.open),
-      button("Mend all", "End every fault (h)", () => live.deed({ type: "heal" })),
+      button("Heal all", "End every fault (h)", () => live.deed({ type: "heal" })),
       themeButton(stage.surface.recolour),
       button("?", "Keys and help", () => help.showModal()),
       time.root,
@@ -277,11 +277,11 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     stage.surface.root,
     element(
       "aside",
-      { "aria-label": "Nodes, links, console, deeds and details" },
+      { "aria-label": "Nodes, links, console, actions and details" },
       section("Servers", true, nodes),
       section("Keys and values", true, typing.root),
       section("Links", true, links),
-      section("What was done", true, done.root),
+      section("Actions", true, done.root),
       about.details,
       about.story,
       section("Messages shown", false, shown),

@@ -87,7 +87,7 @@ function rowOf({ operation, beginUs, endUs, end, text }: Told, atUs: number): Ro
   if (endUs === undefined || endUs > atUs) return ["open", asked, "…"];
   const took = `(${lengthText(endUs - beginUs)})`;
   if (end === "answered") return [end, asked, `${text} ${took}`];
-  const what = end === "refused" ? "not done" : "nobody knows whether it was done";
+  const what = end === "refused" ? "not done" : "outcome unknown";
   return [end, asked, `${what}: ${text} ${took}`];
 }
 

@@ -5,13 +5,13 @@ import type { Live } from "./live.ts";
 
 export const LIVE_KEYS: readonly KeyText[] = [
   ["Space", "play, pause"],
-  [". ,", "on by one event; in the past, on and back by a message"],
+  [". ,", "forward one event; in the past, forward or back one message"],
   ["[ ]", "slower, faster"],
   ["l", "to the latest moment"],
   ["1 … 9", "choose a server"],
   ["c", "crash the chosen server, or start it"],
   ["w", "the chosen server loses power"],
-  ["z", "pause the chosen server, or let it go on"],
+  ["z", "pause the chosen server, or resume it"],
   ["x", "isolate the chosen server, or let it rejoin"],
   ["h", "end every fault"],
   ["k", "to the console: put, get, delete, scan"],

@@ -62,7 +62,7 @@ export function linksPart(live: Live, names: readonly string[]): Part {
         const cut = isCut(link);
         setText(cell, cut ? "✕" : "·");
         cell.className = cut ? "cut" : "";
-        const label = `${cut ? "Mend" : "Cut"} ${from} → ${to}`;
+        const label = `${cut ? "Heal" : "Cut"} ${from} → ${to}`;
         cell.title = label;
         cell.setAttribute("aria-label", label);
       }

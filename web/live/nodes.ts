@@ -25,12 +25,12 @@ const CLOCKS: Choices = [
   ["4 % slow", drift(-4)],
   ["50 % fast", drift(50)],
   ["50 % slow", drift(-50)],
-  ["right rate", drift(0)],
+  ["no drift", drift(0)],
   ["step 10 s ahead", step(10)],
   ["step 10 s back", step(-10)],
   ["step 1 h ahead", step(3600)],
-  ["stand still", (machine) => ({ type: "clock_freeze", machine })],
-  ["go on", (machine) => ({ type: "clock_thaw", machine })],
+  ["freeze", (machine) => ({ type: "clock_freeze", machine })],
+  ["resume", (machine) => ({ type: "clock_thaw", machine })],
 ];
 
 const DISKS: Choices = [
@@ -94,7 +94,7 @@ function cardOf(live: Live, name: string, node: number): Part {
     setText(clock, `${state.offsetUs < 0 ? "−" : "+"}${lengthText(Math.abs(state.offsetUs))}`);
     relabel(crash, isDown ? "Start" : "Crash", `${isDown ? "Start" : "Crash"} ${name}`);
     const paused = state.status === "paused";
-    relabel(pause, paused ? "Go on" : "Pause", paused ? `Let ${name} go on` : `Pause ${name}`);
+    relabel(pause, paused ? "Resume" : "Pause", paused ? `Resume ${name}` : `Pause ${name}`);
     power.disabled = isDown;
     pause.disabled = isDown;
     const trouble = now.activeFaults.machines.get(name) ?? NO_NODE_FAULTS;
@@ -118,7 +118,7 @@ function memberText({ group, role, term, commit, applied, lease }: Member, isUp:
 }
 
 function clockText({ millionths, frozen }: NodeFaults): string {
-  if (frozen) return "stands still";
+  if (frozen) return "frozen";
   if (millionths === 0) return "clock…";
   return `${Math.abs(millionths) / 10_000} % ${millionths < 0 ? "slow" : "fast"}`;
 }

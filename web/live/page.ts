@@ -15,7 +15,7 @@ function textOf(id: string): string {
 function tellFailure(problem: string, restart: () => void): void {
   const text =
     "This is a defect of Rutile. The cluster can be started again; " +
-    "what was done is kept with the courses that were left.";
+    "your actions are kept under earlier branches.";
   const dialog = element(
     "dialog",
     { "aria-label": "The simulation has stopped" },

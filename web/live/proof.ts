@@ -32,7 +32,7 @@ export function proofPart(live: Live, scenarios: readonly string[]): Proof {
     element(
       "p",
       { class: "soft" },
-      "A whole scenario in this browser. Node says the same trace, or one of them is wrong:",
+      "A whole scenario in this browser. Node must print the same trace hash:",
     ),
     element("div", { class: "acts" }, which, seed, run),
     out,

@@ -11,7 +11,7 @@ export function timePart(live: Live): Part {
   const play = button("▶", "Play (space)", () => live.toggle());
   play.id = "play";
   const back = button("◂", "Back by a message (,)", () => live.step(-1));
-  const on = button("▸", "On by an event (.)", () => live.step(1));
+  const on = button("▸", "Forward one event (.)", () => live.step(1));
   const edge = button("now ⇥", "To the latest moment (l)", () => live.toEdge());
   const speed = element(
     "select",
@@ -52,7 +52,7 @@ export function timePart(live: Live): Part {
 }
 
 const speedText = (perSecond: number): string => {
-  if (perSecond === Infinity) return "as fast as it goes";
+  if (perSecond === Infinity) return "maximum speed";
   return perSecond < 1
     ? `${1 / perSecond} × slower`
     : perSecond === 1

@@ -11,7 +11,7 @@ const MOST = 200;
 
 export function userActionsPart(live: Live): Part & { readonly dialog: HTMLElement } {
   const list = element("ul", { class: "deeds" });
-  const courses = element("select", { "aria-label": "Courses that were left", hidden: "" });
+  const courses = element("select", { "aria-label": "Earlier branches", hidden: "" });
   let kept: Now["courses"] = [];
   courses.addEventListener("change", () => {
     const chosen = kept[Number(courses.value)];
@@ -25,12 +25,7 @@ export function userActionsPart(live: Live): Part & { readonly dialog: HTMLEleme
     "div",
     {},
     list,
-    element(
-      "div",
-      { class: "acts" },
-      button("Share…", "Share or load what was done", open),
-      courses,
-    ),
+    element("div", { class: "acts" }, button("Share…", "Share or load a recording", open), courses),
   );
   let shown = "";
   const refresh = (now: Now): void => {
@@ -49,12 +44,12 @@ export function userActionsPart(live: Live): Part & { readonly dialog: HTMLEleme
     kept = now.courses;
     courses.hidden = kept.length === 0;
     courses.replaceChildren(
-      element("option", { value: "" }, `courses that were left: ${kept.length}`),
+      element("option", { value: "" }, `earlier branches: ${kept.length}`),
       ...kept.map(({ play: { cluster, actions }, untilUs }, i) =>
         element(
           "option",
           { value: String(i) },
-          `seed ${cluster.seed}, deeds: ${actions.length}, until ${clockText(untilUs)}`,
+          `seed ${cluster.seed}, actions: ${actions.length}, until ${clockText(untilUs)}`,
         ),
       ),
     );
@@ -68,7 +63,7 @@ function itemsOf({ actions }: Now, live: Live): HTMLElement[] {
       element(
         "li",
         { class: "soft", "data-at": "0" },
-        "Nothing yet: all that goes wrong is your doing.",
+        "No actions yet. Faults happen only when you inject them.",
       ),
     ];
   }
@@ -84,7 +79,7 @@ function sharing(live: Live, atUs: () => number): { dialog: HTMLElement; open: (
   const text = element("textarea", {
     rows: "10",
     spellcheck: "false",
-    "aria-label": "The play as JSON",
+    "aria-label": "The recording as JSON",
   });
   const link = element("input", {
     type: "text",
@@ -92,8 +87,8 @@ function sharing(live: Live, atUs: () => number): { dialog: HTMLElement; open: (
     "aria-label": "Address of this moment",
   });
   const problem = element("p", { class: "bad", role: "alert" });
-  const dialog = element("dialog", { "aria-label": "Share or load what was done" });
-  const load = button("Play this", "Play what the text says", () => {
+  const dialog = element("dialog", { "aria-label": "Share or load a recording" });
+  const load = button("Play this", "Replay this JSON", () => {
     const read = readPlay(text.value);
     if (!read.ok) {
       problem.textContent = read.problem;
@@ -103,11 +98,11 @@ function sharing(live: Live, atUs: () => number): { dialog: HTMLElement; open: (
     live.begin(read.play, read.play.actions.at(-1)?.atUs ?? 0, true);
   });
   dialog.append(
-    element("h2", {}, "Share or load what was done"),
+    element("h2", {}, "Share or load a recording"),
     element(
       "p",
       {},
-      "A cluster, its seed and the list of deeds are all of it: played again, everywhere, the same happens.",
+      "The cluster, its seed and the actions determine the run, so it replays identically anywhere.",
     ),
     element("label", { class: "tall" }, "Address of this moment", link),
     element("label", { class: "tall" }, "The same as JSON, to keep or to change", text),

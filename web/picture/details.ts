@@ -68,7 +68,7 @@ function arrowDetails(scene: Scene, index: number): Node[] {
     ["from", name(arrows.from[index])],
     ["to", name(arrows.to[index])],
     ["sent", clockText(begin, 1)],
-    ["fate", DELIVERY_TEXTS[delivery]],
+    ["delivery", DELIVERY_TEXTS[delivery]],
   ];
   if (delivery !== "lost")
     rows.push(["arrives", `${clockText(end, 1)}, after ${lengthText(end - begin)}`]);
@@ -79,10 +79,7 @@ function arrowDetails(scene: Scene, index: number): Node[] {
   const term = messages.term[row] as number;
   if (term >= 0) rows.push(["term", String(term)]);
   if (timeline.violation !== undefined) {
-    rows.push([
-      "past",
-      arrows.past[index] !== 0 ? "may have led to the violation" : "no part in it",
-    ]);
+    rows.push(["past", arrows.past[index] !== 0 ? "may have led to the violation" : "unrelated"]);
   }
   const call = messages.call[row] as number;
   const at = call === 0 ? -1 : firstAt(calls.id, call);
@@ -103,9 +100,9 @@ function arrowDetails(scene: Scene, index: number): Node[] {
 const DELIVERY_TEXTS = {
   arrived: "arrived",
   late: "late",
-  lost: "lost on its way",
-  dropped: "came when no process was there",
-  underway: "still on its way at the end",
+  lost: "dropped",
+  dropped: "arrived while the process was down",
+  underway: "still in flight at the end",
 } as const;
 
 function barDetails(scene: Scene, index: number): Node[] {

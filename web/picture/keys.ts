@@ -15,7 +15,7 @@ const KEYS: readonly KeyText[] = [
   ["/", "search; Enter goes to the next match"],
   ["n p", "next, previous match; without a search, fault"],
   ["v", "to the violation"],
-  ["Esc", "take back the choice and the search"],
+  ["Esc", "clear the selection and the search"],
   ["?", "these keys"],
 ];
 

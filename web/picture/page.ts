@@ -16,10 +16,10 @@ async function readTimeline(): Promise<Uint8Array> {
 async function main(): Promise<void> {
   const decoded = decodeTimeline(await readTimeline());
   if (decoded.ok) startPage(decoded.timeline);
-  else document.body.append(element("p", {}, `This film cannot be shown: ${decoded.reason}`));
+  else document.body.append(element("p", {}, `This timeline cannot be shown: ${decoded.reason}`));
 }
 
 main().catch((error: unknown) => {
-  document.body.append(element("p", {}, `This film cannot be shown: ${String(error)}`));
+  document.body.append(element("p", {}, `This timeline cannot be shown: ${String(error)}`));
   throw error;
 });

@@ -39,7 +39,7 @@ export function panelOf(scene: Scene, view: View, panelHandlers: PanelHandlers):
   const { details, story, choose, tell } = wordsOf(() => scene, view, panelHandlers);
   const root = element(
     "aside",
-    { "aria-label": "Details, story and filters" },
+    { "aria-label": "Details, log and filters" },
     verdict(scene, view, panelHandlers),
     details,
     story,
@@ -61,11 +61,11 @@ export function wordsOf(
     "aria-label": "Details",
   });
   const list = element("ul", { id: "story" });
-  const heading = element("h2", {}, "Story");
+  const heading = element("h2", {}, "Log");
   let shown: readonly Match[] = [];
   let told = { lines: "", at: 0 };
   const choose = (): void => {
-    const hint = "Click anything, or a moment of a lane, to see what is known of it.";
+    const hint = "Click anything, or a moment of a lane, to see its details.";
     if (view.choice === undefined) details.replaceChildren(element("p", { class: "soft" }, hint));
     else details.replaceChildren(...detailsOf(scene(), view.choice));
   };
@@ -77,7 +77,7 @@ export function wordsOf(
     const first = Math.max(0, Math.min(at - 4, all.length - MOST_LINES));
     const lines = all.slice(first, first + MOST_LINES);
     const stretch = searched === undefined ? "" : ` ${stretchText(searched)}`;
-    const whole = searching ? `Found${stretch}: ${all.length.toLocaleString("en")}` : "Story";
+    const whole = searching ? `Found${stretch}: ${all.length.toLocaleString("en")}` : "Log";
     const part = `${first + 1} to ${first + lines.length}`;
     heading.textContent = lines.length < all.length ? `${whole} (here: ${part})` : whole;
     // Who reads or tabs through the list is not disturbed by what changes nothing in it.
@@ -204,7 +204,7 @@ export function filters(
     element("summary", {}, "Messages shown"),
     ...(scene.timeline.violation === undefined
       ? []
-      : [element("label", {}, past, "only the past of the violation")]),
+      : [element("label", {}, past, "only the violation's causal past")]),
     button("all", "Show all types of messages", () => every(true)),
     " ",
     button("none", "Show no messages", () => every(false)),

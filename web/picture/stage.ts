@@ -62,7 +62,7 @@ export function startPage(timeline: Timeline): void {
     type: "search",
     id: "search",
     placeholder: "Search (/)",
-    "aria-label": "Search messages, calls, faults and the story",
+    "aria-label": "Search messages, calls, faults and the log",
   });
   field.value = view.search;
   field.addEventListener("input", () => {

@@ -37,12 +37,12 @@ export function surfaceOf(
     role: "application",
     "aria-label":
       "Lanes of nodes with messages between them over time. Arrows move, plus and minus zoom, " +
-      "question mark shows all keys; the story beside it lists the same in words.",
+      "question mark shows all keys; the log beside it lists the same in words.",
   });
   const tip = element("div", { id: "tip", hidden: "" });
   const root = element("main", { id: "stage" }, canvas, tip);
   const context = canvas.getContext("2d", { alpha: false });
-  if (context === null) throw new Error("this browser draws no canvas");
+  if (context === null) throw new Error("this browser does not support canvas");
 
   const painting = (): Painting => {
     const { clientWidth: width, clientHeight: height } = root;

@@ -117,7 +117,7 @@ function checkFoundation(
   if (below?.outcome !== "fail" || above === undefined || !authors.committed.has(above)) return;
   const text =
     `${above.name} appends ${following} to ${key} after ${value} of ${below.name}, ` +
-    `which did not happen`;
+    `which did not commit`;
   anomalies.push({ name: "dirty update", text });
 }
 

@@ -146,7 +146,7 @@ function isCyclic(key: string, successors: Successors, anomalies: Anomaly[]): bo
   });
   if (cycle === undefined) return false;
   const versions = cycle.map((i) => (all[i] === 0 ? "nothing" : String(all[i]))).join(", ");
-  const text = `of the versions of ${key} each of these comes before each: ${versions}`;
+  const text = `of the versions of ${key} these form a cycle: ${versions}`;
   anomalies.push({ name: "cyclic versions", text });
   return true;
 }

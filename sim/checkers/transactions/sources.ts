@@ -27,7 +27,7 @@ export function checkSource(
     return false;
   }
   if (author.outcome === "fail") {
-    const text = `${reads}, with ${value} of ${author.name}, which did not happen`;
+    const text = `${reads}, with ${value} of ${author.name}, which did not commit`;
     anomalies.push({ name: "G1a", text });
     return false;
   }

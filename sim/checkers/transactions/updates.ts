@@ -19,7 +19,7 @@ export function checkUpdates({ key, reads, isRemoved }: KeyUse, anomalies: Anoma
     const [a, b] = [other, part].map(
       ({ transaction, writes }) => `${transaction.name} wrote ${writes.get(key)?.join(" ")}`,
     );
-    const text = `two transactions found ${key} to end in ${found} and went on from there: ${a}, ${b}`;
+    const text = `two transactions found ${key} to end in ${found} and both updated it: ${a}, ${b}`;
     anomalies.push({ name: "lost update", text });
     return;
   }

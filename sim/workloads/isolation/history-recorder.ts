@@ -146,7 +146,7 @@ function checkReason(
   transactionKind: TransactionKind,
 ): void {
   if (reason !== "exists" && reason !== "misuse" && reason !== "cancelled") return;
-  const text = `${name} is told in an errand of ${transactionKind}: ${reason}`;
+  const text = `${name} got an unexpected error in operation ${transactionKind}: ${reason}`;
   violated(workloadState.world, "answers", text, { nodes: [name] });
 }
 

@@ -18,7 +18,7 @@ test("a campaign goes on until its time is up, and goes on from there in more ti
   const second = await onMachine(m, "calm --seconds 0.5 --minutes 0.25");
   assert.ok(second.ran.length >= 9, "what repeating took counts as well");
   assert.is(new Set([...first.ran, ...second.ran]).size, first.ran.length + second.ran.length);
-  assert.match(second.out, /going on with campaign: 20 runs in 1\d+s so far/);
+  assert.match(second.out, /resuming campaign: 20 runs in 1\d+s so far/);
 });
 
 test("each build has seeds of its own, and a report says where it comes from", async () => {
@@ -141,15 +141,12 @@ const leaky = (job: Job, before: readonly Job[], isLeak: (before: readonly Job[]
 test("the event at which repeated runs part is found in processes that have done nothing", async () => {
   const memo = machine((job, before) => leaky(job, before, ({ length }) => length > 0));
   const { out } = await onMachine(memo, "calm --seeds 1..30 --dir campaign");
-  assert.match(out, 'event 2 differs: "pure" in a fresh process, "leak" when it did it again');
+  assert.match(out, 'event 2 differs: "pure" in a fresh process, "leak" in its second run');
   // Only a certain other run does harm.
   const poison = (before: readonly Job[]): boolean => before.some(({ seed }) => seed === "7");
   const rare = machine((job, before) => leaky(job, before, poison));
   const told = await onMachine(rare, "calm --seeds 1..40 --dir campaign");
-  assert.match(
-    told.out,
-    /event 2 differs: "pure" in a fresh process, "leak" behind \d+ other runs/,
-  );
+  assert.match(told.out, /event 2 differs: "pure" in a fresh process, "leak" after \d+ other runs/);
 });
 
 test("reports are written while a run takes its time", async () => {
@@ -182,7 +179,7 @@ test("an interruption ends it with its report; what was under way is done again"
   m.interruptAfter = 12;
   const first = await onMachine(m, "calm --seeds 1..30 --dir campaign --jobs 3");
   assert.is(first.status, 1);
-  assert.match(first.out, "the same command goes on from here");
+  assert.match(first.out, "run the same command to resume");
   assert.is(reportIn(m, "campaign")["runs"], first.ran.length);
   m.interruptAfter = Infinity;
   const second = await onMachine(m, "calm --seeds 1..30 --dir campaign --jobs 3");
@@ -206,7 +203,7 @@ test("another build and another plan are refused, and the journal stays as it is
   await onMachine(m, "calm --seeds 1..5 --dir campaign");
   const journal = m.files.get("campaign/runs.jsonl");
   for (const [line, problem] of [
-    ["calm --seeds 1..6", 'it was begun with seeds "1..5", not "1..6"'],
+    ["calm --seeds 1..6", 'it was started with seeds "1..5", not "1..6"'],
     ["calm --seeds 1..5 --strategy pct --hours 1", 'strategy "random", not "pct"'],
     ["calm --seeds 1..5 --shard 0/2", 'shard "0/1", not "0/2"'],
     ["bank --seeds 1..5 --dir campaign", 'scenarios "calm", not "bank"'],

@@ -110,10 +110,7 @@ test("a clock that somebody stops, and a disk that is slow, are shown and compar
   const debug = await started();
   await answer(debug, "goto 2s");
   await answer(debug, "do freeze store 1");
-  assert.match(
-    await answer(debug, "node store 1"),
-    /wall clock +0\.\d\ds (ahead|behind), stands still/,
-  );
+  assert.match(await answer(debug, "node store 1"), /wall clock +0\.\d\ds (ahead|behind), frozen/);
   await answer(debug, "do drift store 2 5");
   await answer(debug, "do slow store 2 100");
   await answer(debug, "step 1s");
@@ -122,7 +119,7 @@ test("a clock that somebody stops, and a disk that is slow, are shown and compar
     /clock rate +fast by 5 %\ndisk +slowdown 100\n/,
   );
   const changed = await answer(debug, "diff 1.9s");
-  assert.match(changed, /store 1: wall clock .* → (0\.9|1\.)\d+s behind, stands still\n/);
+  assert.match(changed, /store 1: wall clock .* → (0\.9|1\.)\d+s behind, frozen\n/);
   assert.match(changed, /store 2: .*clock rate .* → fast by 5 %, disk healthy → slowdown 100\n/);
 });
 
@@ -200,7 +197,7 @@ test("a moment changed is another timeline, which is the first one up to there",
   assert.match(await answer(debug, "nodes"), /store 1 +down/);
   assert.match(
     await answer(debug, "branches"),
-    /  1 .*the run as it is\n\* 2 .*#2000 store 1 crashes/,
+    /  1 .*the original run\n\* 2 .*#2000 store 1 crashes/,
   );
   await answer(debug, "branch 1");
   assert.is(await answer(debug, "nodes"), then);
@@ -234,14 +231,14 @@ test("orders that make no sense are named, with those that there are", async () 
   const debug = await started();
   await answer(debug, "goto 1s");
   for (const [order, problem] of [
-    ["do explode store 1", /unknown order "explode"/],
+    ["do explode store 1", /unknown action "explode"/],
     ["do crash store 9", /no server "store 9": store 1/],
     ["do crash client1", /no server "client1": store 1/],
-    ["do cut store 1", /cut: links makes no sense/],
+    ["do cut store 1", /cut: links is invalid/],
     ["do cut store 1 > store 9", /no node "store 9": store 1/],
     ["do cut store 1 <> store 1", /store 1 has no link to itself/],
-    ["do slow store 1 0", /times makes no sense/],
-    ["do drift store 1 fast", /machine makes no sense/],
+    ["do slow store 1 0", /times is invalid/],
+    ["do drift store 1 fast", /machine is invalid/],
     ["do start store 1", /nothing to change here: store 1 is started/],
     ["do mend store 1 > client1", /nothing to change here: mended: store 1 → client1/],
   ] as const) {
