@@ -43,6 +43,12 @@ export interface Page {
   readonly next: Key | undefined;
 }
 
+interface ScanReply {
+  readonly pairs: readonly KvPair[];
+  /** The store ended the page early because of its size. */
+  readonly hasMore: boolean;
+}
+
 /** Pairs of a page where nobody says otherwise. */
 export const PAGE = 256;
 const MAX_PAGE = 2 ** 32 - 1;
@@ -89,7 +95,7 @@ export async function pageOf(
     startKey: Key,
     endKey: Key,
     limit: number,
-  ) => Promise<readonly KvPair[] | undefined>,
+  ) => Promise<ScanReply | undefined>,
 ): Promise<Page> {
   const { reverse, sizer = new ReplySizer() } = request;
   for (;;) {
@@ -98,20 +104,21 @@ export async function pageOf(
       : await cluster.locate(backoff, request.start);
     const { start, end } = within(request, located);
     const limit = Math.min(request.limit, sizer.maxPairs);
-    let found: readonly KvPair[] | undefined;
+    let reply: ScanReply | undefined;
     try {
       // TiKV takes an empty start for the smallest key in reverse, too.
-      found = reverse
+      reply = reverse
         ? await ask(located, end === EMPTY_KEY ? LAST_KEY : end, start, limit)
         : await ask(located, start, end, limit);
     } catch (error) {
       sizer.shrinkOrThrow(error, limit);
     }
-    if (found === undefined) continue;
+    if (reply === undefined) continue;
+    const { pairs: found, hasMore } = reply;
     sizer.observe(found);
     const pairs = found.map(({ key, value }) => [key, value] as const);
     const last = found.at(-1);
-    if (last !== undefined && found.length >= limit) {
+    if (last !== undefined && (hasMore || found.length >= limit)) {
       if (!reverse) return { pairs, next: keyAfter(last.key) };
       // Below the start there is nothing; an empty one must not come to mean "no bound".
       return { pairs, next: last.key === request.start ? undefined : last.key };

@@ -29,7 +29,7 @@ import { RAW_PUT_RULES, RAW_RULES, RAW_SCAN_RULES } from "./options.ts";
 import { pageOf, type RangeOptions, scan } from "./paging.ts";
 import { forEachBatch, itself, type Batch, sizeOfKey } from "./batches.ts";
 import type { Signal } from "./ports.ts";
-import { readInPages } from "./reply-size.ts";
+import { readInPages, TARGET_BYTES } from "./reply-size.ts";
 
 /** For one operation. */
 export interface RawOptions {
@@ -256,9 +256,10 @@ export class RawClient {
         const fields = { startKey, endKey, limit, reverse, keyOnly, cf: cfOf(options) };
         const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
           method: "RawScan",
-          request: RawScanRequest.make({ context, ...fields }),
+          request: RawScanRequest.make({ context, ...fields, pageBytes: TARGET_BYTES }),
         }));
-        return sent.type === "moved" ? undefined : readable(sent.response.kvs);
+        if (sent.type === "moved") return undefined;
+        return { pairs: readable(sent.response.kvs), hasMore: sent.response.hasMore };
       });
     });
   }

@@ -1,12 +1,13 @@
 /**
- * Bounds replies in bytes. The protocol limits a read only by its number of pairs, so the client
+ * Bounds replies in bytes. TiKV's protocol limits a read only by its number of pairs, so the client
  * derives that number from the last reply, and lowers it when a reply is refused as too large.
  */
 import type { Key } from "../base/bytes.ts";
 import type { KvPair } from "../protocol/gen/kvrpcpb.ts";
 import { ClientError } from "./errors.ts";
 
-const TARGET_BYTES = 4 << 20;
+/** Rutile's stores end a scan's page at this size; TiKV ignores the field that asks for it. */
+export const TARGET_BYTES: number = 4 << 20;
 const SHRINK_FACTOR = 16;
 const GROWTH_FACTOR = 4;
 

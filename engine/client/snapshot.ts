@@ -24,7 +24,7 @@ import { type Page, pageOf, type PageRequest, type RangeOptions, scan } from "./
 import type { Signal } from "./ports.ts";
 import { splitBatches, mapConcurrently, itself, sizeOfKey } from "./batches.ts";
 import { readFromOf, type ReplicaOptions } from "./reading.ts";
-import { readInPages } from "./reply-size.ts";
+import { readInPages, TARGET_BYTES } from "./reply-size.ts";
 import type { LockResolver } from "./resolver.ts";
 
 /** For one operation. */
@@ -176,14 +176,18 @@ export class Snapshot {
       const fields = { startKey, endKey, limit, reverse, keyOnly, version: this.timestamp };
       const sent = await this.#cluster.sendTo(backoff, located, options, (context) => ({
         method: "KvScan",
-        request: ScanRequest.make({ context: this.#seen(context), ...fields }),
+        request: ScanRequest.make({
+          context: this.#seen(context),
+          ...fields,
+          pageBytes: TARGET_BYTES,
+        }),
       }));
       if (sent.type === "moved") return undefined;
       const { pairs, error } = sent.response;
       const errors = error === undefined ? errorsOf(pairs) : [error];
       if (errors.length === 0) {
         if (!this.#isYoung) await this.#checkKept(backoff);
-        return pairs;
+        return sent.response;
       }
       await this.#clear(backoff, errors);
       options = REPEATABLE;

@@ -2,7 +2,7 @@
 import { stringify } from "smol-toml";
 import { effectiveValues, nested } from "../config/effective.ts";
 import { TIKV_VERSION, tikvSettings } from "../config/tikv.ts";
-import type { TikvSettings } from "../config/tikv.ts";
+import type { TikvFile, TikvSettings } from "../config/tikv.ts";
 
 const valuesOf = (settings: TikvSettings): Readonly<Record<string, unknown>> =>
   effectiveValues(settings, settings.store(settings.addr, settings.statusAddr));
@@ -10,17 +10,31 @@ const valuesOf = (settings: TikvSettings): Readonly<Record<string, unknown>> =>
 function defaults(): Readonly<Record<string, unknown>> {
   const made = tikvSettings({}, {}, 0);
   if (!made.ok) throw new Error(made.detail);
-  // These follow from other settings or the machine, and must do so wherever the sample is used.
-  return {
-    ...valuesOf(made.settings),
-    "server.advertise-addr": "",
-    "server.advertise-status-addr": "",
-    "memory-usage-limit": "0B",
-    "raftstore.capacity": "0B",
-  };
+  return valuesOf(made.settings);
 }
 
-export const sampleConfig = (): string => `${stringify(nested(defaults())).trim()}\n`;
+/**
+ * Their defaults follow from other settings or from the machine, so the sample must not fix them.
+ */
+const DERIVED: readonly (keyof TikvFile)[] = [
+  "server.advertise-addr",
+  "server.advertise-status-addr",
+  "memory-usage-limit",
+  "storage.block-cache.capacity",
+  "rocksdb.defaultcf.write-buffer-size",
+  "rocksdb.defaultcf.max-bytes-for-level-base",
+  "raft-engine.target-file-size",
+  "raftstore.capacity",
+  "raftstore.raft-store-max-leader-lease",
+  "coprocessor.region-max-size",
+  "coprocessor.region-split-keys",
+  "coprocessor.region-max-keys",
+];
+
+export function sampleConfig(): string {
+  const values = { ...defaults(), ...Object.fromEntries(DERIVED.map((key) => [key, ""])) };
+  return `# An empty string selects the default.\n${stringify(nested(values)).trim()}\n`;
+}
 
 /** In the JSON shape of TiKV. */
 export function configInfo(settings: TikvSettings): string {

@@ -179,6 +179,7 @@ class Store {
     this.transport = this.#connectPeers(settings.tls);
     this.http = createHttpServer(
       statusRoutes({
+        settings,
         driver: this.#driver,
         grpc: this.grpc,
         transport: this.transport,

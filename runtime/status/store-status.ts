@@ -3,6 +3,8 @@ import * as engine from "../../engine/store/index.ts";
 import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
+import { effectiveValues, nested } from "../config/effective.ts";
+import type { TikvSettings } from "../config/tikv.ts";
 import type { Driver } from "../driver.ts";
 import { engineFamilies, engineStatus } from "./engine-status.ts";
 import type { ObservedEngine } from "./engine-status.ts";
@@ -18,6 +20,7 @@ import { RUTILE_VERSION } from "../version.ts";
 
 /** What there is to be asked. Nothing here changes any of it. */
 export interface Observed {
+  readonly settings: TikvSettings;
   readonly driver: Driver<StoreState, StoreInput>;
   readonly grpc: GrpcServer;
   readonly transport: Transport;
@@ -38,7 +41,11 @@ export function statusRoutes(observed: Observed): Routes {
   for (const family of engineFamilies(storage)) metrics.add(family);
   return new Map<string, Answer>([
     ["/status", () => json({ ...statusOf(state()), ...engineStatus(storage) })],
-    ["/config", () => json(state().config)],
+    // The internal names were released, so they stay beside the keys of the file.
+    [
+      "/config",
+      () => json(nested(effectiveValues(observed.settings, state().config), state().config)),
+    ],
     ["/ready", () => (isReady(state()) ? text("ready\n") : text("not ready\n", 503))],
     ["/metrics", () => metrics.page()],
   ]);

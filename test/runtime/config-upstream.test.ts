@@ -59,10 +59,9 @@ server.labels = ["zone=a"]
 storage.api-version = 2
 security.encryption = { data-encryption-method = "aes128-ctr" }`;
   const loaded = parseConfig(text, "f", TIKV_SCHEMA, TIKV_UPSTREAM);
-  assert.match(
-    loaded.ok ? "" : loaded.detail,
-    /^f:1: unknown.*\nf:2: .*mean raftdb.max-open-files.*\nf:3: server.labels must.*\nf:4: .*API version 1.*\nf:5: .*not encrypted at rest$/,
-  );
+  const detail = loaded.ok ? "" : loaded.detail;
+  assert.match(detail, /^f:1: unknown.*\nf:2: .*mean raftdb.max-open-files.*\nf:3: server.labels/);
+  assert.match(detail, /\nf:4: .*API version 1.*\nf:5: .*not encrypted at rest$/);
 });
 
 test("sizes, durations, levels and lists are read as TiKV and PD write them", () => {
