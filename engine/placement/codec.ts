@@ -4,11 +4,21 @@
  *   raft      [0, message]                        the message as `raft/codec.ts` lays it out
  *   snapshot  [1, term, metadata, bytes]
  *   hello     [2, directory, founder, [peer, …]]  peers as in the catalog
+ *             then its address, if the sender asks to join
+ *   chunk     [3, term, metadata, sequence, last, bytes]
+ *   ack       [4, term, index, next]
  *
- * The first two end with `from, to` where one of them is not 0.
+ * All but hello end with `from, to` where one of them is not 0.
  */
 import { unreachable } from "../base/assert.ts";
-import { expectBytes, expectCount, expectList, expectTuple, malformed } from "../base/wire.ts";
+import {
+  expectBoolean,
+  expectBytes,
+  expectCount,
+  expectList,
+  expectTuple,
+  malformed,
+} from "../base/wire.ts";
 import type { Decoded, Wire } from "../base/wire.ts";
 import {
   messageFromTuple,
@@ -16,12 +26,14 @@ import {
   snapshotMetadataFromTuple,
   snapshotMetadataToTuple,
 } from "../raft/codec.ts";
-import { peerTuple, readPeer } from "./catalog/command-codec.ts";
+import { addressTuple, peerTuple, readAddress, readPeer } from "./catalog/peer-codec.ts";
 import type { BetweenPeers, PlacementMessage } from "./types.ts";
 
 const RAFT = 0;
 const SNAPSHOT = 1;
 const HELLO = 2;
+const CHUNK = 3;
+const ACK = 4;
 
 export const encodeMessage = (message: PlacementMessage, wire: Wire): Uint8Array =>
   wire.encode(tuple(message));
@@ -39,7 +51,27 @@ function tuple(message: PlacementMessage): readonly unknown[] {
       return [SNAPSHOT, term, snapshotMetadataToTuple(metadata), bytes, ...addressed(message)];
     }
     case "hello":
-      return [HELLO, message.directory, message.founder, message.peers.map(peerTuple)];
+      return [
+        HELLO,
+        message.directory,
+        message.founder,
+        message.peers.map(peerTuple),
+        ...(message.address === undefined ? [] : [addressTuple(message.address)]),
+      ];
+    case "catalog_chunk": {
+      const { term, metadata, sequence, last, bytes } = message;
+      return [
+        CHUNK,
+        term,
+        snapshotMetadataToTuple(metadata),
+        sequence,
+        last,
+        bytes,
+        ...addressed(message),
+      ];
+    }
+    case "catalog_ack":
+      return [ACK, message.term, message.index, message.next, ...addressed(message)];
     default:
       return unreachable(message);
   }
@@ -71,13 +103,37 @@ function readMessage(value: unknown): PlacementMessage {
         ...betweenPeers(peers),
       };
     }
+    case CHUNK: {
+      const [, term, metadata, sequence, last, bytes, ...peers] = expectItems(value, 6, "chunk");
+      return {
+        type: "catalog_chunk",
+        term: expectCount(term, "term"),
+        metadata: snapshotMetadataFromTuple(metadata) ?? malformed("chunk: no metadata"),
+        sequence: expectCount(sequence, "sequence"),
+        last: expectBoolean(last, "last"),
+        bytes: expectBytes(bytes, "chunk"),
+        ...betweenPeers(peers),
+      };
+    }
+    case ACK: {
+      const [, term, index, next, ...peers] = expectItems(value, 4, "ack");
+      return {
+        type: "catalog_ack",
+        term: expectCount(term, "term"),
+        index: expectCount(index, "index"),
+        next: expectCount(next, "next"),
+        ...betweenPeers(peers),
+      };
+    }
     case HELLO: {
-      const [, directory, founder, peers] = expectTuple(value, 4, "hello");
+      const length = Array.isArray(value) && value.length === 5 ? 5 : 4;
+      const [, directory, founder, peers, address] = expectTuple(value, length, "hello");
       return {
         type: "hello",
         directory: expectCount(directory, "directory"),
         founder: expectCount(founder, "founder"),
         peers: expectList(peers, readPeer, "peers"),
+        ...(length === 5 && { address: readAddress(address) }),
       };
     }
     default:

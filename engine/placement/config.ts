@@ -11,7 +11,7 @@ import type { Member } from "./types.ts";
 import { type FeatureLevel, LATEST_LEVEL } from "../base/features.ts";
 
 export interface PlacementConfig {
-  /** All members of the group, in ascending order of id; the same on each. */
+  /** The members that found the group, in ascending order of id; the same on each. */
   readonly members: readonly Member[];
   /** Which of them this one is. */
   readonly id: PeerId;
@@ -51,6 +51,10 @@ export interface PlacementConfig {
   readonly operatorMs: number;
   /** How many applied entries make a checkpoint worth its while. */
   readonly checkpointEntries: number;
+  /** Bytes of the catalog that one step encodes or decodes for a checkpoint or snapshot. */
+  readonly chunkBytes?: number;
+  /** With an empty directory, join a running cluster. `members` then holds only this member. */
+  readonly joins?: boolean;
   /** `binary_version` of the members. */
   readonly version: string;
   /** The highest feature level that this member supports; by default that of the build. */
@@ -106,3 +110,5 @@ export function assertConfig(config: PlacementConfig): void {
 
 export const maxLevelOf = (config: PlacementConfig): FeatureLevel =>
   config.maxLevel ?? LATEST_LEVEL;
+
+export const chunkBytesOf = (config: PlacementConfig): number => config.chunkBytes ?? 16 << 10;

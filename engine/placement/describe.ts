@@ -10,6 +10,10 @@ export function describeMessage(message: PlacementMessage): string {
       return describeRaft(message.message);
     case "snapshot":
       return `snapshot at ${message.metadata.index}/${message.metadata.term} in term ${message.term}, ${message.bytes.length} bytes`;
+    case "catalog_chunk":
+      return `chunk ${message.sequence} of snapshot ${message.metadata.index}, ${message.bytes.length} bytes`;
+    case "catalog_ack":
+      return `snapshot ${message.index}: send chunk ${message.next}`;
     case "hello": {
       const { directory, founder, peers } = message;
       if (peers.length > 0) return `hello, the group is ${peers.map(describePeer).join(", ")}`;
@@ -35,6 +39,8 @@ export function describeInput(input: PlacementInput): string {
       return `request ${input.ticket} is cancelled`;
     case "admin":
       return `order ${input.ticket}: ${JSON.stringify(input.order)}`;
+    case "discovered":
+      return `discovered ${input.members.map(({ name }) => name).join(", ")}`;
     case "unreachable":
       return `member ${input.member} is unreachable`;
     case "written":

@@ -14,6 +14,7 @@ export type { Opened, PlacementState } from "./state.ts";
 export { step } from "./step.ts";
 export type { Step } from "./step.ts";
 export { DEFAULT_CONFIG, TICK_MS } from "./config.ts";
+export { findMember, needsDiscovery } from "./discovery.ts";
 export { levelsOf, supportedLevels } from "./feature-level.ts";
 export { NOT_LEADER } from "./leader.ts";
 export type { PlacementConfig } from "./config.ts";
@@ -28,9 +29,9 @@ export type * from "./types.ts";
 export const raftState = (state: PlacementState): RaftState => state.raft;
 
 /** The member that leads, where this one knows it. */
-export function leaderOf({ raft: state, config }: PlacementState): Member | undefined {
-  const leader = raft.leader(state);
-  return config.members.find(({ id }) => leader !== undefined && id === memberOf(leader));
+export function leaderOf(state: PlacementState): Member | undefined {
+  const leader = state.discovery.removed ? undefined : raft.leader(state.raft);
+  return membersOf(state).find(({ id }) => leader !== undefined && id === memberOf(leader));
 }
 
 /** The members but for those that were removed and have not returned. */
@@ -50,3 +51,7 @@ export const catalogOf = (state: PlacementState): PlacementState["catalog"] => s
 /** What the stores have told of settled data; undefined where this member does not lead. */
 export const resolved = ({ leadership, catalog }: PlacementState): Resolved | undefined =>
   leadership === undefined ? undefined : resolvedOf(leadership, catalog);
+
+/** Whether this member runs garbage collection now. */
+export const runsCollector = (state: PlacementState): boolean =>
+  isLeader(state) && state.catalog.bootstrapped;

@@ -16,6 +16,9 @@
  *
  * Afterwards an empty member hears from the others that they know another directory of it. It waits
  * until an operator says that this one is lost (`membership.ts`).
+ *
+ * A member started with `--join` never founds a cluster. It numbers its directory and asks the
+ * discovered members until the leader has added it as a learner.
  */
 import { unreachable } from "../base/assert.ts";
 import { LogIndex, nextTicket, PeerId, Term } from "../base/ids.ts";
@@ -26,13 +29,21 @@ import { reboot, restore, start } from "../raft/start.ts";
 import type { StorageInput } from "../storage/types.ts";
 import { emptyCatalog } from "./catalog/catalog.ts";
 import { encodeCatalog } from "./catalog/catalog-codec.ts";
-import { areFirst, configurationOf, firstPeers, memberOf } from "./catalog/peers.ts";
+import {
+  addressOf,
+  areFirst,
+  configurationOf,
+  firstPeers,
+  hasAddresses,
+  memberOf,
+} from "./catalog/peers.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
 import { tellStorage } from "./replica.ts";
 import { GROUP, identityOf } from "./state.ts";
 import type { Joining } from "./state.ts";
 import type { Draft, Turn } from "./turn.ts";
 import type { PlacementMessage } from "./types.ts";
+import { otherMembers } from "./discovery.ts";
 
 type Hello = Extract<PlacementMessage, { readonly type: "hello" }>;
 
@@ -45,7 +56,9 @@ export function seekPeer(turn: Turn): void {
   const { joining, config } = draft;
   if (joining === undefined || now.monotonicMs < joining.askAtMs) return;
   if (isFirst(draft)) numberDirectory(turn, undefined);
-  if (joining.askAtMs > joining.sinceMs) tellMissing(turn, joining);
+  if (config.joins === true) {
+    if (draft.storage.identity === undefined) numberDirectory(turn, 0);
+  } else if (joining.askAtMs > joining.sinceMs) tellMissing(turn, joining);
   amend(turn, { askAtMs: now.monotonicMs + config.raft.electionMs });
   greetAll(turn);
 }
@@ -100,23 +113,37 @@ export function continueJoining(turn: Turn): void {
 /** Who founds a new cluster. */
 const firstOf = ({ config }: Draft): PeerId => config.members[0]!.id;
 
-const isFirst = (draft: Draft): boolean => firstOf(draft) === draft.config.id;
+const isFirst = (draft: Draft): boolean =>
+  draft.config.joins !== true && firstOf(draft) === draft.config.id;
 
 /** Whether the directory holds a log: such a one never takes the place of a lost one. */
 const hasLog = ({ raft, applied }: Draft): boolean => raft.log.last > 0 || applied.index > 0;
 
 function greetAll(turn: Turn): void {
-  const { members, id } = turn.draft.config;
-  for (const member of members) if (member.id !== id) greet(turn, member.id);
+  for (const member of otherMembers(turn.draft)) greet(turn, member);
 }
 
-function greet(turn: Turn, to: PeerId): void {
+/** Once a member has joined, all send their lists of peers regularly, for those that missed it. */
+export function announcePeers(turn: Turn): void {
+  const { draft, now } = turn;
+  const { catalog, config, discovery } = draft;
+  if (now.monotonicMs < discovery.announceAtMs || !hasAddresses(catalog.peers)) return;
+  draft.discovery = { ...discovery, announceAtMs: now.monotonicMs + config.raft.electionMs };
+  for (const { id, role } of catalog.peers) {
+    if (role !== "removed" && memberOf(id) !== config.id) greet(turn, memberOf(id));
+  }
+}
+
+export function greet(turn: Turn, to: PeerId): void {
   const { draft } = turn;
-  const { directory, founder } = draft;
+  const { config, directory, founder } = draft;
+  // An empty list would read as a request for a peer.
+  if (draft.joining === undefined && draft.catalog.peers.length === 0) return;
+  const joins = config.joins === true && { address: addressOf(config.members[0]!, true) };
   const message: Hello =
     draft.joining === undefined
       ? { type: "hello", directory, founder, peers: draft.catalog.peers }
-      : { type: "hello", directory: hasLog(draft) ? 0 : directory, founder, peers: [] };
+      : { type: "hello", directory: hasLog(draft) ? 0 : directory, founder, peers: [], ...joins };
   turn.effects.push({ type: "send", to, message });
 }
 
@@ -160,7 +187,7 @@ function onGroup(turn: Turn, peers: readonly MemberPeer[]): void {
   if (joining?.writing !== undefined) return;
   const own = peers.find(({ id }) => memberOf(id) === config.id);
   if (own === undefined) {
-    complain(turn, "the cluster has no member of this name", {});
+    if (config.joins !== true) complain(turn, "the cluster has no member of this name", {});
   } else if (own.role === "removed") {
     const remedy = "give it an empty directory";
     if (hasLog(draft)) complain(turn, "this member was removed", { remedy });

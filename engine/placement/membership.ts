@@ -1,22 +1,37 @@
 /**
  * How the leader replaces the directory of a member that has lost it: the old peer is removed by
  * the operator's order; the first empty directory that the member then asks with becomes a learner;
- * once that has the log up to there, it votes.
+ * once that has the log up to there, it votes. A new member joins in the same way.
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { PeerId, Ticket } from "../base/ids.ts";
 import { inForce } from "../raft/configuration.ts";
 import type { ConfigurationChange } from "../raft/types.ts";
-import { admission, generationOf, memberOf, MOST_REPLACEMENTS } from "./catalog/peers.ts";
-import type { MemberPeer } from "./catalog/peers.ts";
+import {
+  addressOf,
+  admission,
+  describePeer,
+  generationOf,
+  joinChange,
+  memberOf,
+  MOST_REPLACEMENTS,
+  peerOf,
+} from "./catalog/peers.ts";
+import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
 import type { Purpose } from "./leadership.ts";
 import type { Turn } from "./turn.ts";
+import { allows } from "../base/features.ts";
 
 /**
  * Removes the lost peer of `member`. A sentence where there is nothing to remove; else the order is
  * answered when it is done.
  */
-export function removeMember(turn: Turn, member: PeerId, ticket: Ticket): string | undefined {
+export function removeMember(
+  turn: Turn,
+  member: PeerId,
+  running: boolean,
+  ticket: Ticket,
+): string | undefined {
   const { draft, now } = turn;
   const { config, raft } = draft;
   const peer = peerOfMember(turn, member);
@@ -27,7 +42,8 @@ export function removeMember(turn: Turn, member: PeerId, ticket: Ticket): string
   }
   const heardMs = raft.peers.find(({ peer: id }) => id === peer.id)?.heardMs;
   // This one leads, or has just heard the other: what is there is not lost.
-  if (heardMs === undefined || now.monotonicMs - heardMs < config.raft.electionMs) {
+  const isRunning = heardMs === undefined || now.monotonicMs - heardMs < config.raft.electionMs;
+  if (isRunning && !(running && allows(draft.catalog.level, "placement_membership"))) {
     return `member ${member} was heard a moment ago: only a lost one can be removed`;
   }
   const changes = [{ type: "remove", peer: peer.id }] as const;
@@ -40,6 +56,61 @@ export function admit(turn: Turn, member: PeerId, directory: number): void {
   const peer = peerOfMember(turn, member);
   if (directory === 0 || peer?.role !== "removed" || !mayChange(turn)) return;
   propose(turn, admission(peer, directory), { type: "membership" });
+}
+
+/** Names that a cluster can have had, removed ones included. */
+export const MAX_MEMBERS = 256;
+
+/** `member` asks to join under a new name, or under that of a removed member. */
+export function admitJoining(
+  turn: Turn,
+  member: PeerId,
+  directory: number,
+  address: MemberAddress,
+): void {
+  const { catalog, config, wire } = turn.draft;
+  if (directory === 0 || !mayChange(turn) || !allows(catalog.level, "placement_membership")) return;
+  const previous = peerOfMember(turn, member);
+  if (previous !== undefined && previous.role !== "removed") return;
+  if (previous === undefined && catalog.peers.length >= MAX_MEMBERS) {
+    const fields = { name: address.name, limit: MAX_MEMBERS };
+    turn.effects.push({
+      type: "log",
+      level: "warn",
+      message: "refused a member: too many names; reuse that of a removed member",
+      fields,
+    });
+    return;
+  }
+  // Generation 0 is for founders.
+  const id = peerOf(member, generationOf(previous?.id ?? member) + 1);
+  const peers = catalog.peers
+    .filter((peer) => peer !== previous)
+    .map((peer): MemberPeer => {
+      const known = describePeer(peer, config.members);
+      return known === undefined
+        ? peer
+        : { ...peer, address: addressOf(known, peer.address?.joined ?? false) };
+    });
+  peers.push({ id, directory, role: "learner", address });
+  propose(turn, joinChange(id, peers, wire), { type: "membership" });
+}
+
+/** Starts a leader transfer to `member`, or to the most up-to-date live voter. Returns why not. */
+export function transferLeadership(turn: Turn, member: PeerId | undefined): string | undefined {
+  const { config, raft } = turn.draft;
+  const { voters } = inForce(raft.history).configuration;
+  const [best] = raft.peers
+    .filter(
+      ({ peer, heardMs }) =>
+        voters.includes(peer) && turn.now.monotonicMs - heardMs < config.raft.electionMs,
+    )
+    .sort((a, b) => b.matched - a.matched || b.heardMs - a.heardMs);
+  const to = member === undefined ? best?.peer : voters.find((peer) => memberOf(peer) === member);
+  if (to === undefined)
+    return member === undefined ? "no other voter is reachable" : `member ${member} is not a voter`;
+  turn.raftInputs.push({ type: "transfer_leader", to });
+  return undefined;
 }
 
 /** Lets a learner vote that has the entry by which it became one: it knows now who it is. */

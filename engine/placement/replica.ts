@@ -14,7 +14,7 @@ import type { ApplyState } from "../storage/lsm/types.ts";
 import { step as stepStorage } from "../storage/storage.ts";
 import type { LogRecord, StorageEffect, StorageInput } from "../storage/types.ts";
 import { apply, withPeers } from "./catalog/catalog.ts";
-import { encodeCatalog } from "./catalog/catalog-codec.ts";
+import { encodeChunk } from "./catalog/catalog-codec.ts";
 import { decodeCommand } from "./catalog/command-codec.ts";
 import { configurationOf, generationOf, memberOf, peersAfter } from "./catalog/peers.ts";
 import { abdicate, onApplied, onDropped, onProposed, onStatus } from "./leader.ts";
@@ -22,6 +22,7 @@ import { GROUP } from "./state.ts";
 import type { PendingWrite } from "./state.ts";
 import type { Turn } from "./turn.ts";
 import type { BetweenPeers, PlacementMessage } from "./types.ts";
+import { chunkBytesOf } from "./config.ts";
 
 /** Tells Raft what it is to be told, until there is nothing more. */
 export function pump(turn: Turn): void {
@@ -87,7 +88,7 @@ function perform(turn: Turn, effect: RaftEffect): void {
 
 type Unaddressed<Message> = Message extends BetweenPeers ? Omit<Message, "from" | "to"> : never;
 
-function sendTo(turn: Turn, peer: PeerId, message: Unaddressed<PlacementMessage>): void {
+export function sendTo(turn: Turn, peer: PeerId, message: Unaddressed<PlacementMessage>): void {
   const from = generationOf(turn.draft.raft.config.id);
   const to = generationOf(peer);
   turn.effects.push({ type: "send", to: memberOf(peer), message: { ...message, from, to } });
@@ -118,10 +119,17 @@ function applyEntries(turn: Turn, entries: readonly Entry[]): void {
 }
 
 function sendSnapshot(turn: Turn, to: PeerId, atLeast: LogIndex): void {
-  const { applied, catalog, raft, wire } = turn.draft;
+  const { applied, catalog, config, raft, wire } = turn.draft;
   assert(applied.index >= atLeast, "the state machine is not behind its own log");
   const metadata = { ...applied, configuration: configurationOf(catalog.peers) };
-  const bytes = encodeCatalog(catalog, wire);
+  const chunk = encodeChunk(catalog, undefined, chunkBytesOf(config), wire);
+  if (chunk.next !== undefined) {
+    const times = { firstSentMs: turn.now.monotonicMs, lastSentMs: turn.now.monotonicMs };
+    const transfer = { to, term: raft.term, metadata, catalog, sequence: 0, chunk, ...times };
+    turn.snapshotEvents.push({ type: "send", transfer });
+    return;
+  }
+  const { bytes } = chunk;
   sendTo(turn, to, { type: "snapshot", term: raft.term, metadata, bytes });
   // It travels in one message: if that is lost, Raft finds out as with any other message.
   turn.raftInputs.push({ type: "snapshot_sent", peer: to, index: applied.index, ok: true });
@@ -166,6 +174,12 @@ function carry(turn: Turn, effect: StorageEffect): void {
     case "flushed":
       onFlushed(turn, effect.applyStates[0]!);
       break;
+    case "files_written":
+    case "files_failed": {
+      const failure = effect.type === "files_failed" ? effect.reason : undefined;
+      turn.snapshotEvents.push({ type: "written", ticket: effect.ticket, failure });
+      break;
+    }
     case "stalled":
       draft.complainedAt = complain(turn, draft.complainedAt, effect);
       break;
@@ -204,31 +218,18 @@ function onDurable(turn: Turn, ticket: Ticket): void {
   }
 }
 
-/** Begins a checkpoint where enough has been applied since the last one. */
-export function considerCheckpoint(turn: Turn): void {
-  const { draft } = turn;
-  const { applied, checkpoint, checkpointing, config } = draft;
-  if (checkpointing || applied.index - checkpoint < config.checkpointEntries) return;
-  draft.checkpointing = true;
-  draft.checkpoint = applied.index;
-  const applyState = {
-    region: GROUP,
-    applied: applied.index,
-    appliedTerm: applied.term,
-    meta: encodeCatalog(draft.catalog, draft.wire),
-  };
-  tellStorage(turn, { type: "freeze", applyStates: [applyState] });
-}
-
 /** Forgets the log up to the checkpoint before this one. */
 function onFlushed(turn: Turn, applyState: ApplyState): void {
   const { draft } = turn;
   draft.checkpointing = false;
+  turn.snapshotEvents.push({ type: "checkpointed", index: applyState.applied });
   const { kept } = draft;
   draft.kept = { index: applyState.applied, term: applyState.appliedTerm };
   const restoring = draft.writes.some(({ restored }) => restored !== undefined);
   if (kept === undefined || restoring) return;
   const { index, term } = kept;
+  // A follower continues with the entries after the snapshot that it is receiving.
+  if (draft.snapshots.outgoing.some(({ metadata }) => metadata.index < index)) return;
   log(turn, { type: "compact", region: GROUP, index, term }, undefined, undefined);
   turn.raftInputs.push({ type: "compact", index });
 }

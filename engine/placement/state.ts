@@ -17,13 +17,22 @@ import { step as stepStorage } from "../storage/storage.ts";
 import type { Identity, Recovered, RecoveredGroup, StorageEffect } from "../storage/types.ts";
 import { emptyCatalog } from "./catalog/catalog.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import { decodeCatalog } from "./catalog/catalog-codec.ts";
-import { configurationOf, firstPeers, memberOf, peersAfter } from "./catalog/peers.ts";
+import {
+  configurationOf,
+  firstPeers,
+  hasAddresses,
+  memberOf,
+  peersAfter,
+} from "./catalog/peers.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
 import { assertConfig, maxLevelOf } from "./config.ts";
 import type { PlacementConfig } from "./config.ts";
 import type { Leadership } from "./leadership.ts";
 import type { PlacementEffect } from "./types.ts";
+import type { Damage } from "../storage/damage.ts";
+import type { Discovery } from "./discovery.ts";
+import { loadCatalog, recoverSnapshots } from "./snapshot/file.ts";
+import type { Snapshots } from "./snapshot/state.ts";
 
 /** The driver's own Raft group. */
 export const GROUP: RegionId = RegionId(0);
@@ -100,6 +109,8 @@ export interface PlacementState {
   readonly complainedAt: number;
   /** The last feature level that each member announced. Updated only while the level can rise. */
   readonly memberLevels: ReadonlyMap<PeerId, { readonly supported: number; readonly atMs: number }>;
+  readonly snapshots: Snapshots;
+  readonly discovery: Discovery;
   /** Undefined while this member does not lead. */
   readonly leadership: Leadership | undefined;
 }
@@ -147,12 +158,11 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     return { ok: false, reason, file, offset, detail };
   }
   const group = recovered.groups.find(({ region }) => region === GROUP);
-  const held = heldState(recovered, group, wire, firstPeers(config.members));
-  if (!held.ok)
-    return { ok: false, reason: "corrupt", file: held.file, offset: 0, detail: held.detail };
+  const numbers = numbersOf(config, identity);
+  const held = heldState(reader, recovered, group, wire, initialPeers(config, identity));
+  if (!held.ok) return held;
   const { applied, catalog } = held;
   const peers = peersInLog(catalog.peers, group?.entries ?? [], applied, wire);
-  const numbers = numbersOf(config, identity);
   const hasLog = applied.index > 0 || (group?.entries.length ?? 0) > 0;
   if (hasLog && !isOfGroup(config, numbers, peers)) {
     return foreign(reader, "the directory belongs to a group of other members");
@@ -169,7 +179,8 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
   let storage = result.state;
   const ticket = Ticket(1);
   const isAlone = config.members.length === 1;
-  if (identity === undefined && isAlone) {
+  const founds = isAlone && config.joins !== true;
+  if (identity === undefined && founds) {
     const identified = stepStorage(storage, {
       type: "identify",
       identity: identityOf(config, numbers),
@@ -180,7 +191,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     take(identified.effects);
   }
   // An empty directory may be one that was lost, unless there is nobody who could know.
-  const own = identity === undefined && !isAlone ? undefined : ownPeer(config, numbers, peers);
+  const own = identity === undefined && !founds ? undefined : ownPeer(config, numbers, peers);
   const state: PlacementState = {
     config,
     wire,
@@ -199,6 +210,8 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     checkpoint: applied.index,
     kept: undefined,
     complainedAt: Number.NEGATIVE_INFINITY,
+    snapshots: recoverSnapshots(reader, applied.index),
+    discovery: { peers: hasAddresses(peers) ? peers : [], announceAtMs: 0, removed: false },
     memberLevels: new Map(),
     leadership: undefined,
   };
@@ -242,14 +255,14 @@ function raftOf(
 }
 
 type HeldState =
-  | { readonly ok: true; readonly catalog: Catalog; readonly applied: Position }
-  | { readonly ok: false; readonly file: FileName; readonly detail: string };
+  { readonly ok: true; readonly catalog: Catalog; readonly applied: Position } | Damage;
 
 /**
  * What the disk holds of the state machine: a snapshot newer than the last apply state, that apply
  * state, or nothing.
  */
 function heldState(
+  reader: DiskReader,
   recovered: Recovered,
   group: RecoveredGroup | undefined,
   wire: Wire,
@@ -257,20 +270,20 @@ function heldState(
 ): HeldState {
   if (group?.restored !== undefined) {
     const { metadata, chunks } = group.restored;
-    const decoded = decodeCatalog(concatBytes(chunks), wire, first);
-    if (!decoded.ok) return { ok: false, file: "log", detail: decoded.reason };
+    const decoded = loadCatalog(reader, "log", concatBytes(chunks), wire, first);
+    if (!decoded.ok) return decoded;
     const applied = { index: metadata.index, term: metadata.term };
-    return { ok: true, catalog: decoded.value, applied };
+    return { ok: true, catalog: decoded.catalog, applied };
   }
   const applyState = recovered.applyStates.find(({ region }) => region === GROUP);
   if (applyState === undefined) {
     const applied = { index: LogIndex(0), term: Term(0) };
     return { ok: true, catalog: emptyCatalog(first), applied };
   }
-  const decoded = decodeCatalog(applyState.meta, wire, first);
-  if (!decoded.ok) return { ok: false, file: "manifest", detail: decoded.reason };
+  const decoded = loadCatalog(reader, "manifest", applyState.meta, wire, first);
+  if (!decoded.ok) return decoded;
   const applied = { index: applyState.applied, term: applyState.appliedTerm };
-  return { ok: true, catalog: decoded.value, applied };
+  return { ok: true, catalog: decoded.catalog, applied };
 }
 
 /** The peers as the log has them, committed or not. */
@@ -319,8 +332,28 @@ function digestOf({ members }: PlacementConfig): bigint {
   return digest;
 }
 
+const isSoleFounder = (config: PlacementConfig, { cluster }: Identity): boolean =>
+  cluster === digestOf({ ...config, members: config.members.filter(({ id }) => id === config.id) });
+
+/**
+ * The peers before the first entry. A joining member knows none, so that it cannot elect itself.
+ */
+function initialPeers(
+  config: PlacementConfig,
+  identity: Identity | undefined,
+): readonly MemberPeer[] {
+  const { members, id, joins } = config;
+  if (identity === undefined) return joins === true ? [] : firstPeers(members);
+  if (isSoleFounder(config, identity)) return firstPeers(members.filter((one) => one.id === id));
+  return members.length === 1 ? [] : firstPeers(members);
+}
+
 function numbersOf(config: PlacementConfig, identity: Identity | undefined): DirectoryNumbers {
-  if (identity === undefined || identity.cluster === digestOf(config)) {
+  if (
+    identity === undefined ||
+    identity.cluster === digestOf(config) ||
+    isSoleFounder(config, identity)
+  ) {
     return { directory: 0, founder: 0 };
   }
   const { cluster } = identity;
@@ -329,14 +362,17 @@ function numbersOf(config: PlacementConfig, identity: Identity | undefined): Dir
 
 /** Whether the log that the directory holds is that of the group of these members. */
 function isOfGroup(
-  { members }: PlacementConfig,
+  { members, joins }: PlacementConfig,
   { founder }: DirectoryNumbers,
   peers: readonly MemberPeer[],
 ): boolean {
+  // After a join the members are those of the log, whatever the command line says.
+  if (hasAddresses(peers) || (founder === 0 && (joins === true || peers.length === 0))) return true;
   // Who has promised nothing came later, or has no number: then the digest was that of the members.
   if (founder !== 0 && peers.every(({ directory }) => directory === 0)) return false;
   return (
-    peers.length === members.length &&
-    members.every(({ id }) => peers.some((peer) => memberOf(peer.id) === id))
+    peers.every(
+      (peer) => peer.role === "removed" || members.some(({ id }) => id === memberOf(peer.id)),
+    ) && members.every(({ id }) => peers.some((peer) => memberOf(peer.id) === id))
   );
 }

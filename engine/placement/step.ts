@@ -3,8 +3,7 @@
  * one proposal and one write serve it all.
  */
 import { unreachable } from "../base/assert.ts";
-import { Term } from "../base/ids.ts";
-import type { PeerId, Ticket } from "../base/ids.ts";
+import type { Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
 import { UNAVAILABLE } from "../protocol/status.ts";
@@ -14,26 +13,25 @@ import type { Answer } from "./calls/answer.ts";
 import { getClusterInfo, getMembers } from "./calls/cluster.ts";
 import { memberList } from "./calls/etcd.ts";
 import { orderTransfer } from "./calls/schedule.ts";
-import { decodeCatalog } from "./catalog/catalog-codec.ts";
-import { firstPeers, generationOf, memberOf, peerOf, peerOfMember } from "./catalog/peers.ts";
-import { continueJoining, onHello, seekPeer } from "./joining.ts";
+import { findPeer, presentMembers, memberOf } from "./catalog/peers.ts";
+import { announcePeers, continueJoining, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
 import { loadOf } from "./catalog/registry.ts";
-import { admit, promoteLearner, removeMember } from "./membership.ts";
+import { promoteLearner, removeMember, transferLeadership } from "./membership.ts";
 import { orderRearrangement } from "./schedule/rearrange.ts";
-import { considerCheckpoint, pump, retryStalled, tellStorage } from "./replica.ts";
+import { pump, retryStalled, tellStorage } from "./replica.ts";
 import type { PlacementState } from "./state.ts";
 import { amend, withContext, deliver, keepHeld, turnOf } from "./turn.ts";
 import type { Turn } from "./turn.ts";
-import type {
-  AdminOrder,
-  PlacementCall,
-  PlacementEffect,
-  PlacementInput,
-  PlacementMessage,
-} from "./types.ts";
+import type { AdminOrder, PlacementCall, PlacementEffect, PlacementInput } from "./types.ts";
 import { BASE_LEVELS } from "../base/features.ts";
 import { onMemberLevels, proposeLevel, recordLevel } from "./feature-level.ts";
+import { checkRemoved, onDiscovered } from "./discovery.ts";
+import { isJoined, onReceived } from "./messages.ts";
+import { considerCheckpoint } from "./snapshot/checkpoint.ts";
+import { handleSnapshotEvents } from "./snapshot/events.ts";
+import { tickReceiving } from "./snapshot/receive.ts";
+import { tickSending } from "./snapshot/send.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -60,6 +58,10 @@ function handle(turn: Turn, input: PlacementInput): void {
     case "tick":
       if (isJoined(turn)) turn.raftInputs.push({ type: "tick" });
       else if (turn.draft.opened) seekPeer(turn);
+      checkRemoved(turn, turn.draft.catalog.peers);
+      if (isJoined(turn)) announcePeers(turn);
+      tickSending(turn);
+      tickReceiving(turn);
       promoteLearner(turn);
       retryStalled(turn);
       buryDrained(turn);
@@ -67,6 +69,8 @@ function handle(turn: Turn, input: PlacementInput): void {
     case "received":
       onMemberLevels(turn, input.from, input.levels ?? BASE_LEVELS);
       return onReceived(turn, input.from, input.message);
+    case "discovered":
+      return onDiscovered(turn, input.level, input.members);
     case "request":
       return onRequest(turn, input.ticket, input.call);
     case "cancelled":
@@ -74,8 +78,8 @@ function handle(turn: Turn, input: PlacementInput): void {
     case "admin":
       return onAdmin(turn, input.ticket, input.order);
     case "unreachable": {
-      const { id: peer } = peerOfMember(turn.draft.catalog.peers, input.member);
-      if (isJoined(turn)) turn.raftInputs.push({ type: "unreachable", peer });
+      const peer = findPeer(turn.draft.catalog.peers, input.member)?.id;
+      if (peer !== undefined && isJoined(turn)) turn.raftInputs.push({ type: "unreachable", peer });
       return undefined;
     }
     case "written":
@@ -86,48 +90,17 @@ function handle(turn: Turn, input: PlacementInput): void {
   }
 }
 
-/** Whether the member takes part in Raft. */
-const isJoined = ({ draft: { opened, joining } }: Turn): boolean => opened && joining === undefined;
-
 /** Lets everything that has become possible happen. */
 function settle(turn: Turn): void {
   for (;;) {
     pump(turn);
+    handleSnapshotEvents(turn);
     serve(turn);
     attend(turn);
     proposeLevel(turn);
     if (turn.proposals.length === 0) return;
     propose(turn);
   }
-}
-
-function onReceived(turn: Turn, member: PeerId, message: PlacementMessage): void {
-  const { draft } = turn;
-  // What another member says is lost on one that is not open yet, as on one that is down.
-  if (!draft.opened || !draft.config.members.some(({ id }) => id === member)) return;
-  if (message.type === "hello") {
-    if (isJoined(turn) && message.peers.length === 0) admit(turn, member, message.directory);
-    return onHello(turn, member, message);
-  }
-  // So is what is meant for another peer than this one.
-  if (!isJoined(turn) || message.to !== generationOf(draft.raft.config.id)) return;
-  const from = peerOf(member, message.from);
-  if (message.type === "raft") {
-    turn.raftInputs.push({ type: "received", from, message: message.message });
-    return;
-  }
-  const decoded = decodeCatalog(message.bytes, draft.wire, firstPeers(draft.config.members));
-  if (!decoded.ok) {
-    const fields = { from, reason: decoded.reason };
-    turn.effects.push({ type: "log", level: "warn", message: "a snapshot is malformed", fields });
-    return;
-  }
-  turn.offered = { catalog: decoded.value, bytes: message.bytes };
-  const term = Term(message.term);
-  const offer = { type: "snapshot", term, metadata: message.metadata } as const;
-  turn.raftInputs.push({ type: "received", from, message: offer });
-  pump(turn);
-  turn.offered = undefined;
 }
 
 function onRequest(turn: Turn, ticket: Ticket, call: PlacementCall): void {
@@ -161,7 +134,9 @@ function answerAnywhere(
     case "GetMembers": {
       const id = leader(raft);
       const leading = id === undefined ? undefined : memberOf(id);
-      const found = config.members.find((member) => member.id === leading);
+      const found = presentMembers(config.members, catalog.peers).find(
+        (member) => member.id === leading,
+      );
       return getMembers(catalog, config, found);
     }
     case "GetClusterInfo":
@@ -212,13 +187,10 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
       return done(
         withContext(turn, (context) => orderRearrangement(context, order.region, order)) ?? "",
       );
-    case "transfer_leadership": {
-      const { id: to } = peerOfMember(turn.draft.catalog.peers, order.to);
-      turn.raftInputs.push({ type: "transfer_leader", to });
-      return done("");
-    }
+    case "transfer_leadership":
+      return done(transferLeadership(turn, order.to) ?? "");
     case "remove_member": {
-      const problem = removeMember(turn, order.member, ticket);
+      const problem = removeMember(turn, order.member, order.running === true, ticket);
       return problem === undefined ? undefined : done(problem);
     }
     default:

@@ -10,6 +10,7 @@ import { withHeld } from "./leadership.ts";
 import type { Held, Leadership, Purpose } from "./leadership.ts";
 import type { PlacementState } from "./state.ts";
 import type { PlacementCall, PlacementEffect } from "./types.ts";
+import type { SnapshotEvent } from "./snapshot/state.ts";
 
 /** The state while a step is writing it. Nothing that it refers to is written. */
 export type Draft = { -readonly [K in keyof PlacementState]: PlacementState[K] };
@@ -26,6 +27,7 @@ export interface Turn {
   readonly effects: PlacementEffect[];
   /** What Raft is to be told next, in order. */
   readonly raftInputs: RaftInput[];
+  readonly snapshotEvents: SnapshotEvent[];
   /** Collected during the step, so that one proposal carries them all. */
   proposals: Proposal[];
   /** What the proposals are for that Raft is looking at right now. */
@@ -41,6 +43,7 @@ export const turnOf = (state: PlacementState, now: Now): Turn => ({
   now,
   effects: [],
   raftInputs: [],
+  snapshotEvents: [],
   proposals: [],
   proposing: [],
   dropped: false,
@@ -66,6 +69,8 @@ function draftOf(state: PlacementState): Draft {
     checkpoint: state.checkpoint,
     kept: state.kept,
     complainedAt: state.complainedAt,
+    snapshots: state.snapshots,
+    discovery: state.discovery,
     memberLevels: state.memberLevels,
     leadership: state.leadership,
   };

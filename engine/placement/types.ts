@@ -16,7 +16,7 @@ import type {
 } from "../protocol/services.ts";
 import type { RaftMessage, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskInput, WriteEffect } from "../storage/disk.ts";
-import type { MemberPeer } from "./catalog/peers.ts";
+import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
 import type { PeerLevels } from "../base/features.ts";
 
 /**
@@ -25,7 +25,9 @@ import type { PeerLevels } from "../base/features.ts";
  */
 export type PlacementMessage =
   | (BetweenPeers & { readonly type: "raft"; readonly message: RaftMessage })
-  /** The whole state of the driver at a snapshot: small, so it travels in one piece. */
+  | CatalogChunk
+  | CatalogAck
+  /** A snapshot whose catalog fits in one chunk. */
   | (BetweenPeers & {
       readonly type: "snapshot";
       readonly term: number;
@@ -41,7 +43,26 @@ export type PlacementMessage =
       readonly founder: number;
       /** The group, as far as the sender has applied its log; empty where the sender is in none. */
       readonly peers: readonly MemberPeer[];
+      /** Set by a member that asks to join a running cluster. */
+      readonly address?: MemberAddress;
     };
+
+export interface CatalogChunk extends BetweenPeers {
+  readonly type: "catalog_chunk";
+  readonly term: number;
+  readonly metadata: SnapshotMetadata;
+  readonly sequence: number;
+  readonly last: boolean;
+  readonly bytes: Uint8Array;
+}
+
+export interface CatalogAck extends BetweenPeers {
+  readonly type: "catalog_ack";
+  readonly term: number;
+  readonly index: number;
+  /** The sequence number that the receiver expects; 0 if it has no such transfer. */
+  readonly next: number;
+}
 
 /**
  * Which peer of the sending member speaks to which of the receiving one: their `generationOf`. What
@@ -87,13 +108,13 @@ export type AdminOrder =
       readonly voters: readonly number[];
       readonly learners: readonly number[];
     }
-  /** The driver's own leadership is to go to this member. */
-  | { readonly type: "transfer_leadership"; readonly to: PeerId }
+  /** The driver's own leadership is to go to this member, or to the most up-to-date one. */
+  | { readonly type: "transfer_leadership"; readonly to?: PeerId }
   /**
    * The member has lost its directory for good. An empty one may take its place, with no further
-   * order. Refused for a member that was heard a moment ago.
+   * order. Refused for a member that was heard a moment ago, unless `running` is set.
    */
-  | { readonly type: "remove_member"; readonly member: PeerId };
+  | { readonly type: "remove_member"; readonly member: PeerId; readonly running?: boolean };
 
 export type PlacementInput =
   /** Time has passed; comes at least every `TICK_MS`. */
@@ -114,6 +135,8 @@ export type PlacementInput =
   | { readonly type: "cancelled"; readonly ticket: Ticket }
   /** Answered by exactly one `admin_done` with this ticket. */
   | { readonly type: "admin"; readonly ticket: Ticket; readonly order: AdminOrder }
+  /** The members of the cluster to join, while `needsDiscovery`. */
+  | { readonly type: "discovered"; readonly level: number; readonly members: readonly Member[] }
   | { readonly type: "unreachable"; readonly member: PeerId }
   | DiskInput;
 

@@ -30,6 +30,7 @@ export function addPdServer(program: Command): void {
       as("texts"),
     )
     .option("--advertise-peer-urls <list>", "where other members reach this one", as("texts"))
+    .option("--join <list>", "client URLs of a running cluster to join", as("texts"))
     .option("--initial-cluster <list>", "all members, as name=http://host:port,...")
     .option("--log-file <file>", "log file (default: standard error)")
     .option("-L, --log-level <level>", "debug, info, warn or error (default info)", as("level"))

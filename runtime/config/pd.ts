@@ -18,6 +18,7 @@ import { LOG_SCHEMA, logSettings } from "./log.ts";
 import type { LogFlags, LogSettings } from "./log.ts";
 import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
+import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
 
 const MEMBER_SCHEMA = {
   name: "text",
@@ -27,6 +28,8 @@ const MEMBER_SCHEMA = {
   "peer-urls": "texts",
   "advertise-peer-urls": "texts",
   "initial-cluster": "text",
+  join: "texts",
+  "max-feature-level": "count",
   "tso-save-interval": "duration",
   "election-interval": "duration",
   "tick-interval": "duration",
@@ -52,6 +55,7 @@ export const PD_SCHEMA: typeof MEMBER_SCHEMA & typeof LOG_SCHEMA = {
 export type PdFile = Values<typeof PD_SCHEMA>;
 
 const BOUNDS: readonly Bound<keyof PdFile>[] = [
+  ["max-feature-level", BASE_LEVEL, LATEST_LEVEL, `from ${BASE_LEVEL} to ${LATEST_LEVEL}`],
   ["tick-interval", 10, Infinity, "at least 10ms"],
   ["election-interval", 20, 60_000, "from 20ms to 1m"],
   // A window of timestamps is stored once a tick: shorter ones make the oracle slow. A new leader
@@ -72,6 +76,7 @@ export interface PdFlags extends LogFlags {
   readonly peerUrls?: readonly string[];
   readonly advertisePeerUrls?: readonly string[];
   readonly initialCluster?: string;
+  readonly join?: readonly string[];
   readonly cacert?: string;
   readonly cert?: string;
   readonly key?: string;
@@ -85,6 +90,8 @@ export interface PdSettings extends LogSettings {
   readonly clientUrls: readonly string[];
   /** For everybody: clients, stores and members. Undefined where nothing is encrypted. */
   readonly tls: NodeTls | undefined;
+  /** Client URLs of the cluster to join; empty for a founding member. */
+  readonly join: readonly string[];
   readonly placement: PlacementConfig;
   /** How this member collects garbage while it leads; undefined: not at all. */
   readonly collection: CollectionPlan | undefined;
@@ -129,6 +136,8 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
   const members = readMembers(initial, name, own, scheme);
   if (!members.ok) return members;
 
+  const join = readJoin(flags, file, own, scheme);
+  if (!join.ok) return join;
   const id = memberId(name);
   const electionMs = file["election-interval"] ?? DEFAULT_CONFIG.raft.electionMs;
   const heartbeatMs = file["tick-interval"] ?? DEFAULT_CONFIG.raft.heartbeatMs;
@@ -144,6 +153,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       clientListen: clientListen.value,
       peerListen: peerListen.value,
       clientUrls: own,
+      join: join.value,
       tls: security.tls,
       ...logSettings(flags, file),
       placement: {
@@ -151,6 +161,8 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
         ...seeds,
         id,
         members: members.value,
+        joins: join.value.length > 0,
+        maxLevel: file["max-feature-level"] ?? LATEST_LEVEL,
         raft: { ...DEFAULT_CONFIG.raft, electionMs, heartbeatMs, leaseMs },
         windowMs: file["tso-save-interval"] ?? DEFAULT_CONFIG.windowMs,
         maxReplicas: file["replication.max-replicas"] ?? DEFAULT_CONFIG.maxReplicas,
@@ -186,6 +198,26 @@ const securityOf = (flags: PdFlags, file: PdFile): Security =>
     },
     "cacert-path",
   );
+
+function readJoin(
+  flags: PdFlags,
+  file: PdFile,
+  own: readonly string[],
+  scheme: Scheme,
+): Result<readonly string[]> {
+  const given = (flags.join ?? file["join"] ?? []).filter((url) => url !== "");
+  if (given.length === 0) return { ok: true, value: [] };
+  if ((flags.initialCluster ?? file["initial-cluster"]) !== undefined) {
+    return { ok: false, detail: "--join and --initial-cluster cannot be used together" };
+  }
+  const addresses = readUrls("--join", given, false, scheme);
+  if (!addresses.ok) return addresses;
+  const urls = addresses.value.map((address) => `${scheme}://${formatAddress(address)}`);
+  const others = urls.filter((url) => !own.includes(url));
+  if (others.length === 0)
+    return { ok: false, detail: "--join must name another member's client URL" };
+  return { ok: true, value: others };
+}
 
 function readUrls(
   flag: string,

@@ -23,6 +23,7 @@ export interface MemberDirectory {
 interface Known {
   readonly name: string;
   readonly peerUrls: readonly string[];
+  readonly clientUrls: readonly string[];
 }
 
 const ASK_EVERY_MS = 500;
@@ -37,15 +38,24 @@ export const memberAnswer =
 export function createMemberDirectory(
   self: string,
   clientUrls: readonly string[],
-  members: readonly Known[],
+  members: () => readonly Known[],
   tls: NodeTls | undefined,
 ): MemberDirectory {
   const known = new Map<string, readonly string[]>([[self, clientUrls]]);
   let answering = new Set([self]);
-  const others = members.filter(({ name }) => name !== self);
+  let refreshedAt = 0;
   let timer: NodeJS.Timeout | undefined;
   let stopped = false;
   const refresh = async (): Promise<void> => {
+    const others = members().filter(({ name }) => name !== self);
+    const isDue = performance.now() - refreshedAt >= REFRESH_EVERY_MS;
+    if (isDue || others.some(({ name }) => !answering.has(name))) await askAll(others);
+    if (stopped) return;
+    timer = setTimeout(() => void refresh(), ASK_EVERY_MS);
+    timer.unref();
+  };
+  const askAll = async (others: readonly Known[]): Promise<void> => {
+    refreshedAt = performance.now();
     const answered = new Set([self]);
     await Promise.all(
       others.map(async ({ name, peerUrls }) => {
@@ -58,14 +68,11 @@ export function createMemberDirectory(
       }),
     );
     answering = answered;
-    if (stopped) return;
-    const complete = others.every(({ name }) => known.has(name));
-    timer = setTimeout(() => void refresh(), complete ? REFRESH_EVERY_MS : ASK_EVERY_MS);
-    timer.unref();
   };
-  if (others.length > 0) void refresh();
+  void refresh();
   return {
-    clientUrls: (name) => known.get(name) ?? [],
+    clientUrls: (name) =>
+      known.get(name) ?? members().find((one) => one.name === name)?.clientUrls ?? [],
     answers: (name) => answering.has(name),
     stop() {
       stopped = true;
@@ -94,7 +101,7 @@ async function askMember(
 }
 
 /** What is answered there, whatever its status. */
-function pageAt(url: string, tls: NodeTls | undefined): Promise<string> {
+export function pageAt(url: string, tls: NodeTls | undefined): Promise<string> {
   const options = { signal: AbortSignal.timeout(ASK_WITHIN_MS), agent: false } as const;
   return new Promise((resolve, reject) => {
     const asked =

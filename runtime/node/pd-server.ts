@@ -3,6 +3,7 @@
  * the other members, and its clients, which speak gRPC and HTTP on one port.
  */
 import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { PeerId } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
@@ -11,7 +12,6 @@ import type {
   PlacementCall,
   PlacementEffect,
   PlacementInput,
-  PlacementReply,
   PlacementState,
 } from "../../engine/placement/index.ts";
 import {
@@ -59,8 +59,12 @@ import type { Forwarder } from "../service/forwarder.ts";
 import { createServiceHandler, methodName } from "../service/handler.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
+import { startJoining } from "../network/join.ts";
+import { transferLeader } from "../pd-api/member-changes.ts";
+import { withClientUrls } from "./member-urls.ts";
 
 const MAX_MESSAGE_BYTES = 16 << 20;
+const RESIGN_MS = 2000;
 const FORWARD_HEADER = "pd-forwarded-host";
 
 export async function startPdServer(
@@ -108,6 +112,7 @@ async function startOnDisk(
   const stopWatching = watchCertificates(settings.tls, logger);
   const stop = async (): Promise<void> => {
     stopWatching();
+    await member.resign();
     for (const listener of listening.listeners) listener.stop();
     await member.stop();
     await disk.close();
@@ -158,6 +163,7 @@ class Member {
   readonly #peerHttp: HttpServer;
   readonly #transport: Transport;
   #collector: Collector | undefined;
+  #stopJoining: (() => void) | undefined;
 
   constructor(
     settings: PdSettings,
@@ -192,8 +198,13 @@ class Member {
       // An order that was given stands, whoever still waits.
       cancelled: () => undefined,
     });
-    const { name, clientUrls, placement, tls } = settings;
-    this.#members = createMemberDirectory(name, clientUrls, placement.members, tls);
+    const { name, clientUrls, tls } = settings;
+    this.#members = createMemberDirectory(
+      name,
+      clientUrls,
+      () => engine.membersOf(this.#driver.state),
+      tls,
+    );
     this.#health = createHealth([PD_SERVICE.name]);
     this.#forwarder = createForwarder(FORWARD_HEADER, tls, {
       addresses: () =>
@@ -237,10 +248,11 @@ class Member {
   start(): void {
     this.#driver.start();
     this.#health.set(true);
+    this.#stopJoining = startJoining(this.#settings, this.#driver, this.#logger);
     const { collection: plan, clientUrls } = this.#settings;
     if (plan === undefined) return;
     this.#collector = startCollector({
-      leads: () => engine.isLeader(this.#driver.state) && this.#catalog().bootstrapped,
+      leads: () => engine.runsCollector(this.#driver.state),
       endpoints: clientUrls.map((url) => url.replace(/^https?:\/\//, "")),
       tls: this.#settings.tls,
       plan,
@@ -252,8 +264,16 @@ class Member {
     return engine.catalogOf(this.#driver.state);
   }
 
+  /** Spares the cluster an election timeout. The driver may have failed and never answer. */
+  async resign(): Promise<void> {
+    if (!engine.isLeader(this.#driver.state)) return;
+    const transfer = transferLeader({ driver: this.#driver, order: (order) => this.#order(order) });
+    await Promise.race([transfer, sleep(RESIGN_MS, undefined, { ref: false })]);
+  }
+
   async stop(): Promise<void> {
     this.#health.set(false);
+    this.#stopJoining?.();
     await this.#collector?.stop();
     await this.#grpc.close(DRAIN_MS);
     this.#forwarder.close();
@@ -293,7 +313,7 @@ class Member {
   }
 
   #connectMembers(): Transport {
-    const { members, id } = this.#settings.placement;
+    const { id } = this.#settings.placement;
     return createTransport({
       self: () => ({
         kind: "placement",
@@ -302,7 +322,7 @@ class Member {
         id,
       }),
       resolve: (peer) => {
-        const url = members.find((member) => member.id === peer)?.peerUrls[0] ?? "";
+        const url = engine.findMember(this.#driver.state, peer as PeerId)?.peerUrls[0] ?? "";
         return Promise.resolve(parseAddress(url));
       },
       received: (from, bytes, levels) => {
@@ -331,7 +351,7 @@ class Member {
         this.#disk.perform(effect, this.#driver.push);
         return;
       case "reply":
-        this.#requests.answer(effect.ticket, this.#completed(effect.reply));
+        this.#requests.answer(effect.ticket, withClientUrls(effect.reply, this.#members));
         return;
       case "refuse":
         this.#requests.refuse(effect.ticket, effect.code, effect.message);
@@ -350,29 +370,5 @@ class Member {
       default:
         unreachable(effect);
     }
-  }
-
-  /** The machine knows members by their peer URLs; where clients reach the others is known here. */
-  #completed(reply: PlacementReply): unknown {
-    if (reply.method === "MemberList") {
-      const members = reply.response.members.map((member) => ({
-        ...member,
-        clientURLs: this.#members.clientUrls(member.name),
-      }));
-      return { ...reply.response, members };
-    }
-    if (reply.method !== "GetMembers") return reply.response;
-    const { members, leader, etcdLeader, ...rest } = reply.response;
-    type Info = (typeof members)[number];
-    const complete = (info: Info): Info => ({
-      ...info,
-      clientUrls: this.#members.clientUrls(info.name),
-    });
-    return {
-      ...rest,
-      members: members.map(complete),
-      leader: leader === undefined ? undefined : complete(leader),
-      etcdLeader: etcdLeader === undefined ? undefined : complete(etcdLeader),
-    };
   }
 }

@@ -2,7 +2,6 @@
 import * as engine from "../../engine/placement/index.ts";
 import type { Member } from "../../engine/placement/index.ts";
 import { json } from "../http/server.ts";
-import { submit } from "./context.ts";
 import type { ApiContext, Resource } from "./context.ts";
 
 export function memberRoutes(api: ApiContext): Resource {
@@ -13,17 +12,6 @@ export function memberRoutes(api: ApiContext): Resource {
       const leader = engine.leaderOf(api.driver.state);
       if (leader === undefined) return json("no PD leader: none is elected", 503);
       return json(memberOf(leader, api));
-    },
-  };
-}
-
-/** These run on the leader. */
-export function memberChangeRoutes(api: ApiContext): Resource {
-  return {
-    "DELETE /members/name/*": (name) => {
-      const member = engine.membersOf(api.driver.state).find((one) => one.name === name);
-      if (member === undefined) return json(`not found, pd: ${name}`, 404);
-      return submit(api, { type: "remove_member", member: member.id }, `removed, pd: ${name}`);
     },
   };
 }
@@ -47,6 +35,7 @@ function membersOf(api: ApiContext): object {
     members: engine.membersOf(state).map((member) => memberOf(member, api)),
     leader,
     etcd_leader: leader,
+    feature_level: state.catalog.level,
   };
 }
 

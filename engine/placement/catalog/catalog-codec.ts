@@ -30,9 +30,10 @@ import {
 import type { Decoded, Wire } from "../../base/wire.ts";
 import { Store } from "../../protocol/gen/metapb.ts";
 import { type Catalog, emptyCatalog } from "./catalog.ts";
-import { barrierTuple, message, peerTuple, readBarrier, readPeer } from "./command-codec.ts";
+import { barrierTuple, message, readBarrier } from "./command-codec.ts";
 import type { MemberPeer } from "./peers.ts";
 import { REGIONS, SECTIONS } from "./sections.ts";
+import { peerTuple, readPeer } from "./peer-codec.ts";
 
 /** Where a chunk starts: an index into `SECTIONS`, and a position in that section. */
 export interface ChunkCursor {

@@ -17,7 +17,6 @@
  *   raise_level             [17, level]
  */
 import { unreachable } from "../../base/assert.ts";
-import { PeerId } from "../../base/ids.ts";
 import {
   expectBigint,
   expectBoolean,
@@ -32,7 +31,6 @@ import type { Decoded, Wire } from "../../base/wire.ts";
 import type { MessageCodec } from "../../protocol/codec.ts";
 import { Region, Store } from "../../protocol/gen/metapb.ts";
 import type { Command } from "./command.ts";
-import type { MemberPeer } from "./peers.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 
 export const encodeCommand = (command: Command, wire: Wire): Uint8Array =>
@@ -173,15 +171,6 @@ function readSafePoint(
   }
 }
 
-/** By their numbers. */
-const ROLES: readonly MemberPeer["role"][] = ["voter", "learner", "removed"];
-
-export const peerTuple = ({ id, directory, role }: MemberPeer): readonly unknown[] => [
-  id,
-  directory,
-  ROLES.indexOf(role),
-];
-
 export function readBarrier(value: unknown): Barrier {
   const length = Array.isArray(value) && value.length === 4 ? 4 : 3;
   const [id, timestamp, expiresAt, global] = expectTuple(value, length, "barrier");
@@ -190,15 +179,6 @@ export function readBarrier(value: unknown): Barrier {
     timestamp: expectBigint(timestamp, "barrier's timestamp"),
     expiresAt: expectCount(expiresAt, "barrier's expiry"),
     global: global !== undefined && expectBoolean(global, "barrier's scope"),
-  };
-}
-
-export function readPeer(value: unknown): MemberPeer {
-  const [id, directory, role] = expectTuple(value, 3, "peer");
-  return {
-    id: PeerId(expectCount(id, "peer")),
-    directory: expectCount(directory, "directory"),
-    role: ROLES[expectCount(role, "role")] ?? malformed("peer: no known role"),
   };
 }
 

@@ -9,10 +9,11 @@
 import { assert, unreachable } from "../../base/assert.ts";
 import { readU32, writeU32 } from "../../base/big-endian.ts";
 import { PeerId } from "../../base/ids.ts";
-import type { Wire } from "../../base/wire.ts";
+import { expectList, type Wire } from "../../base/wire.ts";
 import { decodeConfigurationEntry } from "../../raft/codec.ts";
 import type { Configuration, ConfigurationChange } from "../../raft/types.ts";
 import type { Member } from "../types.ts";
+import { peerTuple, readPeer } from "./peer-codec.ts";
 
 /** What the group knows of a member. */
 export interface MemberPeer {
@@ -25,6 +26,35 @@ export interface MemberPeer {
   readonly directory: number;
   /** `removed`: the directory is lost, and an empty one may take its place. */
   readonly role: "voter" | "learner" | "removed";
+  /** Recorded for all members when one joins with `--join`. */
+  readonly address?: MemberAddress;
+}
+
+export interface MemberAddress extends Omit<Member, "id"> {
+  /** Set if the member gave it with `--join`. It then overrides `--initial-cluster`. */
+  readonly joined: boolean;
+}
+
+export const addressOf = (
+  { name, peerUrls, clientUrls }: Member,
+  joined: boolean,
+): MemberAddress => ({ name, peerUrls, clientUrls, joined });
+
+export const hasAddresses = (peers: readonly MemberPeer[]): boolean =>
+  peers.some(({ address }) => address !== undefined);
+
+export const findPeer = (peers: readonly MemberPeer[], member: PeerId): MemberPeer | undefined =>
+  peers.find(({ id }) => memberOf(id) === member);
+
+/** Name and URLs of the peer's member, from the record or from the `configured` members. */
+export function describePeer(
+  { id: peer, address }: MemberPeer,
+  configured: readonly Member[],
+): Member | undefined {
+  const id = memberOf(peer);
+  const member = configured.find((other) => other.id === id);
+  if (address === undefined || (member !== undefined && !address.joined)) return member;
+  return { id, name: address.name, peerUrls: address.peerUrls, clientUrls: address.clientUrls };
 }
 
 /** Members have ids below this. */
@@ -55,7 +85,7 @@ export const areFirst = (peers: readonly MemberPeer[]): boolean =>
 
 /** What is known of `member`, which is one of the group. */
 export function peerOfMember(peers: readonly MemberPeer[], member: PeerId): MemberPeer {
-  const found = peers.find(({ id }) => memberOf(id) === member);
+  const found = findPeer(peers, member);
   assert(found !== undefined, "every member has or had a peer");
   return found;
 }
@@ -64,7 +94,8 @@ export function peerOfMember(peers: readonly MemberPeer[], member: PeerId): Memb
 export const presentMembers = (
   members: readonly Member[],
   peers: readonly MemberPeer[],
-): readonly Member[] => members.filter(({ id }) => peerOfMember(peers, id).role !== "removed");
+): readonly Member[] =>
+  peers.flatMap((peer) => (peer.role === "removed" ? [] : (describePeer(peer, members) ?? [])));
 
 /** The configuration that these peers are. */
 export const configurationOf = (peers: readonly MemberPeer[]): Configuration => ({
@@ -89,6 +120,16 @@ export function admission({ id }: MemberPeer, directory: number): ConfigurationC
   return { changes: [{ type: "add_learner", peer }], context };
 }
 
+/** Adds the learner `peer`. The context lists all `peers`: a new member knows none of them. */
+export const joinChange = (
+  peer: PeerId,
+  peers: readonly MemberPeer[],
+  wire: Wire,
+): ConfigurationChange => ({
+  changes: [{ type: "add_learner", peer }],
+  context: wire.encode(peers.map(peerTuple)),
+});
+
 /** What an entry that changes the configuration, by its bytes, makes of the peers. */
 export function peersAfter(
   peers: readonly MemberPeer[],
@@ -100,16 +141,21 @@ export function peersAfter(
   const { changes, context } = decoded.change;
   const [change] = changes;
   assert(change !== undefined && changes.length === 1, "members change one at a time");
+  if (context.length > 4) {
+    const listed = wire.decodeWith(context, (value) => expectList(value, readPeer, "peers"));
+    assert(listed.ok, "the context of a join lists the peers");
+    return listed.value;
+  }
   const { type, peer: id } = change;
   return peers.map((known): MemberPeer => {
     if (memberOf(known.id) !== memberOf(id)) return known;
     switch (type) {
       case "remove":
-        return { id, directory: 0, role: "removed" };
+        return { ...known, id, directory: 0, role: "removed" };
       case "add_learner":
-        return { id, directory: readU32(context, 0), role: "learner" };
+        return { ...known, id, directory: readU32(context, 0), role: "learner" };
       case "add_voter":
-        return { id, directory: known.directory, role: "voter" };
+        return { ...known, id, directory: known.directory, role: "voter" };
       default:
         return unreachable(type);
     }

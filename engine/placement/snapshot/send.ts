@@ -1,0 +1,61 @@
+/**
+ * The leader sends a large catalog chunk by chunk, and encodes each when the last is acknowledged.
+ */
+import type { PeerId } from "../../base/ids.ts";
+import { encodeChunk } from "../catalog/catalog-codec.ts";
+import { chunkBytesOf } from "../config.ts";
+import { sendTo } from "../replica.ts";
+import type { Turn } from "../turn.ts";
+import type { CatalogAck } from "../types.ts";
+import type { Outgoing } from "./state.ts";
+import { updateSnapshots } from "./writer.ts";
+
+/** Election timeouts without progress after which either side gives a transfer up. */
+export const STALLED_TIMEOUTS = 5;
+
+export function sendChunk(turn: Turn, transfer: Outgoing): void {
+  const { to, term, metadata, sequence, chunk } = transfer;
+  const last = chunk.next === undefined;
+  sendTo(turn, to, { type: "catalog_chunk", term, metadata, sequence, last, bytes: chunk.bytes });
+  updateSnapshots(turn, {
+    outgoing: [...others(turn, to), { ...transfer, lastSentMs: turn.now.monotonicMs }],
+  });
+}
+
+export function onAck(turn: Turn, from: PeerId, { term, index, next }: CatalogAck): void {
+  const { config, snapshots, wire } = turn.draft;
+  const transfer = snapshots.outgoing.find(({ to }) => to === from);
+  if (transfer?.term !== term || transfer.metadata.index !== index) return;
+  const { catalog, chunk, sequence } = transfer;
+  // The receiver has restarted or given up.
+  if (next === 0) return finish(turn, transfer, false);
+  if (next <= sequence) return;
+  if (chunk.next === undefined) return finish(turn, transfer, true);
+  sendChunk(turn, {
+    ...transfer,
+    sequence: sequence + 1,
+    chunk: encodeChunk(catalog, chunk.next, chunkBytesOf(config), wire),
+    firstSentMs: turn.now.monotonicMs,
+  });
+}
+
+export function tickSending(turn: Turn): void {
+  const { config, leadership, snapshots } = turn.draft;
+  const { monotonicMs } = turn.now;
+  for (const transfer of snapshots.outgoing) {
+    const isStalled =
+      monotonicMs - transfer.firstSentMs > STALLED_TIMEOUTS * config.raft.electionMs;
+    if (isStalled || leadership?.term !== transfer.term) finish(turn, transfer, false);
+    else if (monotonicMs - transfer.lastSentMs > 2 * config.raft.heartbeatMs)
+      sendChunk(turn, transfer);
+  }
+}
+
+function finish(turn: Turn, { to, term, metadata }: Outgoing, ok: boolean): void {
+  updateSnapshots(turn, { outgoing: others(turn, to) });
+  if (turn.draft.raft.term !== term) return;
+  turn.raftInputs.push({ type: "snapshot_sent", peer: to, index: metadata.index, ok });
+}
+
+const others = ({ draft }: Turn, peer: PeerId): readonly Outgoing[] =>
+  draft.snapshots.outgoing.filter(({ to }) => to !== peer);
