@@ -17,6 +17,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   frames: () => import("./frames.ts"),
   storage: () => import("./storage.ts"),
   cluster: () => import("./cluster.ts"),
+  churn: () => import("./churn.ts"),
   txn: () => import("./txn.ts"),
 };
 

@@ -23,6 +23,8 @@ export interface ClusterPlan {
   readonly stores: number;
   /** A configuration file for the stores, as its text. */
   readonly storeConfig?: string;
+  /** Another build's `cli.js` for each node's first start, so that a restart upgrades it. */
+  readonly firstCli?: string;
   /** Raises or lowers what the nodes log; `error` unless told. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -130,6 +132,7 @@ function node(
   args: readonly string[],
 ): Node {
   const log = join(plan.directory, `${name}.log`);
+  let program = plan.firstCli ?? cli;
   let running: ServerProcess | undefined;
   const end = async (how: "kill" | "stop"): Promise<void> => {
     const ending = running;
@@ -147,10 +150,11 @@ function node(
       running = startProcess({
         name,
         file: process.execPath,
-        args: [cli, ...args],
+        args: [program, ...args],
         log,
         ...(plan.env === undefined ? {} : { env: plan.env }),
       });
+      program = cli;
       await waitFor(`${name} serves`, patienceMs, () => answersOk(statusUrl), [
         { process: running, log },
       ]);
