@@ -7,6 +7,7 @@
  *   peer_removed    [3, region, from, to, confVer, version]
  *   about waits     [4, message], the tuple of concurrency/messages.ts
  *   safe_timestamps [5, [[region, version, index, timestamp], …]]
+ *   hibernation     [6, …] and [7, …], the tuples of hibernation-messages.ts
  *   merge_ready     [10, region, from, to, version]
  *   disk_full       [16]
  *
@@ -30,6 +31,12 @@ import {
 import { messageFromTuple, messageToTuple } from "../raft/codec.ts";
 import { detectorFromTuple, detectorToTuple } from "../concurrency/messages.ts";
 import type { SafeTimestamp, SnapshotAck, SnapshotChunk, StoreMessage } from "./types.ts";
+import {
+  HIBERNATE_REQUEST,
+  HIBERNATE_RESPONSE,
+  hibernationFromTuple,
+  hibernationToTuple,
+} from "./hibernation-messages.ts";
 
 const RAFT = 0;
 const SNAPSHOT_CHUNK = 1;
@@ -60,6 +67,9 @@ function toTuple(m: StoreMessage): readonly unknown[] {
       return [MERGE_READY, m.region, m.from, m.to, m.version];
     case "disk_full":
       return [DISK_FULL];
+    case "hibernate_request":
+    case "hibernate_response":
+      return hibernationToTuple(m);
     case "detector":
       return [DETECTOR, detectorToTuple(m.message)];
     case "safe_timestamps": {
@@ -94,6 +104,7 @@ function fromTuple(value: unknown): StoreMessage {
   if (!Array.isArray(value)) return malformed("a store message is a tuple");
   const t = value as readonly unknown[];
   if (t[0] === DISK_FULL) return { type: "disk_full" };
+  if (t[0] === HIBERNATE_REQUEST || t[0] === HIBERNATE_RESPONSE) return hibernationFromTuple(t);
   if (t[0] === DETECTOR) return { type: "detector", message: detectorFromTuple(t[1]) };
   if (t[0] === SAFE_TIMESTAMPS) {
     return { type: "safe_timestamps", regions: expectList(t[1], safeTimestamp, "regions") };
@@ -170,7 +181,7 @@ function safeTimestamp(value: unknown, what: string): SafeTimestamp {
 export function describeStoreMessage(m: StoreMessage): string {
   if (m.type === "disk_full") return m.type;
   if (m.type === "detector") return m.message.type;
-  if (m.type === "safe_timestamps") return `${m.type} of ${m.regions.length} regions`;
+  if ("regions" in m) return `${m.type} of ${m.regions.length} regions`;
   const head = `${m.type} r${m.region} ${m.from}→${m.to}`;
   switch (m.type) {
     case "raft":

@@ -15,6 +15,7 @@ import { install } from "./snapshot/restore.ts";
 import { startSending } from "./snapshot/send.ts";
 import { markChanged, type Turn } from "./turn.ts";
 import { slice } from "../raft/log.ts";
+import { wake, wakesReplica } from "./wake.ts";
 
 /**
  * Steps the group with `input` and with everything that follows from it at once. `proposals` are
@@ -30,7 +31,7 @@ export function drive(
   // Effects of one step are done before the next step is taken: what they ask to be written, and
   // what they send, keeps its order.
   const inputs: RaftInput[] = [input];
-  let current: Replica | undefined = replica;
+  let current: Replica | undefined = wakesReplica(replica, input) ? wake(turn, replica) : replica;
   for (let i = 0; i < inputs.length && current !== undefined; i++) {
     const next = step(current.raft, turn.now.monotonicMs, inputs[i] as RaftInput);
     if (next.state !== current.raft) current = withRaft(current, next.state);

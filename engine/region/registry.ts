@@ -10,9 +10,13 @@ import * as tree from "../base/tree.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
+import { type Activity, noActivity, withAwake, withoutRegion } from "./activity.ts";
 
 /** As a value, between steps. */
 export interface Replicas {
+  readonly activity: Activity;
+  /** Memory used by all Raft logs. */
+  readonly logBytes: number;
   readonly byId: tree.Tree<Replica>;
   /** Start keys of known ranges. */
   readonly byStart: tree.Tree<RegionId>;
@@ -35,6 +39,8 @@ export interface Tombstone {
 }
 
 export const noReplicas = (): Replicas => ({
+  activity: noActivity(),
+  logBytes: 0,
   byId: tree.empty(),
   byStart: tree.empty(),
   tombstones: tree.empty(),
@@ -46,6 +52,8 @@ export const noReplicas = (): Replicas => ({
  * back at its end; most steps touch one.
  */
 export class Registry {
+  activity: Activity;
+  logBytes: number;
   private byId: Replicas["byId"];
   private byStart: Replicas["byStart"];
   private tombstones: Replicas["tombstones"];
@@ -55,6 +63,8 @@ export class Registry {
   private touched: Map<RegionId, Replica> | undefined;
 
   constructor(start: Replicas) {
+    this.activity = start.activity;
+    this.logBytes = start.logBytes;
     this.byId = start.byId;
     this.byStart = start.byStart;
     this.tombstones = start.tombstones;
@@ -73,8 +83,10 @@ export class Registry {
     const before = this.get(region);
     if (before === replica) return;
     if (before === undefined) {
+      this.activity = withAwake(this.activity, { region, busyAt: 0, lastIndex: -1 });
       assert(this.tombstone(region)?.mergedInto === undefined, "a merged region does not return");
     }
+    this.logBytes += replica.raft.log.bytes - (before?.raft.log.bytes ?? 0);
     this.index(before, replica);
     const { latest } = this;
     if (latest !== undefined && regionId(latest) !== region) {
@@ -106,6 +118,8 @@ export class Registry {
   }
 
   private drop(replica: Replica): void {
+    this.logBytes -= this.get(regionId(replica))?.raft.log.bytes ?? 0;
+    this.activity = withoutRegion(this.activity, regionId(replica));
     this.write();
     this.byId = tree.remove(this.byId, idKey(regionId(replica)));
     this.unindex(replica);
@@ -175,11 +189,33 @@ export class Registry {
     return list;
   }
 
+  /** Those that do not hibernate, in order of region. */
+  active(): readonly Replica[] {
+    const { awake, hibernating } = this.activity;
+    if (hibernating.size === 0) return this.all();
+    return Array.from(tree.entries(awake), ([, { region }]) => this.found(region));
+  }
+
+  /** Those with a greater region id, in order, as they were at the call. */
+  *after(region: number): IterableIterator<Replica> {
+    this.write();
+    for (const cursor = tree.seek(this.byId, idKey(region + 1)); cursor.valid; cursor.next()) {
+      yield cursor.value;
+    }
+  }
+
   /** The replicas as a value, between steps. */
   done(): Replicas {
     this.write();
     const { byId, byStart, tombstones, asleep: sleeping } = this;
-    return { byId, byStart, tombstones, sleeping };
+    return {
+      activity: this.activity,
+      logBytes: this.logBytes,
+      byId,
+      byStart,
+      tombstones,
+      sleeping,
+    };
   }
 
   private write(): void {

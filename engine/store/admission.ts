@@ -26,6 +26,7 @@ import type { Replica } from "../region/replica.ts";
 import { reply } from "../region/turn.ts";
 import type { StoreTurn } from "./turn.ts";
 import { refusedByMerge } from "../region/merge/propose.ts";
+import { wakeForRequest } from "../region/wake.ts";
 
 /**
  * The replica that may serve the call, or undefined where the call has been answered with the
@@ -57,7 +58,8 @@ export function admit(
     refuse(turn, ticket, INVALID_ARGUMENT, text);
     return undefined;
   }
-  const replica = turn.replicas.get(context.regionId as RegionId);
+  const found = turn.replicas.get(context.regionId as RegionId);
+  const replica = found === undefined || context.staleRead ? found : wakeForRequest(turn, found);
   const closed =
     replica === undefined ? undefined : (closedFor(replica, call) ?? refusedByMerge(replica, call));
   const error = checkContext(turn, replica, context, byLeader) ?? closed;

@@ -12,6 +12,8 @@ import type { StoreState } from "./state.ts";
 import { abandonWrites } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
+import { entries } from "../base/tree.ts";
+import { noPdCalls } from "./pd-calls.ts";
 
 /** Answers all who wait. Returns the state before the step, with nobody waiting in it. */
 export function failAllRequests(turn: StoreTurn): StoreState {
@@ -22,7 +24,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   for (const { ticket, call } of [...turn.readPool.tasks, ...turn.staged.work.suspendedReads]) {
     answerError(turn, ticket, call, error);
   }
-  for (const { purpose } of turn.pd.calls) {
+  for (const [, { purpose }] of entries(turn.pd.calls.byTicket)) {
     // Nobody waits for a split that the store has begun by itself.
     if (purpose.type !== "split" || purpose.ticket === undefined) continue;
     reply(turn, purpose.ticket, regionErrorReply("SplitRegion", error));
@@ -36,7 +38,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     ...before,
     disk: { ...before.disk, failure: turn.disk.failure, events: [] },
     flow: { ...before.flow, queue: [], queuedBytes: 0 },
-    pd: { ...before.pd, calls: [] },
+    pd: { ...before.pd, calls: noPdCalls() },
     readPool: EMPTY_POOL,
     replicas: replicas.done(),
     transactions: turn.transactions,

@@ -12,6 +12,7 @@ import { regionId, type Replica } from "../region/replica.ts";
 import { heldBy, proposeMemoryLocks } from "./scheduler/memory.ts";
 import type { StoreState } from "./state.ts";
 import type { StoreTurn } from "./turn.ts";
+import { wake } from "../region/wake.ts";
 
 export interface Drain {
   /** Monotonic time. */
@@ -43,9 +44,10 @@ export function tickDrain(turn: StoreTurn): void {
   let busy = 0;
   for (const id of turn.replicas.all().map(regionId)) {
     if (busy === TRANSFERS_IN_FLIGHT) break;
-    const replica = turn.replicas.get(id);
-    if (replica === undefined || !isLeader(replica.raft) || !quorumActive(replica.raft, now))
-      continue;
+    const found = turn.replicas.get(id);
+    if (found === undefined || !isLeader(found.raft)) continue;
+    const replica = wake(turn, found);
+    if (!quorumActive(replica.raft, now)) continue;
     const targets = targetsOf(turn, replica);
     const attempt = attempts.get(idKey(id)) ?? 0;
     const { transfer } = replica.raft;

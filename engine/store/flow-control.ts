@@ -4,7 +4,6 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { DiskFullOpt, Op } from "../protocol/gen/kvrpcpb.ts";
-import { logBytes } from "../raft/query.ts";
 import {
   diskFull,
   type RegionError,
@@ -57,8 +56,7 @@ export const isMemoryLow = (turn: StoreTurn): boolean =>
 /** At every tick: what is too dear to be asked at every step. */
 export function measureUsage(turn: StoreTurn): void {
   turn.disk.freeBytes = turn.tables.disk.free();
-  turn.flow.raftBytes = 0;
-  for (const { raft } of turn.replicas.all()) turn.flow.raftBytes += logBytes(raft);
+  turn.flow.raftBytes = turn.replicas.logBytes;
   // A flush gives back the memtable, and the logs up to it.
   if (isMemoryLow(turn) && pressure(turn.before.storage).memtableBytes > 0) turn.wantsFreeze = true;
 }

@@ -25,6 +25,8 @@ import type { StoreTurn } from "./turn.ts";
 import { onMergeReady } from "./merges.ts";
 import { excludeOlderPeers, lookUp, type PeerCheck, tombstoneWatermark } from "./tombstones.ts";
 import { lacksSpaceFor, onDiskFull } from "./space/disk-full.ts";
+import { wake } from "../region/wake.ts";
+import { onHibernationMessage } from "./hibernation/polls.ts";
 
 export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage): void {
   // It was meant for the store whose address this one has now: nothing here belongs to that.
@@ -35,6 +37,10 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
   }
   if (message.type === "disk_full") {
     onDiskFull(turn, from);
+    return;
+  }
+  if (message.type === "hibernate_request" || message.type === "hibernate_response") {
+    onHibernationMessage(turn, from, message);
     return;
   }
   if (message.type === "safe_timestamps") {
@@ -50,7 +56,7 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
   if (replica === undefined || replica.peer.id !== message.to) return;
   switch (message.type) {
     case "snapshot_chunk":
-      turn.replicas.put(onChunk(turn, replica, message, from));
+      turn.replicas.put(onChunk(turn, wake(turn, replica), message, from));
       return;
     case "snapshot_ack":
       applySendResult(turn, onAck(turn, replica, message));

@@ -39,6 +39,8 @@ import type { StoreTurn } from "./turn.ts";
 import { type MergeState, type Merging, mergingFrom } from "../region/merge/state.ts";
 import { initialSpaceState } from "./space/state.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
+import { initialHibernation } from "./hibernation/state.ts";
+import { noPdCalls } from "./pd-calls.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -73,7 +75,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     flow: { queue: [], queuedBytes: 0, bucket: emptyBucket(now.monotonicMs), raftBytes: 0 },
     pd: {
       registration: { type: "find_cluster" },
-      calls: [],
+      calls: noPdCalls(),
       heartbeatAt: Number.NEGATIVE_INFINITY,
       drain: undefined,
     },
@@ -82,6 +84,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     space: initialSpaceState(now.monotonicMs),
     gc: initialGcState(),
     sizes: noSizes(),
+    hibernation: initialHibernation(),
     readPool: EMPTY_POOL,
     nextTicket: Ticket(1),
     startedSeconds: Math.floor(now.wallMs / 1000),

@@ -1,30 +1,56 @@
 /** Calls to the placement driver (PD). Each is kept with its purpose until the response arrives. */
-import type { RegionId, Term } from "../base/ids.ts";
+import { idKey } from "../base/big-endian.ts";
+import type { Key } from "../base/bytes.ts";
+import type { RegionId, Term, Ticket } from "../base/ids.ts";
+import * as tree from "../base/tree.ts";
 import type { PdCall } from "../protocol/services.ts";
-import type { Purpose } from "./state.ts";
+import type { PdCalls, PendingPdCall, Purpose } from "./state.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 
-/** Whether a question for this purpose, and about the same thing, waits for its answer. */
-export const isPdCallPending = ({ pd }: StoreTurn, purpose: Purpose): boolean =>
-  pd.calls.some(({ purpose: other }) => isSame(other, purpose));
-
-const isSame = (a: Purpose & About, b: Purpose & About): boolean =>
-  a.type === b.type && a.region === b.region && a.term === b.term;
-
-/** What some purposes name. */
-interface About {
+/** The fields by which two calls count as the same. */
+interface Subject {
+  readonly type: Purpose["type"];
   readonly region?: RegionId;
   readonly term?: Term;
 }
 
-/** Asks the placement driver, unless it `isPdCallPending`. */
+const keyOf = ({ type, region, term }: Subject): Key =>
+  `${region ?? ""}/${term ?? ""}/${type}` as Key;
+
+export const noPdCalls = (): PdCalls => ({ byTicket: tree.empty(), counts: tree.empty() });
+
+export const isPdCallPending = ({ pd }: StoreTurn, subject: Subject): boolean =>
+  pd.calls.counts.size > 0 && tree.has(pd.calls.counts, keyOf(subject));
+
+/** Calls PD unless the same call is in flight. */
 export function callPdOnce(turn: StoreTurn, purpose: Purpose, call: PdCall): void {
   if (!isPdCallPending(turn, purpose)) callPd(turn, purpose, call);
 }
 
-/** Asks the placement driver; the answer comes back with its purpose. */
 export function callPd(turn: StoreTurn, purpose: Purpose, call: PdCall): void {
   const ticket = takeTicket(turn);
-  turn.pd.calls = [...turn.pd.calls, { ticket, at: turn.now.monotonicMs, purpose }];
+  const { byTicket, counts } = turn.pd.calls;
+  turn.pd.calls = {
+    byTicket: tree.set(byTicket, idKey(ticket), { ticket, at: turn.now.monotonicMs, purpose }),
+    counts: addCount(counts, purpose, 1),
+  };
   turn.effects.push({ type: "ask_placement", ticket, call });
+}
+
+/** Removes and returns the call that a response belongs to. */
+export function takePdCall({ pd }: StoreTurn, ticket: Ticket): PendingPdCall | undefined {
+  const { byTicket, counts } = pd.calls;
+  const pending = tree.get(byTicket, idKey(ticket));
+  if (pending === undefined) return undefined;
+  pd.calls = {
+    byTicket: tree.remove(byTicket, idKey(ticket)),
+    counts: addCount(counts, pending.purpose, -1),
+  };
+  return pending;
+}
+
+function addCount(counts: PdCalls["counts"], subject: Subject, change: number): PdCalls["counts"] {
+  const key = keyOf(subject);
+  const count = (tree.get(counts, key) ?? 0) + change;
+  return count === 0 ? tree.remove(counts, key) : tree.set(counts, key, count);
 }

@@ -15,11 +15,13 @@ import { adoptLevel } from "./feature-level.ts";
 import { onStaleCheck } from "./stale-replicas.ts";
 import { onTombstoneCheck } from "./tombstones.ts";
 import { onPeerCheck } from "./messages.ts";
+import { takePdCall } from "./pd-calls.ts";
+import { setHibernation } from "./hibernation/state.ts";
+import { reportSoon } from "./hibernation/report-soon.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: PlacementAnswer): void {
-  const pending = turn.pd.calls.find((other) => other.ticket === ticket);
+  const pending = takePdCall(turn, ticket);
   if (pending === undefined) return;
-  turn.pd.calls = turn.pd.calls.filter((other) => other !== pending);
   const { purpose } = pending;
   const reply = answer.ok ? answer.reply : undefined;
   if (reply?.method === "Tso") recordTso(turn, pending.at, reply.response);
@@ -31,11 +33,18 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
       onRegistrationAnswer(turn, answer);
       return;
     case "store_heartbeat":
+      // A lost response may have carried the request.
+      if (reply?.method !== "StoreHeartbeat" || reply.response.requireDetailedReport) {
+        setHibernation(turn, { fullReportAt: turn.now.monotonicMs });
+      }
       return;
     case "safe_points":
       if (reply?.method === "GetGCState") onSafePoints(turn, reply.response);
       return;
     case "region_heartbeat":
+      if (reply?.method !== "RegionHeartbeat" || reply.response.header?.error !== undefined) {
+        reportSoon(turn, purpose.region);
+      }
       if (reply?.method === "RegionHeartbeat") {
         onRegionOrders(turn, purpose.region, reply.response);
       }

@@ -31,17 +31,17 @@ import { isInMerge } from "../region/merge/propose.ts";
 import { checkStaleReplica } from "./stale-replicas.ts";
 import { allows } from "../base/features.ts";
 import { withoutIncoming } from "../region/snapshot/receive.ts";
+import { isHibernating, raftWithContact, wakeForRequest } from "../region/wake.ts";
 
 /** Sends what is due. Called at every tick once the store has joined. */
 export function report(turn: StoreTurn): void {
   const { config } = turn.before;
   const now = turn.now.monotonicMs;
-  const replicas = turn.replicas.all();
   if (now - turn.pd.heartbeatAt >= config.storeHeartbeatMs) {
     turn.pd.heartbeatAt = now;
-    reportStore(turn, replicas);
+    reportStore(turn, turn.replicas.all());
   }
-  for (const replica of replicas) {
+  for (const replica of turn.replicas.active()) {
     if (isLeader(replica.raft)) {
       const due = now - replica.reportedAt >= patience(replica, config.regionHeartbeatMs);
       if (due || turn.changedRegions?.has(regionId(replica)) === true) reportRegion(turn, replica);
@@ -95,11 +95,12 @@ function reportStore(turn: StoreTurn, replicas: readonly Replica[]): void {
   );
 }
 
-function reportRegion(turn: StoreTurn, replica: Replica): void {
+export function reportRegion(turn: StoreTurn, replica: Replica): void {
   const region = regionId(replica);
   if (isPdCallPending(turn, { type: "region_heartbeat", region })) return;
   const now = turn.now.monotonicMs;
-  const others = progress(replica.raft);
+  const raft = isHibernating(turn, replica) ? raftWithContact(turn, replica) : replica.raft;
+  const others = progress(raft);
   const size = sizeOf(turn, replica);
   const known = (peer: PeerId): readonly Peer[] => {
     const found = peerById(replica.region, peer);
@@ -141,7 +142,7 @@ function reportRegion(turn: StoreTurn, replica: Replica): void {
     },
   );
   // Without check-quorum a leader may lead nobody for ever, its group having gone on without it.
-  if (!quorumActive(replica.raft, now)) askMembership(turn, region);
+  if (!quorumActive(raft, now)) askMembership(turn, region);
   turn.replicas.put(withReplica(replica, { reportedAt: now }));
 }
 
@@ -154,8 +155,10 @@ export function onRegionOrders(
   region: RegionId,
   orders: RegionHeartbeatResponse,
 ): void {
-  const replica = turn.replicas.get(region);
-  if (replica === undefined || !isLeader(replica.raft)) return;
+  const found = turn.replicas.get(region);
+  if (found === undefined || !isLeader(found.raft)) return;
+  const order = orders.transferLeader ?? orders.changePeer ?? orders.changePeerV2 ?? orders.merge;
+  const replica = order === undefined ? found : wakeForRequest(turn, found);
   const { confVer, version } = epochOf(replica.region);
   const meant = orders.regionEpoch;
   if (meant === undefined || meant.confVer !== confVer || meant.version !== version) return;

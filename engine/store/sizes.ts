@@ -20,6 +20,7 @@ import type { StoreTurn } from "./turn.ts";
 import type { SplitConfig } from "./types.ts";
 import { ceilMemcomparable } from "../base/memcomparable.ts";
 import { splitKeys } from "../region/split.ts";
+import { reportSoon } from "./hibernation/report-soon.ts";
 
 /** What a store remembers of its regions' sizes. */
 export interface Sizes {
@@ -69,15 +70,23 @@ export function measureRegions(turn: StoreTurn): void {
     turn.sizes = { known: turn.sizes.known, begunAt: now, done: 0 };
   }
   const { known, begunAt, done = 0 } = turn.sizes;
-  const next = turn.replicas
-    .all()
-    .find((replica) => replica.region.id > done && isToMeasure(turn, replica));
+  const next = nextToMeasure(turn, done);
   if (next === undefined) {
     turn.sizes = { known: led(turn, known), begunAt, done: undefined };
   } else {
     turn.sizes = { known, begunAt, done: next.region.id };
     measure(turn, next);
   }
+}
+
+function nextToMeasure(turn: StoreTurn, done: number): Replica | undefined {
+  for (const replica of turn.replicas.after(done)) if (isToMeasure(turn, replica)) return replica;
+  return undefined;
+}
+
+/** Measures a region out of turn, if its size may have changed. */
+export function refreshSize(turn: StoreTurn, replica: Replica): void {
+  if (turn.before.config.split.checkMs > 0 && isToMeasure(turn, replica)) measure(turn, replica);
 }
 
 /** Without regions that others lead now. */
@@ -132,6 +141,7 @@ function measure(turn: StoreTurn, replica: Replica): void {
 }
 
 function keep(turn: StoreTurn, replica: Replica, size: RegionSize): void {
+  if (size.bytes !== sizeOf(turn, replica)?.bytes) reportSoon(turn, regionId(replica));
   const { known, begunAt, done } = turn.sizes;
   turn.sizes = { known: tree.set(known, idKey(regionId(replica)), size), begunAt, done };
 }

@@ -6,8 +6,7 @@ import type { Key } from "../base/bytes.ts";
 import { encodeMemcomparable } from "../base/memcomparable.ts";
 import type { Ticket } from "../base/ids.ts";
 import { type SplitRegionRequest, SplitRegionResponse } from "../protocol/gen/kvrpcpb.ts";
-import type { AskBatchSplitResponse } from "../protocol/gen/pdpb.ts";
-import { AskBatchSplitRequest } from "../protocol/gen/pdpb.ts";
+import { type AskBatchSplitResponse, AskBatchSplitRequest } from "../protocol/gen/pdpb.ts";
 import { isLeader } from "../raft/query.ts";
 import { encodeEntry } from "../region/command.ts";
 import { containsKey, epochOf } from "../region/descriptor.ts";
@@ -25,7 +24,7 @@ import { splitKeys } from "../region/split.ts";
 import { reply } from "../region/turn.ts";
 import { header } from "./header.ts";
 import type { Purpose } from "./state.ts";
-import { callPd } from "./pd-calls.ts";
+import { callPd, isPdCallPending } from "./pd-calls.ts";
 import type { StoreTurn } from "./turn.ts";
 import { bordersFor } from "../region/borders.ts";
 
@@ -126,9 +125,8 @@ export function onSplitIds(
 
 /** Whether a split may be under way: an entry that no call waits for may be one, too. */
 export const isSplitting = (turn: StoreTurn, replica: Replica): boolean =>
-  turn.pd.calls.some(
-    ({ purpose }) => purpose.type === "split" && purpose.region === regionId(replica),
-  ) || replica.pending.some(({ parts }) => parts.every(({ method }) => method === "SplitRegion"));
+  isPdCallPending(turn, { type: "split", region: regionId(replica) }) ||
+  replica.pending.some(({ parts }) => parts.every(({ method }) => method === "SplitRegion"));
 
 function failSplit(turn: StoreTurn, ticket: Ticket | undefined, error: RegionError): void {
   if (ticket !== undefined) reply(turn, ticket, regionErrorReply("SplitRegion", error));

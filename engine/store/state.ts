@@ -22,6 +22,8 @@ import type { PeerCheck, TombstoneCheck } from "./tombstones.ts";
 import type { SpaceState } from "./space/state.ts";
 import type { ReadPool } from "./reads/state.ts";
 import type { Drain } from "./drain.ts";
+import type { HibernationState } from "./hibernation/state.ts";
+import type { Tree } from "../base/tree.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -40,6 +42,7 @@ export interface StoreState {
   readonly space: SpaceState;
   readonly gc: GcState;
   readonly sizes: Sizes;
+  readonly hibernation: HibernationState;
   readonly readPool: ReadPool;
   readonly nextTicket: Ticket;
   /** Wall clock at the start, in seconds of the Unix epoch. */
@@ -82,7 +85,7 @@ export interface FlowState {
 export interface PdState {
   readonly registration: Registration;
   /** Calls in flight. */
-  readonly calls: readonly PendingPdCall[];
+  readonly calls: PdCalls;
   /** Monotonic time of the last store heartbeat. */
   readonly heartbeatAt: number;
   /** Set once the store has been asked to stop. */
@@ -141,6 +144,13 @@ export type Registration =
   | { readonly type: "compare"; readonly region: Region }
   | { readonly type: "put_store" }
   | { readonly type: "joined" };
+
+export interface PdCalls {
+  /** By `idKey` of the ticket. */
+  readonly byTicket: Tree<PendingPdCall>;
+  /** The number of calls for each purpose, region and term. */
+  readonly counts: Tree<number>;
+}
 
 export interface PendingPdCall {
   readonly ticket: Ticket;

@@ -177,7 +177,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
 }
 
 function onUnreachable(turn: StoreTurn, store: StoreId): void {
-  for (const replica of turn.replicas.all()) {
+  for (const replica of turn.replicas.active()) {
     for (const peer of replica.region.peers) {
       if (storeIdOf(peer) !== store) continue;
       const current = turn.replicas.get(regionId(replica));

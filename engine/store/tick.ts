@@ -31,6 +31,7 @@ import type { StoreTurn } from "./turn.ts";
 import { tickMerge } from "./merges.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain.ts";
+import { tickHibernation } from "./hibernation/tick.ts";
 
 export function onTick(turn: StoreTurn): void {
   measureUsage(turn);
@@ -52,6 +53,7 @@ export function onTick(turn: StoreTurn): void {
   } else {
     pursueRegistration(turn);
   }
+  tickHibernation(turn);
   tickGc(turn);
   tickSpace(turn);
 }
@@ -64,7 +66,7 @@ function retryWrites(turn: StoreTurn): void {
 }
 
 function tickReplicas(turn: StoreTurn): void {
-  for (const region of turn.replicas.all().map(regionId)) {
+  for (const region of turn.replicas.active().map(regionId)) {
     // A merge changes or removes other replicas than the one that is ticked.
     const replica = turn.replicas.get(region);
     if (replica === undefined) continue;

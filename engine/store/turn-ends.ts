@@ -69,6 +69,7 @@ export function openTurn(
     space: state.space,
     gc: state.gc,
     sizes: state.sizes,
+    hibernation: state.hibernation,
     readPool: state.readPool,
     lastTicket: state.nextTicket,
     staged: {
@@ -129,6 +130,7 @@ export function closeTurn(turn: StoreTurn): {
     space: turn.space,
     gc: turn.gc === turn.before.gc ? turn.gc : shaped(turn.gc),
     sizes: turn.sizes,
+    hibernation: turn.hibernation,
     readPool: turn.readPool,
     nextTicket: turn.lastTicket,
     startedSeconds,
@@ -138,7 +140,7 @@ export function closeTurn(turn: StoreTurn): {
 
 /** What is applied now will be in the tables: those that followers wait for can be made of them. */
 function orderExtractions(turn: StoreTurn): void {
-  for (const replica of turn.replicas.all()) {
+  for (const replica of turn.replicas.active()) {
     const { extraction, region } = replica;
     if (extraction === undefined || extraction.ticket !== undefined) continue;
     const ticket = takeTicket(turn);

@@ -14,6 +14,7 @@ import type { SpaceConfig } from "./space/state.ts";
 
 export type { StoreMessage } from "../region/types.ts";
 import type { ReadConfig } from "./reads/state.ts";
+import type { HibernationConfig } from "./hibernation/state.ts";
 
 export type StoreInput =
   /** Time has passed; comes at least every `tickMs`. */
@@ -135,6 +136,8 @@ export interface StoreConfig {
   readonly pessimistic: PessimisticConfig;
   /** Overrides the default work budgets of reads. */
   readonly reads?: ReadConfig;
+  /** Without it no region with a replica on this store hibernates. */
+  readonly hibernation?: HibernationConfig | undefined;
   readonly maxTs: MaxTsConfig;
   readonly region: RegionConfig;
   readonly storage: StorageConfig;

@@ -40,6 +40,8 @@ const MESSAGES: { readonly [Type in Message]: true } = {
   safe_timestamps: true,
   detector: true,
   merge_ready: true,
+  hibernate_request: true,
+  hibernate_response: true,
 };
 
 /** What only clients send. */

@@ -100,8 +100,8 @@ export function proposeMemoryLocks(turn: StoreTurn, replica: Replica): Replica |
  * they hold if this store is that first leader.
  */
 export function splitMemoryLocks(turn: StoreTurn, grown: readonly RegionId[]): void {
-  if (grown.length === 0) return;
-  const parents = turn.replicas.all().filter((replica) => heldBy(turn, replica) !== undefined);
+  if (grown.length === 0 || turn.transactions.held.tables.size === 0) return;
+  const parents = turn.replicas.active().filter((replica) => heldBy(turn, replica) !== undefined);
   for (const id of grown) {
     const child = turn.replicas.get(id);
     if (child === undefined) continue;
@@ -122,9 +122,9 @@ export function splitMemoryLocks(turn: StoreTurn, grown: readonly RegionId[]): v
 export function tickMemoryLocks(turn: StoreTurn): void {
   const all = turn.transactions.held.tables;
   if (all.size === 0) return;
-  const replicas = new Map(turn.replicas.all().map((one) => [idKey(regionId(one)), one]));
+  const { byId } = turn.replicas.done();
   for (const [key, held] of tree.entries(all)) {
-    const replica = replicas.get(key);
+    const replica = tree.get(byId, key);
     if (replica !== undefined && mayLead(replica, held)) continue;
     const { tables, bytes } = turn.transactions.held;
     setParts(turn, { held: { tables: tree.remove(tables, key), bytes: bytes - held.bytes } });

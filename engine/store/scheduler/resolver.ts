@@ -31,6 +31,8 @@ import { requestTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
+import { allows } from "../../base/features.ts";
+import { setHibernation } from "../hibernation/state.ts";
 
 /** Work of one step: locks looked at, and what a look into one more region costs beside them. */
 const LOCKS_AT_ONCE = 2048;
@@ -41,6 +43,8 @@ export interface Resolver {
   readonly scans: readonly LockScan[];
   /** Monotonic time at which the last timestamp was asked for. */
   readonly askedAt: number;
+  /** Monotonic time at which changes are reported to PD; infinity if there are none. */
+  readonly reportAt: number;
   /** By `idKey` of the region: what this store's replica of it knows. */
   readonly resolved: Tree<readonly ResolvedTs[]>;
 }
@@ -56,6 +60,7 @@ interface LockScan {
 export const newResolver = (): Resolver => ({
   scans: [],
   askedAt: Number.NEGATIVE_INFINITY,
+  reportAt: Number.POSITIVE_INFINITY,
   resolved: tree.empty(),
 });
 
@@ -65,6 +70,10 @@ export function tickResolvedTs(turn: StoreTurn): void {
   const { resolver } = turn.transactions;
   const { resolveMs } = turn.before.config;
   const { monotonicMs } = turn.now;
+  if (monotonicMs >= resolver.reportAt && reportsAsFollower(turn)) {
+    setResolver(turn, { reportAt: Number.POSITIVE_INFINITY });
+    reportMinResolvedTs(turn);
+  }
   if (resolveMs === 0 || monotonicMs - resolver.askedAt < resolveMs) return;
   if (resolver.scans.length > 0 || turn.pd.registration.type !== "joined") return;
   if (isPdCallPending(turn, { type: "resolved_timestamp" })) return;
@@ -73,10 +82,14 @@ export function tickResolvedTs(turn: StoreTurn): void {
   requestTimestamp(turn, { type: "resolved_timestamp" });
 }
 
+/** Stores report after any change, also those that lead nothing; at level 1, after their scans. */
+const reportsAsFollower = (turn: StoreTurn): boolean =>
+  allows(turn.level, "hibernation") && turn.pd.registration.type === "joined";
+
 function withoutGone(turn: StoreTurn, resolved: Resolver["resolved"]): Resolver["resolved"] {
-  const here = new Set(turn.replicas.all().map((replica) => idKey(regionId(replica))));
+  const { byId } = turn.replicas.done();
   const left = tree.edit(resolved);
-  for (const [key] of tree.entries(resolved)) if (!here.has(key)) left.remove(key);
+  for (const [key] of tree.entries(resolved)) if (!tree.has(byId, key)) left.remove(key);
   return left.done();
 }
 
@@ -87,17 +100,29 @@ export function onResolvedTimestamp(turn: StoreTurn, response: TsoResponse | und
   const ts = composeTimestamp(drawn.physical, drawn.logical);
   const concurrency = raise(turn.transactions.concurrency, ts);
   setParts(turn, { concurrency });
-  const scans: LockScan[] = [];
-  for (const replica of turn.replicas.all()) {
-    // The lease holds only where all that earlier leaders have committed is applied.
-    if (replica.damaged !== undefined || !leaseValid(replica.raft, turn.now.monotonicMs)) continue;
+  // Hibernating leaders have no lease: they ask their followers instead.
+  setHibernation(turn, { ts });
+  // A valid lease implies that all entries of earlier leaders are applied.
+  const leaders = turn.replicas
+    .active()
+    .filter(({ damaged, raft }) => damaged === undefined && leaseValid(raft, turn.now.monotonicMs));
+  queueLockScans(turn, leaders, ts);
+  continueScans(turn);
+}
+
+/** Resolves `ts` in regions that are known to have had no later leader when it was drawn. */
+export function queueLockScans(turn: StoreTurn, leaders: readonly Replica[], ts: Timestamp): void {
+  const { concurrency, resolver } = turn.transactions;
+  const scans = [...resolver.scans];
+  const queued = new Set(scans.map(({ region }) => region));
+  for (const replica of leaders) {
+    if (queued.has(regionId(replica))) continue;
     const { startKey: start, endKey: end } = replica.region;
     const bound = boundInMemory(concurrency, { start, end }, ts);
     const { version } = epochOf(replica.region);
     scans.push({ region: regionId(replica), version, bound, from: start });
   }
   setResolver(turn, { scans });
-  continueScans(turn);
 }
 
 function continueScans(turn: StoreTurn): void {
@@ -130,7 +155,8 @@ function continueScans(turn: StoreTurn): void {
   const left = scans.slice(done);
   setResolver(turn, { scans: under === undefined ? left : [under, ...left] });
   sendToFollowers(turn, found);
-  if (left.length === 0 && under === undefined) reportMinResolvedTs(turn);
+  if (left.length === 0 && under === undefined && !reportsAsFollower(turn))
+    reportMinResolvedTs(turn);
 }
 
 /** The least timestamp at which replicas here can be read, of those that can be at all. */
@@ -188,7 +214,10 @@ export function learn(turn: StoreTurn, replica: Replica, update: ResolvedTs): vo
   const { resolved } = turn.transactions.resolver;
   const key = idKey(regionId(replica));
   const known = remember(tree.get(resolved, key) ?? [], update, replica.applied);
-  setResolver(turn, { resolved: tree.set(resolved, key, known) });
+  // A report visits all regions, so changes are collected for a while.
+  const dueAt = turn.now.monotonicMs + turn.before.config.resolveMs / 10;
+  const reportAt = Math.min(turn.transactions.resolver.reportAt, dueAt);
+  setResolver(turn, { resolved: tree.set(resolved, key, known), reportAt });
 }
 
 /** The greatest timestamp at which `replica` may be read as it is; 0: none. */
@@ -204,6 +233,7 @@ function setResolver(turn: StoreTurn, change: Partial<Resolver>): void {
     resolver: {
       scans: change.scans ?? transactions.resolver.scans,
       askedAt: change.askedAt ?? transactions.resolver.askedAt,
+      reportAt: change.reportAt ?? transactions.resolver.reportAt,
       resolved: change.resolved ?? transactions.resolver.resolved,
     },
   });

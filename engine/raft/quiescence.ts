@@ -1,0 +1,44 @@
+/**
+ * Support for groups that are not ticked while idle. Their owner watches the other nodes instead,
+ * and credits that contact to the timers. The lease is never credited, so safety is not affected.
+ */
+import type { PeerId } from "../base/ids.ts";
+import { copyProgress } from "./progress.ts";
+import { draftOf, type RaftState } from "./state.ts";
+
+/** True if this peer has a leader, has applied its whole log and has nothing in flight. */
+export function isQuiescent(state: RaftState): boolean {
+  const { log, reads } = state;
+  return (
+    state.leader !== 0 &&
+    state.applied === log.last &&
+    log.lastTerm === state.term &&
+    state.writes.length + state.held.length === 0 &&
+    reads.waiting.length + reads.rounds.length + reads.forwarded.length === 0 &&
+    state.transfer === undefined &&
+    state.restoring === undefined &&
+    !state.lacking
+  );
+}
+
+/** The state as if each peer had last sent a message at `contactMs`. */
+export function withContact(
+  state: RaftState,
+  nowMs: number,
+  contactMs: (peer: PeerId) => number,
+): RaftState {
+  const draft = draftOf(state);
+  if (state.role === "leader") {
+    draft.heldUpMs = nowMs;
+    draft.peers = state.peers.map((peer) => {
+      const copy = copyProgress(peer);
+      copy.heardMs = Math.max(peer.heardMs, contactMs(peer.peer));
+      return copy;
+    });
+  } else {
+    draft.heardMs = Math.max(state.heardMs, contactMs(state.leader));
+    // Followers that wake long after a failure still wait the random part of their timeout.
+    draft.electionAtMs = Math.max(draft.heardMs, nowMs - state.config.electionMs) + state.timeoutMs;
+  }
+  return draft;
+}

@@ -1,0 +1,198 @@
+/**
+ * The exchange in which a leader and its followers agree to hibernate. Repeated with a timestamp,
+ * it proves what a lease would: no later leader was elected before that timestamp was drawn.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
+import { isJoint } from "../../raft/configuration.ts";
+import { configuration, isLeader, quorumActive } from "../../raft/query.ts";
+import { isQuiescent } from "../../raft/quiescence.ts";
+import { quorumValue } from "../../raft/quorum.ts";
+import { withHibernating } from "../../region/activity.ts";
+import { isInitialized, storeIdOf } from "../../region/descriptor.ts";
+import type {
+  HibernateRequest,
+  HibernateResponse,
+  HibernationMessage,
+  IdleRegion,
+} from "../../region/hibernation-messages.ts";
+import { isStranger } from "../../region/members.ts";
+import { regionId, type Replica, storeOf } from "../../region/replica.ts";
+import { isHibernating, raftWithContact, wake } from "../../region/wake.ts";
+import { queueLockScans } from "../scheduler/resolver.ts";
+import { isSynced } from "../scheduler/sync.ts";
+import { refreshSize } from "../sizes.ts";
+import type { StoreTurn } from "../turn.ts";
+import { recordContact, watchStore } from "./liveness.ts";
+import { reportSoon } from "./report-soon.ts";
+import { type Poll, setHibernation } from "./state.ts";
+
+/** True if ticks would do nothing for the replica but send heartbeats or wait for them. */
+const isIdle = (replica: Replica): boolean =>
+  isQuiescent(replica.raft) &&
+  replica.pending.length + replica.reads.length + replica.outgoing.length === 0 &&
+  (replica.extraction ?? replica.incoming ?? replica.damaged ?? replica.merge) === undefined &&
+  isInitialized(replica.region) &&
+  !isStranger(replica) &&
+  !isJoint(configuration(replica.raft));
+
+/**
+ * The followers that must agree before this leader hibernates: all that are alive. Undefined if it
+ * must be awake.
+ */
+export function requiredFollowers(
+  turn: StoreTurn,
+  replica: Replica,
+): readonly PeerId[] | undefined {
+  if (!isLeader(replica.raft) || !isIdle(replica) || !isSynced(turn, replica)) return undefined;
+  const now = turn.now.monotonicMs;
+  const raft = raftWithContact(turn, replica);
+  const alive = raft.peers.filter(({ heardMs }) => now - heardMs < raft.config.electionMs);
+  if (!quorumActive(raft, now) || alive.some(({ matched }) => matched < raft.log.last))
+    return undefined;
+  return alive.map(({ peer }) => peer);
+}
+
+export const isPolled = (turn: StoreTurn, replica: Replica): boolean =>
+  tree.has(turn.hibernation.polls, idKey(regionId(replica)));
+
+/** Sends one request to each store with a follower of these leaders. */
+export function pollFollowers(turn: StoreTurn, leaders: readonly Replica[], ts: Timestamp): void {
+  if (leaders.length === 0) return;
+  const byStore = new Map<StoreId, IdleRegion[]>();
+  const polls = tree.edit(turn.hibernation.polls);
+  const sentAt = turn.now.monotonicMs;
+  for (const replica of leaders) {
+    const [region, term, index] = [regionId(replica), replica.raft.term, replica.raft.log.last];
+    polls.set(idKey(region), { region, term, index, ts, sentAt, accepted: [] });
+    for (const store of replica.region.peers.map(storeIdOf)) {
+      const regions = byStore.get(store) ?? [];
+      regions.push({ region, term, index });
+      byStore.set(store, regions);
+    }
+  }
+  setHibernation(turn, { polls: polls.done() });
+  for (const [to, regions] of byStore) {
+    if (to === turn.store) {
+      onResponse(turn, to, { type: "hibernate_response", ts, regions, rejected: [] });
+    } else {
+      watchStore(turn, to);
+      turn.effects.push({ type: "send", to, message: { type: "hibernate_request", ts, regions } });
+    }
+  }
+}
+
+/** Forgets requests without enough responses, so that they are sent again. */
+export function expirePolls(turn: StoreTurn): void {
+  const { polls } = turn.hibernation;
+  if (polls.size === 0) return;
+  const left = tree.edit(polls);
+  for (const [key, { sentAt }] of tree.entries(polls)) {
+    if (turn.now.monotonicMs - sentAt >= turn.config.raft.electionMs) left.remove(key);
+  }
+  setHibernation(turn, { polls: left.done() });
+}
+
+export function onHibernationMessage(
+  turn: StoreTurn,
+  from: StoreId,
+  message: HibernationMessage,
+): void {
+  // A store with hibernation switched off does not respond, which keeps its regions awake.
+  if (turn.before.config.hibernation === undefined) return;
+  if (message.regions.length > 0) watchStore(turn, from);
+  recordContact(turn, from);
+  if (message.type === "hibernate_response") onResponse(turn, from, message);
+  else if (message.regions.length > 0) onRequest(turn, from, message);
+}
+
+function onRequest(
+  turn: StoreTurn,
+  from: StoreId,
+  { ts, regions: requested }: HibernateRequest,
+): void {
+  const regions: IdleRegion[] = [];
+  const rejected: RegionId[] = [];
+  for (const idle of requested) {
+    const replica = matching(turn, idle);
+    if (
+      replica !== undefined &&
+      isIdle(replica) &&
+      storeOf(replica, replica.raft.leader) === from
+    ) {
+      hibernate(turn, idle.region);
+      regions.push(idle);
+    } else {
+      rejected.push(idle.region);
+    }
+  }
+  turn.effects.push({
+    type: "send",
+    to: from,
+    message: { type: "hibernate_response", ts, regions, rejected },
+  });
+}
+
+function onResponse(
+  turn: StoreTurn,
+  from: StoreId,
+  { ts, regions, rejected }: HibernateResponse,
+): void {
+  const polls = tree.edit(turn.hibernation.polls);
+  const confirmed: Replica[] = [];
+  for (const { region, term, index } of regions) {
+    const key = idKey(region);
+    const known = polls.get(key);
+    if (known?.ts !== ts || known.term !== term || known.index !== index) continue;
+    const replica = matching(turn, known);
+    if (replica === undefined || !isLeader(replica.raft)) continue;
+    const poll = {
+      region,
+      term,
+      index,
+      ts,
+      sentAt: known.sentAt,
+      accepted: [...known.accepted, from],
+    };
+    if (!isComplete(turn, replica, poll)) {
+      polls.set(key, poll);
+      continue;
+    }
+    polls.remove(key);
+    if (ts !== ZERO_TIMESTAMP) confirmed.push(replica);
+    else if (!isHibernating(turn, replica)) hibernateLeader(turn, replica, poll);
+  }
+  setHibernation(turn, { polls: polls.done() });
+  if (confirmed.length > 0) queueLockScans(turn, confirmed, ts);
+  for (const region of rejected) {
+    const replica = turn.replicas.get(region);
+    if (replica !== undefined && isLeader(replica.raft)) wake(turn, replica);
+  }
+}
+
+/** Resolving a timestamp takes a quorum; going to sleep takes every live follower. */
+function isComplete(turn: StoreTurn, replica: Replica, { ts, accepted }: Poll): boolean {
+  const hasAccepted = (peer: PeerId): boolean =>
+    accepted.some((store) => store === storeOf(replica, peer));
+  if (ts === ZERO_TIMESTAMP) return requiredFollowers(turn, replica)?.every(hasAccepted) === true;
+  return quorumValue(configuration(replica.raft), (voter) => (hasAccepted(voter) ? 1 : 0)) === 1;
+}
+
+function hibernateLeader(turn: StoreTurn, replica: Replica, { region, sentAt }: Poll): void {
+  const awake = tree.get(turn.replicas.activity.awake, idKey(region));
+  if (awake !== undefined && awake.busyAt > sentAt) return;
+  refreshSize(turn, replica);
+  hibernate(turn, region);
+  reportSoon(turn, region);
+}
+
+function hibernate({ replicas, now }: StoreTurn, region: RegionId): void {
+  replicas.activity = withHibernating(replicas.activity, region, now.monotonicMs);
+}
+
+function matching(turn: StoreTurn, { region, term, index }: IdleRegion): Replica | undefined {
+  const replica = turn.replicas.get(region);
+  return replica?.raft.term === term && replica.raft.log.last === index ? replica : undefined;
+}

@@ -1,0 +1,80 @@
+/** The settings and state of hibernation (docs/design/020-hibernation.md). Times are monotonic. */
+import type { StoreId } from "../../base/ids.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
+import type { IdleRegion } from "../../region/hibernation-messages.ts";
+
+export interface HibernationConfig {
+  /** A region hibernates after this long without requests or log entries. */
+  readonly idleMs: number;
+  /** Hibernating leaders check their followers at least this often. */
+  readonly checkMs: number;
+}
+
+export interface HibernationState {
+  /** Requests that wait for responses, by `idKey` of the region. */
+  readonly polls: tree.Tree<Poll>;
+  readonly keepaliveAt: number;
+  /** The contacts that were silent at the last tick. */
+  readonly silent: readonly StoreId[];
+  /** Wakes the regions affected by a store that has failed or returned. */
+  readonly failover: Pass;
+  /** True if `silent` has changed since that pass began. */
+  readonly isFailoverDue: boolean;
+  /** Confirms leaderships, and resolves `ts`. */
+  readonly check: Pass;
+  /** The latest timestamp that the resolver has drawn, and the one when `check` began. */
+  readonly ts: Timestamp;
+  readonly checkedTs: Timestamp;
+  /** Sends region heartbeats. */
+  readonly report: Pass;
+  /** When PD last asked for the heartbeats of all regions. */
+  readonly fullReportAt: number;
+}
+
+export interface Poll extends IdleRegion {
+  readonly ts: Timestamp;
+  readonly sentAt: number;
+  readonly accepted: readonly StoreId[];
+}
+
+/** A pass over the hibernating replicas, spread over ticks. */
+export interface Pass {
+  readonly startedAt: number;
+  /** The last region visited; undefined between passes. */
+  readonly after: number | undefined;
+}
+
+const NO_PASS: Pass = { startedAt: Number.NEGATIVE_INFINITY, after: undefined };
+
+export const initialHibernation = (): HibernationState => ({
+  polls: tree.empty(),
+  keepaliveAt: Number.NEGATIVE_INFINITY,
+  silent: [],
+  failover: NO_PASS,
+  isFailoverDue: false,
+  check: NO_PASS,
+  ts: ZERO_TIMESTAMP,
+  checkedTs: ZERO_TIMESTAMP,
+  report: NO_PASS,
+  fullReportAt: Number.NEGATIVE_INFINITY,
+});
+
+export function setHibernation(
+  turn: { hibernation: HibernationState },
+  change: Partial<HibernationState>,
+): void {
+  const old = turn.hibernation;
+  turn.hibernation = {
+    polls: change.polls ?? old.polls,
+    keepaliveAt: change.keepaliveAt ?? old.keepaliveAt,
+    silent: change.silent ?? old.silent,
+    failover: change.failover ?? old.failover,
+    isFailoverDue: change.isFailoverDue ?? old.isFailoverDue,
+    check: change.check ?? old.check,
+    ts: change.ts ?? old.ts,
+    checkedTs: change.checkedTs ?? old.checkedTs,
+    report: change.report ?? old.report,
+    fullReportAt: change.fullReportAt ?? old.fullReportAt,
+  };
+}

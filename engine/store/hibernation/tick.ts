@@ -1,0 +1,130 @@
+/**
+ * The periodic work of hibernation. A tick visits the replicas that are awake and a bounded number
+ * of the others.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import { allows } from "../../base/features.ts";
+import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
+import { isLeader } from "../../raft/query.ts";
+import { regionId, type Replica } from "../../region/replica.ts";
+import { isHibernating, isLeaderSilent, markBusy, wake } from "../../region/wake.ts";
+import { reportRegion } from "../reports.ts";
+import type { StoreTurn } from "../turn.ts";
+import { tickLiveness } from "./liveness.ts";
+import { expirePolls, isPolled, pollFollowers, requiredFollowers } from "./polls.ts";
+import { type HibernationConfig, type Pass, setHibernation } from "./state.ts";
+
+/** Limits per tick. Waking is slow enough that elections do not delay the keepalives. */
+const MAX_VISITS = 1024;
+const MAX_POLLS = 128;
+const MAX_WAKES = 16;
+const MAX_HEARTBEATS = 64;
+/** Heartbeats of hibernating regions wait while this many PD calls are in flight. */
+const MAX_PD_CALLS = 128;
+/** A hibernating leader sends one region heartbeat in this many intervals. */
+const HEARTBEAT_INTERVALS = 20;
+/** A follower wakes when it has missed this many checks: it may have been removed. */
+const MISSED_CHECKS = 3;
+
+export function tickHibernation(turn: StoreTurn): void {
+  const { hibernation: config, tickMs } = turn.before.config;
+  if (config === undefined || !allows(turn.level, "hibernation")) return;
+  const { size } = turn.replicas.activity.hibernating;
+  const expiryMs = MISSED_CHECKS * Math.max(config.checkMs, (size / MAX_POLLS) * tickMs);
+  tickLiveness(turn, 2 * expiryMs);
+  expirePolls(turn);
+  if (turn.pd.drain === undefined) pollIdleLeaders(turn, config);
+  if (size === 0) return;
+  failOver(turn);
+  checkRegions(turn, config, expiryMs);
+  sendHeartbeats(turn);
+}
+
+function pollIdleLeaders(turn: StoreTurn, { idleMs }: HibernationConfig): void {
+  const idle: Replica[] = [];
+  for (const [, { region, busyAt, lastIndex }] of tree.entries(turn.replicas.activity.awake)) {
+    const replica = turn.replicas.get(region);
+    if (replica === undefined || !isLeader(replica.raft)) continue;
+    if (lastIndex !== replica.raft.log.last) markBusy(turn, replica);
+    else if (turn.now.monotonicMs - busyAt >= idleMs && !isPolled(turn, replica)) {
+      if (requiredFollowers(turn, replica) !== undefined) idle.push(replica);
+      if (idle.length === MAX_POLLS) break;
+    }
+  }
+  pollFollowers(turn, idle, ZERO_TIMESTAMP);
+}
+
+const mustWake = (turn: StoreTurn, replica: Replica): boolean =>
+  isLeader(replica.raft)
+    ? requiredFollowers(turn, replica) === undefined
+    : isLeaderSilent(turn, replica);
+
+function failOver(turn: StoreTurn): void {
+  const { failover: pass, isFailoverDue } = turn.hibernation;
+  let woken = 0;
+  const failover = advance(turn, pass, isFailoverDue, (replica) => {
+    if (!isHibernating(turn, replica) || !mustWake(turn, replica)) return true;
+    wake(turn, replica);
+    return ++woken < MAX_WAKES;
+  });
+  setHibernation(turn, { failover, isFailoverDue: isFailoverDue && pass.after !== undefined });
+}
+
+function checkRegions(turn: StoreTurn, { checkMs }: HibernationConfig, expiryMs: number): void {
+  const now = turn.now.monotonicMs;
+  const { check: pass, ts, checkedTs } = turn.hibernation;
+  const leaders: Replica[] = [];
+  let woken = 0;
+  const check = advance(
+    turn,
+    pass,
+    ts !== checkedTs || now - pass.startedAt >= checkMs,
+    (replica) => {
+      const confirmedAt = tree.get(turn.replicas.activity.hibernating, idKey(regionId(replica)));
+      if (confirmedAt === undefined) return true;
+      const leads = isLeader(replica.raft);
+      if (mustWake(turn, replica) || (!leads && now - confirmedAt >= expiryMs)) {
+        wake(turn, replica);
+        woken += 1;
+      } else if (leads && !isPolled(turn, replica)) {
+        leaders.push(replica);
+      }
+      return leaders.length < MAX_POLLS && woken < MAX_WAKES;
+    },
+  );
+  setHibernation(turn, { check, checkedTs: pass.after === undefined ? ts : checkedTs });
+  pollFollowers(turn, leaders, ts);
+}
+
+function sendHeartbeats(turn: StoreTurn): void {
+  if (turn.pd.calls.byTicket.size >= MAX_PD_CALLS) return;
+  const now = turn.now.monotonicMs;
+  const { regionHeartbeatMs } = turn.before.config;
+  const { report: pass, fullReportAt } = turn.hibernation;
+  const staleBefore = Math.max(now - HEARTBEAT_INTERVALS * regionHeartbeatMs, fullReportAt);
+  const isDue = now - pass.startedAt >= regionHeartbeatMs || pass.startedAt < fullReportAt;
+  let sent = 0;
+  const report = advance(turn, pass, isDue, (replica) => {
+    if (!isLeader(replica.raft) || replica.reportedAt >= staleBefore) return true;
+    reportRegion(turn, replica);
+    return ++sent < MAX_HEARTBEATS;
+  });
+  setHibernation(turn, { report });
+}
+
+/** Continues a pass, or starts one if it is due. `visit` returns false to end this tick's part. */
+function advance(
+  turn: StoreTurn,
+  pass: Pass,
+  isDue: boolean,
+  visit: (replica: Replica) => boolean,
+): Pass {
+  if (pass.after === undefined && !isDue) return pass;
+  const startedAt = pass.after === undefined ? turn.now.monotonicMs : pass.startedAt;
+  let visits = 0;
+  for (const replica of turn.replicas.after(pass.after ?? 0)) {
+    if (!visit(replica) || ++visits === MAX_VISITS) return { startedAt, after: replica.region.id };
+  }
+  return { startedAt, after: undefined };
+}
