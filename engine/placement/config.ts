@@ -9,6 +9,8 @@ import { DEFAULT_LSM } from "../storage/lsm/config.ts";
 import type { StorageConfig } from "../storage/types.ts";
 import type { Member } from "./types.ts";
 import { type FeatureLevel, LATEST_LEVEL } from "../base/features.ts";
+import { DEFAULT_SCHEDULERS, type SchedulerName } from "./policy/policy.ts";
+import type { Settings } from "./policy/settings.ts";
 
 export interface PlacementConfig {
   /** The members that found the group, in ascending order of id; the same on each. */
@@ -47,7 +49,11 @@ export interface PlacementConfig {
    * can be taken back.
    */
   readonly buriesDrained: boolean;
-  /** After this an operator that its region has not carried out is given up. */
+  /** Scheduling settings from the configuration file. */
+  readonly schedule?: Partial<Settings>;
+  /** The schedulers that run unless they were removed online; none if absent. */
+  readonly schedulers?: readonly SchedulerName[];
+  /** The longest that a step of an operator may take. */
   readonly operatorMs: number;
   /** How many applied entries make a checkpoint worth its while. */
   readonly checkpointEntries: number;
@@ -88,6 +94,7 @@ export const DEFAULT_CONFIG: Omit<PlacementConfig, "members" | "id" | "seed" | "
   storeDisconnectedMs: 20_000,
   storeDownMs: 30 * 60_000,
   buriesDrained: true,
+  schedulers: DEFAULT_SCHEDULERS,
   operatorMs: 10 * 60_000,
   checkpointEntries: 1_000,
   version: "v8.5.0",

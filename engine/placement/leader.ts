@@ -3,6 +3,8 @@
  * duties that keep timestamps, ids and region records coming.
  */
 import { assert, unreachable } from "../base/assert.ts";
+import { idKey } from "../base/big-endian.ts";
+import * as tree from "../base/tree.ts";
 import { plusIndex } from "../base/ids.ts";
 import type { LogIndex, PeerId, Term } from "../base/ids.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
@@ -54,6 +56,10 @@ function lose(turn: Turn, leadership: Leadership): void {
   for (const { purpose } of leadership.waiters) turnAway(turn, purpose, NOT_LEADER);
   for (const { purpose } of turn.proposals) turnAway(turn, purpose, NOT_LEADER);
   turn.proposals = [];
+  for (const { ticket, caller } of leadership.scheduling.splitJobs) {
+    if (caller === "admin") turnAway(turn, { type: "admin", ticket }, NOT_LEADER);
+    else turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message: NOT_LEADER });
+  }
   for (const { ticket } of leadership.held) {
     turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message: NOT_LEADER });
   }
@@ -111,12 +117,16 @@ function withdraw(turn: Turn, leadership: Leadership, purpose: Purpose): void {
     case "ids":
       return amend(turn, { ids: { ...leadership.ids, asked: false } });
     case "regions": {
-      const unrecorded = new Set([...leadership.unrecorded, ...purpose.ids]);
+      const unrecorded = purpose.ids.reduce(
+        (ids, id) => tree.set(ids, idKey(id), id),
+        leadership.unrecorded,
+      );
       return amend(turn, { unrecorded, recording: false });
     }
     case "call":
     case "admin":
     case "burial":
+    case "label_expiry":
     case "membership":
       return undefined;
     default:
@@ -165,6 +175,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
       return undefined;
     }
     case "burial":
+    case "label_expiry":
     case "membership":
       return undefined;
     case "cluster":
@@ -294,14 +305,18 @@ function recordRegions(turn: Turn): void {
   assert(leadership !== undefined, "only a leader records regions");
   const { unrecorded, recording, registry } = leadership;
   if (recording || unrecorded.size === 0) return;
-  const ids = [...unrecorded].slice(0, MOST_RECORDS);
+  const ids: number[] = [];
+  const rest = tree.edit(unrecorded);
+  for (const [key, id] of tree.entries(unrecorded)) {
+    rest.remove(key);
+    if (ids.push(id) === MOST_RECORDS) break;
+  }
   const regions = ids
     .map((id) => byId(registry, id))
     .filter((info) => info !== undefined)
     .filter((info) => isUnrecorded(byId(catalog.regions, info.region.id), info))
     .map((info) => info.region);
-  const rest = new Set([...unrecorded].slice(ids.length));
-  amend(turn, { unrecorded: rest, recording: regions.length > 0 });
+  amend(turn, { unrecorded: rest.done(), recording: regions.length > 0 });
   if (regions.length === 0) return;
   turn.proposals.push({
     command: { type: "record_regions", regions },

@@ -14,13 +14,11 @@ import type { Store } from "../protocol/gen/metapb.ts";
 import type { StoreStats } from "../protocol/gen/pdpb.ts";
 import type { PlacementCall } from "./types.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import type { StoreHealth, StoreView } from "./schedule/checker.ts";
-import { locationOf } from "./schedule/location.ts";
+import type { StoreHealth } from "./schedule/checker.ts";
 import type { PlacementConfig } from "./config.ts";
-import type { Operator } from "./schedule/operator.ts";
+import { initialScheduling, type Scheduling } from "./schedule/state.ts";
 import { begin } from "./oracle.ts";
 import type { Oracle } from "./oracle.ts";
-import { loadOf } from "./catalog/registry.ts";
 import type { Registry, RegionInfo } from "./catalog/registry.ts";
 
 /** Ids [next, end) are this leadership's to hand out. */
@@ -50,6 +48,7 @@ export type Purpose =
   | { readonly type: "call"; readonly ticket: Ticket; readonly call: PlacementCall }
   | { readonly type: "admin"; readonly ticket: Ticket }
   | { readonly type: "burial" }
+  | { readonly type: "label_expiry" }
   /** A directory takes the place of a lost one. */
   | { readonly type: "membership" }
   | { readonly type: "cluster" }
@@ -78,8 +77,7 @@ export interface Leadership {
   readonly oracle: Oracle;
   readonly ids: ReservedIds;
   readonly registry: Registry;
-  /** By region. */
-  readonly operators: Tree<Operator>;
+  readonly scheduling: Scheduling;
   /** By store. */
   readonly lastContact: Tree<LastContact>;
   /** By store: the timestamp up to which it has told that its data are settled. */
@@ -87,7 +85,7 @@ export interface Leadership {
   /** Whether a cluster id is on its way through the log. */
   readonly drawing: boolean;
   /** Regions of which the registry knows more than the catalog. */
-  readonly unrecorded: ReadonlySet<number>;
+  readonly unrecorded: Tree<number>;
   /** Whether some of them are on their way through the log. */
   readonly recording: boolean;
   /** In ascending order of index. */
@@ -105,11 +103,11 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     oracle: begin(catalog.windowEnd, now),
     ids: { next: 0, end: 0, wanted: 0, asked: false },
     registry: catalog.regions,
-    operators: tree.empty(),
+    scheduling: initialScheduling(),
     lastContact: tree.empty(),
     resolved: tree.empty(),
     drawing: false,
-    unrecorded: new Set(),
+    unrecorded: tree.empty(),
     recording: false,
     waiters: [],
     held: [],
@@ -139,7 +137,7 @@ export function withHeld(leadership: Leadership, held: readonly Held[]): Leaders
     oracle: leadership.oracle,
     ids: leadership.ids,
     registry: leadership.registry,
-    operators: leadership.operators,
+    scheduling: leadership.scheduling,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
     drawing: leadership.drawing,
@@ -160,7 +158,7 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
     oracle,
     ids: leadership.ids,
     registry: leadership.registry,
-    operators: leadership.operators,
+    scheduling: leadership.scheduling,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
     drawing: leadership.drawing,
@@ -171,25 +169,10 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
   };
 }
 
-/** How the stores look to the checker. */
-export function storeViews(
-  leadership: Leadership,
-  catalog: Catalog,
-  config: PlacementConfig,
-  nowMs: number,
-): readonly StoreView[] {
-  return catalog.stores.map((store) => ({
-    id: store.id,
-    health: healthOf(leadership, store, config, nowMs),
-    peers: loadOf(leadership.registry, store.id).peers,
-    location: locationOf(store, config.locationLabels),
-  }));
-}
-
 export function healthOf(
   leadership: Leadership,
   store: Store,
-  config: PlacementConfig,
+  config: Pick<PlacementConfig, "storeDisconnectedMs" | "storeDownMs">,
   nowMs: number,
 ): StoreHealth {
   if (store.state === StoreState.Tombstone) return "gone";
@@ -199,17 +182,6 @@ export function healthOf(
   if (silentMs >= config.storeDownMs) return "down";
   return silentMs >= config.storeDisconnectedMs ? "disconnected" : "up";
 }
-
-/** The operator of `region` that is still to be carried out. */
-export function runningOperator(leadership: Leadership, region: number): Operator | undefined {
-  const operator = tree.get(leadership.operators, idKey(region));
-  return operator?.status === "running" ? operator : undefined;
-}
-
-export const withOperator = (leadership: Leadership, operator: Operator): Leadership => ({
-  ...leadership,
-  operators: tree.set(leadership.operators, idKey(operator.region), operator),
-});
 
 /** The first of `count` fresh ids, or undefined where more have to be reserved first. */
 export function takeIds(

@@ -12,13 +12,14 @@ import { refuse } from "./calls/answer.ts";
 import type { Answer } from "./calls/answer.ts";
 import { getClusterInfo, getMembers } from "./calls/cluster.ts";
 import { memberList } from "./calls/etcd.ts";
-import { orderTransfer } from "./calls/schedule.ts";
+import { onScheduleOrder, onScheduleTick } from "./admin/commands.ts";
+import { orderRearrangement, orderTransfer } from "./admin/operators.ts";
 import { findPeer, presentMembers, memberOf } from "./catalog/peers.ts";
 import { announcePeers, continueJoining, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
 import { loadOf } from "./catalog/registry.ts";
 import { promoteLearner, removeMember, transferLeadership } from "./membership.ts";
-import { orderRearrangement } from "./schedule/rearrange.ts";
+import { cancelSplitJob } from "./schedule/split-jobs.ts";
 import { pump, retryStalled, tellStorage } from "./replica.ts";
 import type { PlacementState } from "./state.ts";
 import { amend, withContext, deliver, keepHeld, turnOf } from "./turn.ts";
@@ -65,6 +66,7 @@ function handle(turn: Turn, input: PlacementInput): void {
       promoteLearner(turn);
       retryStalled(turn);
       buryDrained(turn);
+      onScheduleTick(turn);
       return expireHeld(turn);
     case "received":
       onMemberLevels(turn, input.from, input.levels ?? BASE_LEVELS);
@@ -151,6 +153,7 @@ function answerAnywhere(
 function onCancelled(turn: Turn, ticket: Ticket): void {
   const { leadership } = turn.draft;
   if (leadership === undefined) return;
+  withContext(turn, (context) => cancelSplitJob(context, ticket));
   const waits = (other: { readonly ticket?: Ticket }): boolean => other.ticket !== ticket;
   amend(turn, {
     held: leadership.held.filter(waits),
@@ -179,6 +182,11 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
       turn.proposals.push({ command, purpose: { type: "admin", ticket } });
       return undefined;
     }
+    case "change_policy":
+    case "add_operator":
+    case "cancel_operator":
+    case "split_regions":
+      return onScheduleOrder(turn, ticket, order);
     case "transfer_region_leader":
       return done(
         withContext(turn, (context) => orderTransfer(context, order.region, order.store)) ?? "",

@@ -11,6 +11,7 @@ import type { Held, Leadership, Purpose } from "./leadership.ts";
 import type { PlacementState } from "./state.ts";
 import type { PlacementCall, PlacementEffect } from "./types.ts";
 import type { SnapshotEvent } from "./snapshot/state.ts";
+import { startSplitJob } from "./schedule/split-jobs.ts";
 
 /** The state while a step is writing it. Nothing that it refers to is written. */
 export type Draft = { -readonly [K in keyof PlacementState]: PlacementState[K] };
@@ -81,7 +82,7 @@ export function withContext<T>(turn: Turn, ask: (context: CallContext) => T): T 
   const { draft, now } = turn;
   const { config, catalog, leadership } = draft;
   assert(leadership !== undefined, "only a leader has a context");
-  const context: CallContext = { config, now, catalog, leadership };
+  const context: CallContext = { config, now, catalog, leadership, effects: turn.effects };
   const result = ask(context);
   draft.leadership = context.leadership;
   return result;
@@ -101,6 +102,9 @@ export function deliver(turn: Turn, ticket: Ticket, call: PlacementCall, answer:
       return true;
     case "propose":
       turn.proposals.push({ command: answer.command, purpose: { type: "call", ticket, call } });
+      return true;
+    case "split":
+      withContext(turn, (context) => startSplitJob(context, ticket, answer.request));
       return true;
     case "later":
       return false;

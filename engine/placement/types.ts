@@ -18,6 +18,7 @@ import type { RaftMessage, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskInput, WriteEffect } from "../storage/disk.ts";
 import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
 import type { PeerLevels } from "../base/features.ts";
+import type { ScheduleOrder } from "./admin/types.ts";
 
 /**
  * What members say to each other. Encoded by `placement/codec.ts`; may be lost, late, repeated,
@@ -83,6 +84,7 @@ export type PlacementReply =
 
 /** What an operator of the cluster may order, beyond the calls that clients and stores make. */
 export type AdminOrder =
+  | ScheduleOrder
   /**
    * `offline` drains the store of its peers; `up` takes that back; `tombstone` is for ever, and
    * only for an empty store. A store that is offline and `destroyed` will not come back, so that

@@ -7,13 +7,10 @@
 import { ConfChangeType } from "../../engine/protocol/gen/eraftpb.ts";
 import { type Peer, PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { ChangePeer } from "../../engine/protocol/gen/pdpb.ts";
-import * as tree from "../../engine/base/tree.ts";
+import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
 import { byId } from "../../engine/placement/catalog/registry.ts";
-import {
-  type Arrangement,
-  changeOf,
-  type Order,
-} from "../../engine/placement/schedule/operator.ts";
+import { changeOf, type Order } from "../../engine/placement/schedule/order.ts";
+import type { Arrangement } from "../../engine/placement/schedule/operator.ts";
 import type { PlacementMachine, World } from "../model.ts";
 
 /** By region, on which stores its members may be, by their ids: one arrangement for each wish. */
@@ -52,10 +49,14 @@ function requestedOf({ state, inbox }: PlacementMachine, add: Add): void {
   }
   const leadership = state?.leadership;
   if (leadership === undefined) return;
-  for (const [, { region, order, goal, status }] of tree.entries(leadership.operators)) {
-    if (goal !== undefined) add(region, goal);
+  const operators = [...finishedOperators({ leadership }), ...runningOperators({ leadership })];
+  const latest = new Map(operators.map((operator) => [operator.region, operator]));
+  for (const { region, order, plan, current, status } of latest.values()) {
+    for (const step of plan.steps.slice(order === undefined ? current : current + 1)) {
+      if (step.type === "change_roles") add(region, step);
+    }
     const known = byId(leadership.registry, region);
-    if (status === "success" || known === undefined) continue;
+    if (status === "success" || order === undefined || known === undefined) continue;
     const changes = changesOf(order);
     if (changes.length > 0) add(region, arrangedBy(known.region.peers, changes));
   }

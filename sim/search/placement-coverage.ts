@@ -9,7 +9,7 @@ export function coverPlacement(world: World, before: PlacementState, state: Plac
   const { leadership } = state;
   if (old === leadership || old === undefined || leadership === undefined) return;
   if (leadership.oracle.limit > old.oracle.limit) reached(world, "window extended");
-  if (leadership.operators !== old.operators && leadership.operators.size > old.operators.size) {
+  if (leadership.scheduling.running.size > old.scheduling.running.size) {
     reached(world, "operator begun");
   }
 }

@@ -17,18 +17,18 @@ import { reportOf, learner, voter } from "./region-kit.ts";
 const test = suite("placement/checker");
 
 const stores = (...healths: readonly StoreHealth[]): readonly StoreView[] =>
-  healths.map((health, i) => ({ id: i + 1, health, peers: 0, location: [] }));
+  healths.map((health, i) => ({ id: i + 1, health, score: 0, location: [] }));
 /** Stores that are up, each on the host named, with as many peers as its place says. */
 const hosted = (...hosts: readonly string[]): readonly StoreView[] =>
-  hosts.map((host, i) => ({ id: i + 1, health: "up", peers: i, location: host.split("/") }));
+  hosts.map((host, i) => ({ id: i + 1, health: "up", score: i, location: host.split("/") }));
 const region = (...peers: readonly Peer[]): RegionInfo => reportOf({ id: 1, peers });
 
 test("a region with too few voters gets a learner on the least loaded store without one", () => {
   const views: readonly StoreView[] = [
-    { id: 1, health: "up", peers: 0, location: [] },
-    { id: 2, health: "up", peers: 7, location: [] },
-    { id: 3, health: "up", peers: 5, location: [] },
-    { id: 4, health: "disconnected", peers: 0, location: [] },
+    { id: 1, health: "up", score: 0, location: [] },
+    { id: 2, health: "up", score: 7, location: [] },
+    { id: 3, health: "up", score: 5, location: [] },
+    { id: 4, health: "disconnected", score: 0, location: [] },
   ];
   assert.equal(nextStep(region(voter(10, 1)), views, 3), { type: "add_learner", store: 3 });
 });

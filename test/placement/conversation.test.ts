@@ -4,6 +4,7 @@ import { suite } from "../harness.ts";
 import { open, regions } from "../../engine/placement/index.ts";
 import { bootstrapped, Cluster, heartbeat } from "./cluster.ts";
 import { key, regionOf, storeOf, voter } from "./region-kit.ts";
+import { LoadGlobalConfigRequest } from "../../engine/protocol/gen/pdpb.ts";
 
 const test = suite("placement/conversation");
 
@@ -249,8 +250,8 @@ test("every input and effect is described in one line", () => {
 
 test("what is not served is refused as unimplemented", () => {
   const cluster = bootstrapped();
-  const request = { header: cluster.header(), splitKeys: [], retryLimit: 0 };
-  const answer = cluster.ask(1, "SplitRegions", request);
+  const request = LoadGlobalConfigRequest.make();
+  const answer = cluster.ask(1, "LoadGlobalConfig", request);
   assert.ok(answer.type === "refuse" && answer.code === 12);
 });
 

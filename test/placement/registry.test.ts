@@ -10,6 +10,7 @@ import {
   confVerOf,
   emptyRegistry,
   loadOf,
+  regionsOn,
   put,
   scan,
   versionOf,
@@ -104,9 +105,27 @@ test("a region without a key in it is refused", () => {
 test("the load of a store counts its peers and the leaders among them", () => {
   const peers = [voter(10, 1), voter(11, 2)];
   const registry = filled({ id: 1, end: "m", peers }, { id: 2, start: "m" });
-  assert.equal(loadOf(registry, 1), { peers: 2, leaders: 2 });
-  assert.equal(loadOf(registry, 2), { peers: 1, leaders: 0 });
-  assert.equal(loadOf(registry, 3), { peers: 0, leaders: 0 });
+  assert.equal(loadOf(registry, 1), {
+    peers: 2,
+    leaders: 2,
+    size: 2,
+    leaderSize: 2,
+    pendingPeers: 0,
+  });
+  assert.equal(loadOf(registry, 2), {
+    peers: 1,
+    leaders: 0,
+    size: 1,
+    leaderSize: 0,
+    pendingPeers: 0,
+  });
+  assert.equal(loadOf(registry, 3), {
+    peers: 0,
+    leaders: 0,
+    size: 0,
+    leaderSize: 0,
+    pendingPeers: 0,
+  });
 });
 
 /** The registry as a list and nothing else. */
@@ -170,7 +189,14 @@ test("over random reports it agrees with a plain list", () => {
     }
     for (let store = 1; store <= 3; store++) {
       const peers = list.filter(({ region }) => region.peers[0]?.storeId === store).length;
-      assert.equal(loadOf(registry, store), { peers, leaders: peers });
+      assert.equal(loadOf(registry, store), {
+        peers,
+        leaders: peers,
+        size: peers,
+        leaderSize: peers,
+        pendingPeers: 0,
+      });
+      assert.is(regionsOn(registry, store).size, peers);
     }
     for (let id = 1; id <= 6; id++) {
       assert.is(

@@ -7,8 +7,9 @@ import type { Catalog } from "../catalog/catalog.ts";
 import type { Command, Refusal } from "../catalog/command.ts";
 import type { PlacementConfig } from "../config.ts";
 import type { Leadership } from "../leadership.ts";
-import type { PlacementReply } from "../types.ts";
+import type { PlacementEffect, PlacementReply } from "../types.ts";
 import { BASE_LEVEL } from "../../base/features.ts";
+import type { SplitRequest } from "../schedule/split-jobs.ts";
 
 export type Answer =
   | { readonly type: "reply"; readonly reply: PlacementReply }
@@ -16,6 +17,8 @@ export type Answer =
   | { readonly type: "refuse"; readonly code: number; readonly message: string }
   /** The reply is made from the outcome, once the command is applied. */
   | { readonly type: "propose"; readonly command: Command }
+  /** The reply comes when the regions are split. */
+  | { readonly type: "split"; readonly request: SplitRequest }
   /** The leader lacks something that is under way (ids, a window): ask again in this same order. */
   | { readonly type: "later" };
 
@@ -28,6 +31,7 @@ export interface CallContext {
   readonly now: Now;
   readonly catalog: Catalog;
   leadership: Leadership;
+  readonly effects: PlacementEffect[];
 }
 
 export const LATER: Answer = { type: "later" };

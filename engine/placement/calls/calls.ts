@@ -10,6 +10,7 @@ import type { Answer, CallContext } from "./answer.ts";
 import * as cluster from "./cluster.ts";
 import * as etcd from "./etcd.ts";
 import * as keyspace from "./keyspace.ts";
+import * as operators from "./operators.ts";
 import * as region from "./region.ts";
 import * as safePoint from "./safe-point.ts";
 import * as schedule from "./schedule.ts";
@@ -63,8 +64,12 @@ const HANDLERS: Handlers = {
   ReportSplit: schedule.reportSplit,
   AskBatchSplit: schedule.askBatchSplit,
   ReportBatchSplit: schedule.reportBatchSplit,
-  ScatterRegion: schedule.scatterRegion,
-  GetOperator: schedule.getOperator,
+  ScatterRegion: operators.scatterRegion,
+  SplitRegions: (context, { splitKeys }) =>
+    operators.splitRegions(context, "SplitRegions", splitKeys, ""),
+  SplitAndScatterRegions: (context, { splitKeys, group }) =>
+    operators.splitRegions(context, "SplitAndScatterRegions", splitKeys, group),
+  GetOperator: operators.getOperator,
   ReportBuckets: ({ catalog }) => reply("ReportBuckets", { header: header(catalog) }),
   ReportMinResolvedTS: cluster.reportMinResolvedTs,
 

@@ -29,6 +29,7 @@ import type { PlacementConfig } from "../config.ts";
 import { takeIds } from "../leadership.ts";
 import { checkLevel, checkStore, storeById } from "../catalog/stores.ts";
 import type { Member } from "../types.ts";
+import { onStoreHeartbeat } from "../schedule/dispatch.ts";
 
 /** More ids than this in one call are a mistake of the caller. */
 const MOST_IDS = 100_000;
@@ -175,6 +176,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
       clusterVersion: catalog.clusterVersion,
       featureLevel: levelField(catalog),
       state: store.nodeState,
+      ...onStoreHeartbeat(context, stats, tree.get(leadership.lastContact, idKey(store.id))),
     }),
   );
 }

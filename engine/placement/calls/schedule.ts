@@ -1,40 +1,27 @@
 /**
- * Calls by which regions report and are told what to do: heartbeats, splits, scattering, operators.
+ * Calls by which regions report and are told what to do: heartbeats and splits.
  */
 import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
-import { OperatorStatus, RegionHeartbeatResponse } from "../../protocol/gen/pdpb.ts";
+import { RegionHeartbeatResponse } from "../../protocol/gen/pdpb.ts";
 import type {
   AskBatchSplitRequest,
   AskSplitRequest,
-  GetOperatorRequest,
   RegionHeartbeatRequest,
   ReportBatchSplitRequest,
   ReportSplitRequest,
-  ScatterRegionRequest,
   SplitID,
 } from "../../protocol/gen/pdpb.ts";
-import { PeerRole } from "../../protocol/gen/metapb.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
-import { unreachable } from "../../base/assert.ts";
 import { failure, header, LATER, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
-import { maxReplicas } from "./cluster.ts";
-import { nextStep, transferTarget } from "../schedule/checker.ts";
-import type { CheckerStep } from "../schedule/checker.ts";
-import { isUnrecorded, newLearner, runningOperator } from "../leadership.ts";
-import { storeViews, takeIds, withOperator } from "../leadership.ts";
-import { orderFields, progressed, startOperator } from "../schedule/operator.ts";
-import type { Operator, Order } from "../schedule/operator.ts";
-import { goOn } from "../schedule/rearrange.ts";
-import { byId, byKey, isNewerEpoch, loadOf, put, versionOf } from "../catalog/registry.ts";
+import { isUnrecorded, takeIds } from "../leadership.ts";
+import { dispatch } from "../schedule/dispatch.ts";
+import { orderFields } from "../schedule/order.ts";
+import { byId, byKey, isNewerEpoch, put, versionOf } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 
-/** Clients that wait for a scattering look for this name. */
-const SCATTER = "scatter-region";
-const REPLICAS = "replica-checker";
-const ADMIN = "admin-transfer-leader";
 /**
  * A split into more regions than this is a mistake of the caller. client-go splits a region at up
  * to 2048 keys at once.
@@ -49,22 +36,27 @@ export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRe
   if (region === undefined || region.id === 0 || leader === undefined) {
     return refuse(INVALID_ARGUMENT, "a region heartbeat names a region and its leader");
   }
+  // A new leader reports no size until it has measured the region. An empty region has one byte.
+  const known =
+    request.approximateSize === 0 ? byId(context.leadership.registry, region.id) : undefined;
+  const kept =
+    known !== undefined && versionOf(known.region) === versionOf(region) ? known : undefined;
   const info: RegionInfo = {
     region,
     leader,
     term: request.term,
     pendingPeers: request.pendingPeers,
     downPeers: request.downPeers,
-    approximateSize: mebibytes(request.approximateSize),
-    approximateKeys: request.approximateKeys,
+    approximateSize: kept?.approximateSize ?? mebibytes(request.approximateSize),
+    approximateKeys: kept?.approximateKeys ?? request.approximateKeys,
   };
   if (!learn(context, info)) {
     const message = `region is stale: region ${region.id} at version ${versionOf(region)}`;
     return failure(context.catalog, "RegionHeartbeat", "unknown", message);
   }
-  const ordered = order(context, info);
+  const ordered = dispatch(context, info);
   if (ordered === "later") return LATER;
-  const fields = ordered === undefined ? {} : orderFields(ordered.order, info);
+  const fields = ordered === undefined ? {} : orderFields(ordered, info);
   return reply(
     "RegionHeartbeat",
     RegionHeartbeatResponse.make({
@@ -86,53 +78,14 @@ function learn(context: CallContext, info: RegionInfo): boolean {
   const { leadership } = context;
   const registry = put(leadership.registry, info);
   if (registry === undefined) return false;
+  if (registry === leadership.registry) return true;
   const { id } = info.region;
   let { unrecorded } = leadership;
-  if (!unrecorded.has(id) && isUnrecorded(byId(context.catalog.regions, id), info)) {
-    unrecorded = new Set(unrecorded).add(id);
+  if (isUnrecorded(byId(context.catalog.regions, id), info)) {
+    unrecorded = tree.set(unrecorded, idKey(id), id);
   }
   context.leadership = { ...leadership, registry, unrecorded };
   return true;
-}
-
-/** The operator that `info`'s leader should be told of: the running one, or a new one. */
-function order(context: CallContext, info: RegionInfo): Operator | "later" | undefined {
-  const { config, now } = context;
-  const known = tree.get(context.leadership.operators, idKey(info.region.id));
-  if (known?.status === "running") {
-    const operator = progressed(known, info, now.monotonicMs, config.operatorMs);
-    if (operator !== known) context.leadership = withOperator(context.leadership, operator);
-    if (operator.status === "running") return operator;
-  }
-  const further = goOn(context, info);
-  if (further !== undefined) return further === "wait" ? undefined : further;
-  const stores = storeViews(context.leadership, context.catalog, config, now.monotonicMs);
-  const step = nextStep(info, stores, maxReplicas(context));
-  if (step === undefined) return undefined;
-  const next = orderOf(context, step);
-  if (next === undefined) return "later";
-  const operator = startOperator(info, next, REPLICAS, now.monotonicMs);
-  context.leadership = withOperator(context.leadership, operator);
-  return operator;
-}
-
-/** Undefined where an id has to be reserved first. */
-function orderOf(context: CallContext, step: CheckerStep): Order | undefined {
-  switch (step.type) {
-    case "add_learner": {
-      const taken = takeIds(context.leadership, 1);
-      context.leadership = taken.leadership;
-      if (taken.first === undefined) return undefined;
-      return { type: "add_learner", peer: newLearner(taken.first, step.store) };
-    }
-    case "promote":
-      return { type: "promote", peer: { ...step.peer, role: PeerRole.Voter } };
-    case "remove":
-    case "transfer_leader":
-      return { type: step.type, peer: step.peer };
-    default:
-      return unreachable(step);
-  }
 }
 
 export function askSplit(context: CallContext, request: AskSplitRequest): Answer {
@@ -222,95 +175,3 @@ function learnSplit(context: CallContext, regions: readonly Region[]): void {
     });
   }
 }
-
-/** Spreads the leaders of the regions named: each may be told to hand its leadership over. */
-export function scatterRegion(context: CallContext, request: ScatterRegionRequest): Answer {
-  const ids = request.regionsId.length > 0 ? request.regionsId : [request.regionId];
-  const failedRegionsId = ids.filter((id) => !scatter(context, id));
-  if (request.regionsId.length === 0 && failedRegionsId.length > 0) {
-    const message = `region ${request.regionId} not found`;
-    return failure(context.catalog, "ScatterRegion", "region_not_found", message);
-  }
-  const scattered = ids.length - failedRegionsId.length;
-  const finishedPercentage = Math.floor((100 * scattered) / ids.length);
-  return reply("ScatterRegion", {
-    header: header(context.catalog),
-    finishedPercentage,
-    failedRegionsId,
-  });
-}
-
-function scatter(context: CallContext, id: number): boolean {
-  const { leadership } = context;
-  const info = byId(leadership.registry, id);
-  if (info === undefined) return false;
-  if (runningOperator(leadership, id) !== undefined || info.leader === undefined) return true;
-  const leaders = (store: number): number => loadOf(leadership.registry, store).leaders;
-  const stores = storeViews(leadership, context.catalog, context.config, context.now.monotonicMs);
-  const target = transferTarget(info, stores, leaders);
-  const worthwhile = target !== undefined && leaders(target.storeId) < leaders(info.leader.storeId);
-  const order: Order = { type: "transfer_leader", peer: worthwhile ? target : info.leader };
-  const operator = startOperator(info, order, SCATTER, context.now.monotonicMs);
-  context.leadership = withOperator(
-    leadership,
-    worthwhile ? operator : { ...operator, status: "success" },
-  );
-  return true;
-}
-
-/** Orders a region to be led from `store`. A sentence where that cannot be. */
-export function orderTransfer(context: CallContext, id: number, store: number): string | undefined {
-  const info = byId(context.leadership.registry, id);
-  if (info === undefined) return `region ${id} not found`;
-  const running = runningOperator(context.leadership, id);
-  if (running !== undefined) return `region ${id} is busy with ${running.description}`;
-  const views = storeViews(
-    context.leadership,
-    context.catalog,
-    context.config,
-    context.now.monotonicMs,
-  );
-  const target = transferTarget(
-    info,
-    views.filter((view) => view.id === store),
-    () => 0,
-  );
-  if (target === undefined) return `region ${id} has no voter fit to lead on store ${store}`;
-  const order: Order = { type: "transfer_leader", peer: target };
-  const operator = startOperator(info, order, ADMIN, context.now.monotonicMs);
-  context.leadership = withOperator(context.leadership, operator);
-  return undefined;
-}
-
-export function getOperator(context: CallContext, request: GetOperatorRequest): Answer {
-  const operator = tree.get(context.leadership.operators, idKey(request.regionId));
-  if (operator === undefined) {
-    const message = `no operator of region ${request.regionId}`;
-    return failure(context.catalog, "GetOperator", "region_not_found", message);
-  }
-  return reply("GetOperator", {
-    header: header(context.catalog),
-    regionId: request.regionId,
-    desc: ascii(operator.description),
-    status: statusOf(operator),
-    kind: ascii(operator.order.type === "transfer_leader" ? "leader" : "region"),
-  });
-}
-
-function statusOf({ status }: Operator): OperatorStatus {
-  switch (status) {
-    case "running":
-      return OperatorStatus.RUNNING;
-    case "success":
-      return OperatorStatus.SUCCESS;
-    case "timeout":
-      return OperatorStatus.TIMEOUT;
-    case "cancel":
-      return OperatorStatus.CANCEL;
-    default:
-      return unreachable(status);
-  }
-}
-
-/** The bytes of a plain word. */
-const ascii = (word: string): Uint8Array => Uint8Array.from(word, (letter) => letter.charCodeAt(0));

@@ -21,6 +21,8 @@ import {
   withStoreState,
 } from "./stores.ts";
 import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
+import { applyPolicy, withOnlineLabels } from "../policy/apply.ts";
+import { DEFAULT_POLICY, type Policy } from "../policy/policy.ts";
 
 export interface Catalog {
   /** Propose a new command only where `allows` says so for this level. */
@@ -46,6 +48,7 @@ export interface Catalog {
   readonly stores: readonly Store[];
   /** What is durably known of the regions; the leader's own registry is at least as new. */
   readonly regions: Registry;
+  readonly policy: Policy;
   readonly safePoints: SafePoints;
   readonly externalTimestamp: bigint;
   /**
@@ -74,6 +77,7 @@ export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
   clusterVersion: "0.0.0",
   stores: [],
   regions: emptyRegistry(),
+  policy: DEFAULT_POLICY,
   safePoints: NO_SAFE_POINTS,
   externalTimestamp: 0n,
   peers,
@@ -98,6 +102,7 @@ const shaped = (catalog: Catalog): Catalog => ({
   clusterVersion: catalog.clusterVersion,
   stores: catalog.stores,
   regions: catalog.regions,
+  policy: catalog.policy,
   safePoints: catalog.safePoints,
   externalTimestamp: catalog.externalTimestamp,
   peers: catalog.peers,
@@ -124,6 +129,10 @@ function applied(catalog: Catalog, command: Command): Applied {
     case "record_regions":
       if (!catalog.bootstrapped) return done(catalog);
       return done({ ...catalog, regions: recordRegions(catalog.regions, command.regions) });
+    case "change_policy": {
+      const next = applyPolicy(catalog, command.changes);
+      return typeof next === "string" ? refused(catalog, "invalid_value", next) : done(next);
+    }
     case "set_max_peers":
       return done({ ...catalog, maxPeerCount: command.count });
     case "set_external_timestamp":
@@ -171,7 +180,7 @@ function putStore(catalog: Catalog, store: Store): Applied {
     checkNewStore(catalog.stores, catalog.clusterVersion, store) ??
     checkLevel(catalog.level, store);
   if (problem !== undefined) return { catalog, outcome: { type: "refused", ...problem } };
-  const stores = withStore(catalog.stores, store);
+  const stores = withStore(catalog.stores, withOnlineLabels(catalog.policy, store));
   return done({
     ...catalog,
     stores,

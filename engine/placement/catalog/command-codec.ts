@@ -15,6 +15,7 @@
  *                                                   set_store_state of a
  *                                                     destroyed store       [16, store id, state]
  *   raise_level             [17, level]
+ *   change_policy           [20, [change, …]]       see `policy/codec.ts`
  */
 import { unreachable } from "../../base/assert.ts";
 import {
@@ -32,6 +33,7 @@ import type { MessageCodec } from "../../protocol/codec.ts";
 import { Region, Store } from "../../protocol/gen/metapb.ts";
 import type { Command } from "./command.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
+import { changesTuple, readChanges } from "../policy/codec.ts";
 
 export const encodeCommand = (command: Command, wire: Wire): Uint8Array =>
   wire.encode(commandTuple(command));
@@ -58,6 +60,8 @@ function commandTuple(command: Command): readonly unknown[] {
       return [command.destroyed ? 16 : 5, command.store, command.state];
     case "record_regions":
       return [6, command.regions.map((region) => Region.encode(region))];
+    case "change_policy":
+      return [20, changesTuple(command.changes)];
     case "set_max_peers":
       return [7, command.count];
     case "set_external_timestamp":
@@ -92,7 +96,7 @@ export const barrierTuple = ({ id, timestamp, expiresAt, global }: Barrier): rea
   global ? [id, timestamp, expiresAt, true] : [id, timestamp, expiresAt];
 
 /** How many items the tuple of each command has, by its number. */
-const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2];
+const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 0, 0, 2];
 
 function readCommand(value: unknown): Command {
   const tag = Array.isArray(value) ? expectCount(value[0], "command") : -1;
@@ -120,6 +124,8 @@ function readCommand(value: unknown): Command {
       };
     case 6:
       return { type: "record_regions", regions: expectList(a, readRegion, "regions") };
+    case 20:
+      return { type: "change_policy", changes: readChanges(a) };
     case 7:
       return { type: "set_max_peers", count: expectCount(a, "count") };
     case 8:

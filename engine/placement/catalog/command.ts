@@ -3,6 +3,7 @@
  */
 import type { Region, Store, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
+import type { PolicyChange } from "../policy/policy.ts";
 
 export type Command =
   /** The first one wins. */
@@ -20,6 +21,7 @@ export type Command =
       readonly destroyed: boolean;
     }
   | { readonly type: "record_regions"; readonly regions: readonly Region[] }
+  | { readonly type: "change_policy"; readonly changes: readonly PolicyChange[] }
   | { readonly type: "set_max_peers"; readonly count: number }
   | { readonly type: "set_external_timestamp"; readonly timestamp: bigint }
   | { readonly type: "safe_point"; readonly command: SafePointCommand };

@@ -33,6 +33,10 @@ export interface RegionInfo {
 export interface StoreLoad {
   readonly peers: number;
   readonly leaders: number;
+  /** In MiB, by `sizeOf`. */
+  readonly size: number;
+  readonly leaderSize: number;
+  readonly pendingPeers: number;
 }
 
 export interface Registry {
@@ -42,14 +46,17 @@ export interface Registry {
   readonly starts: Tree<Key>;
   /** By store id. */
   readonly loads: Tree<StoreLoad>;
+  /** By store id: the ids of the regions that have a peer there. */
+  readonly byStore: Tree<Tree<number>>;
 }
 
-export const NO_LOAD: StoreLoad = { peers: 0, leaders: 0 };
+export const NO_LOAD: StoreLoad = { peers: 0, leaders: 0, size: 0, leaderSize: 0, pendingPeers: 0 };
 
 export const emptyRegistry = (): Registry => ({
   byStart: tree.empty(),
   starts: tree.empty(),
   loads: tree.empty(),
+  byStore: tree.empty(),
 });
 
 /** A region of which only the metadata is known. */
@@ -72,6 +79,9 @@ export function put(registry: Registry, info: RegionInfo): Registry | undefined 
   if (endKey !== EMPTY_KEY && startKey >= endKey) return undefined;
   const origin = byId(registry, info.region.id);
   if (origin !== undefined && isOlder(info, origin)) return undefined;
+  if (origin?.region.startKey === startKey && origin.region.endKey === endKey) {
+    return isSameReport(origin, info) ? registry : replace(registry, origin, info);
+  }
   const overlapping = overlaps(registry, info.region);
   const version = versionOf(info.region);
   for (const other of overlapping) {
@@ -80,18 +90,75 @@ export function put(registry: Registry, info: RegionInfo): Registry | undefined 
   const byStart = tree.edit(registry.byStart);
   const starts = tree.edit(registry.starts);
   const loads = tree.edit(registry.loads);
+  const byStore = tree.edit(registry.byStore);
   const drop = (old: RegionInfo): void => {
     byStart.remove(old.region.startKey);
     starts.remove(idKey(old.region.id));
     count(loads, old, -1);
+    reindex(byStore, old.region.id, old.region.peers, []);
   };
   for (const other of overlapping) drop(other);
   if (origin !== undefined && !overlapping.includes(origin)) drop(origin);
   byStart.set(info.region.startKey, info);
   starts.set(idKey(info.region.id), info.region.startKey);
   count(loads, info, 1);
-  return { byStart: byStart.done(), starts: starts.done(), loads: loads.done() };
+  reindex(byStore, info.region.id, [], info.region.peers);
+  return {
+    byStart: byStart.done(),
+    starts: starts.done(),
+    loads: loads.done(),
+    byStore: byStore.done(),
+  };
 }
+
+/** `info` in place of an older report of the same region and range. */
+function replace(registry: Registry, old: RegionInfo, info: RegionInfo): Registry {
+  const loads = tree.edit(registry.loads);
+  const byStore = tree.edit(registry.byStore);
+  count(loads, old, -1);
+  count(loads, info, 1);
+  reindex(byStore, info.region.id, old.region.peers, info.region.peers);
+  const byStart = tree.set(registry.byStart, info.region.startKey, info);
+  return { byStart, starts: registry.starts, loads: loads.done(), byStore: byStore.done() };
+}
+
+/** Most heartbeats repeat the last one, and change nothing. */
+const isSameReport = (a: RegionInfo, b: RegionInfo): boolean =>
+  a.term === b.term &&
+  a.leader?.id === b.leader?.id &&
+  a.approximateSize === b.approximateSize &&
+  a.approximateKeys === b.approximateKeys &&
+  a.pendingPeers.length + b.pendingPeers.length + a.downPeers.length + b.downPeers.length === 0 &&
+  !isNewerEpoch(b.region, a.region) &&
+  a.region.isInFlashback === b.region.isInFlashback &&
+  a.region.flashbackStartTs === b.region.flashbackStartTs &&
+  a.region.peers.length === b.region.peers.length &&
+  a.region.peers.every(({ id, storeId, role }, i) => {
+    const other = b.region.peers[i]!;
+    return id === other.id && storeId === other.storeId && role === other.role;
+  });
+
+function reindex(
+  byStore: tree.Edit<Tree<number>>,
+  region: number,
+  before: readonly Peer[],
+  after: readonly Peer[],
+): void {
+  const key = idKey(region);
+  for (const { storeId } of [...before, ...after]) {
+    const isThere = after.some((peer) => peer.storeId === storeId);
+    if (isThere === before.some((peer) => peer.storeId === storeId)) continue;
+    const store = idKey(storeId);
+    const regions = byStore.get(store) ?? tree.empty<number>();
+    byStore.set(store, isThere ? tree.set(regions, key, region) : tree.remove(regions, key));
+  }
+}
+
+export const regionsOn = (registry: Registry, store: number): Tree<number> =>
+  tree.get(registry.byStore, idKey(store)) ?? tree.empty();
+
+/** In MiB. As in PD, an empty region counts as one. */
+export const sizeOf = (info: RegionInfo): number => Math.max(info.approximateSize, 1);
 
 /** The region that holds `key`. */
 export function byKey(registry: Registry, key: Key): RegionInfo | undefined {
@@ -180,6 +247,10 @@ function count(loads: tree.Edit<StoreLoad>, info: RegionInfo, by: number): void 
     loads.set(idKey(peer.storeId), {
       peers: load.peers + by,
       leaders: load.leaders + (leads ? by : 0),
+      size: load.size + by * sizeOf(info),
+      leaderSize: load.leaderSize + (leads ? by * sizeOf(info) : 0),
+      pendingPeers:
+        load.pendingPeers + (info.pendingPeers.some(({ id }) => id === peer.id) ? by : 0),
     });
   }
 }

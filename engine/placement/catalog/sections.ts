@@ -12,6 +12,8 @@ import { Region } from "../../protocol/gen/metapb.ts";
 import type { Catalog } from "./catalog.ts";
 import { readRegion } from "./command-codec.ts";
 import { put, unreported } from "./registry.ts";
+import { policyTuple, readPolicy } from "../policy/codec.ts";
+import { DEFAULT_POLICY } from "../policy/policy.ts";
 
 export interface Section {
   /** Stored with each page. It never changes. */
@@ -57,4 +59,10 @@ export const REGIONS: Section = {
   },
 };
 
-export const SECTIONS: readonly Section[] = [REGIONS];
+const POLICY: Section = {
+  name: "policy",
+  page: ({ policy }) => (policy === DEFAULT_POLICY ? undefined : { data: policyTuple(policy) }),
+  load: (catalog, data) => ({ ...catalog, policy: readPolicy(data) }),
+};
+
+export const SECTIONS: readonly Section[] = [POLICY, REGIONS];

@@ -22,8 +22,8 @@ export type StoreHealth = "up" | "disconnected" | "down" | "offline" | "gone";
 export interface StoreView {
   readonly id: number;
   readonly health: StoreHealth;
-  /** How many peers of any region it has. */
-  readonly peers: number;
+  /** Of two equally isolated stores, the one with the lower score gets a peer or keeps it. */
+  readonly score: number;
   readonly location: Location;
 }
 
@@ -108,7 +108,7 @@ function isolationIn(
 }
 
 /** The voter that another leader's work would best go to, or undefined where none is fit for it. */
-export function transferTarget(
+function transferTarget(
   info: RegionInfo,
   stores: readonly StoreView[],
   leadersOf: (store: number) => number,
@@ -129,7 +129,7 @@ function shrink(
   stores: readonly StoreView[],
   staying: (peer: Peer) => boolean,
 ): CheckerStep | undefined {
-  const load = new Map(stores.map((store) => [store.id, store.peers]));
+  const load = new Map(stores.map((store) => [store.id, store.score]));
   const badness = (peer: Peer): number => {
     if (!staying(peer)) return 3;
     if (isDown(info, peer)) return 2;
@@ -175,18 +175,18 @@ function mostIsolated(
     ({ id, health }) => health === "up" && !peers.some((peer) => peer.storeId === id) && suits(id),
   );
   const [best] = fit.toSorted(
-    (a, b) => apart(b.id, others) - apart(a.id, others) || a.peers - b.peers,
+    (a, b) => apart(b.id, others) - apart(a.id, others) || a.score - b.score,
   );
   return best?.id;
 }
 
 /** Whether a peer on a store of this health counts as a lasting replica. */
-function stays(health: StoreHealth | undefined): boolean {
+export function stays(health: StoreHealth | undefined): boolean {
   return health === "up" || health === "disconnected";
 }
 
-const isPending = (info: RegionInfo, peer: Peer): boolean =>
+export const isPending = (info: RegionInfo, peer: Peer): boolean =>
   info.pendingPeers.some((other) => other.id === peer.id);
 
-const isDown = (info: RegionInfo, peer: Peer): boolean =>
+export const isDown = (info: RegionInfo, peer: Peer): boolean =>
   info.downPeers.some((stats) => stats.peer?.id === peer.id);

@@ -4,18 +4,22 @@
  * different hosts of one zone.
  */
 import type { Store } from "../../protocol/gen/metapb.ts";
+import { labelValue } from "../policy/rules.ts";
 
 /** What a store says of each location label, outermost first; empty where it says nothing. */
 export type Location = readonly string[];
 
-const NOWHERE: Location = [];
 const STEP = 100;
 
-/** Case does not count, neither in names of labels nor in what they say. */
-export function locationOf({ labels }: Store, names: readonly string[]): Location {
-  if (names.length === 0) return NOWHERE;
-  const said = new Map(labels.map(({ key, value }) => [key.toLowerCase(), value.toLowerCase()]));
-  return names.map((name) => said.get(name.toLowerCase()) ?? "");
+/**
+ * The values of the labels `names`, without case, and then the host: the `host` label, or else the
+ * host of the store's address. Stores on one host are thus kept apart without any labels.
+ */
+export function locationOf({ labels, address }: Store, names: readonly string[]): Location {
+  const host = labelValue(labels, "host") || address.slice(0, address.lastIndexOf(":"));
+  return [...names.map((name) => labelValue(labels, name)), host].map((value) =>
+    value.toLowerCase(),
+  );
 }
 
 /** 0 where nothing tells them apart. A label that one of the two lacks tells nothing. */

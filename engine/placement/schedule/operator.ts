@@ -1,148 +1,185 @@
 /**
- * Operators: what the leader has ordered a region to do and not yet seen done. Soft state: a new
- * leader forgets them and judges each region anew from its heartbeats. An operator is one step, so
- * nothing is half done when it is forgotten; a region leaves a joint configuration by itself.
+ * An operator is a list of steps for one region. Operators are soft state: every step leaves a
+ * region that the checkers can repair, so a new leader may forget them.
  */
 import { unreachable } from "../../base/assert.ts";
-import { ConfChangeType } from "../../protocol/gen/eraftpb.ts";
-import type { Peer } from "../../protocol/gen/metapb.ts";
-import {
-  type ChangePeer,
-  ChangePeerV2,
-  type RegionHeartbeatResponse,
-} from "../../protocol/gen/pdpb.ts";
-import { isJoint, isLearner, isVoter } from "../catalog/peer.ts";
-import { confVerOf, versionOf } from "../catalog/registry.ts";
-import type { RegionInfo } from "../catalog/registry.ts";
+import type { Key } from "../../base/bytes.ts";
+import type { Region } from "../../protocol/gen/metapb.ts";
+import { isLearner } from "../catalog/peer.ts";
+import { type RegionInfo, sizeOf } from "../catalog/registry.ts";
+import { type Order, peerOn } from "./order.ts";
 
-/** What a region is to do. */
-export type Order =
-  /** One elementary change, of this very peer. */
-  | {
-      readonly type: "add_learner" | "promote" | "remove" | "transfer_leader";
-      readonly peer: Peer;
-    }
-  /** Several changes at once, through a joint configuration. */
-  | { readonly type: "rearrange"; readonly changes: readonly ChangePeer[] };
-
-/** On which stores a region is to have its voters and learners. */
+/** The stores of a region's voters and learners. */
 export interface Arrangement {
   readonly voters: readonly number[];
   readonly learners: readonly number[];
 }
 
+export type OperatorStep =
+  /** `catch_up` orders nothing: it ends when the peer has its data. */
+  | {
+      readonly type: "add_learner" | "catch_up" | "promote" | "remove" | "transfer_leader";
+      readonly store: number;
+    }
+  /** Promotes and demotes at once, by joint consensus. Learners that are not named are removed. */
+  | ({ readonly type: "change_roles" } & Arrangement)
+  /** Without keys, in half. */
+  | { readonly type: "split"; readonly keys: readonly Key[] }
+  /** The source merges into `target`. The target's own step is passive, and orders nothing. */
+  | { readonly type: "merge"; readonly target: Region; readonly passive: boolean }
+  /** Replaced by moves at the first heartbeat at which region and store limits allow them. */
+  | { readonly type: "scatter"; readonly group: string };
+
+/** Says which schedule limit an operator counts against. */
+export type OperatorKind =
+  "admin" | "replica" | "region" | "leader" | "hot-region" | "merge" | "split";
+export type OperatorStatus = "running" | "success" | "timeout" | "cancel" | "replace";
+
+/** An operator replaces a running one of a lower priority. */
+export const PRIORITY = { low: 0, medium: 1, high: 2, urgent: 3 } as const;
+
+/** What a checker, a scheduler or an administrator asks for. */
+export interface OperatorPlan {
+  /** PD's name for the cause, such as `balance-region`. */
+  readonly description: string;
+  readonly kind: OperatorKind;
+  readonly priority: keyof typeof PRIORITY;
+  readonly steps: readonly OperatorStep[];
+  /** The other region of a merge: the two operators end together. */
+  readonly partner?: number;
+  /** The caller has judged the steps: they are not checked against the peers' health again. */
+  readonly unchecked?: boolean;
+}
+
 export interface Operator {
   readonly region: number;
-  readonly order: Order;
-  /** What it is a step on the way to, where there are more steps to take. */
-  readonly goal: Arrangement | undefined;
-  /** Who wanted it: a checker, or a request such as `scatter-region`. */
-  readonly description: string;
-  readonly status: "running" | "success" | "timeout" | "cancel";
-  /**
-   * The region's epoch when the order was made: a changed one means that something has happened.
-   */
+  readonly plan: OperatorPlan;
+  readonly status: OperatorStatus;
+  /** The index of the step in progress. */
+  readonly current: number;
+  /** What that step has ordered. It is repeated unchanged until the region reports the result. */
+  readonly order: Order | undefined;
+  /** The region's epoch when the step began. */
   readonly confVer: number;
   readonly version: number;
-  /** The monotonic clock at the last change of `status`. */
+  /** Monotonic times: of creation, and of the start of the step or the end of the operator. */
+  readonly createdMs: number;
   readonly sinceMs: number;
+  readonly influence: readonly Influence[];
 }
 
-export function startOperator(
+/** What the remaining steps will change on a store. Sizes are MiB. */
+export interface Influence {
+  readonly store: number;
+  readonly size: number;
+  readonly leaders: number;
+  readonly leaderSize: number;
+  /** Snapshots that the store has yet to receive. */
+  readonly snapshots: number;
+}
+
+export function influenceOf(
+  { steps }: OperatorPlan,
+  current: number,
   info: RegionInfo,
-  order: Order,
-  description: string,
-  nowMs: number,
-  goal?: Arrangement,
-): Operator {
-  return {
-    region: info.region.id,
-    order,
-    goal,
-    description,
-    status: "running",
-    confVer: confVerOf(info.region),
-    version: versionOf(info.region),
-    sinceMs: nowMs,
+): readonly Influence[] {
+  const size = sizeOf(info);
+  const influence: Influence[] = [];
+  const add = (store: number, peers: number, leaders: number, snapshots: number): void => {
+    influence.push({ store, size: peers * size, leaders, leaderSize: leaders * size, snapshots });
   };
-}
-
-/** `operator` in the light of the region's newest report. */
-export function progressed(
-  operator: Operator,
-  info: RegionInfo,
-  nowMs: number,
-  timeoutMs: number,
-): Operator {
-  if (operator.status !== "running") return operator;
-  if (isDone(operator.order, info)) return { ...operator, status: "success", sinceMs: nowMs };
-  const changed =
-    confVerOf(info.region) !== operator.confVer || versionOf(info.region) !== operator.version;
-  // Between its two configurations a region is neither done nor overtaken by something else.
-  const isHalfDone = operator.order.type === "rearrange" && info.region.peers.some(isJoint);
-  if (changed && !isHalfDone) return { ...operator, status: "cancel", sinceMs: nowMs };
-  if (nowMs - operator.sinceMs >= timeoutMs) {
-    return { ...operator, status: "timeout", sinceMs: nowMs };
-  }
-  return operator;
-}
-
-/** The part of a heartbeat's answer that carries `order`, for a region that has reported `info`. */
-export function orderFields(
-  order: Order,
-  info: RegionInfo,
-): Pick<Partial<RegionHeartbeatResponse>, "changePeer" | "changePeerV2" | "transferLeader"> {
-  switch (order.type) {
-    case "add_learner":
-      return { changePeer: changeOf(order.peer, ConfChangeType.AddLearnerNode) };
-    case "promote":
-      return { changePeer: changeOf(order.peer, ConfChangeType.AddNode) };
-    case "remove":
-      return { changePeer: changeOf(order.peer, ConfChangeType.RemoveNode) };
-    case "rearrange": {
-      // Its leader goes on to the second half by itself.
-      if (info.region.peers.some(isJoint)) return {};
-      return { changePeerV2: ChangePeerV2.make({ changes: order.changes }) };
+  for (const [i, step] of steps.entries()) {
+    if (step.type === "add_learner") {
+      if (i >= current) add(step.store, 1, 0, 1);
+      else if (info.pendingPeers.some(({ storeId }) => storeId === step.store))
+        add(step.store, 0, 0, 1);
+    } else if (step.type === "remove" && i >= current) {
+      add(step.store, -1, 0, 0);
+    } else if (step.type === "transfer_leader" && i >= current && info.leader !== undefined) {
+      add(info.leader.storeId, 0, -1, 0);
+      add(step.store, 0, 1, 0);
     }
-    case "transfer_leader":
-      return { transferLeader: { peer: order.peer, peers: [] } };
-    default:
-      return unreachable(order);
   }
+  return influence;
 }
 
-export const changeOf = (peer: Peer, changeType: ConfChangeType): ChangePeer => ({
-  peer,
-  changeType,
+export const arrangementOf = ({ region: { peers } }: RegionInfo): Arrangement => ({
+  voters: peers.filter((peer) => !isLearner(peer)).map(({ storeId }) => storeId),
+  learners: peers.filter(isLearner).map(({ storeId }) => storeId),
 });
 
-function isDone(order: Order, info: RegionInfo): boolean {
-  switch (order.type) {
-    case "add_learner":
-      return isChanged(info, changeOf(order.peer, ConfChangeType.AddLearnerNode));
-    case "promote":
-      return isChanged(info, changeOf(order.peer, ConfChangeType.AddNode));
-    case "remove":
-      return isChanged(info, changeOf(order.peer, ConfChangeType.RemoveNode));
-    case "rearrange":
-      return order.changes.every((change) => isChanged(info, change));
-    case "transfer_leader":
-      return info.leader?.id === order.peer.id;
-    default:
-      return unreachable(order);
-  }
+/** The region's arrangement with the peer on `from` moved to `to`. */
+export function withPeerMoved(info: RegionInfo, from: number, to: number): Arrangement {
+  const { voters, learners } = arrangementOf(info);
+  const move = (store: number): number => (store === from ? to : store);
+  return { voters: voters.map(move), learners: learners.map(move) };
 }
 
-function isChanged({ region }: RegionInfo, { peer, changeType }: ChangePeer): boolean {
-  const found = region.peers.find(({ id }) => id === peer?.id);
-  switch (changeType) {
-    case ConfChangeType.AddLearnerNode:
-      return found !== undefined && isLearner(found);
-    case ConfChangeType.AddNode:
-      return found !== undefined && isVoter(found);
-    case ConfChangeType.RemoveNode:
-      return found === undefined;
+/**
+ * The steps that give a region the arrangement `goal`, led from `leader`, which is one of its
+ * voters. New peers are learners first, and the leader moves before it is demoted.
+ */
+export function stepsTo(
+  info: RegionInfo,
+  goal: Arrangement,
+  leader: number,
+): readonly OperatorStep[] {
+  const stores = [...goal.voters, ...goal.learners];
+  const steps: OperatorStep[] = [];
+  for (const store of stores)
+    if (peerOn(info, store) === undefined) steps.push({ type: "add_learner", store });
+  const newLearners = goal.learners.filter((store) => peerOn(info, store) === undefined);
+  for (const store of newLearners) steps.push({ type: "catch_up", store });
+  const voters = [...arrangementOf(info).voters];
+  const present = info.leader?.storeId ?? 0;
+  const leaderStays = goal.voters.includes(present);
+  if (!leaderStays) {
+    if (!voters.includes(leader)) {
+      steps.push({ type: "promote", store: leader });
+      voters.push(leader);
+    }
+    steps.push({ type: "transfer_leader", store: leader });
+  }
+  const leaving = info.region.peers
+    .map(({ storeId }) => storeId)
+    .filter((store) => !stores.includes(store));
+  const changesRoles = stores.some(
+    (store) => voters.includes(store) !== goal.voters.includes(store),
+  );
+  if (changesRoles)
+    steps.push({
+      type: "change_roles",
+      voters: goal.voters,
+      learners: [...goal.learners, ...leaving],
+    });
+  for (const store of leaving) steps.push({ type: "remove", store });
+  if (leaderStays && leader !== present) steps.push({ type: "transfer_leader", store: leader });
+  return steps;
+}
+
+export function describeStep(step: OperatorStep): string {
+  switch (step.type) {
+    case "add_learner":
+      return `add learner peer on store ${step.store}`;
+    case "catch_up":
+      return `wait for the peer on store ${step.store} to catch up`;
+    case "promote":
+      return `promote learner peer on store ${step.store} to voter`;
+    case "remove":
+      return `remove peer on store ${step.store}`;
+    case "transfer_leader":
+      return `transfer leader to store ${step.store}`;
+    case "change_roles":
+      return `change voters to stores [${step.voters.join(" ")}]`;
+    case "split":
+      return step.keys.length === 0
+        ? "split region in half"
+        : `split region into ${step.keys.length + 1}`;
+    case "merge":
+      return step.passive ? "wait for the merge" : `merge into region ${step.target.id}`;
+    case "scatter":
+      return "scatter region";
     default:
-      return false;
+      return unreachable(step);
   }
 }

@@ -5599,6 +5599,8 @@ export interface StoreHeartbeatResponse {
   readonly state: metapb.NodeState;
   /** Not in kvproto: the cluster's feature level, or 0 at the base level. */
   readonly featureLevel: number;
+  /** Not in kvproto: regions that have an operator, and are to send a heartbeat now. */
+  readonly reportRegions: readonly number[];
 }
 
 export const StoreHeartbeatResponse: MessageCodec<StoreHeartbeatResponse> = messageCodec(
@@ -5620,6 +5622,7 @@ function makeStoreHeartbeatResponse(
     controlGrpc: partial.controlGrpc,
     state: partial.state ?? 0,
     featureLevel: partial.featureLevel ?? 0,
+    reportRegions: partial.reportRegions ?? NO_ITEMS,
   };
 }
 
@@ -5632,6 +5635,7 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
   let controlGrpc: ControlGrpc | undefined;
   let state: metapb.NodeState = 0;
   let featureLevel: number = 0;
+  let reportRegions: number[] | undefined;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -5659,6 +5663,14 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
       case 8000:
         featureLevel = reader.uint32(r);
         break;
+      case 8082:
+        reportRegions ??= [];
+        for (const stop = reader.nestedEnd(r); r.at < stop;)
+          reportRegions.push(reader.safeUint64(r));
+        break;
+      case 8080:
+        (reportRegions ??= []).push(reader.safeUint64(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5673,10 +5685,18 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
     controlGrpc,
     state,
     featureLevel,
+    reportRegions: reportRegions ?? NO_ITEMS,
   };
 }
 
 export function writeStoreHeartbeatResponse(w: Writer, m: StoreHeartbeatResponse): void {
+  if (m.reportRegions.length !== 0) {
+    const before = w.size;
+    for (let i = m.reportRegions.length - 1; i >= 0; i--) {
+      writer.safe64(w, m.reportRegions[i]!);
+    }
+    writer.lengthPrefix(w, 8082, before);
+  }
   if (m.featureLevel !== 0) {
     writer.uint32Field(w, 8000, m.featureLevel);
   }

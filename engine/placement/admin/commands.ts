@@ -1,0 +1,106 @@
+/** Connects scheduling to the member's step: an administrator's commands, and the tick. */
+import { unreachable } from "../../base/assert.ts";
+import { allows } from "../../base/features.ts";
+import type { Ticket } from "../../base/ids.ts";
+import { applyPolicy } from "../policy/apply.ts";
+import { changesTuple, readChanges } from "../policy/codec.ts";
+import type { PolicyChange } from "../policy/policy.ts";
+import { isLive } from "../policy/region-labels.ts";
+import { changeProblem } from "../policy/validate.ts";
+import { settingsOf } from "../schedule/cluster-view.ts";
+import { tickScheduling } from "../schedule/coordinator.ts";
+import { NEEDS_UPGRADE, splitJobProblem, startSplitJob } from "../schedule/split-jobs.ts";
+import { isDue, setTimer } from "../schedule/state.ts";
+import { type Turn, withContext } from "../turn.ts";
+import { addAdminOperator, cancelOperator } from "./operators.ts";
+import type { ScheduleOrder } from "./types.ts";
+
+const MAX_CHANGES = 1024;
+const MAX_COMMAND_BYTES = 4 << 20;
+const LABEL_EXPIRY_MS = 10_000;
+
+export function onScheduleOrder(turn: Turn, ticket: Ticket, order: ScheduleOrder): void {
+  const done = (problem: string | undefined): void => {
+    turn.effects.push({
+      type: "admin_done",
+      ticket,
+      ok: problem === undefined,
+      message: problem ?? "",
+    });
+  };
+  withContext(turn, (context) => {
+    switch (order.type) {
+      case "change_policy": {
+        const changes = order.changes.map((change) =>
+          withStartTimes(change, Math.floor(turn.now.wallMs)),
+        );
+        const problem = policyProblem(turn, changes);
+        if (problem !== undefined) return done(problem);
+        turn.proposals.push({
+          command: { type: "change_policy", changes },
+          purpose: { type: "admin", ticket },
+        });
+        return undefined;
+      }
+      case "add_operator":
+        return done(addAdminOperator(context, order.region, order.request));
+      case "cancel_operator":
+        return done(cancelOperator(context, order.region));
+      case "split_regions": {
+        const problem = splitJobProblem(context, order.keys);
+        return problem === undefined
+          ? startSplitJob(context, ticket, { caller: "admin", keys: order.keys, group: "" })
+          : done(problem);
+      }
+      default:
+        return unreachable(order);
+    }
+  });
+}
+
+export function onScheduleTick(turn: Turn): void {
+  if (turn.draft.leadership?.ready !== true) return;
+  withContext(turn, (context) => {
+    tickScheduling(context);
+    const { rules } = context.catalog.policy.labels;
+    if (rules.length === 0 || !isDue(context, "labels")) return;
+    setTimer(context, "labels", LABEL_EXPIRY_MS);
+    const { wallMs } = context.now;
+    if (rules.every(({ labels }) => labels.every((label) => isLive(label, wallMs)))) return;
+    turn.proposals.push({
+      command: { type: "change_policy", changes: [{ type: "expire_labels", wallMs }] },
+      purpose: { type: "label_expiry" },
+    });
+  });
+}
+
+function withStartTimes(change: PolicyChange, wallMs: number): PolicyChange {
+  if (change.type !== "edit_label_rules") return change;
+  const set = change.set.map((rule) => ({
+    ...rule,
+    labels: rule.labels.map((label) =>
+      label.ttlMs > 0 && label.startMs === 0 ? { ...label, startMs: wallMs } : label,
+    ),
+  }));
+  return { ...change, set };
+}
+
+function policyProblem({ draft }: Turn, changes: readonly PolicyChange[]): string | undefined {
+  const { config, wire } = draft;
+  let { catalog } = draft;
+  if (!allows(catalog.level, "replicated_config"))
+    return `online configuration is ${NEEDS_UPGRADE}`;
+  if (changes.length > MAX_CHANGES) return `at most ${MAX_CHANGES} changes are allowed at once`;
+  for (const [i, change] of changes.entries()) {
+    const problem = changeProblem(change, settingsOf({ config, catalog }), catalog.stores);
+    if (problem !== undefined) return problem;
+    const next = i + 1 < changes.length ? applyPolicy(catalog, [change]) : catalog;
+    if (typeof next === "string") return next;
+    catalog = next;
+  }
+  // An entry that does not decode would stop every member.
+  const bytes = wire.encode(changesTuple(changes));
+  if (bytes.length > MAX_COMMAND_BYTES) return `a change is larger than ${MAX_COMMAND_BYTES} bytes`;
+  const decoded = wire.decodeWith(bytes, readChanges);
+  return decoded.ok ? undefined : `invalid value: ${decoded.reason}`;
+}

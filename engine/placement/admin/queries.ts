@@ -1,0 +1,153 @@
+/** What an administrator can ask the leader about stores, schedulers, operators and rules. */
+import type { Now } from "../../base/time.ts";
+import * as tree from "../../base/tree.ts";
+import type { Store } from "../../protocol/gen/metapb.ts";
+import type { StoreStats } from "../../protocol/gen/pdpb.ts";
+import type { CallContext } from "../calls/answer.ts";
+import { loadOf, type StoreLoad } from "../catalog/registry.ts";
+import { SCHEDULER_NAMES, type SchedulerName } from "../policy/policy.ts";
+import { compareText } from "../policy/range-index.ts";
+import { type LabelRule, liveRules } from "../policy/region-labels.ts";
+import { type Bundle, isDefaultRule, type Rule } from "../policy/rules.ts";
+import {
+  isSchedulerEnabled,
+  STATE_NAMES,
+  type StateName,
+  viewOf,
+  withReplication,
+} from "../schedule/cluster-view.ts";
+import { leaderScore, LOW_SPACE, regionScore, spaceLevel } from "../schedule/filters.ts";
+import type { Flow } from "../schedule/hot-cache.ts";
+import type { Operator } from "../schedule/operator.ts";
+import { limitOf } from "../schedule/store-limit.ts";
+import type { PlacementState } from "../state.ts";
+
+/** The context for queries, which leave `state` as it is. Undefined unless the member leads. */
+export function inspect(
+  { config, catalog, leadership }: PlacementState,
+  now: Now,
+): CallContext | undefined {
+  return leadership?.ready === true ? { config, catalog, leadership, now, effects: [] } : undefined;
+}
+
+export interface StoreStatus {
+  readonly store: Store;
+  readonly stateName: StateName;
+  /** Of the last heartbeat to this leader; the time is by the wall clock. */
+  readonly stats: StoreStats | undefined;
+  readonly lastHeartbeatMs: number | undefined;
+  readonly load: StoreLoad;
+  readonly flow: Flow | undefined;
+  readonly leaderWeight: number;
+  readonly regionWeight: number;
+  readonly leaderScore: number;
+  readonly regionScore: number;
+  readonly addPeerLimit: number;
+  readonly removePeerLimit: number;
+  readonly isLowSpace: boolean;
+}
+
+/** Tombstones included. */
+export function storeStatuses(context: CallContext): readonly StoreStatus[] {
+  const { leadership, now } = context;
+  return Array.from(viewOf(context).stores.values(), (store) => {
+    const contact = tree.get(leadership.lastContact, store.key);
+    const flow = tree.get(leadership.scheduling.hot.stores, store.key);
+    return {
+      store: store.meta,
+      stateName: STATE_NAMES[store.health],
+      stats: contact?.stats,
+      lastHeartbeatMs: contact && now.wallMs - (now.monotonicMs - contact.atMs),
+      load: loadOf(leadership.registry, store.id),
+      flow: flow !== undefined && flow.expiresMs > now.monotonicMs ? flow : undefined,
+      leaderWeight: store.policy.leaderWeight,
+      regionWeight: store.policy.regionWeight,
+      leaderScore: leaderScore(context, store),
+      regionScore: regionScore(context, store),
+      addPeerLimit: limitOf(context, store.id, "add-peer"),
+      removePeerLimit: limitOf(context, store.id, "remove-peer"),
+      isLowSpace: spaceLevel(context, store) === LOW_SPACE,
+    };
+  });
+}
+
+export interface SchedulerStatus {
+  readonly name: SchedulerName;
+  readonly enabled: boolean;
+  /** Wall-clock time; 0 unless it is paused now. */
+  readonly pausedUntilMs: number;
+  /** The stores that it evicts. */
+  readonly stores: readonly number[];
+}
+
+export function schedulerStatuses(context: CallContext): readonly SchedulerStatus[] {
+  const { policy } = context.catalog;
+  const evicted: Partial<Record<SchedulerName, readonly number[]>> = {
+    "evict-leader-scheduler": [...policy.stores]
+      .filter(([, store]) => store.evictLeader)
+      .map(([id]) => id),
+    "evict-slow-store-scheduler": [context.leadership.scheduling.slowStore].filter(
+      (id) => id !== 0,
+    ),
+  };
+  return SCHEDULER_NAMES.map((name) => {
+    const untilMs = policy.schedulers.get(name)?.pausedUntilMs ?? 0;
+    return {
+      name,
+      enabled: isSchedulerEnabled(context, name),
+      pausedUntilMs: untilMs > context.now.wallMs ? untilMs : 0,
+      stores: evicted[name] ?? [],
+    };
+  });
+}
+
+const valuesOf = <V>(source: tree.Tree<V>): V[] =>
+  Array.from(tree.entries(source), ([, value]) => value);
+
+export const runningOperators = ({
+  leadership,
+}: Pick<CallContext, "leadership">): readonly Operator[] => valuesOf(leadership.scheduling.running);
+
+/** The last operators of recently scheduled regions, oldest first. */
+export const finishedOperators = ({
+  leadership,
+}: Pick<CallContext, "leadership">): readonly Operator[] =>
+  leadership.scheduling.finished.flatMap(valuesOf).sort((a, b) => a.sinceMs - b.sinceMs);
+
+export interface OperatorTotal {
+  readonly description: string;
+  readonly status: string;
+  readonly count: number;
+}
+
+/** How many operators have finished under this leader. */
+export const operatorTotals = ({
+  leadership,
+}: Pick<CallContext, "leadership">): readonly OperatorTotal[] =>
+  Array.from(tree.entries(leadership.scheduling.totals), ([key, count]) => {
+    const [description = "", status = ""] = key.split("/");
+    return { description, status, count };
+  });
+
+/** In the order in which they apply, overridden ones included. */
+export const allRules = (context: CallContext): readonly Rule[] =>
+  context.catalog.policy.rules.rules.map((rule) =>
+    isDefaultRule(rule) ? withReplication(rule, viewOf(context).settings) : rule,
+  );
+
+/** Each group that has rules or a configuration, in order. */
+export function allBundles(context: CallContext): readonly Bundle[] {
+  const bundles = new Map<string, Bundle & { readonly rules: Rule[] }>();
+  for (const [id, group] of context.catalog.policy.rules.groups)
+    bundles.set(id, { ...group, rules: [] });
+  for (const rule of allRules(context)) {
+    const bundle = bundles.get(rule.group);
+    if (bundle === undefined)
+      bundles.set(rule.group, { id: rule.group, index: 0, override: false, rules: [rule] });
+    else bundle.rules.push(rule);
+  }
+  return [...bundles.values()].sort((a, b) => a.index - b.index || compareText(a.id, b.id));
+}
+
+export const allLabelRules = ({ catalog, now }: CallContext): readonly LabelRule[] =>
+  liveRules(catalog.policy.labels, now.wallMs);

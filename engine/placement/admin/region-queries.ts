@@ -1,0 +1,131 @@
+/**
+ * What an administrator can ask about regions. The functions take one region or a batch, so that a
+ * caller can scan a large registry in slices between steps.
+ */
+import { unreachable } from "../../base/assert.ts";
+import * as tree from "../../base/tree.ts";
+import type { CallContext } from "../calls/answer.ts";
+import { isLearner } from "../catalog/peer.ts";
+import { byId, type RegionInfo, regionsOn, sizeOf } from "../catalog/registry.ts";
+import { checkBorders } from "../schedule/check-region.ts";
+import { rulesAt, viewOf } from "../schedule/cluster-view.ts";
+import { fitRegion, isSatisfied } from "../schedule/fit.ts";
+import { exceedsThreshold, isHot, type Rates } from "../schedule/hot-cache.ts";
+
+export const REGION_CHECKS = [
+  "miss-peer",
+  "extra-peer",
+  "down-peer",
+  "pending-peer",
+  "offline-peer",
+  "learner-peer",
+  "empty-region",
+  "undersized-region",
+] as const;
+export type RegionCheck = (typeof REGION_CHECKS)[number];
+
+export function matchesCheck(context: CallContext, info: RegionInfo, check: RegionCheck): boolean {
+  const view = viewOf(context);
+  const { peers, startKey } = info.region;
+  const wanted = (): number => rulesAt(view, startKey).reduce((sum, { count }) => sum + count, 0);
+  const hasStore = (health: string): boolean =>
+    peers.some(({ storeId }) => view.stores.get(storeId)?.health === health);
+  switch (check) {
+    case "miss-peer":
+      return peers.length < wanted();
+    case "extra-peer":
+      return peers.length > wanted();
+    case "down-peer":
+      return info.downPeers.length > 0 || hasStore("down");
+    case "pending-peer":
+      return info.pendingPeers.length > 0;
+    case "offline-peer":
+      return hasStore("offline");
+    case "learner-peer":
+      return peers.some(isLearner);
+    case "empty-region":
+      return info.approximateSize <= 1;
+    case "undersized-region":
+      return (
+        info.approximateSize <= view.settings["max-merge-region-size"] &&
+        info.approximateKeys <= view.settings["max-merge-region-keys"]
+      );
+    default:
+      return unreachable(check);
+  }
+}
+
+/** Whether the region satisfies its rules and spans no border of one. */
+export function isReplicated(context: CallContext, info: RegionInfo): boolean {
+  const view = viewOf(context);
+  return checkBorders(view, info) === undefined && isSatisfied(fitRegion(view, info));
+}
+
+export function* regionsOfStore(
+  { leadership: { registry } }: CallContext,
+  store: number,
+): Generator<RegionInfo, void> {
+  for (const [, id] of tree.entries(regionsOn(registry, store))) yield byId(registry, id)!;
+}
+
+export interface HotRegion {
+  readonly info: RegionInfo;
+  readonly rates: Rates;
+  readonly degree: number;
+}
+
+/** Most bytes first. Reads are those of the leader; writes reach every peer. */
+export function hotRegions(context: CallContext, kind: "read" | "write"): readonly HotRegion[] {
+  const { registry, scheduling } = context.leadership;
+  const found: HotRegion[] = [];
+  for (const [, flow] of tree.entries(scheduling.hot.regions)) {
+    const info = byId(registry, flow.region);
+    if (info === undefined || !isHot(context, flow.region) || !exceedsThreshold(flow, kind))
+      continue;
+    found.push({ info, rates: flow[kind], degree: flow.degree });
+  }
+  return found.sort((a, b) => b.rates.bytes - a.rates.bytes);
+}
+
+/** `size` is MiB. */
+export interface RegionTotals {
+  count: number;
+  size: number;
+  keys: number;
+}
+
+export interface RangeStats extends RegionTotals {
+  emptyCount: number;
+  /** By store. */
+  readonly leaders: Map<number, RegionTotals>;
+  readonly peers: Map<number, RegionTotals>;
+}
+
+/** Adds `regions` to `stats`, and returns them. */
+export function rangeStats(
+  regions: Iterable<RegionInfo>,
+  stats: RangeStats = {
+    count: 0,
+    size: 0,
+    keys: 0,
+    emptyCount: 0,
+    leaders: new Map(),
+    peers: new Map(),
+  },
+): RangeStats {
+  for (const info of regions) {
+    const add = (totals: RegionTotals = { count: 0, size: 0, keys: 0 }): RegionTotals => {
+      totals.count += 1;
+      totals.size += sizeOf(info);
+      totals.keys += info.approximateKeys;
+      return totals;
+    };
+    add(stats);
+    if (info.approximateSize <= 1) stats.emptyCount += 1;
+    for (const { id, storeId } of info.region.peers) {
+      stats.peers.set(storeId, add(stats.peers.get(storeId)));
+      if (id === info.leader?.id) stats.leaders.set(storeId, add(stats.leaders.get(storeId)));
+    }
+  }
+  return stats;
+}

@@ -1,0 +1,31 @@
+/** The scheduling commands of an administrator. Each is answered by one `admin_done`. */
+import type { Key } from "../../base/bytes.ts";
+import type { PolicyChange } from "../policy/policy.ts";
+
+export type ScheduleOrder =
+  /** Replicated. All changes are applied, or none. */
+  | { readonly type: "change_policy"; readonly changes: readonly PolicyChange[] }
+  /** Replaces a running operator of a lower priority. */
+  | { readonly type: "add_operator"; readonly region: number; readonly request: OperatorRequest }
+  /** Region 0 stands for all regions. */
+  | { readonly type: "cancel_operator"; readonly region: number }
+  /** Answered when a region starts at each key, or refused after a minute. */
+  | { readonly type: "split_regions"; readonly keys: readonly Key[] };
+
+/** Named as in `pd-ctl operator add`. */
+export type OperatorRequest =
+  | {
+      readonly type: "transfer-leader" | "add-peer" | "add-learner" | "remove-peer";
+      readonly store: number;
+    }
+  | { readonly type: "transfer-peer"; readonly from: number; readonly to: number }
+  | {
+      readonly type: "transfer-region";
+      readonly voters: readonly number[];
+      readonly learners: readonly number[];
+      /** One of `voters`. */
+      readonly leader?: number | undefined;
+    }
+  /** Without keys, the region is split in half. */
+  | { readonly type: "split-region"; readonly keys: readonly Key[] }
+  | { readonly type: "scatter-region"; readonly group: string };

@@ -1,0 +1,162 @@
+/**
+ * Applies policy changes to the catalog: all of a command, or none. Only the catalog decides the
+ * result, never a member's configuration. The leader has checked the values (`validate.ts`).
+ */
+import { unreachable } from "../../base/assert.ts";
+import { type Store, type StoreLabel, StoreState } from "../../protocol/gen/metapb.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import { storeById } from "../catalog/stores.ts";
+import {
+  type Policy,
+  type PolicyChange,
+  type SchedulerName,
+  type SchedulerPolicy,
+  storePolicy,
+  type StorePolicy,
+} from "./policy.ts";
+import { type LabelRule, labelRulesOf, liveRules } from "./region-labels.ts";
+import { editRules, isDefaultRule, type RuleEdit } from "./rules.ts";
+import type { Settings } from "./settings.ts";
+
+const MAX_STORE_LABELS = 64;
+
+/** The new catalog, or why nothing changes. */
+export function applyPolicy(catalog: Catalog, changes: readonly PolicyChange[]): Catalog | string {
+  let current = catalog;
+  for (const change of changes) {
+    const next = applyChange(current, change);
+    if (typeof next === "string") return next;
+    current = next;
+  }
+  return current;
+}
+
+/** A registering store keeps the labels that were set online, unless it names the same keys. */
+export function withOnlineLabels(policy: Policy, store: Store): Store {
+  const { labels } = storePolicy(policy, store.id);
+  return labels.length === 0 ? store : { ...store, labels: mergeLabels(labels, store.labels) };
+}
+
+function applyChange(catalog: Catalog, change: PolicyChange): Catalog | string {
+  const { policy } = catalog;
+  switch (change.type) {
+    case "set_settings":
+      return withSettings(catalog, change.settings);
+    case "set_store_weight":
+      return withStore(catalog, change.store, {
+        leaderWeight: change.leader,
+        regionWeight: change.region,
+      });
+    case "set_store_limit": {
+      const field = change.limit === "add-peer" ? "addPeerLimit" : "removePeerLimit";
+      if (change.store !== 0) return withStore(catalog, change.store, { [field]: change.rate });
+      return withSettings(withAllStores(catalog, { [field]: 0 }), {
+        [`default-${change.limit}-limit`]: change.rate,
+      });
+    }
+    case "set_store_labels":
+      return withStoreLabels(catalog, change);
+    case "remove_tombstones": {
+      const stores = catalog.stores.filter(({ state }) => state !== StoreState.Tombstone);
+      const kept = [...policy.stores].filter(([id]) => storeById(stores, id) !== undefined);
+      return withPolicy({ ...catalog, stores }, { stores: new Map(kept) });
+    }
+    case "set_scheduler": {
+      const isEviction = change.name === "evict-leader-scheduler";
+      const next = isEviction ? withAllStores(catalog, { evictLeader: false }) : catalog;
+      return withScheduler(next, change.name, { enabled: change.enabled, pausedUntilMs: 0 });
+    }
+    case "pause_scheduler": {
+      const enabled = policy.schedulers.get(change.name)?.enabled;
+      return withScheduler(catalog, change.name, { enabled, pausedUntilMs: change.untilMs });
+    }
+    case "evict_leader":
+      return withStore(catalog, change.store, { evictLeader: change.evict });
+    case "edit_rules":
+      return withRules(catalog, change.edits);
+    case "edit_label_rules": {
+      const rules = new Map(policy.labels.rules.map((rule) => [rule.id, rule]));
+      for (const id of change.remove) rules.delete(id);
+      for (const rule of change.set) rules.set(rule.id, rule);
+      return withLabelRules(catalog, [...rules.values()]);
+    }
+    case "expire_labels":
+      return withLabelRules(catalog, liveRules(policy.labels, change.wallMs));
+    default:
+      return unreachable(change);
+  }
+}
+
+const withPolicy = (catalog: Catalog, changes: Partial<Policy>): Catalog => ({
+  ...catalog,
+  policy: { ...catalog.policy, ...changes },
+});
+
+function withSettings(catalog: Catalog, changes: Partial<Settings>): Catalog {
+  const { "max-replicas": maxPeerCount = catalog.maxPeerCount, ...others } = changes;
+  return withPolicy(
+    { ...catalog, maxPeerCount },
+    { settings: { ...catalog.policy.settings, ...others } },
+  );
+}
+
+function withStore(catalog: Catalog, id: number, changes: Partial<StorePolicy>): Catalog | string {
+  if (storeById(catalog.stores, id) === undefined) return `store ${id} not found`;
+  const { policy } = catalog;
+  return withPolicy(catalog, {
+    stores: new Map(policy.stores).set(id, { ...storePolicy(policy, id), ...changes }),
+  });
+}
+
+function withAllStores(catalog: Catalog, changes: Partial<StorePolicy>): Catalog {
+  const stores = new Map<number, StorePolicy>();
+  for (const [id, store] of catalog.policy.stores) stores.set(id, { ...store, ...changes });
+  return withPolicy(catalog, { stores });
+}
+
+function withStoreLabels(
+  catalog: Catalog,
+  { store: id, labels, replace }: Extract<PolicyChange, { type: "set_store_labels" }>,
+): Catalog | string {
+  const merged = (old: readonly StoreLabel[]): readonly StoreLabel[] =>
+    mergeLabels(replace ? [] : old, labels);
+  const online = merged(storePolicy(catalog.policy, id).labels);
+  if (online.length > MAX_STORE_LABELS) return `a store has at most ${MAX_STORE_LABELS} labels`;
+  const stores = catalog.stores.map((store) =>
+    store.id === id ? { ...store, labels: merged(store.labels) } : store,
+  );
+  return withStore({ ...catalog, stores }, id, { labels: online });
+}
+
+function mergeLabels(
+  old: readonly StoreLabel[],
+  added: readonly StoreLabel[],
+): readonly StoreLabel[] {
+  const byKey = new Map([...old, ...added].map((label) => [label.key.toLowerCase(), label]));
+  return [...byKey.values()].filter(({ value }) => value !== "");
+}
+
+const withScheduler = (
+  catalog: Catalog,
+  name: SchedulerName,
+  scheduler: SchedulerPolicy,
+): Catalog =>
+  withPolicy(catalog, { schedulers: new Map(catalog.policy.schedulers).set(name, scheduler) });
+
+function withRules(catalog: Catalog, edits: readonly RuleEdit[]): Catalog | string {
+  const rules = editRules(catalog.policy.rules, edits);
+  if (typeof rules === "string") return rules;
+  const next = withPolicy(catalog, { rules });
+  const edit = edits.findLast((one) => one.type === "set_rule" && isDefaultRule(one.rule));
+  if (edit?.type !== "set_rule") return next;
+  return withSettings(next, {
+    "max-replicas": edit.rule.count,
+    "location-labels": edit.rule.locationLabels,
+    "isolation-level": edit.rule.isolationLevel,
+  });
+}
+
+function withLabelRules(catalog: Catalog, rules: readonly LabelRule[]): Catalog | string {
+  const labels = labelRulesOf(rules);
+  return typeof labels === "string" ? labels : withPolicy(catalog, { labels });
+}

@@ -1,0 +1,59 @@
+/**
+ * Maps each key to the items whose ranges contain it. Used for placement rules and region labels.
+ */
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import * as tree from "../../base/tree.ts";
+import type { Tree } from "../../base/tree.ts";
+
+/** Keys are region borders. An empty end is no bound. */
+export interface KeySpan {
+  readonly startKey: Key;
+  readonly endKey: Key;
+}
+
+/** One entry for the empty key and for each key at which a range starts or ends. */
+export type RangeIndex<T> = Tree<readonly T[]>;
+
+export const MAX_OVERLAP = 64;
+
+export const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
+
+/** `select` orders and filters the items of a segment. Undefined if too many ranges overlap. */
+export function indexRanges<T extends KeySpan>(
+  items: readonly T[],
+  select: (overlapping: readonly T[]) => readonly T[],
+): RangeIndex<T> | undefined {
+  const sorted = items.toSorted((a, b) => compareText(a.startKey, b.startKey));
+  const borders = new Set([EMPTY_KEY]);
+  for (const { startKey, endKey } of sorted) borders.add(startKey).add(endKey);
+  const index = tree.edit(tree.empty<readonly T[]>());
+  let open: T[] = [];
+  let next = 0;
+  for (const key of [...borders].sort(compareText)) {
+    open = open.filter(({ endKey }) => endKey === EMPTY_KEY || endKey > key);
+    for (; sorted[next]?.startKey === key; next++) open.push(sorted[next]!);
+    if (open.length > MAX_OVERLAP) return undefined;
+    index.set(key, select(open));
+  }
+  return index.done();
+}
+
+export const itemsAt = <T>(index: RangeIndex<T>, key: Key): readonly T[] =>
+  tree.floor(index, key) ?? [];
+
+/** At most `limit` keys strictly inside `span` at which a range starts or ends. */
+export function bordersWithin<T>(
+  index: RangeIndex<T>,
+  span: KeySpan,
+  limit: number,
+): readonly Key[] {
+  const keys: Key[] = [];
+  if (index.size <= 1) return keys;
+  for (const [key] of tree.entries(index, span.startKey, span.endKey)) {
+    if (key !== span.startKey && keys.push(key) === limit) break;
+  }
+  return keys;
+}
+
+export const isEmptySpan = ({ startKey, endKey }: KeySpan): boolean =>
+  endKey !== EMPTY_KEY && endKey <= startKey;

@@ -1,0 +1,75 @@
+/** Labels on key ranges, such as `schedule=deny`. A label may expire. */
+import * as tree from "../../base/tree.ts";
+import {
+  bordersWithin,
+  compareText,
+  indexRanges,
+  itemsAt,
+  type KeySpan,
+  MAX_OVERLAP,
+  type RangeIndex,
+} from "./range-index.ts";
+
+export interface RegionLabel {
+  readonly key: string;
+  readonly value: string;
+  /** 0 for a label that does not expire. */
+  readonly ttlMs: number;
+  /** Wall-clock start of the TTL. The leader replaces 0 by the present time. */
+  readonly startMs: number;
+}
+
+export interface LabelRule {
+  readonly id: string;
+  /** Of two rules with the same label key, the higher index wins. */
+  readonly index: number;
+  readonly labels: readonly RegionLabel[];
+  readonly ranges: readonly KeySpan[];
+}
+
+export interface LabelRules {
+  /** In order of id. */
+  readonly rules: readonly LabelRule[];
+  readonly index: RangeIndex<KeySpan & { readonly rule: LabelRule }>;
+}
+
+export const MAX_LABEL_RANGES = 16_384;
+
+export const noLabelRules = (): LabelRules => ({ rules: [], index: tree.empty() });
+
+export function labelRulesOf(unsorted: readonly LabelRule[]): LabelRules | string {
+  if (unsorted.length === 0) return noLabelRules();
+  const rules = unsorted.toSorted((a, b) => compareText(a.id, b.id));
+  const spans = rules.flatMap((rule) =>
+    rule.ranges.map(({ startKey, endKey }) => ({ startKey, endKey, rule })),
+  );
+  if (spans.length > MAX_LABEL_RANGES)
+    return `at most ${MAX_LABEL_RANGES} labelled ranges are allowed`;
+  const index = indexRanges(spans, (some) => some.toSorted((a, b) => a.rule.index - b.rule.index));
+  return index === undefined ? `more than ${MAX_OVERLAP} label rules overlap` : { rules, index };
+}
+
+export const isLive = ({ ttlMs, startMs }: RegionLabel, wallMs: number): boolean =>
+  ttlMs === 0 || wallMs < startMs + ttlMs;
+
+/** The rules without their expired labels. */
+export const liveRules = ({ rules }: LabelRules, wallMs: number): readonly LabelRule[] =>
+  rules
+    .map((rule) => ({ ...rule, labels: rule.labels.filter((label) => isLive(label, wallMs)) }))
+    .filter(({ labels }) => labels.length > 0);
+
+/** The labels of all ranges that overlap `span`, so they hold before a region is split for them. */
+export function labelsOf(
+  { index }: LabelRules,
+  span: KeySpan,
+  wallMs: number,
+): ReadonlyMap<string, string> {
+  const labels = new Map<string, string>();
+  for (const key of [span.startKey, ...bordersWithin(index, span, MAX_OVERLAP)]) {
+    for (const { rule } of itemsAt(index, key)) {
+      for (const label of rule.labels)
+        if (isLive(label, wallMs)) labels.set(label.key, label.value);
+    }
+  }
+  return labels;
+}

@@ -1,0 +1,169 @@
+/**
+ * The scheduling settings, under PD's names. A value that was set online wins over the member's
+ * configuration file. Durations are milliseconds; sizes are MiB.
+ */
+
+export interface Settings {
+  readonly "max-replicas": number;
+  readonly "location-labels": readonly string[];
+  readonly "isolation-level": string;
+  readonly "enable-placement-rules": boolean;
+  readonly "key-type": string;
+  readonly "max-store-down-time": number;
+  readonly "max-snapshot-count": number;
+  readonly "max-pending-peer-count": number;
+  readonly "patrol-region-interval": number;
+  readonly "leader-schedule-limit": number;
+  readonly "leader-schedule-policy": string;
+  readonly "region-schedule-limit": number;
+  readonly "replica-schedule-limit": number;
+  readonly "hot-region-schedule-limit": number;
+  readonly "hot-region-cache-hits-threshold": number;
+  readonly "merge-schedule-limit": number;
+  readonly "max-merge-region-size": number;
+  readonly "max-merge-region-keys": number;
+  readonly "split-merge-interval": number;
+  readonly "enable-one-way-merge": boolean;
+  readonly "enable-cross-table-merge": boolean;
+  readonly "tolerant-size-ratio": number;
+  readonly "low-space-ratio": number;
+  readonly "high-space-ratio": number;
+  readonly "enable-make-up-replica": boolean;
+  readonly "enable-remove-down-replica": boolean;
+  readonly "enable-replace-offline-replica": boolean;
+  readonly "enable-remove-extra-replica": boolean;
+  readonly "enable-location-replacement": boolean;
+  readonly "halt-scheduling": boolean;
+  /** Regions a minute, for stores without a limit of their own. */
+  readonly "default-add-peer-limit": number;
+  readonly "default-remove-peer-limit": number;
+}
+
+export type SettingName = keyof Settings;
+export type SettingValue = Settings[SettingName];
+
+export interface SettingSpec<T = SettingValue> {
+  readonly section: "schedule" | "replication" | "pd-server";
+  readonly kind: "count" | "number" | "duration" | "flag" | "text" | "texts";
+  readonly initial: T;
+  readonly min?: number;
+  readonly max?: number;
+  readonly choices?: readonly string[];
+}
+
+export const MAX_REPLICAS = 16;
+export const MAX_LOCATION_LABELS = 6;
+export const MIN_STORE_LIMIT = 0.001;
+/** PD's figure for no limit. */
+export const MAX_STORE_LIMIT = 100_000_000;
+
+const section = "schedule";
+const count = (initial: number): SettingSpec<number> => ({ section, kind: "count", initial });
+const flag = (initial: boolean): SettingSpec<boolean> => ({ section, kind: "flag", initial });
+const duration = (initial: number, min: number): SettingSpec<number> => ({
+  section,
+  kind: "duration",
+  initial,
+  min,
+});
+const number = (initial: number, min: number, max: number): SettingSpec<number> => ({
+  section,
+  kind: "number",
+  initial,
+  min,
+  max,
+});
+
+export const SETTINGS: { readonly [Name in SettingName]: SettingSpec<Settings[Name]> } = {
+  "max-replicas": { section: "replication", kind: "count", initial: 3, min: 1, max: MAX_REPLICAS },
+  "location-labels": { section: "replication", kind: "texts", initial: [] },
+  "isolation-level": { section: "replication", kind: "text", initial: "" },
+  "enable-placement-rules": { section: "replication", kind: "flag", initial: true },
+  "key-type": {
+    section: "pd-server",
+    kind: "text",
+    initial: "table",
+    choices: ["table", "txn", "raw"],
+  },
+  "max-store-down-time": duration(30 * 60_000, 10_000),
+  "max-snapshot-count": count(64),
+  "max-pending-peer-count": count(64),
+  "patrol-region-interval": duration(10, 1),
+  "leader-schedule-limit": count(4),
+  "leader-schedule-policy": { section, kind: "text", initial: "count", choices: ["count", "size"] },
+  "region-schedule-limit": count(2048),
+  "replica-schedule-limit": count(64),
+  "hot-region-schedule-limit": count(4),
+  "hot-region-cache-hits-threshold": count(3),
+  "merge-schedule-limit": count(8),
+  "max-merge-region-size": count(54),
+  "max-merge-region-keys": count(540_000),
+  "split-merge-interval": duration(3_600_000, 0),
+  "enable-one-way-merge": flag(false),
+  "enable-cross-table-merge": flag(true),
+  "tolerant-size-ratio": number(0, 0, 1_000_000),
+  "low-space-ratio": number(0.8, 0, 1),
+  "high-space-ratio": number(0.7, 0, 1),
+  "enable-make-up-replica": flag(true),
+  "enable-remove-down-replica": flag(true),
+  "enable-replace-offline-replica": flag(true),
+  "enable-remove-extra-replica": flag(true),
+  "enable-location-replacement": flag(true),
+  "halt-scheduling": flag(false),
+  "default-add-peer-limit": number(15, MIN_STORE_LIMIT, MAX_STORE_LIMIT),
+  "default-remove-peer-limit": number(15, MIN_STORE_LIMIT, MAX_STORE_LIMIT),
+};
+
+export const DEFAULT_SETTINGS: Settings = Object.fromEntries(
+  Object.entries(SETTINGS).map(([name, { initial }]) => [name, initial]),
+) as unknown as Settings;
+
+export const isSettingName = (name: string): name is SettingName => Object.hasOwn(SETTINGS, name);
+
+/** Why `changes` cannot be applied to `current`, if they cannot. */
+export function settingsProblem(current: Settings, changes: Partial<Settings>): string | undefined {
+  for (const [name, value] of Object.entries(changes)) {
+    if (!isSettingName(name)) return `config item ${name} not found`;
+    const expected = expectation(SETTINGS[name], value);
+    if (expected !== undefined) return `${name} must be ${expected}`;
+  }
+  const next = { ...current, ...changes };
+  if (next["low-space-ratio"] <= next["high-space-ratio"]) {
+    return "low-space-ratio must be larger than high-space-ratio";
+  }
+  if (changes["location-labels"] === undefined && changes["isolation-level"] === undefined)
+    return undefined;
+  return locationProblem(next["location-labels"], next["isolation-level"]);
+}
+
+export function locationProblem(labels: readonly string[], level: string): string | undefined {
+  if (labels.length > MAX_LOCATION_LABELS)
+    return `at most ${MAX_LOCATION_LABELS} location labels are allowed`;
+  const invalid = labels.find((label) => !isLabelKey(label));
+  if (invalid !== undefined) return `invalid location label ${JSON.stringify(invalid)}`;
+  if (level === "" || labels.includes(level)) return undefined;
+  return "isolation-level must be one of location-labels or empty";
+}
+
+export const isLabelKey = (key: string): boolean =>
+  /^\$?[A-Za-z0-9]([-\w./]{0,126}[A-Za-z0-9])?$/.test(key);
+
+function expectation(spec: SettingSpec, value: unknown): string | undefined {
+  const { kind, choices, min = 0, max = Number.MAX_SAFE_INTEGER } = spec;
+  if (kind === "flag") return typeof value === "boolean" ? undefined : "true or false";
+  if (kind === "texts") {
+    const isList = Array.isArray(value) && value.every((item) => typeof item === "string");
+    return isList ? undefined : "a list of strings";
+  }
+  if (kind === "text") {
+    if (typeof value !== "string") return "a string";
+    return choices === undefined || choices.includes(value)
+      ? undefined
+      : `one of ${choices.join(", ")}`;
+  }
+  const inRange = typeof value === "number" && value >= min && value <= max;
+  if (inRange && (kind === "number" || Number.isInteger(value))) return undefined;
+  if (kind === "duration") return `a duration of at least ${min}ms`;
+  const range = spec.max === undefined ? `of at least ${min}` : `from ${min} to ${max}`;
+  return `a ${kind === "count" ? "whole " : ""}number ${range}`;
+}

@@ -1,0 +1,136 @@
+/** The leader's checks of a policy change before it is proposed. */
+import { unreachable } from "../../base/assert.ts";
+import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";
+import { ceilMemcomparable } from "../../base/memcomparable.ts";
+import { type Store, StoreState } from "../../protocol/gen/metapb.ts";
+import { type PolicyChange, SCHEDULER_NAMES } from "./policy.ts";
+import { isEmptySpan } from "./range-index.ts";
+import type { LabelRule } from "./region-labels.ts";
+import {
+  CONSTRAINT_OPS,
+  matchesConstraints,
+  type Rule,
+  RULE_ROLES,
+  type RuleEdit,
+} from "./rules.ts";
+import {
+  isLabelKey,
+  locationProblem,
+  MAX_STORE_LIMIT,
+  MIN_STORE_LIMIT,
+  type Settings,
+  settingsProblem,
+} from "./settings.ts";
+
+const MAX_WEIGHT = 1_000_000;
+/** Of a rule, a group or a label rule without its ranges, as JSON. */
+const MAX_RULE_LENGTH = 16_384;
+
+export function changeProblem(
+  change: PolicyChange,
+  settings: Settings,
+  stores: readonly Store[],
+): string | undefined {
+  switch (change.type) {
+    case "set_settings":
+      return settingsProblem(settings, change.settings);
+    case "set_store_weight":
+      return [change.leader, change.region].every((weight) => weight >= 0 && weight <= MAX_WEIGHT)
+        ? undefined
+        : `a weight must be from 0 to ${MAX_WEIGHT}`;
+    case "set_store_limit":
+      return change.rate >= MIN_STORE_LIMIT && change.rate <= MAX_STORE_LIMIT
+        ? undefined
+        : `a rate must be from ${MIN_STORE_LIMIT} to ${MAX_STORE_LIMIT}`;
+    case "set_store_labels":
+      return firstProblem(change.labels, ({ key, value }) =>
+        isLabelKey(key) && /^[-\w./]{0,256}$/.test(value)
+          ? undefined
+          : `invalid label ${JSON.stringify(`${key}=${value}`)}`,
+      );
+    case "set_scheduler":
+    case "pause_scheduler":
+      if (!SCHEDULER_NAMES.includes(change.name)) return `scheduler ${change.name} not found`;
+      return change.type === "set_scheduler" &&
+        change.enabled &&
+        change.name === "evict-leader-scheduler"
+        ? "evict-leader-scheduler needs a store"
+        : undefined;
+    case "edit_rules":
+      if (!settings["enable-placement-rules"]) return "placement rules feature is disabled";
+      return firstProblem(change.edits, (edit) => editProblem(edit, settings, stores));
+    case "edit_label_rules":
+      return firstProblem(change.set, labelRuleProblem);
+    case "remove_tombstones":
+    case "evict_leader":
+    case "expire_labels":
+      return undefined;
+    default:
+      return unreachable(change);
+  }
+}
+
+/** Transactional clients decode region borders, so only a raw cluster may be split at any key. */
+export const isValidBorder = (settings: Settings, key: Key): boolean =>
+  key === EMPTY_KEY || settings["key-type"] === "raw" || ceilMemcomparable(key) === key;
+
+function editProblem(
+  edit: RuleEdit,
+  settings: Settings,
+  stores: readonly Store[],
+): string | undefined {
+  if (JSON.stringify(edit).length > MAX_RULE_LENGTH)
+    return `a rule is longer than ${MAX_RULE_LENGTH} characters`;
+  if (edit.type === "set_group" && edit.group.id === "") return "group ID should not be empty";
+  if (edit.type !== "set_rule") return undefined;
+  const { rule } = edit;
+  const problem = ruleProblem(rule, settings);
+  if (problem !== undefined) return `invalid rule content, ${problem}`;
+  const present = stores.filter(({ state }) => state !== StoreState.Tombstone);
+  if (
+    present.length === 0 ||
+    present.some(({ labels }) => matchesConstraints(labels, rule.constraints))
+  )
+    return undefined;
+  return `invalid rule content, rule '${rule.id}' from rule group '${rule.group}' can not match any store`;
+}
+
+function ruleProblem(rule: Rule, settings: Settings): string | undefined {
+  if (rule.group === "") return "group ID should not be empty";
+  if (rule.id === "") return "ID should not be empty";
+  if (isEmptySpan(rule)) return "the end key must be greater than the start key";
+  const key = [rule.startKey, rule.endKey].find((border) => !isValidBorder(settings, border));
+  if (key !== undefined)
+    return `key ${hex(key)} must be memcomparable-encoded unless key-type is raw`;
+  if (!RULE_ROLES.includes(rule.role)) return `invalid role ${rule.role}`;
+  if (!Number.isInteger(rule.count) || rule.count < 1) return `invalid count ${rule.count}`;
+  if (rule.role === "leader" && rule.count > 1)
+    return `a leader rule has count 1, not ${rule.count}`;
+  const constraint = rule.constraints.find(({ op }) => !CONSTRAINT_OPS.includes(op));
+  if (constraint !== undefined) return `invalid op ${constraint.op}`;
+  return locationProblem(rule.locationLabels, rule.isolationLevel);
+}
+
+function labelRuleProblem({ id, labels, ranges }: LabelRule): string | undefined {
+  if (id === "") return "a label rule needs an id";
+  if (JSON.stringify([id, labels]).length > MAX_RULE_LENGTH)
+    return `a label rule is longer than ${MAX_RULE_LENGTH} characters`;
+  if (labels.length === 0) return `label rule ${id} has no labels`;
+  if (labels.some(({ key, value }) => key === "" || value === ""))
+    return `label rule ${id} has an empty label key or value`;
+  if (ranges.length === 0) return `label rule ${id} has no key ranges`;
+  return ranges.some(isEmptySpan)
+    ? `label rule ${id}: the end key must be greater than the start key`
+    : undefined;
+}
+
+function firstProblem<T>(
+  items: readonly T[],
+  check: (item: T) => string | undefined,
+): string | undefined {
+  for (const item of items) {
+    const problem = check(item);
+    if (problem !== undefined) return problem;
+  }
+  return undefined;
+}

@@ -1,0 +1,109 @@
+/** Runs the checkers on one region, for its heartbeat or for the patrol. */
+import type { CallContext } from "../calls/answer.ts";
+import { isJoint, isVoter } from "../catalog/peer.ts";
+import type { RegionInfo } from "../catalog/registry.ts";
+import { bordersWithin } from "../policy/range-index.ts";
+import { isValidBorder } from "../policy/validate.ts";
+import { nextStep, stays, type StoreView } from "./checker.ts";
+import { type ClusterView, viewOf } from "./cluster-view.ts";
+import { addOperator, hasRoom, runningOperator, startOperator } from "./controller.ts";
+import { betterLocation, checkerScore, selectStore } from "./filters.ts";
+import { fitRegion, isSatisfied, type RegionFit } from "./fit.ts";
+import type { OperatorPlan } from "./operator.ts";
+import { checkRules, repairPlan, replacementCause } from "./rule-checker.ts";
+import { takeTokens } from "./store-limit.ts";
+
+/** Of one split operator. */
+export const MAX_SPLIT_KEYS = 128;
+
+/**
+ * Starts the operator that the region needs, if the limits allow it, and returns whether it did.
+ * `isFresh` says that `info` is the heartbeat which is being answered.
+ */
+export function checkRegion(context: CallContext, info: RegionInfo, isFresh: boolean): boolean {
+  const view = viewOf(context);
+  if (
+    view.settings["halt-scheduling"] ||
+    info.leader === undefined ||
+    info.region.peers.some(isJoint)
+  )
+    return false;
+  const isIdle = runningOperator(context.leadership, info.region.id) === undefined;
+  const split = isIdle ? checkBorders(view, info) : undefined;
+  if (split !== undefined) return addOperator(context, info, split) === undefined;
+  const fit = fitRegion(view, info);
+  if (fit.rules.length > 1) {
+    const plan = isIdle && hasRoom(context, "replica") ? checkRules(context, info, fit) : undefined;
+    return plan !== undefined && addOperator(context, info, plan) === undefined;
+  }
+  // An operator that waits for its learner gives its place to the next step.
+  if (isIdle && !hasRoom(context, "replica")) return false;
+  const plan = checkReplicas(context, info, fit);
+  if (plan === undefined || !takeTokens(context, info, plan.steps)) return false;
+  startOperator(context, info, { ...plan, unchecked: isFresh });
+  return true;
+}
+
+/** The split checker: a region must not span the border of a placement rule or a label rule. */
+export function checkBorders(
+  { source: { policy }, settings }: ClusterView,
+  { region }: RegionInfo,
+): OperatorPlan | undefined {
+  if (region.isInFlashback) return undefined;
+  const ofRules = settings["enable-placement-rules"]
+    ? bordersWithin(policy.rules.index, region, MAX_SPLIT_KEYS)
+    : [];
+  const borders =
+    ofRules.length > 0 ? ofRules : bordersWithin(policy.labels.index, region, MAX_SPLIT_KEYS);
+  const keys = borders.filter((key) => isValidBorder(settings, key));
+  if (keys.length === 0) return undefined;
+  const description = ofRules.length > 0 ? "rule-split-region" : "labeler-split-region";
+  return { description, kind: "split", priority: "medium", steps: [{ type: "split", keys }] };
+}
+
+/**
+ * Asks the replica checker about a region under one rule, with its own stores and one candidate.
+ */
+function checkReplicas(
+  context: CallContext,
+  info: RegionInfo,
+  fit: RegionFit,
+): OperatorPlan | undefined {
+  const view = viewOf(context);
+  const { rule, pool } = fit.rules[0]!;
+  const { peers } = info.region;
+  const isComplete = isSatisfied(fit);
+  let target = isComplete ? betterLocation(context, info, rule, peers)?.to : undefined;
+  if (isComplete && target === undefined) return undefined;
+  const staying = peers.filter(
+    ({ storeId }) => pool.locations.has(storeId) && stays(view.stores.get(storeId)?.health),
+  );
+  if (staying.length < rule.count && peers.every(isVoter))
+    target = selectStore(context, info, rule, staying);
+  const stores = [...peers.map(({ storeId }) => view.stores.get(storeId)), target]
+    .filter((store) => store !== undefined)
+    .map((store): StoreView => {
+      const location = pool.locations.get(store.id);
+      // A store that the rule excludes is drained like an offline one.
+      const health = location === undefined ? "offline" : store.health;
+      return {
+        id: store.id,
+        health,
+        score: checkerScore(context, store),
+        location: location ?? [],
+      };
+    });
+  const step = nextStep(info, stores, rule.count);
+  if (step === undefined) return undefined;
+  if (step.type === "add_learner") {
+    const cause = isComplete ? "move-to-better-location" : replacementCause(view, fit.orphans[0]);
+    return repairPlan(view, cause, [step, { type: "catch_up", store: step.store }]);
+  }
+  return repairPlan(view, STEP_CAUSES[step.type], [{ type: step.type, store: step.peer.storeId }]);
+}
+
+const STEP_CAUSES = {
+  promote: "fix-peer-role",
+  remove: "remove-orphan-peer",
+  transfer_leader: "fix-leader-role",
+} as const;

@@ -1,0 +1,174 @@
+/**
+ * The settings, rules and store states in force. The view is rebuilt when the catalog changes or a
+ * store changes its state, so a region heartbeat costs nothing per store.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import type { Key } from "../../base/bytes.ts";
+import { allows } from "../../base/features.ts";
+import * as tree from "../../base/tree.ts";
+import type { Store } from "../../protocol/gen/metapb.ts";
+import type { CallContext } from "../calls/answer.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { PlacementConfig } from "../config.ts";
+import { type SchedulerName, storePolicy, type StorePolicy } from "../policy/policy.ts";
+import { itemsAt } from "../policy/range-index.ts";
+import { DEFAULT_RULE, isDefaultRule, type Rule } from "../policy/rules.ts";
+import { DEFAULT_SETTINGS, type Settings } from "../policy/settings.ts";
+import type { StoreHealth } from "./checker.ts";
+import { log, updateScheduling } from "./state.ts";
+import type { StorePool } from "./store-pool.ts";
+import { healthOf } from "../leadership.ts";
+
+export interface StoreInfo {
+  readonly id: number;
+  /** `idKey(id)`. */
+  readonly key: Key;
+  readonly meta: Store;
+  readonly health: StoreHealth;
+  readonly policy: StorePolicy;
+}
+
+export interface ClusterView {
+  /** What the view was built from. */
+  readonly source: Pick<Catalog, "stores" | "policy" | "maxPeerCount">;
+  /** The monotonic time at which the silence of a store may next change its state. */
+  readonly validUntilMs: number;
+  readonly settings: Settings;
+  readonly defaultRule: Rule;
+  /** In ascending order of id. */
+  readonly stores: ReadonlyMap<number, StoreInfo>;
+  /** The mean capacity of the stores that have reported one. */
+  readonly meanCapacity: number;
+  /** A memo of `poolOf`: filled on demand from the fields above. */
+  readonly pools: Map<string, StorePool>;
+}
+
+export type StateName = "Up" | "Disconnected" | "Down" | "Offline" | "Tombstone";
+export const STATE_NAMES: Readonly<Record<StoreHealth, StateName>> = {
+  up: "Up",
+  disconnected: "Disconnected",
+  down: "Down",
+  offline: "Offline",
+  gone: "Tombstone",
+};
+
+export function settingsOf({
+  config,
+  catalog,
+}: {
+  readonly config: PlacementConfig;
+  readonly catalog: Catalog;
+}): Settings {
+  return {
+    ...DEFAULT_SETTINGS,
+    "location-labels": config.locationLabels,
+    "max-store-down-time": config.storeDownMs,
+    ...config.schedule,
+    ...catalog.policy.settings,
+    "max-replicas": catalog.maxPeerCount > 0 ? catalog.maxPeerCount : config.maxReplicas,
+  };
+}
+
+export function viewOf(context: CallContext): ClusterView {
+  const { catalog, now } = context;
+  const old = context.leadership.scheduling.view;
+  const isSameSource =
+    old !== undefined &&
+    old.source.stores === catalog.stores &&
+    old.source.policy === catalog.policy &&
+    old.source.maxPeerCount === catalog.maxPeerCount;
+  if (isSameSource && now.monotonicMs < old.validUntilMs) return old;
+  const view = buildView(context, old);
+  updateScheduling(context, { view });
+  return view;
+}
+
+/** Makes the next `viewOf` look at the stores' heartbeats again. */
+export function invalidateView(context: CallContext): void {
+  const { view } = context.leadership.scheduling;
+  if (view === undefined) return;
+  updateScheduling(context, { view: { ...view, validUntilMs: Number.NEGATIVE_INFINITY } });
+}
+
+function buildView(context: CallContext, old: ClusterView | undefined): ClusterView {
+  const { catalog, config, leadership, now } = context;
+  const { policy, maxPeerCount } = catalog;
+  const settings = settingsOf(context);
+  const stores = new Map<number, StoreInfo>();
+  const capacities: number[] = [];
+  let validUntilMs = Number.POSITIVE_INFINITY;
+  let isUnchanged = old?.source.stores === catalog.stores && old.source.policy === policy;
+  for (const meta of catalog.stores) {
+    const { id } = meta;
+    const key = idKey(id);
+    const contact = tree.get(leadership.lastContact, key);
+    const contactMs = contact?.atMs ?? leadership.sinceMs;
+    const downMs = settings["max-store-down-time"];
+    const health = healthOf(
+      leadership,
+      meta,
+      { storeDisconnectedMs: config.storeDisconnectedMs, storeDownMs: downMs },
+      now.monotonicMs,
+    );
+    if (health === "up")
+      validUntilMs = Math.min(validUntilMs, contactMs + config.storeDisconnectedMs);
+    if (health === "up" || health === "disconnected")
+      validUntilMs = Math.min(validUntilMs, contactMs + downMs);
+    if (contact !== undefined && contact.stats.capacity > 0)
+      capacities.push(contact.stats.capacity);
+    stores.set(id, { id, key, meta, health, policy: storePolicy(policy, id) });
+    const before = old?.stores.get(id)?.health ?? health;
+    if (before === health) continue;
+    isUnchanged = false;
+    log(
+      context,
+      health === "down" || health === "disconnected" ? "warn" : "info",
+      "store state changed",
+      {
+        store: id,
+        address: meta.address,
+        from: STATE_NAMES[before],
+        to: STATE_NAMES[health],
+      },
+    );
+  }
+  const stored = settings["enable-placement-rules"]
+    ? policy.rules.rules.find(isDefaultRule)
+    : undefined;
+  return {
+    source: { stores: catalog.stores, policy, maxPeerCount },
+    validUntilMs,
+    settings,
+    defaultRule: withReplication(stored ?? DEFAULT_RULE, settings),
+    stores,
+    meanCapacity:
+      capacities.reduce((sum, bytes) => sum + bytes, 0) / Math.max(capacities.length, 1),
+    pools: isUnchanged && old !== undefined ? old.pools : new Map<string, StorePool>(),
+  };
+}
+
+export const withReplication = (rule: Rule, settings: Settings): Rule => ({
+  ...rule,
+  role: rule.role === "leader" && settings["max-replicas"] > 1 ? "voter" : rule.role,
+  count: settings["max-replicas"],
+  locationLabels: settings["location-labels"],
+  isolationLevel: settings["isolation-level"],
+});
+
+/** The rules in force at `key`. */
+export function rulesAt({ settings, source, defaultRule }: ClusterView, key: Key): readonly Rule[] {
+  if (!settings["enable-placement-rules"]) return [defaultRule];
+  return itemsAt(source.policy.rules.index, key).map((rule) =>
+    isDefaultRule(rule) ? defaultRule : rule,
+  );
+}
+
+/** False until every node is upgraded: older stores report no load and take no split orders. */
+export const canSchedule = ({ catalog }: CallContext): boolean =>
+  allows(catalog.level, "scheduling");
+
+export function isSchedulerEnabled({ catalog, config }: CallContext, name: SchedulerName): boolean {
+  if (name === "evict-leader-scheduler")
+    return [...catalog.policy.stores.values()].some(({ evictLeader }) => evictLeader);
+  return catalog.policy.schedulers.get(name)?.enabled ?? config.schedulers?.includes(name) ?? false;
+}

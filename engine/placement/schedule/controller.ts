@@ -1,0 +1,192 @@
+/**
+ * The operator controller: admits operators under the schedule and store limits, and keeps their
+ * counts and pending influence. A region has at most one running operator.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import type { Key } from "../../base/bytes.ts";
+import * as tree from "../../base/tree.ts";
+import type { CallContext } from "../calls/answer.ts";
+import { confVerOf, type RegionInfo, versionOf } from "../catalog/registry.ts";
+import type { Leadership } from "../leadership.ts";
+import { viewOf } from "./cluster-view.ts";
+import {
+  describeStep,
+  type Influence,
+  influenceOf,
+  type Operator,
+  type OperatorKind,
+  type OperatorPlan,
+  type OperatorStatus,
+  PRIORITY,
+} from "./operator.ts";
+import { activityOf, log, updateActivity, updateScheduling } from "./state.ts";
+import { takeTokens } from "./store-limit.ts";
+
+/** Of each kind. */
+export const MAX_OPERATORS = 16_384;
+/** Of each of the two generations. */
+const MAX_FINISHED = 4096;
+/** Regions named in one response to a store heartbeat. */
+const MAX_REPORT_REQUESTS = 256;
+
+const LIMITS = {
+  replica: "replica-schedule-limit",
+  region: "region-schedule-limit",
+  leader: "leader-schedule-limit",
+  "hot-region": "hot-region-schedule-limit",
+  merge: "merge-schedule-limit",
+} as const;
+
+export const runningOperator = (
+  { scheduling }: Leadership,
+  region: number,
+): Operator | undefined =>
+  scheduling.running.size === 0 ? undefined : tree.get(scheduling.running, idKey(region));
+
+/** The running operator of a region, or else the last one that is remembered. */
+export function lastOperator(
+  { scheduling: { running, finished } }: Leadership,
+  region: number,
+): Operator | undefined {
+  const key = idKey(region);
+  return tree.get(running, key) ?? tree.get(finished[0], key) ?? tree.get(finished[1], key);
+}
+
+/** Whether the schedule limit of `kind` allows another operator. */
+export function hasRoom(context: CallContext, kind: OperatorKind): boolean {
+  const count = context.leadership.scheduling.runningCounts[kind];
+  if (count >= MAX_OPERATORS) return false;
+  return kind === "admin" || kind === "split" || count < viewOf(context).settings[LIMITS[kind]];
+}
+
+/** Starts an operator if its priority and all limits allow it. Otherwise returns the reason. */
+export function addOperator(
+  context: CallContext,
+  info: RegionInfo,
+  plan: OperatorPlan,
+): string | undefined {
+  const { id } = info.region;
+  const running = runningOperator(context.leadership, id);
+  if (running !== undefined && PRIORITY[running.plan.priority] >= PRIORITY[plan.priority]) {
+    return `region ${id} already has the operator ${running.plan.description}`;
+  }
+  if (!hasRoom(context, plan.kind)) return `too many ${plan.kind} operators are running`;
+  // As in PD, store limits do not apply to an administrator's operators.
+  if (plan.priority !== "urgent" && !takeTokens(context, info, plan.steps))
+    return "the store limit is exceeded";
+  startOperator(context, info, plan);
+  return undefined;
+}
+
+/** Starts an operator without any check, in place of the running one. */
+export function startOperator(context: CallContext, info: RegionInfo, plan: OperatorPlan): void {
+  const { region } = info;
+  finishOperator(context, region.id, "replace");
+  const nowMs = context.now.monotonicMs;
+  count(context, plan.kind, 1);
+  putOperator(context, {
+    region: region.id,
+    plan,
+    status: "running",
+    current: 0,
+    order: undefined,
+    confVer: confVerOf(region),
+    version: versionOf(region),
+    createdMs: nowMs,
+    sinceMs: nowMs,
+    influence: influenceOf(plan, 0, info),
+  });
+  requestHeartbeat(context, info);
+}
+
+/** Records the progress of a running operator. */
+export function putOperator(context: CallContext, operator: Operator): void {
+  const before = runningOperator(context.leadership, operator.region)?.influence ?? [];
+  replaceInfluence(context, before, operator.influence);
+  const running = tree.set(context.leadership.scheduling.running, idKey(operator.region), operator);
+  updateScheduling(context, { running });
+}
+
+/** Ends the running operator of a region, if there is one, and that of its partner. */
+export function finishOperator(
+  context: CallContext,
+  region: number,
+  status: Exclude<OperatorStatus, "running">,
+): void {
+  const operator = runningOperator(context.leadership, region);
+  if (operator === undefined) return;
+  const { plan, createdMs } = operator;
+  replaceInfluence(context, operator.influence, []);
+  count(context, plan.kind, -1);
+  const { running, finished, totals } = context.leadership.scheduling;
+  const key = idKey(region);
+  const sinceMs = context.now.monotonicMs;
+  const current = status === "success" ? plan.steps.length : operator.current;
+  const newer = tree.set(finished[0], key, { ...operator, status, current, sinceMs });
+  const total = `${plan.description}/${status}` as Key;
+  updateScheduling(context, {
+    running: tree.remove(running, key),
+    finished: newer.size < MAX_FINISHED ? [newer, finished[1]] : [tree.empty(), newer],
+    totals: tree.set(totals, total, (tree.get(totals, total) ?? 0) + 1),
+  });
+  log(context, status === "timeout" ? "warn" : "info", "operator finished", {
+    region,
+    operator: plan.description,
+    status,
+    steps: plan.steps.map(describeStep).join(", "),
+    ms: Math.round(sinceMs - createdMs),
+  });
+  if (
+    plan.partner !== undefined &&
+    runningOperator(context.leadership, plan.partner)?.plan.partner === region
+  ) {
+    finishOperator(context, plan.partner, status);
+  }
+}
+
+/**
+ * Orders travel in responses to region heartbeats, which a hibernating region rarely sends. So the
+ * response to the next store heartbeat asks for one.
+ */
+export function requestHeartbeat(context: CallContext, { region, leader }: RegionInfo): void {
+  if (leader === undefined) return;
+  const { toReport } = activityOf(context, leader.storeId);
+  if (toReport.length >= MAX_REPORT_REQUESTS || toReport.includes(region.id)) return;
+  updateActivity(context, leader.storeId, { toReport: [...toReport, region.id] });
+}
+
+function count(context: CallContext, kind: OperatorKind, by: number): void {
+  const runningCounts = { ...context.leadership.scheduling.runningCounts };
+  runningCounts[kind] += by;
+  updateScheduling(context, { runningCounts });
+}
+
+function replaceInfluence(
+  context: CallContext,
+  before: readonly Influence[],
+  after: readonly Influence[],
+): void {
+  const added = [...after];
+  for (const old of before) {
+    const same = added.findIndex(
+      (one) =>
+        one.store === old.store &&
+        one.size === old.size &&
+        one.leaderSize === old.leaderSize &&
+        one.snapshots === old.snapshots,
+    );
+    if (same < 0) addInfluence(context, old, -1);
+    else added.splice(same, 1);
+  }
+  for (const one of added) addInfluence(context, one, 1);
+}
+
+function addInfluence(context: CallContext, influence: Influence, sign: number): void {
+  const { size, leaders, leaderSize, snapshots } = activityOf(context, influence.store);
+  updateActivity(context, influence.store, {
+    size: size + sign * influence.size,
+    leaders: leaders + sign * influence.leaders,
+    leaderSize: leaderSize + sign * influence.leaderSize,
+    snapshots: snapshots + sign * influence.snapshots,
+  });
+}

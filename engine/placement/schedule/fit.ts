@@ -1,0 +1,135 @@
+/**
+ * Assigns a region's peers to its placement rules. The best fit fills the most voting places, then
+ * the most places, then needs the fewest role changes, then is the healthiest and best isolated.
+ */
+import type { Peer } from "../../protocol/gen/metapb.ts";
+import { isLearner } from "../catalog/peer.ts";
+import type { RegionInfo } from "../catalog/registry.ts";
+import type { Rule } from "../policy/rules.ts";
+import { isDown, isPending, stays } from "./checker.ts";
+import { type ClusterView, rulesAt } from "./cluster-view.ts";
+import { isolationOf, poolOf, type StorePool } from "./store-pool.ts";
+
+export interface RuleFit {
+  readonly rule: Rule;
+  readonly pool: StorePool;
+  readonly peers: readonly Peer[];
+}
+
+export interface RegionFit {
+  readonly rules: readonly RuleFit[];
+  /** Peers that no rule needs, and those on stores that are down or being removed. */
+  readonly orphans: readonly Peer[];
+}
+
+/** Assignments that are compared for one region. The search then keeps the best so far. */
+const MAX_ASSIGNMENTS = 512;
+
+/** `leader` is the store to regard as the leader's. */
+export function fitRegion(
+  view: ClusterView,
+  info: RegionInfo,
+  leader: number | undefined = info.leader?.storeId,
+): RegionFit {
+  const { peers } = info.region;
+  const slots = rulesAt(view, info.region.startKey).map((rule) => ({
+    rule,
+    pool: poolOf(view, rule),
+    peers: [] as Peer[],
+  }));
+  const [only] = slots;
+  if (
+    slots.length === 1 &&
+    peers.length <= only!.rule.count &&
+    peers.every((peer) => matches(view, info, only!, peer))
+  ) {
+    return { rules: [{ rule: only!.rule, pool: only!.pool, peers }], orphans: [] };
+  }
+  // The likeliest rule first, so that the first assignments are good ones.
+  const choices = peers.map((peer) =>
+    slots
+      .filter((slot) => matches(view, info, slot, peer))
+      .sort(
+        (a, b) =>
+          Number(hasWrongRole(a.rule, peer)) - Number(hasWrongRole(b.rule, peer)) ||
+          a.pool.up.length - b.pool.up.length,
+      ),
+  );
+  let best: { score: readonly number[]; rules: readonly RuleFit[]; unplaced: number } | undefined;
+  let budget = MAX_ASSIGNMENTS;
+  const search = (i: number, unplaced: number): void => {
+    if (budget <= 0) return;
+    const peer = peers[i];
+    if (unplaced > (best?.unplaced ?? Infinity)) {
+      budget -= 1 / peers.length;
+    } else if (peer === undefined) {
+      budget -= 1;
+      const score = scoreOf(info, slots, leader);
+      if (best !== undefined && !isHigher(score, best.score)) return;
+      best = { score, unplaced, rules: slots.map((slot) => ({ ...slot, peers: [...slot.peers] })) };
+    } else {
+      for (const slot of choices[i]!) {
+        if (slot.peers.length === slot.rule.count) continue;
+        slot.peers.push(peer);
+        search(i + 1, unplaced);
+        slot.peers.pop();
+      }
+      search(i + 1, unplaced + 1);
+    }
+  };
+  search(0, 0);
+  const rules = best?.rules ?? slots;
+  return { rules, orphans: peers.filter((peer) => !rules.some((fit) => fit.peers.includes(peer))) };
+}
+
+function matches(
+  view: ClusterView,
+  info: RegionInfo,
+  { rule, pool }: RuleFit,
+  peer: Peer,
+): boolean {
+  const health = view.stores.get(peer.storeId)?.health;
+  if (!stays(health) || !pool.locations.has(peer.storeId)) return false;
+  // A learner that cannot be promoted must not hold a voter's place.
+  return !isLearner(peer) || rule.role === "learner" || (health === "up" && !isDown(info, peer));
+}
+
+function scoreOf(
+  info: RegionInfo,
+  fits: readonly RuleFit[],
+  leader: number | undefined,
+): readonly number[] {
+  let [voting, placed, spare, wrongRoles, unhealthy, isolation, leading] = [0, 0, 0, 0, 0, 0, 0];
+  for (const { rule, pool, peers } of fits) {
+    placed += peers.length;
+    if (rule.role !== "learner") voting += peers.length;
+    // An empty place is best left to the rule with the most stores to choose from.
+    spare += (rule.count - peers.length) * (pool.up.length - rule.count);
+    for (const peer of peers) {
+      if (hasWrongRole(rule, peer)) wrongRoles += 1;
+      if (isPending(info, peer) || isDown(info, peer)) unhealthy += 1;
+      isolation += isolationOf(pool, peer.storeId, peers);
+      if (peer.storeId === leader) leading = ["voter", "leader"].indexOf(rule.role) + 1;
+    }
+  }
+  return [voting, placed, spare, -wrongRoles, -unhealthy, isolation, leading];
+}
+
+function isHigher(a: readonly number[], b: readonly number[]): boolean {
+  const i = a.findIndex((value, at) => value !== b[at]);
+  return i >= 0 && a[i]! > b[i]!;
+}
+
+export const hasWrongRole = (rule: Rule, peer: Peer): boolean =>
+  isLearner(peer) !== (rule.role === "learner");
+
+/** Whether each rule has its peers in their roles, and there is no other peer. */
+export const isSatisfied = ({ rules, orphans }: RegionFit): boolean =>
+  orphans.length === 0 &&
+  rules.every(
+    ({ rule, peers }) =>
+      peers.length === rule.count && !peers.some((peer) => hasWrongRole(rule, peer)),
+  );
+
+export const ruleFitOn = ({ rules }: RegionFit, store: number): RuleFit | undefined =>
+  rules.find(({ peers }) => peers.some(({ storeId }) => storeId === store));

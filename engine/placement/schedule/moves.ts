@@ -1,0 +1,91 @@
+/** Which leader transfers and peer moves the placement rules allow, and the steps for them. */
+import type { CallContext } from "../calls/answer.ts";
+import { isVoter } from "../catalog/peer.ts";
+import type { RegionInfo } from "../catalog/registry.ts";
+import { isDown, isPending } from "./checker.ts";
+import { rulesAt, type StoreInfo, viewOf } from "./cluster-view.ts";
+import { runningOperator } from "./controller.ts";
+import { acceptsLeaders, isDenied, isHealthy, leaderScore, minBy } from "./filters.ts";
+import { fitRegion, isSatisfied, type RegionFit, ruleFitOn } from "./fit.ts";
+import { type Arrangement, type OperatorStep, stepsTo } from "./operator.ts";
+import { keepsIsolation, poolOf } from "./store-pool.ts";
+
+/**
+ * The stores that may lead the region, the present one included: those of a leader rule if one of
+ * them can, and else those of voter rules.
+ */
+export function leaderCandidates(context: CallContext, info: RegionInfo): readonly StoreInfo[] {
+  const view = viewOf(context);
+  const able: StoreInfo[] = [];
+  for (const peer of info.region.peers) {
+    const store = view.stores.get(peer.storeId);
+    if (store === undefined || !isVoter(peer) || isPending(info, peer) || isDown(info, peer))
+      continue;
+    if (acceptsLeaders(context, store)) able.push(store);
+  }
+  const rules = rulesAt(view, info.region.startKey);
+  if (rules.length === 1) return able.filter(({ id }) => poolOf(view, rules[0]!).locations.has(id));
+  const roles = able.map(({ id }) => ruleFitOn(fitRegion(view, info, id), id)?.rule.role);
+  const wanted = roles.includes("leader") ? "leader" : "voter";
+  return able.filter((_, i) => roles[i] === wanted);
+}
+
+/** Whether a scheduler may start an operator for the region. */
+export const isSchedulable = (context: CallContext, info: RegionInfo): boolean =>
+  info.leader !== undefined &&
+  !info.region.isInFlashback &&
+  runningOperator(context.leadership, info.region.id) === undefined &&
+  !isDenied(context, info, "schedule");
+
+/** The fit of a healthy region that satisfies its rules on stores that are up. */
+export function movableFit(context: CallContext, info: RegionInfo): RegionFit | undefined {
+  const view = viewOf(context);
+  if (
+    !isHealthy(info) ||
+    info.region.peers.some(({ storeId }) => view.stores.get(storeId)?.health !== "up")
+  )
+    return undefined;
+  const fit = fitRegion(view, info);
+  return isSatisfied(fit) ? fit : undefined;
+}
+
+/** Whether the peer on `from` can move to `to` and leave the rules as well satisfied. */
+export function canMove(fit: RegionFit, from: number, to: number): boolean {
+  const own = ruleFitOn(fit, from);
+  if (own === undefined || ruleFitOn(fit, to) !== undefined) return false;
+  return keepsIsolation(
+    own.pool,
+    own.rule,
+    from,
+    to,
+    own.peers.filter(({ storeId }) => storeId !== from),
+  );
+}
+
+/** The steps to `goal`. The leader stays if it can. Undefined if no store of `goal` can lead. */
+export function planMove(
+  context: CallContext,
+  info: RegionInfo,
+  goal: Arrangement,
+): readonly OperatorStep[] | undefined {
+  const present = info.leader?.storeId ?? 0;
+  if (goal.voters.includes(present)) return stepsTo(info, goal, present);
+  const view = viewOf(context);
+  const allowed = leaderCandidates(context, info).filter(({ id }) => goal.voters.includes(id));
+  const rules = rulesAt(view, info.region.startKey);
+  const rank = ({ id }: StoreInfo): number => {
+    const roles = rules
+      .filter((rule) => poolOf(view, rule).locations.has(id))
+      .map(({ role }) => role);
+    return roles.includes("leader") ? 0 : roles.includes("voter") ? 1 : 2;
+  };
+  const leader =
+    minBy(allowed, (store) => leaderScore(context, store, 1)) ??
+    minBy(
+      goal.voters
+        .flatMap((id) => view.stores.get(id) ?? [])
+        .filter((store) => acceptsLeaders(context, store)),
+      rank,
+    );
+  return leader === undefined ? undefined : stepsTo(info, goal, leader.id);
+}

@@ -1,0 +1,197 @@
+/**
+ * Advances an operator by a region's heartbeat. Each step is checked against that heartbeat before
+ * it is ordered, because the plan may have been made from an older one.
+ */
+import { unreachable } from "../../base/assert.ts";
+import { ConfChangeType } from "../../protocol/gen/eraftpb.ts";
+import { type Peer, PeerRole } from "../../protocol/gen/metapb.ts";
+import type { ChangePeer } from "../../protocol/gen/pdpb.ts";
+import type { CallContext } from "../calls/answer.ts";
+import { isJoint, isVoter } from "../catalog/peer.ts";
+import { confVerOf, type RegionInfo, versionOf } from "../catalog/registry.ts";
+import { newLearner, takeIds } from "../leadership.ts";
+import { isDown, isPending } from "./checker.ts";
+import { viewOf } from "./cluster-view.ts";
+import { finishOperator, putOperator, runningOperator } from "./controller.ts";
+import {
+  type Arrangement,
+  arrangementOf,
+  influenceOf,
+  type Operator,
+  type OperatorStep,
+} from "./operator.ts";
+import { changeOf, isDone, type Order, peerOn } from "./order.ts";
+
+/** Steps that wait for no snapshot time out sooner than `operatorMs`. */
+const STEP_TIMEOUTS_MS: Partial<Record<OperatorStep["type"], number>> = {
+  transfer_leader: 15_000,
+  add_learner: 60_000,
+  remove: 60_000,
+  split: 60_000,
+};
+
+export function isTimedOut(
+  { config, now }: CallContext,
+  { plan, current, sinceMs }: Operator,
+): boolean {
+  const stepMs = STEP_TIMEOUTS_MS[plan.steps[current]!.type] ?? Infinity;
+  return now.monotonicMs - sinceMs >= Math.min(stepMs, config.operatorMs);
+}
+
+/** The order to send, if any. `later`: ids for a new peer have to be reserved first. */
+export function advance(context: CallContext, info: RegionInfo): Order | "later" | undefined {
+  const operator = runningOperator(context.leadership, info.region.id);
+  if (operator === undefined) return undefined;
+  const { region, plan, order: sent } = operator;
+  const end = (status: "success" | "cancel" | "timeout"): undefined =>
+    void finishOperator(context, region, status);
+  let { current } = operator;
+  if (sent !== undefined && isDone(sent, info)) current += 1;
+  else if (isStale(operator, info)) return end("cancel");
+  else if (isTimedOut(context, operator)) return end("timeout");
+  else if (sent !== undefined) return sent;
+  for (; current < plan.steps.length; current++) {
+    const step = plan.steps[current]!;
+    const next =
+      (plan.unchecked === true ? undefined : obstacle(context, info, step)) ??
+      orderOf(context, info, step);
+    if (next === "done") continue;
+    if (next === "cancel") return end("cancel");
+    const order = typeof next === "string" ? undefined : next;
+    const hasProgressed = order !== undefined || current !== operator.current;
+    putOperator(context, {
+      region,
+      plan,
+      status: "running",
+      current,
+      order,
+      confVer: confVerOf(info.region),
+      version: versionOf(info.region),
+      createdMs: operator.createdMs,
+      sinceMs: hasProgressed ? context.now.monotonicMs : operator.sinceMs,
+      influence: influenceOf(plan, current, info),
+    });
+    return next === "later" ? next : order;
+  }
+  return end("success");
+}
+
+/** Whether something other than the operator has changed the region. */
+function isStale({ plan, current, order, confVer, version }: Operator, info: RegionInfo): boolean {
+  const versions = versionOf(info.region) - version;
+  if (versions === 0 && confVerOf(info.region) === confVer) return false;
+  if (order?.type === "rearrange") return !info.region.peers.some(isJoint);
+  // Preparing a merge raises the version once; rolling it back raises it again.
+  if (order?.type === "merge") return versions > 1;
+  if (order !== undefined) return true;
+  const step = plan.steps[current]!;
+  return (
+    plan.unchecked !== true && step.type !== "scatter" && !(step.type === "merge" && step.passive)
+  );
+}
+
+/** Why a step is not safe now. */
+function obstacle(
+  context: CallContext,
+  info: RegionInfo,
+  step: OperatorStep,
+): "wait" | "cancel" | undefined {
+  const { stores } = viewOf(context);
+  const isLost = (store: number): boolean => {
+    const peer = peerOn(info, store);
+    return stores.get(store)?.health !== "up" || (peer !== undefined && isDown(info, peer));
+  };
+  const lags = (store: number): boolean =>
+    info.pendingPeers.some(({ storeId }) => storeId === store);
+  const checkQuorum = (voters: readonly number[]): "wait" | "cancel" | undefined => {
+    if (!voters.includes(info.leader?.storeId ?? 0)) return "cancel";
+    const live = voters.filter(
+      (store) => !isLost(store) || stores.get(store)?.health === "offline",
+    );
+    if (live.length * 2 <= voters.length) return "cancel";
+    return live.filter((store) => !lags(store)).length * 2 > voters.length ? undefined : "wait";
+  };
+  const { voters } = arrangementOf(info);
+  switch (step.type) {
+    case "add_learner":
+    case "catch_up":
+    case "promote":
+    case "transfer_leader":
+      if (isLost(step.store)) return "cancel";
+      return lags(step.store) ? "wait" : undefined;
+    case "change_roles":
+      if (step.voters.some((store) => !voters.includes(store) && isLost(store))) return "cancel";
+      return checkQuorum(step.voters);
+    case "remove":
+      return checkQuorum(voters.filter((store) => store !== step.store));
+    default:
+      return undefined;
+  }
+}
+
+type Next = Order | "done" | "wait" | "later" | "cancel";
+
+function orderOf(context: CallContext, info: RegionInfo, step: OperatorStep): Next {
+  const peer = "store" in step ? peerOn(info, step.store) : undefined;
+  switch (step.type) {
+    case "add_learner": {
+      if (peer !== undefined) return "done";
+      const { leadership, first } = takeIds(context.leadership, 1);
+      context.leadership = leadership;
+      return first === undefined
+        ? "later"
+        : { type: step.type, peer: newLearner(first, step.store) };
+    }
+    case "catch_up":
+      if (peer === undefined) return "cancel";
+      return isPending(info, peer) ? "wait" : "done";
+    case "promote":
+      if (peer === undefined) return "cancel";
+      return isVoter(peer) ? "done" : { type: step.type, peer: { ...peer, role: PeerRole.Voter } };
+    case "remove":
+      return peer === undefined ? "done" : { type: step.type, peer };
+    case "transfer_leader":
+      if (peer === undefined || !isVoter(peer)) return "cancel";
+      return peer.id === info.leader?.id ? "done" : { type: step.type, peer };
+    case "change_roles":
+      return roleChanges(info, step);
+    case "split":
+      return { type: "split", keys: step.keys, version: versionOf(info.region) };
+    case "merge":
+      return step.passive
+        ? mergeOutcome(step.target, info)
+        : { type: "merge", target: step.target };
+    case "scatter":
+      return "wait";
+    default:
+      return unreachable(step);
+  }
+}
+
+/** The target's range grows by the merge. Any other change of its epoch makes the merge fail. */
+function mergeOutcome(before: RegionInfo["region"], { region }: RegionInfo): Next {
+  const endGrew = before.endKey !== "" && (region.endKey === "" || region.endKey > before.endKey);
+  if (region.startKey < before.startKey || endGrew) return "done";
+  return versionOf(region) === versionOf(before) && confVerOf(region) === confVerOf(before)
+    ? "wait"
+    : "cancel";
+}
+
+function roleChanges(info: RegionInfo, { voters, learners }: Arrangement): Next {
+  if (voters.some((store) => peerOn(info, store) === undefined)) return "cancel";
+  const { peers } = info.region;
+  const isPromoted = (peer: Peer): boolean => voters.includes(peer.storeId) && !isVoter(peer);
+  if (peers.some((peer) => isPromoted(peer) && isPending(info, peer))) return "wait";
+  const changes = peers.flatMap((peer): readonly ChangePeer[] => {
+    if (isPromoted(peer))
+      return [changeOf({ ...peer, role: PeerRole.Voter }, ConfChangeType.AddNode)];
+    if (voters.includes(peer.storeId)) return [];
+    if (isVoter(peer))
+      return [changeOf({ ...peer, role: PeerRole.Learner }, ConfChangeType.AddLearnerNode)];
+    return learners.includes(peer.storeId) ? [] : [changeOf(peer, ConfChangeType.RemoveNode)];
+  });
+  if (changes.length === 0) return "done";
+  // A joint change must affect a voter.
+  const affectsVoter = changes.some(({ changeType }) => changeType !== ConfChangeType.RemoveNode);
+  return { type: "rearrange", changes: affectsVoter ? changes : changes.slice(0, 1) };
+}

@@ -1,0 +1,162 @@
+/**
+ * The rule checker, for regions under several rules. In this order it corrects roles, adds missing
+ * peers, moves the leader, removes orphans and improves isolation. Each operator raises the fit.
+ */
+import type { Peer } from "../../protocol/gen/metapb.ts";
+import type { CallContext } from "../calls/answer.ts";
+import { isLearner, isVoter } from "../catalog/peer.ts";
+import type { RegionInfo } from "../catalog/registry.ts";
+import { isDown, isPending } from "./checker.ts";
+import { type ClusterView, viewOf } from "./cluster-view.ts";
+import { betterLocation, isHealthy, leaderScore, minBy, selectStore } from "./filters.ts";
+import { hasWrongRole, type RegionFit, ruleFitOn } from "./fit.ts";
+import { leaderCandidates, planMove } from "./moves.ts";
+import {
+  type Arrangement,
+  arrangementOf,
+  type OperatorPlan,
+  type OperatorStep,
+  withPeerMoved,
+} from "./operator.ts";
+
+/** The causes that a setting can switch off. */
+const SWITCHES = {
+  "add-rule-peer": "enable-make-up-replica",
+  "replace-rule-down-peer": "enable-remove-down-replica",
+  "replace-rule-offline-peer": "enable-replace-offline-replica",
+  "remove-orphan-peer": "enable-remove-extra-replica",
+  "move-to-better-location": "enable-location-replacement",
+} as const;
+export type RepairCause = keyof typeof SWITCHES | "fix-peer-role" | "fix-leader-role";
+
+/** Undefined if there are no steps, or the settings forbid this repair. */
+export function repairPlan(
+  { settings }: ClusterView,
+  cause: RepairCause,
+  steps: readonly OperatorStep[] | undefined,
+): OperatorPlan | undefined {
+  if (steps === undefined || steps.length === 0) return undefined;
+  if (cause !== "fix-peer-role" && cause !== "fix-leader-role" && !settings[SWITCHES[cause]])
+    return undefined;
+  return {
+    description: cause,
+    kind: "replica",
+    priority: cause === "move-to-better-location" ? "medium" : "high",
+    steps,
+  };
+}
+
+/** Why a peer is added, given the one that it replaces. */
+export function replacementCause(view: ClusterView, old: Peer | undefined): RepairCause {
+  const health = view.stores.get(old?.storeId ?? 0)?.health;
+  if (health === "down") return "replace-rule-down-peer";
+  return health === "offline" ? "replace-rule-offline-peer" : "add-rule-peer";
+}
+
+export function checkRules(
+  context: CallContext,
+  info: RegionInfo,
+  fit: RegionFit,
+): OperatorPlan | undefined {
+  return (
+    fixRoles(context, info, fit) ??
+    addPeer(context, info, fit) ??
+    fixLeader(context, info, fit) ??
+    removeOrphan(context, info, fit) ??
+    improveIsolation(context, info, fit)
+  );
+}
+
+type Check = typeof checkRules;
+
+const withRole = (
+  { voters, learners }: Arrangement,
+  store: number,
+  role: "voter" | "learner" | "none",
+): Arrangement => ({
+  voters: [...voters.filter((id) => id !== store), ...(role === "voter" ? [store] : [])],
+  learners: [...learners.filter((id) => id !== store), ...(role === "learner" ? [store] : [])],
+});
+
+const fixRoles: Check = (context, info, fit) => {
+  const view = viewOf(context);
+  const { peers } = info.region;
+  // If all voters have lost their data, a learner that has it must vote, whatever the rules say.
+  const intact = peers.filter((peer) => !isPending(info, peer));
+  const last = intact.some(isVoter) ? undefined : intact.find((peer) => !isDown(info, peer));
+  const wrong = fit.rules.flatMap((one) =>
+    one.peers.filter((peer) => hasWrongRole(one.rule, peer)),
+  );
+  const learner = last ?? wrong.find(isLearner);
+  if (learner !== undefined)
+    return repairPlan(view, "fix-peer-role", [{ type: "promote", store: learner.storeId }]);
+  const [voter] = wrong;
+  if (voter === undefined || !hasAllVoters(info, fit)) return undefined;
+  return repairPlan(
+    view,
+    "fix-peer-role",
+    planMove(context, info, withRole(arrangementOf(info), voter.storeId, "learner")),
+  );
+};
+
+const addPeer: Check = (context, info, fit) => {
+  const view = viewOf(context);
+  const lacking = fit.rules
+    .filter(({ rule, peers }) => peers.length < rule.count)
+    .sort((a, b) => Number(a.rule.role === "learner") - Number(b.rule.role === "learner"));
+  for (const { rule, pool, peers } of lacking) {
+    const store = selectStore(context, info, rule, peers);
+    if (store === undefined) continue;
+    const old = fit.orphans.find(
+      (peer) => !hasWrongRole(rule, peer) && pool.locations.has(peer.storeId),
+    );
+    const goal =
+      old === undefined
+        ? withRole(arrangementOf(info), store.id, rule.role === "learner" ? "learner" : "voter")
+        : withPeerMoved(info, old.storeId, store.id);
+    const plan = repairPlan(view, replacementCause(view, old), planMove(context, info, goal));
+    if (plan !== undefined) return plan;
+  }
+  return undefined;
+};
+
+const fixLeader: Check = (context, info, fit) => {
+  const present = info.leader?.storeId ?? 0;
+  const wanted = fit.rules.some(({ rule }) => rule.role === "leader") ? "leader" : "voter";
+  if (ruleFitOn(fit, present)?.rule.role === wanted) return undefined;
+  const candidates = leaderCandidates(context, info);
+  const best = minBy(candidates, (store) => leaderScore(context, store, 1));
+  if (best === undefined || candidates.some(({ id }) => id === present)) return undefined;
+  return repairPlan(viewOf(context), "fix-leader-role", [
+    { type: "transfer_leader", store: best.id },
+  ]);
+};
+
+const removeOrphan: Check = (context, info, fit) => {
+  const isComplete = hasAllVoters(info, fit);
+  const isUseless = (peer: Peer): boolean => isLearner(peer) && isPending(info, peer);
+  const orphan = fit.orphans.find((peer) => isComplete || isUseless(peer));
+  if (orphan === undefined) return undefined;
+  const goal = withRole(arrangementOf(info), orphan.storeId, "none");
+  return repairPlan(viewOf(context), "remove-orphan-peer", planMove(context, info, goal));
+};
+
+const improveIsolation: Check = (context, info, fit) => {
+  if (!isHealthy(info)) return undefined;
+  for (const { rule, peers } of fit.rules) {
+    const move = betterLocation(context, info, rule, peers);
+    if (move === undefined) continue;
+    const goal = withPeerMoved(info, move.from.storeId, move.to.id);
+    return repairPlan(viewOf(context), "move-to-better-location", planMove(context, info, goal));
+  }
+  return undefined;
+};
+
+/** Whether the voting rules have all their voters, each with its data. */
+const hasAllVoters = (info: RegionInfo, { rules }: RegionFit): boolean =>
+  rules.every(
+    ({ rule, peers }) =>
+      rule.role === "learner" ||
+      peers.filter((peer) => isVoter(peer) && !isPending(info, peer) && !isDown(info, peer))
+        .length === rule.count,
+  );

@@ -1,0 +1,78 @@
+/** `evict-leader-scheduler` and `evict-slow-store-scheduler`: both move all leaders off a store. */
+import type { CallContext } from "../../calls/answer.ts";
+import { byId, loadOf, regionsOn } from "../../catalog/registry.ts";
+import { viewOf } from "../cluster-view.ts";
+import { addOperator, hasRoom } from "../controller.ts";
+import { leaderScore, minBy, statsOf } from "../filters.ts";
+import { leaderCandidates } from "../moves.ts";
+import { continueScan, log, updateScheduling } from "../state.ts";
+import { sample } from "../store-pool.ts";
+
+const STORES = 4;
+const REGIONS_PER_STORE = 128;
+const SLOW_SCORE = 100;
+const RECOVERED_SCORE = 1;
+
+/** Returns whether it should run again soon. */
+export function evictLeaders(context: CallContext): boolean {
+  const stores = [...context.catalog.policy.stores].filter(
+    ([id, { evictLeader }]) => evictLeader && hasLeaders(context, id),
+  );
+  for (const [id] of sample(stores, STORES, context.now.monotonicMs))
+    evict(context, id, "evict-leader");
+  return stores.length > 0;
+}
+
+/**
+ * Evicts a store only while it is the one slow store: several point to overload, not to a fault.
+ */
+export function evictSlowStore(context: CallContext): boolean {
+  const { stores } = viewOf(context);
+  const evicted = stores.get(context.leadership.scheduling.slowStore);
+  if (evicted === undefined) {
+    const [slow, another] = [...stores.values()].filter(
+      (store) => store.health === "up" && (statsOf(context, store)?.slowScore ?? 0) >= SLOW_SCORE,
+    );
+    if (slow === undefined || another !== undefined) return false;
+    updateScheduling(context, { slowStore: slow.id });
+    log(context, "warn", "evicting leaders from a slow store", { store: slow.id });
+    return true;
+  }
+  if (evicted.health !== "up" || (statsOf(context, evicted)?.slowScore ?? 0) <= RECOVERED_SCORE) {
+    releaseSlowStore(context);
+    return false;
+  }
+  if (!hasLeaders(context, evicted.id)) return false;
+  evict(context, evicted.id, "evict-slow-store");
+  return true;
+}
+
+export function releaseSlowStore(context: CallContext): void {
+  const store = context.leadership.scheduling.slowStore;
+  if (store === 0) return;
+  updateScheduling(context, { slowStore: 0 });
+  log(context, "info", "stopped evicting leaders from a slow store", { store });
+}
+
+const hasLeaders = ({ leadership }: CallContext, store: number): boolean =>
+  loadOf(leadership.registry, store).leaders > 0;
+
+/** Ignores `schedule=deny`: the store is about to stop, or is failing. */
+function evict(context: CallContext, store: number, description: string): void {
+  const { registry } = context.leadership;
+  const health = viewOf(context).stores.get(store)?.health;
+  if (!hasRoom(context, "leader") || (health !== "up" && health !== "offline")) return;
+  continueScan(context, `evict/${store}`, regionsOn(registry, store), REGIONS_PER_STORE, (id) => {
+    const info = byId(registry, id);
+    if (info?.leader?.storeId !== store) return false;
+    const to = minBy(leaderCandidates(context, info), (one) => leaderScore(context, one, 1));
+    if (to === undefined) return false;
+    addOperator(context, info, {
+      description,
+      kind: "leader",
+      priority: "high",
+      steps: [{ type: "transfer_leader", store: to.id }],
+    });
+    return !hasRoom(context, "leader");
+  });
+}

@@ -1,0 +1,128 @@
+/**
+ * `balance-hot-region-scheduler`. Moves the leader or a peer of a hot region if the target then has
+ * clearly less load than the source has now. A single hot region therefore stays where it is; the
+ * store splits it by load.
+ */
+import type { CallContext } from "../../calls/answer.ts";
+import { byId, type RegionInfo } from "../../catalog/registry.ts";
+import type { StoreInfo } from "../cluster-view.ts";
+import { addOperator, hasRoom } from "../controller.ts";
+import { acceptsLeaders, acceptsPeers, minBy, statsOf } from "../filters.ts";
+import { ruleFitOn } from "../fit.ts";
+import {
+  exceedsThreshold,
+  HOT_TOLERANCE,
+  isHot,
+  type LoadKind,
+  loadOfFlow,
+  refreshLoads,
+  type RegionFlow,
+  storeLoad,
+} from "../hot-cache.ts";
+import { canMove, isSchedulable, leaderCandidates, movableFit } from "../moves.ts";
+import { type OperatorPlan, type OperatorStep, stepsTo, withPeerMoved } from "../operator.ts";
+import { canAddPeer } from "../store-limit.ts";
+import { candidatesOf } from "../store-pool.ts";
+import { shortlist } from "./selection.ts";
+
+const REGIONS = 16;
+/** A region with less than this part of its store's load is not worth a move. */
+const MIN_LOAD_SHARE = 0.02;
+
+/** Starts at most one operator, and prefers a leader transfer. Returns whether it did. */
+export function balanceHotRegions(context: CallContext): boolean {
+  if (!hasRoom(context, "hot-region")) return false;
+  const flows = shortlist(
+    context,
+    refreshLoads(context).filter(({ region }) => isHot(context, region)),
+    REGIONS,
+  );
+  for (const choose of [transferLeader, movePeer]) {
+    for (const flow of flows) {
+      const info = byId(context.leadership.registry, flow.region);
+      if (info === undefined || !isSchedulable(context, info)) continue;
+      const plan = choose(context, info, flow);
+      if (plan !== undefined && addOperator(context, info, plan) === undefined) return true;
+    }
+  }
+  return false;
+}
+
+const planOf = (description: string, steps: readonly OperatorStep[]): OperatorPlan => ({
+  description,
+  kind: "hot-region",
+  priority: "medium",
+  steps,
+});
+
+/** The least loaded of `stores` that is allowed and to which the move is an improvement. */
+function bestTarget(
+  context: CallContext,
+  flow: RegionFlow,
+  kind: LoadKind,
+  from: number,
+  stores: readonly StoreInfo[],
+  isAllowed: (store: StoreInfo) => boolean,
+): StoreInfo | undefined {
+  const [load, source] = [loadOfFlow(flow, kind), storeLoad(context, from, kind)];
+  if (load < MIN_LOAD_SHARE * source) return undefined;
+  const loadOn = ({ id }: StoreInfo): number => storeLoad(context, id, kind);
+  return minBy(
+    stores.filter((store) => loadOn(store) + load < HOT_TOLERANCE * source && isAllowed(store)),
+    loadOn,
+  );
+}
+
+function transferLeader(
+  context: CallContext,
+  info: RegionInfo,
+  flow: RegionFlow,
+): OperatorPlan | undefined {
+  const to = bestTarget(
+    context,
+    flow,
+    "leader",
+    info.leader!.storeId,
+    leaderCandidates(context, info),
+    ({ policy }) => policy.leaderWeight > 0,
+  );
+  return to && planOf("transfer-hot-leader", [{ type: "transfer_leader", store: to.id }]);
+}
+
+function movePeer(
+  context: CallContext,
+  info: RegionInfo,
+  flow: RegionFlow,
+): OperatorPlan | undefined {
+  const fit = movableFit(context, info);
+  if (fit === undefined) return undefined;
+  const leader = info.leader!.storeId;
+  const busiestFirst = info.region.peers
+    .map(({ storeId }) => storeId)
+    .sort((a, b) => storeLoad(context, b, "peer") - storeLoad(context, a, "peer"));
+  for (const from of busiestFirst) {
+    const leads = from === leader;
+    if (!exceedsThreshold(flow, leads ? "read" : "write")) continue;
+    const stores = candidatesOf(ruleFitOn(fit, from)!.pool, context.now.monotonicMs);
+    const to = bestTarget(
+      context,
+      flow,
+      leads ? "leader" : "peer",
+      from,
+      stores,
+      (store) =>
+        canMove(fit, from, store.id) &&
+        store.policy.regionWeight > 0 &&
+        statsOf(context, store) !== undefined &&
+        acceptsPeers(context, store) &&
+        canAddPeer(context, store.id) &&
+        (!leads || (acceptsLeaders(context, store) && store.policy.leaderWeight > 0)),
+    );
+    if (to === undefined) continue;
+    return planOf(
+      leads ? "move-hot-leader" : "move-hot-peer",
+      stepsTo(info, withPeerMoved(info, from, to.id), leads ? to.id : leader),
+    );
+  }
+  return undefined;
+}

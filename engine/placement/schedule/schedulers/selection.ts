@@ -1,0 +1,56 @@
+/** The bounded choice of stores and regions that a scheduler looks at in one round. */
+import * as tree from "../../../base/tree.ts";
+import type { CallContext } from "../../calls/answer.ts";
+import { byId, type RegionInfo, regionsOn } from "../../catalog/registry.ts";
+import { type StoreInfo, viewOf } from "../cluster-view.ts";
+import { isSchedulable } from "../moves.ts";
+import { continueScan } from "../state.ts";
+import { sample } from "../store-pool.ts";
+
+export interface Ranked {
+  readonly store: StoreInfo;
+  readonly score: number;
+}
+
+/** Scores that differ by less than this part count as equal. */
+export const SCORE_TOLERANCE = 0.02;
+
+/** The stores that are up and have reported to this leader, highest score first. */
+export function rankStores(
+  context: CallContext,
+  scoreOf: (store: StoreInfo) => number,
+): readonly Ranked[] {
+  const ranked: Ranked[] = [];
+  for (const store of viewOf(context).stores.values()) {
+    if (store.health === "up" && tree.has(context.leadership.lastContact, store.key))
+      ranked.push({ store, score: scoreOf(store) });
+  }
+  return ranked.sort((a, b) => b.score - a.score);
+}
+
+/** The first `count` items and a sample of the rest, so that stuck stores do not starve others. */
+export const shortlist = <T>(
+  context: CallContext,
+  items: readonly T[],
+  count: number,
+): readonly T[] => [
+  ...items.slice(0, count),
+  ...sample(items.slice(count), count, context.now.monotonicMs),
+];
+
+/** The schedulable ones among the next `count` regions of a store, round robin for each `scan`. */
+export function nextRegions(
+  context: CallContext,
+  scan: string,
+  store: number,
+  count: number,
+): readonly RegionInfo[] {
+  const { registry } = context.leadership;
+  const found: RegionInfo[] = [];
+  continueScan(context, `${scan}/${store}`, regionsOn(registry, store), count, (id) => {
+    const info = byId(registry, id);
+    if (info !== undefined && isSchedulable(context, info)) found.push(info);
+    return false;
+  });
+  return found;
+}

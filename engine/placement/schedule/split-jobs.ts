@@ -1,0 +1,153 @@
+/**
+ * Requests to split at many keys. A job starts split operators until a region begins at each of its
+ * keys or its time is up, and only then answers.
+ */
+import { EMPTY_KEY, inRange, type Key } from "../../base/bytes.ts";
+import type { Ticket } from "../../base/ids.ts";
+import { ceilMemcomparable } from "../../base/memcomparable.ts";
+import { type CallContext, header } from "../calls/answer.ts";
+import { byKey } from "../catalog/registry.ts";
+import { compareText } from "../policy/range-index.ts";
+import type { PlacementEffect } from "../types.ts";
+import { MAX_SPLIT_KEYS } from "./check-region.ts";
+import { canSchedule, viewOf } from "./cluster-view.ts";
+import { addOperator } from "./controller.ts";
+import { requestScatter } from "./scatter.ts";
+import { updateScheduling } from "./state.ts";
+
+export interface SplitRequest {
+  readonly caller: "SplitRegions" | "SplitAndScatterRegions" | "admin";
+  readonly keys: readonly Key[];
+  /** For scattering. */
+  readonly group: string;
+}
+
+/** `keys` are those that remain, in ascending order. */
+export interface SplitJob extends SplitRequest {
+  readonly ticket: Ticket;
+  readonly deadlineMs: number;
+  /** The regions that start at the finished keys. */
+  readonly regions: readonly number[];
+  readonly scattered: number;
+}
+
+const MAX_JOBS = 64;
+const MAX_JOB_KEYS = 16_384;
+const KEYS_PER_TICK = 256;
+const TIMEOUT_MS = 60_000;
+
+export const NEEDS_UPGRADE = "not available until every node of the cluster is upgraded";
+
+/** Sorted, without duplicates, and moved to the next encoded key unless `key-type` is raw. */
+export function bordersFor(context: CallContext, keys: readonly Key[]): readonly Key[] {
+  const isRaw = viewOf(context).settings["key-type"] === "raw";
+  const borders = keys
+    .filter((key) => key !== EMPTY_KEY)
+    .map((key) => (isRaw ? key : ceilMemcomparable(key)));
+  return [...new Set(borders)].sort(compareText);
+}
+
+export function splitJobProblem(context: CallContext, keys: readonly Key[]): string | undefined {
+  if (!canSchedule(context)) return `splitting is ${NEEDS_UPGRADE}`;
+  if (keys.length > MAX_JOB_KEYS) return `at most ${MAX_JOB_KEYS} split keys are allowed`;
+  return context.leadership.scheduling.splitJobs.length < MAX_JOBS
+    ? undefined
+    : "too many split requests are running";
+}
+
+export function startSplitJob(context: CallContext, ticket: Ticket, request: SplitRequest): void {
+  const deadlineMs = context.now.monotonicMs + TIMEOUT_MS;
+  const job = {
+    ...request,
+    keys: bordersFor(context, request.keys),
+    ticket,
+    deadlineMs,
+    regions: [],
+    scattered: 0,
+  };
+  updateScheduling(context, { splitJobs: [...context.leadership.scheduling.splitJobs, job] });
+}
+
+export function cancelSplitJob(context: CallContext, ticket: Ticket): void {
+  const { splitJobs } = context.leadership.scheduling;
+  updateScheduling(context, { splitJobs: splitJobs.filter((job) => job.ticket !== ticket) });
+}
+
+/** Works on one job, each in turn. */
+export function continueSplitJobs(context: CallContext): void {
+  const [first, ...others] = context.leadership.scheduling.splitJobs;
+  if (first === undefined) return;
+  const job = continueJob(context, first);
+  const isOver = job.keys.length === 0 || context.now.monotonicMs >= job.deadlineMs;
+  if (isOver) context.effects.push(resultOf(context, job));
+  updateScheduling(context, { splitJobs: isOver ? others : [...others, job] });
+}
+
+function continueJob(context: CallContext, job: SplitJob): SplitJob {
+  const regions = [...job.regions];
+  const remaining: Key[] = [];
+  let { scattered } = job;
+  let lastRegion = 0;
+  for (const [i, key] of job.keys.slice(0, KEYS_PER_TICK).entries()) {
+    const info = byKey(context.leadership.registry, key);
+    if (info === undefined || info.region.id === lastRegion) {
+      remaining.push(key);
+      continue;
+    }
+    const { id, startKey, endKey } = info.region;
+    lastRegion = id;
+    const keys = job.keys
+      .slice(i, i + MAX_SPLIT_KEYS)
+      .filter((one) => one !== startKey && inRange(one, startKey, endKey));
+    if (keys.length > 0) {
+      remaining.push(key);
+      addOperator(context, info, {
+        description: "region-splitter",
+        kind: "split",
+        priority: "high",
+        steps: [{ type: "split", keys }],
+      });
+      continue;
+    }
+    regions.push(id);
+    if (
+      job.caller === "SplitAndScatterRegions" &&
+      requestScatter(context, id, job.group) === undefined
+    )
+      scattered += 1;
+  }
+  return { ...job, keys: [...remaining, ...job.keys.slice(KEYS_PER_TICK)], regions, scattered };
+}
+
+export const percentage = (part: number, whole: number): number =>
+  whole === 0 ? 100 : Math.floor((100 * part) / whole);
+
+function resultOf(
+  { catalog }: CallContext,
+  { caller, ticket, keys, regions, scattered }: SplitJob,
+): PlacementEffect {
+  if (caller === "admin") {
+    const ok = keys.length === 0;
+    return {
+      type: "admin_done",
+      ticket,
+      ok,
+      message: ok ? "" : `timed out with ${keys.length} split keys left`,
+    };
+  }
+  const finishedPercentage = percentage(regions.length, regions.length + keys.length);
+  const common = { header: header(catalog), regionsId: regions };
+  if (caller === "SplitRegions") {
+    return {
+      type: "reply",
+      ticket,
+      reply: { method: caller, response: { ...common, finishedPercentage } },
+    };
+  }
+  const response = {
+    ...common,
+    splitFinishedPercentage: finishedPercentage,
+    scatterFinishedPercentage: percentage(scattered, regions.length),
+  };
+  return { type: "reply", ticket, reply: { method: caller, response } };
+}
