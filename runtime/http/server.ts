@@ -11,6 +11,8 @@ export interface Page {
   readonly status: number;
   readonly type: string;
   readonly body: string;
+  /** What a JSON body was made from. */
+  readonly value?: unknown;
   /** Replaces `body`, and is consumed only as fast as the client reads. */
   readonly chunks?: AsyncIterable<string | Uint8Array>;
 }
@@ -58,7 +60,7 @@ const BASE = "http://node";
 const MAX_BODY_BYTES = 4 << 20;
 /** For headers and body. Node enforces its own limits only on a server that listens itself. */
 const REQUEST_TIMEOUT_MS = 10_000;
-const INACTIVITY_TIMEOUT_MS = 60_000;
+const INACTIVITY_TIMEOUT_MS = 90_000;
 const TIMED_OUT = "HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
 /** Marks bigints in the output of `JSON.stringify`. Random, so that no user's text matches it. */
 const BIGINT = randomUUID();
@@ -74,6 +76,7 @@ export function stringify(value: unknown, indent = 0): string {
 export const json = (value: unknown, status = 200): Page => ({
   status,
   type: JSON_TYPE,
+  value,
   body: `${stringify(value)}\n`,
 });
 

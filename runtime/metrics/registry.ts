@@ -16,6 +16,8 @@ export interface Family {
   readonly name: string;
   readonly help: string;
   readonly type: "counter" | "gauge";
+  /** Needed if the family has no samples at first, and other labels than `type`. */
+  readonly labelNames?: readonly string[];
   readonly read: () => readonly Sample[];
 }
 
@@ -60,8 +62,11 @@ export function familiesIn(registry: Registry): Families {
   };
 }
 
-function addFamily(registry: Registry, { name, help, type, read }: Family): void {
-  const labelNames = new Set(read().flatMap(({ labels }) => Object.keys(labels ?? {})));
+function addFamily(registry: Registry, family: Family): void {
+  const { name, help, type, read } = family;
+  const labelNames = new Set(
+    family.labelNames ?? read().flatMap(({ labels }) => Object.keys(labels ?? {})),
+  );
   // Families whose samples come later have the one label that all of ours have.
   if (labelNames.size === 0 && read().length === 0) labelNames.add("type");
   const options = { name, help, labelNames: [...labelNames], registers: [registry] };

@@ -223,7 +223,8 @@ class Member {
         members: this.#members,
         tls,
         calls,
-        order: (order) => this.#order(order),
+        order: (order) => this.#orders.outcome(order.type, order),
+        call: ({ method, request }) => this.#requests.outcome(method, request),
       }),
     );
     this.#peerHttp = createHttpServer(new Map([[MEMBER_PATH, memberAnswer(name, clientUrls)]]));
@@ -267,7 +268,10 @@ class Member {
   /** Spares the cluster an election timeout. The driver may have failed and never answer. */
   async resign(): Promise<void> {
     if (!engine.isLeader(this.#driver.state)) return;
-    const transfer = transferLeader({ driver: this.#driver, order: (order) => this.#order(order) });
+    const transfer = transferLeader({
+      driver: this.#driver,
+      order: (order) => this.#orders.outcome(order.type, order),
+    });
     await Promise.race([transfer, sleep(RESIGN_MS, undefined, { ref: false })]);
   }
 
@@ -282,15 +286,6 @@ class Member {
     this.#transport.close();
     this.#http.close();
     this.#peerHttp.close();
-  }
-
-  #order(order: engine.AdminOrder): Promise<string | undefined> {
-    return new Promise((resolve) => {
-      this.#orders.ask(order.type, order, {
-        answered: () => resolve(undefined),
-        refused: (_, message) => resolve(message),
-      });
-    });
   }
 
   #serve(calls: LatencyTable): GrpcServer {

@@ -1,19 +1,146 @@
-/** The cluster's configuration. */
+/** Shows the cluster's settings, and changes them online. */
+import { nearestName } from "../../engine/base/spelling.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
+import {
+  DEFAULT_SETTINGS,
+  isSettingName,
+  SETTINGS,
+} from "../../engine/placement/policy/settings.ts";
+import type {
+  SettingName,
+  Settings,
+  SettingSpec,
+  SettingValue,
+} from "../../engine/placement/policy/settings.ts";
+import { settingsOf } from "../../engine/placement/schedule/cluster-view.ts";
 import { json } from "../http/server.ts";
+import type { Answer } from "../http/server.ts";
+import { changePolicy } from "./context.ts";
 import type { ApiContext, Resource } from "./context.ts";
+import { duration } from "./format.ts";
+import {
+  badRequest,
+  boolean,
+  durationMs,
+  fieldsOf,
+  isObject,
+  list,
+  number,
+  refuseTtl,
+  string,
+} from "./input.ts";
+import type { Fields } from "./input.ts";
 
-export function configRoutes({ driver }: ApiContext): Resource {
-  return { "GET /config": () => json(configOf(driver.state)) };
+type Section = SettingSpec["section"];
+
+const NAMES = Object.keys(SETTINGS) as readonly SettingName[];
+const SECTIONS: readonly Section[] = ["schedule", "replication", "pd-server"];
+
+export function configRoutes(api: ApiContext): Resource {
+  const { driver } = api;
+  const show =
+    (section: Section): Answer =>
+    () =>
+      json(sectionJson(settingsOf(driver.state), section));
+  const set =
+    (section?: Section): Answer =>
+    (_, query, request) => {
+      refuseTtl(query);
+      const fields = fieldsOf(request);
+      const settings = parseSettings(
+        section === undefined ? fields : { [section]: fields },
+        fixedJson(driver.state),
+      );
+      return changePolicy(api, [{ type: "set_settings", settings }], "The config is updated.");
+    };
+  return {
+    "GET /config": () => json(configJson(driver.state)),
+    "GET /config/default": () => json(sectionsJson(DEFAULT_SETTINGS)),
+    "GET /config/schedule": show("schedule"),
+    "GET /config/replicate": show("replication"),
+    "GET /config/pd-server": show("pd-server"),
+    "GET /config/cluster-version": () => json(driver.state.catalog.clusterVersion),
+    "POST /config": set(),
+    "POST /config/schedule": set("schedule"),
+    "POST /config/replicate": set("replication"),
+  };
 }
 
-function configOf({ config }: PlacementState): object {
-  return {
-    "data-version": config.version,
-    "tso-save-interval": `${config.windowMs}ms`,
-    "election-interval": `${config.raft.electionMs}ms`,
-    "tick-interval": `${config.raft.heartbeatMs}ms`,
-    replication: { "max-replicas": config.maxReplicas },
-    schedule: { "max-store-down-time": `${config.storeDownMs}ms` },
+function configJson(state: PlacementState): object {
+  const settings = settingsOf(state);
+  // Release 0.1.0 prints this duration in milliseconds, and programs may rely on it.
+  const downTime = { "max-store-down-time": `${settings["max-store-down-time"]}ms` };
+  const schedule = { ...sectionJson(settings, "schedule"), ...downTime };
+  return { ...fixedJson(state), ...sectionsJson(settings), schedule };
+}
+
+/** What cannot be changed online. */
+const fixedJson = ({ config, catalog }: PlacementState): Fields => ({
+  "data-version": config.version,
+  "cluster-version": catalog.clusterVersion,
+  "tso-save-interval": `${config.windowMs}ms`,
+  "election-interval": `${config.raft.electionMs}ms`,
+  "tick-interval": `${config.raft.heartbeatMs}ms`,
+});
+
+const sectionsJson = (settings: Settings): Fields =>
+  Object.fromEntries(SECTIONS.map((section) => [section, sectionJson(settings, section)]));
+
+/** PD prints booleans and lists as strings. */
+function sectionJson(settings: Settings, section: Section): Fields {
+  const print = (name: SettingName): string | number => {
+    const value = settings[name];
+    if (typeof value !== "number") return String(value);
+    return SETTINGS[name].kind === "duration" ? duration(value) : value;
   };
+  const names = NAMES.filter((name) => SETTINGS[name].section === section);
+  return Object.fromEntries(names.map((name) => [name, print(name)]));
+}
+
+/** Takes `name`, `section.name`, and sections as objects. A fixed item may repeat its value. */
+function parseSettings(fields: Fields, fixed: Fields): Partial<Settings> {
+  const settings: Record<string, SettingValue> = {};
+  const take = (path: string, value: unknown): void => {
+    if (Object.hasOwn(fixed, path)) {
+      if (fixed[path] !== value) badRequest(`${path} cannot be changed online`);
+      return;
+    }
+    const name = path.slice(path.indexOf(".") + 1);
+    if (!isSettingName(name)) {
+      const nearest = nearestName(name.slice(0, 100), NAMES);
+      badRequest(
+        `config item ${path} not found${nearest === undefined ? "" : `; did you mean ${nearest}?`}`,
+      );
+    }
+    const { section } = SETTINGS[name];
+    if (path !== name && path !== `${section}.${name}`)
+      badRequest(`${name} belongs to the section ${section}`);
+    settings[name] = parseValue(name, value);
+  };
+  for (const [key, value] of Object.entries(fields)) {
+    if (!isObject(value) || !SECTIONS.includes(key as Section)) take(key, value);
+    else for (const [name, item] of Object.entries(value)) take(`${key}.${name}`, item);
+  }
+  return settings;
+}
+
+function parseValue(name: SettingName, value: unknown): SettingValue {
+  const parsers = {
+    count: number,
+    number,
+    duration: durationMs,
+    flag: boolean,
+    text: string,
+    texts,
+  };
+  return parsers[SETTINGS[name].kind](value, name);
+}
+
+function texts(value: unknown, name: string): readonly string[] {
+  if (Array.isArray(value)) return list(value, name, string);
+  return value === ""
+    ? []
+    : string(value, name)
+        .split(",")
+        .map((item) => item.trim());
 }

@@ -1,9 +1,18 @@
 /** What the resources of PD's HTTP API share: access to the member, and admin commands. */
 import type { Registry } from "../../engine/placement/catalog/registry.ts";
 import { NOT_LEADER } from "../../engine/placement/index.ts";
-import type { AdminOrder, PlacementInput, PlacementState } from "../../engine/placement/index.ts";
+import type {
+  AdminOrder,
+  PlacementCall,
+  PlacementInput,
+  PlacementState,
+} from "../../engine/placement/index.ts";
+import { inspect } from "../../engine/placement/admin/queries.ts";
+import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { PolicyChange } from "../../engine/placement/policy/policy.ts";
+import { readClocks } from "../clock.ts";
 import type { Driver } from "../driver.ts";
-import { json } from "../http/server.ts";
+import { HttpError, json } from "../http/server.ts";
 import type { Answer, Page } from "../http/server.ts";
 import type { MemberDirectory } from "../network/member-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
@@ -14,6 +23,8 @@ export interface ApiContext {
   readonly tls: NodeTls | undefined;
   /** Submits an admin command. Resolves to the cause if it is refused. */
   readonly order: (order: AdminOrder) => Promise<string | undefined>;
+  /** The same for a gRPC method whose reply does not matter. */
+  readonly call: (call: PlacementCall) => Promise<string | undefined>;
 }
 
 /** Routes such as `GET /store/*`, relative to `/pd/api/v1`. */
@@ -21,7 +32,10 @@ export type Resource = Readonly<Record<string, Answer>>;
 
 /** Submits `order`, and answers with `done` or with the cause of the refusal. */
 export async function submit(api: ApiContext, order: AdminOrder, done: string): Promise<Page> {
-  const problem = await api.order(order);
+  return outcomePage(await api.order(order), done);
+}
+
+export function outcomePage(problem: string | undefined, done: string): Page {
   if (problem === undefined) return json(done);
   return json(problem, problem === NOT_LEADER ? 503 : 400);
 }
@@ -29,3 +43,17 @@ export async function submit(api: ApiContext, order: AdminOrder, done: string): 
 /** The leader's regions; on a follower the replicated ones, which lack leaders and sizes. */
 export const registryOf = (state: PlacementState): Registry =>
   state.leadership?.registry ?? state.catalog.regions;
+
+/** Applies all changes, or none. */
+export const changePolicy = (
+  api: ApiContext,
+  changes: readonly PolicyChange[],
+  done: string,
+): Promise<Page> => submit(api, { type: "change_policy", changes }, done);
+
+/** For the engine's queries, which only the leader can answer. */
+export function leaderContext({ driver }: ApiContext): CallContext {
+  const context = inspect(driver.state, readClocks());
+  if (context === undefined) throw new HttpError(503, NOT_LEADER);
+  return context;
+}

@@ -9,15 +9,21 @@ import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import type { ApiContext } from "./context.ts";
 
+export const CALLER = "x-caller-id";
 const FORWARDED = "pd-redirector";
 const ALLOW_FOLLOWER = "pd-allow-follower-handle";
 /** Long enough for an election. */
 const LEADER_WAIT_MS = 3000;
-const TIMEOUT_MS = 30_000;
+/** Longer than the slowest command, a split at many keys. */
+const TIMEOUT_MS = 70_000;
 
-export function onLeader({ driver, members, tls }: ApiContext, answer: Answer): Answer {
+export function onLeader(
+  { driver, members, tls }: ApiContext,
+  answer: Answer,
+  isFollowerRead: boolean,
+): Answer {
   return async (name, query, request) => {
-    const isLocal = request.method === "GET" && ALLOW_FOLLOWER in request.headers;
+    const isLocal = isFollowerRead && ALLOW_FOLLOWER in request.headers;
     const deadline = performance.now() + LEADER_WAIT_MS;
     for (;;) {
       const { state } = driver;
@@ -39,7 +45,11 @@ export function onLeader({ driver, members, tls }: ApiContext, answer: Answer): 
 
 function forward(url: string, request: HttpRequest, tls: NodeTls | undefined): Promise<Page> {
   const { method, target: path, body } = request;
-  const headers = { [FORWARDED]: "true", "content-length": Buffer.byteLength(body) };
+  const headers = {
+    [FORWARDED]: "true",
+    [CALLER]: request.headers[CALLER] ?? "",
+    "content-length": Buffer.byteLength(body),
+  };
   const options = { method, path, headers, agent: false, timeout: TIMEOUT_MS };
   return new Promise((resolve) => {
     const outgoing =

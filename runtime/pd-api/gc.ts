@@ -2,10 +2,12 @@
 import { GC_WORKER, NEVER } from "../../engine/placement/catalog/safe-point.ts";
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
+import { RequestHeader, UpdateServiceGCSafePointRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { json } from "../http/server.ts";
 import type { Page } from "../http/server.ts";
+import { outcomePage } from "./context.ts";
 import type { ApiContext, Resource } from "./context.ts";
-import { notFound } from "./input.ts";
+import { badRequest, notFound } from "./input.ts";
 
 const MAX_INT64 = (1n << 63n) - 1n;
 
@@ -13,6 +15,17 @@ export function gcRoutes(api: ApiContext): Resource {
   const { driver } = api;
   return {
     "GET /gc/safepoint": () => json(safePointsJson(driver.state)),
+    "DELETE /gc/safepoint/*": async (id) => {
+      if (id === GC_WORKER) badRequest(`the safe point of ${GC_WORKER} cannot be deleted`);
+      const header = RequestHeader.make({ clusterId: driver.state.catalog.clusterId ?? 0n });
+      const request = UpdateServiceGCSafePointRequest.make({
+        header,
+        serviceId: new TextEncoder().encode(id),
+        ttl: 0n,
+      });
+      const problem = await api.call({ method: "UpdateServiceGCSafePoint", request });
+      return outcomePage(problem, "Delete service GC safepoint successfully.");
+    },
     "GET /min-resolved-ts": (_, query) => resolvedPage(driver.state, query.get("scope") ?? ""),
     "GET /min-resolved-ts/*": (id) => resolvedPage(driver.state, "", id),
   };

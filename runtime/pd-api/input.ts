@@ -1,5 +1,6 @@
 /** Checks the parameters and JSON bodies of requests. A failure is a 400 that names the field. */
 import { Key } from "../../engine/base/bytes.ts";
+import { READERS } from "../config/kinds.ts";
 import { HttpError } from "../http/server.ts";
 import type { HttpRequest } from "../http/server.ts";
 
@@ -36,6 +37,29 @@ export const isObject = (value: unknown): value is Fields =>
 
 export const object = (value: unknown, name: string): Fields =>
   isObject(value) ? value : expected(name, "an object", value);
+
+/** An object with no other fields than `known`: a misspelt field must not pass as a default. */
+export function record<K extends string>(
+  value: unknown,
+  name: string,
+  known: readonly K[],
+): Readonly<Record<K, unknown>> {
+  const fields = object(value, name);
+  const unknown = Object.keys(fields).find((key) => !known.includes(key as K));
+  if (unknown !== undefined)
+    badRequest(`${name} has an unknown field ${unknown}; known: ${known.join(", ")}`);
+  return fields;
+}
+
+export function durationMs(value: unknown, name: string): number {
+  const read = READERS.duration(typeof value === "string" && value.length > 64 ? "" : value);
+  return read.ok ? read.value : expected(name, read.expected, value);
+}
+
+/** Ignoring the parameter would make a temporary change permanent. */
+export function refuseTtl(query: URLSearchParams): void {
+  if (query.has("ttlSecond")) badRequest("temporary settings (ttlSecond) are not supported");
+}
 
 export const string = (value: unknown, name: string): string =>
   typeof value === "string" ? value : expected(name, "a string", value);

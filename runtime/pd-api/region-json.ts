@@ -2,6 +2,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { EMPTY_KEY, hex } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
+import { idKey } from "../../engine/base/big-endian.ts";
+import * as tree from "../../engine/base/tree.ts";
+import type { Flow } from "../../engine/placement/schedule/hot-cache.ts";
 import * as registry from "../../engine/placement/catalog/registry.ts";
 import type { PlacementState, RegionInfo } from "../../engine/placement/index.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
@@ -31,7 +34,14 @@ export const peerJson = ({ id, storeId, role }: Peer): object => ({
   is_learner: role === PeerRole.Learner || undefined,
 });
 
-export function regionJson(info: RegionInfo): object {
+/** Rates per second. The leader keeps them only for the busiest regions. */
+export const regionFlow = (
+  { leadership }: PlacementState,
+  { region }: RegionInfo,
+): Flow | undefined => leadership && tree.get(leadership.scheduling.hot.regions, idKey(region.id));
+
+export function regionJson(state: PlacementState, info: RegionInfo): object {
+  const flow = regionFlow(state, info);
   const { region, leader } = info;
   return {
     id: region.id,
@@ -45,16 +55,22 @@ export function regionJson(info: RegionInfo): object {
       down_seconds: downSeconds,
     })),
     pending_peers: info.pendingPeers.map(peerJson),
+    written_bytes: Math.round(flow?.write.bytes ?? 0),
+    read_bytes: Math.round(flow?.read.bytes ?? 0),
+    written_keys: Math.round(flow?.write.keys ?? 0),
+    read_keys: Math.round(flow?.read.keys ?? 0),
     approximate_size: info.approximateSize,
     approximate_keys: info.approximateKeys,
   };
 }
 
-export function regionsPage(regions: readonly RegionInfo[]): Page {
+export function regionsPage(state: PlacementState, regions: readonly RegionInfo[]): Page {
   async function* chunks(): AsyncGenerator<string> {
     yield `{"count":${regions.length},"regions":[`;
     for (let at = 0; at < regions.length; at += BATCH) {
-      const items = regions.slice(at, at + BATCH).map((info) => JSON.stringify(regionJson(info)));
+      const items = regions
+        .slice(at, at + BATCH)
+        .map((info) => JSON.stringify(regionJson(state, info)));
       yield (at === 0 ? "" : ",") + items.join(",");
       await nextTurn();
     }
@@ -85,5 +101,5 @@ export async function matchingRegions(
 ): Promise<Page> {
   const found: RegionInfo[] = [];
   for await (const info of scanRegions(state)) if (keeps(info)) found.push(info);
-  return regionsPage(found);
+  return regionsPage(state, found);
 }

@@ -11,7 +11,7 @@ import { scanRegions, upperHex } from "./region-json.ts";
 type Counts = Record<number, number>;
 
 /** PD counts a region of up to this many MiB as empty. */
-export const EMPTY_REGION_MIB = 1;
+const EMPTY_REGION_MIB = 1;
 
 export function regionStatsRoutes({ driver }: ApiContext): Resource {
   const histogram =

@@ -10,6 +10,7 @@ import { escapedKey, hexKey, integer, queryKey, unsigned } from "./input.ts";
 import {
   findRegion,
   matchingRegions,
+  regionFlow,
   regionJson,
   regionsPage,
   scanRegions,
@@ -24,14 +25,14 @@ export function regionRoutes({ driver }: ApiContext): Resource {
   const top =
     (rank: Rank): Answer =>
     async (_, query) =>
-      regionsPage(await topRegions(driver.state, rank, Math.max(0, limitOf(query))));
+      regionsPage(driver.state, await topRegions(driver.state, rank, Math.max(0, limitOf(query))));
   return {
-    "GET /region/id/*": (id) => json(regionJson(findRegion(driver.state, id))),
+    "GET /region/id/*": (id) => json(regionJson(driver.state, findRegion(driver.state, id))),
     "GET /region/key/*": (name, query, { target }) => {
       const escaped = /\/region\/key\/([^?]*)/.exec(target)?.[1] ?? "";
       const key = query.get("format") === "hex" ? hexKey(name, "key") : escapedKey(escaped);
       const info = registry.byKey(registryOf(driver.state), key);
-      return json(info && regionJson(info));
+      return json(info && regionJson(driver.state, info));
     },
     "GET /regions": () => matchingRegions(driver.state, () => true),
     "GET /regions/count": () => json({ count: registry.size(registryOf(driver.state)) }),
@@ -42,7 +43,7 @@ export function regionRoutes({ driver }: ApiContext): Resource {
       for await (const info of scanRegions(driver.state, start, end)) {
         if (found.push(info) === limit) break;
       }
-      return regionsPage(found);
+      return regionsPage(driver.state, found);
     },
     "GET /regions/store/*": (id) => {
       const store = unsigned(id, "the store id");
@@ -55,8 +56,15 @@ export function regionRoutes({ driver }: ApiContext): Resource {
       const regions = registryOf(driver.state);
       const left = registry.beforeKey(regions, startKey);
       const right = endKey === EMPTY_KEY ? undefined : registry.byKey(regions, endKey);
-      return regionsPage([left, right].filter((info) => info !== undefined));
+      return regionsPage(
+        driver.state,
+        [left, right].filter((info) => info !== undefined),
+      );
     },
+    "GET /regions/readflow": top((info) => regionFlow(driver.state, info)?.read.bytes ?? 0),
+    "GET /regions/readquery": top((info) => regionFlow(driver.state, info)?.read.queries ?? 0),
+    "GET /regions/writeflow": top((info) => regionFlow(driver.state, info)?.write.bytes ?? 0),
+    "GET /regions/writequery": top((info) => regionFlow(driver.state, info)?.write.queries ?? 0),
     "GET /regions/confver": top(({ region }) => registry.confVerOf(region)),
     "GET /regions/version": top(({ region }) => registry.versionOf(region)),
     "GET /regions/size": top((info) => info.approximateSize),

@@ -1,14 +1,22 @@
 /** PD's HTTP API, on the client port. Each resource has its own file and is listed here. */
+import { stringify } from "../http/server.ts";
 import type { Answer, Routes } from "../http/server.ts";
 import { clusterRoutes, healthPage } from "./cluster.ts";
 import { configRoutes } from "./config.ts";
 import type { ApiContext, Resource } from "./context.ts";
-import { onLeader } from "./forward.ts";
+import { CALLER, onLeader } from "./forward.ts";
 import { gcRoutes } from "./gc.ts";
 import { memberChangeRoutes } from "./member-changes.ts";
 import { memberRoutes } from "./members.ts";
 import { regionStatsRoutes } from "./region-stats.ts";
 import { regionRoutes } from "./regions.ts";
+import { hotspotRoutes } from "./hotspot.ts";
+import { operatorRoutes } from "./operators.ts";
+import { regionLabelRoutes } from "./region-labels.ts";
+import { regionSchedulingRoutes } from "./region-scheduling.ts";
+import { ruleGroupRoutes, ruleRoutes } from "./rules.ts";
+import { schedulerRoutes } from "./schedulers.ts";
+import { storePolicyRoutes } from "./store-policy.ts";
 import { storeRoutes } from "./stores.ts";
 
 type Resources = readonly ((api: ApiContext) => Resource)[];
@@ -23,15 +31,38 @@ const ON_LEADER: Resources = [
   regionRoutes,
   regionStatsRoutes,
   storeRoutes,
+  hotspotRoutes,
+  operatorRoutes,
+  regionLabelRoutes,
+  regionSchedulingRoutes,
+  ruleGroupRoutes,
+  ruleRoutes,
+  schedulerRoutes,
+  storePolicyRoutes,
 ];
+/** Of those, the ones that a follower reads from its own state if the request allows it. */
+const FOLLOWER_READS: Resources = [configRoutes, regionRoutes];
 
 export function pdApiRoutes(api: ApiContext): Routes {
   const routes = new Map<string, Answer>([["/health", () => healthPage(api.driver.state)]]);
   for (const resource of [...LOCAL, ...ON_LEADER]) {
     for (const [route, answer] of Object.entries(resource(api))) {
       const key = route.replace(" /", " /pd/api/v1/").replace(/^GET /, "");
-      routes.set(key, LOCAL.includes(resource) ? answer : onLeader(api, answer));
+      const isFollowerRead = route.startsWith("GET") && FOLLOWER_READS.includes(resource);
+      routes.set(
+        key,
+        indented(LOCAL.includes(resource) ? answer : onLeader(api, answer, isFollowerRead)),
+      );
     }
   }
   return routes;
+}
+
+/** pd-ctl shows most replies as they are, and counts on PD to indent them. */
+function indented(answer: Answer): Answer {
+  return async (name, query, request) => {
+    const page = await answer(name, query, request);
+    if (request.headers[CALLER] !== "pd-ctl" || page.value === undefined) return page;
+    return { ...page, body: `${stringify(page.value, 2)}\n` };
+  };
 }

@@ -1,22 +1,9 @@
 /** A store in the shape of PD's `StoreInfo`. */
-import { idKey } from "../../engine/base/big-endian.ts";
-import * as tree from "../../engine/base/tree.ts";
-import { loadOf } from "../../engine/placement/catalog/registry.ts";
-import type { PlacementState } from "../../engine/placement/index.ts";
-import { StoreState } from "../../engine/protocol/gen/metapb.ts";
-import type { Store } from "../../engine/protocol/gen/metapb.ts";
-import { registryOf } from "./context.ts";
-import { byteSize, duration, time, wallMsOf } from "./format.ts";
+import type { StoreStatus } from "../../engine/placement/admin/queries.ts";
+import { byteSize, duration, time } from "./format.ts";
 
-export function stateName(_state: PlacementState, store: Store): string {
-  return Object.entries(StoreState).find(([, value]) => value === store.state)?.[0] ?? "";
-}
-
-export function storeJson(state: PlacementState, store: Store): object {
-  const load = loadOf(registryOf(state), store.id);
-  const contact = state.leadership && tree.get(state.leadership.lastContact, idKey(store.id));
-  const stats = contact?.stats;
-  const heartbeatMs = contact && wallMsOf(contact.atMs);
+export function storeJson(status: StoreStatus): object {
+  const { store, load, stats, lastHeartbeatMs: heartbeatMs } = status;
   const startMs = store.startTimestamp * 1000;
   return {
     store: {
@@ -28,17 +15,24 @@ export function storeJson(state: PlacementState, store: Store): object {
       peer_address: store.peerAddress,
       status_address: store.statusAddress,
       start_timestamp: store.startTimestamp,
-      last_heartbeat: heartbeatMs && BigInt(heartbeatMs) * 1_000_000n,
+      last_heartbeat: heartbeatMs && BigInt(Math.round(heartbeatMs)) * 1_000_000n,
       physically_destroyed: store.physicallyDestroyed || undefined,
       node_state: store.nodeState,
-      state_name: stateName(state, store),
+      state_name: status.stateName,
     },
     status: {
       capacity: byteSize(stats?.capacity ?? 0),
       available: byteSize(stats?.available ?? 0),
       used_size: byteSize(stats?.usedSize ?? 0),
       leader_count: load.leaders,
+      leader_weight: status.leaderWeight,
+      leader_score: status.leaderScore,
+      leader_size: load.leaderSize,
       region_count: load.peers,
+      region_weight: status.regionWeight,
+      region_score: status.regionScore,
+      region_size: load.size,
+      pending_peer_count: load.pendingPeers,
       slow_score: stats?.slowScore,
       sending_snap_count: stats?.sendingSnapCount,
       receiving_snap_count: stats?.receivingSnapCount,

@@ -41,6 +41,16 @@ export class Requests {
     return this.#last;
   }
 
+  /** Resolves to the cause if the request is refused, and drops the reply. */
+  outcome(method: string, request: unknown): Promise<string | undefined> {
+    return new Promise((resolve) => {
+      this.ask(method, request, {
+        answered: () => resolve(undefined),
+        refused: (_, cause) => resolve(cause),
+      });
+    });
+  }
+
   answer(ticket: Ticket, response: unknown): void {
     this.#take(ticket)?.answered(response);
   }

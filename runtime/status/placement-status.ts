@@ -1,17 +1,18 @@
 /** What a placement member serves over HTTP: its metrics, beside the routes of `pd-api/`. */
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
+import { inspect, operatorTotals, storeStatuses } from "../../engine/placement/admin/queries.ts";
+import { size } from "../../engine/placement/catalog/registry.ts";
+import { readClocks } from "../clock.ts";
 import type { GrpcServer } from "../grpc/server.ts";
 import type { Routes } from "../http/server.ts";
 import type { LatencyTable } from "../metrics/latency.ts";
 import { createMetrics } from "../metrics/registry.ts";
 import type { Metrics, Sample } from "../metrics/registry.ts";
 import type { Transport } from "../network/network.ts";
-import { loadOf, size } from "../../engine/placement/catalog/registry.ts";
 import { registryOf } from "../pd-api/context.ts";
 import type { ApiContext } from "../pd-api/context.ts";
 import { pdApiRoutes } from "../pd-api/router.ts";
-import { stateName } from "../pd-api/store-json.ts";
 
 export interface Observed extends ApiContext {
   readonly grpc: GrpcServer;
@@ -24,19 +25,23 @@ export function placementRoutes(observed: Observed): Routes {
   return new Map([...pdApiRoutes(observed), ["/metrics", () => metrics.page()]]);
 }
 
+/** Only the leader gets heartbeats, so followers report no store states. */
 function clusterSamples(state: PlacementState): readonly Sample[] {
-  const { stores } = state.catalog;
-  const regions = registryOf(state);
-  const names = stores.map((store) => stateName(state, store));
-  const count = (name: string): number => names.filter((other) => other === name).length;
+  const regions = size(registryOf(state));
+  const context = inspect(state, readClocks());
+  if (context === undefined) return [{ labels: { type: "region_count" }, value: regions }];
+  const stores = storeStatuses(context);
+  const count = (name: string): number =>
+    stores.filter(({ stateName }) => stateName === name).length;
   return Object.entries({
     store_up_count: count("Up"),
     store_disconnected_count: count("Disconnected"),
     store_down_count: count("Down"),
     store_offline_count: count("Offline"),
     store_tombstone_count: count("Tombstone"),
-    region_count: size(regions),
-    leader_count: stores.reduce((sum, { id }) => sum + loadOf(regions, id).leaders, 0),
+    store_low_space_count: stores.filter(({ isLowSpace }) => isLowSpace).length,
+    region_count: regions,
+    leader_count: stores.reduce((sum, { load }) => sum + load.leaders, 0),
   }).map(([type, value]) => ({ labels: { type }, value }));
 }
 
@@ -49,6 +54,22 @@ function placementMetrics({ driver, grpc, transport, calls }: Observed): Metrics
     help: "The cluster as this member knows it",
     type: "gauge",
     read: () => clusterSamples(state()),
+  });
+  metrics.add({
+    name: "pd_schedule_operators_count",
+    help: "Operators that have ended under this leader",
+    type: "counter",
+    labelNames: ["type", "event"],
+    read() {
+      const { leadership } = state();
+      return (leadership === undefined ? [] : operatorTotals({ leadership })).map((total) => ({
+        labels: {
+          type: total.description,
+          event: total.status === "success" ? "finish" : total.status,
+        },
+        value: total.count,
+      }));
+    },
   });
   metrics.add({
     name: "pd_tso_saved_seconds",
