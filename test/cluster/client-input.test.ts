@@ -2,7 +2,7 @@
  * The client against a real store: large values, oversized writes, wrong endpoints and `/config`.
  */
 import * as assert from "uvu/assert";
-import { GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { Context, GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { ClientError, connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { GrpcTransport } from "../../runtime/client/transport.ts";
 import { suite } from "../harness.ts";
@@ -63,8 +63,11 @@ test("a wrong endpoint is named, an encoding error fails one call, and /config h
   const cluster = await startSmallCluster();
   const { addr = "", "status-addr": statusAddr = "" } = cluster.store.endpoints;
   const wrong = connectRaw(addr);
+  const right = connectRaw(cluster.pd);
   const transport = new GrpcTransport();
   try {
+    // Waits until the store serves.
+    await right.client.get("k", { timeoutMs: 60_000 });
     assert.match(
       await failureOf(wrong.client.get("k", { timeoutMs: 3000 })),
       `${addr}: not a PD endpoint`,
@@ -73,7 +76,7 @@ test("a wrong endpoint is named, an encoding error fails one call, and /config h
       [1.5 as unknown as bigint, 1n].map((version) =>
         transport.tikv(
           addr,
-          { method: "KvGet", request: GetRequest.make({ version }) },
+          { method: "KvGet", request: GetRequest.make({ context: Context.make(), version }) },
           { timeoutMs: 20_000, signal: undefined },
         ),
       ),
@@ -87,6 +90,7 @@ test("a wrong endpoint is named, an encoding error fails one call, and /config h
     assert.type(storage["segmentBytes"], "number");
   } finally {
     wrong.close();
+    right.close();
     transport.close();
     await cluster.stop();
   }
