@@ -21,11 +21,19 @@ import { regionId, type Replica, storeOf, withReplica } from "../region/replica.
 import { proposeMemoryLocks } from "./scheduler/memory.ts";
 import { checkStaleReplica } from "./stale-replicas.ts";
 import type { StoreTurn } from "./turn.ts";
+import type { StoreStats } from "../protocol/gen/pdpb.ts";
 
 /** A source that is not sealed within this many election timeouts rolls back. */
 const PREPARE_TIMEOUTS = 3;
 /** A merge begins only if no peer lacks more entries than this (TiKV's `merge-max-log-gap`). */
 const MAX_LOG_GAP = 10;
+
+/** For the store's heartbeat: PD must not merge what this store would split again. */
+export function splitThresholds({ level, before }: StoreTurn): Partial<StoreStats> {
+  if (!allows(level, "region_merge")) return {};
+  const { bytes, keys } = before.config.split;
+  return { regionMaxSize: Math.floor(bytes.max), regionMaxKeys: Math.floor(keys.max) };
+}
 
 /** PD orders the leader `source` to merge into `wanted`. PD repeats an order that is ignored. */
 export function onMergeOrder(turn: StoreTurn, source: Replica, wanted: Region): void {

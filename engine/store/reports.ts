@@ -26,7 +26,7 @@ import { sizeOf } from "./sizes.ts";
 import { proposeMemoryLocks } from "./scheduler/memory.ts";
 import { callPd, isPdCallPending } from "./pd-calls.ts";
 import type { StoreTurn } from "./turn.ts";
-import { onMergeOrder } from "./merges.ts";
+import { onMergeOrder, splitThresholds } from "./merges.ts";
 import { isInMerge } from "../region/merge/propose.ts";
 import { checkStaleReplica } from "./stale-replicas.ts";
 import { allows } from "../base/features.ts";
@@ -80,6 +80,7 @@ function reportStore(turn: StoreTurn, replicas: readonly Replica[]): void {
         header: header(turn),
         stats: StoreStats.make({
           storeId: turn.store,
+          ...splitThresholds(turn),
           isStopping: turn.pd.drain !== undefined,
           capacity,
           available: Math.min(capacity, turn.disk.freeBytes),

@@ -21,6 +21,7 @@ import type { SplitConfig } from "./types.ts";
 import { ceilMemcomparable } from "../base/memcomparable.ts";
 import { splitKeys } from "../region/split.ts";
 import { reportSoon } from "./hibernation/report-soon.ts";
+import { allows } from "../base/features.ts";
 
 /** What a store remembers of its regions' sizes. */
 export interface Sizes {
@@ -30,6 +31,8 @@ export interface Sizes {
   readonly begunAt: number;
   /** In a round: regions up to this one are done. Undefined between rounds. */
   readonly done: number | undefined;
+  /** Between rounds: the last region that was checked for having shrunk; undefined after all. */
+  readonly rechecked: number | undefined;
 }
 
 /** An estimate. */
@@ -39,6 +42,8 @@ export interface RegionSize {
   /** Of the replica when it was made. */
   readonly applied: LogIndex;
   readonly version: number;
+  /** The last edit of the manifest at that time. */
+  readonly edit: number | undefined;
   /** In how many rounds a split was put off. */
   readonly delays: number;
 }
@@ -53,6 +58,7 @@ export const noSizes = (): Sizes => ({
   known: tree.empty(),
   begunAt: Number.NEGATIVE_INFINITY,
   done: undefined,
+  rechecked: 0,
 });
 
 /** The size of the region, if it was found out since its range has changed. */
@@ -66,17 +72,30 @@ export function measureRegions(turn: StoreTurn): void {
   const { checkMs } = turn.before.config.split;
   const now = turn.now.monotonicMs;
   if (turn.sizes.done === undefined) {
-    if (checkMs === 0 || now - turn.sizes.begunAt < checkMs) return;
-    turn.sizes = { known: turn.sizes.known, begunAt: now, done: 0 };
+    if (checkMs === 0) return;
+    if (now - turn.sizes.begunAt < checkMs) return recheckNext(turn);
+    turn.sizes = { ...turn.sizes, begunAt: now, done: 0, rechecked: turn.sizes.rechecked ?? 0 };
   }
   const { known, begunAt, done = 0 } = turn.sizes;
   const next = nextToMeasure(turn, done);
   if (next === undefined) {
-    turn.sizes = { known: led(turn, known), begunAt, done: undefined };
+    turn.sizes = { ...turn.sizes, known: led(turn, known), begunAt, done: undefined };
   } else {
-    turn.sizes = { known, begunAt, done: next.region.id };
+    turn.sizes = { ...turn.sizes, known, begunAt, done: next.region.id };
     measure(turn, next);
   }
+}
+
+/** GC and compactions shrink a region without a write to it. PD needs to know, to merge it. */
+function recheckNext(turn: StoreTurn): void {
+  const { rechecked } = turn.sizes;
+  if (rechecked === undefined || !allows(turn.level, "region_merge")) return;
+  const [replica] = turn.replicas.after(rechecked);
+  turn.sizes = { ...turn.sizes, rechecked: replica?.region.id };
+  if (replica === undefined || !isLeader(replica.raft) || isToMeasure(turn, replica)) return;
+  const size = sizeOf(turn, replica);
+  if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
+  if (size.edit !== turn.storage.tree.manifest?.sequence) measure(turn, replica);
 }
 
 function nextToMeasure(turn: StoreTurn, done: number): Replica | undefined {
@@ -116,6 +135,7 @@ function measure(turn: StoreTurn, replica: Replica): void {
     keys: Math.round(sumOf(estimates, keysOf(estimates))),
     applied: replica.applied,
     version: epochOf(replica.region).version,
+    edit: turn.storage.tree.manifest?.sequence,
     delays: 0,
   };
   const excess = excessOf(turn.before.config.split, size);
@@ -143,7 +163,12 @@ function measure(turn: StoreTurn, replica: Replica): void {
 function keep(turn: StoreTurn, replica: Replica, size: RegionSize): void {
   if (size.bytes !== sizeOf(turn, replica)?.bytes) reportSoon(turn, regionId(replica));
   const { known, begunAt, done } = turn.sizes;
-  turn.sizes = { known: tree.set(known, idKey(regionId(replica)), size), begunAt, done };
+  turn.sizes = {
+    ...turn.sizes,
+    known: tree.set(known, idKey(regionId(replica)), size),
+    begunAt,
+    done,
+  };
 }
 
 type Excess = "bytes" | "keys";

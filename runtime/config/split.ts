@@ -8,6 +8,7 @@ export const SPLIT_SCHEMA = {
   "coprocessor.region-split-keys": "count",
   "coprocessor.region-max-keys": "count",
   "coprocessor.batch-split-limit": "count",
+  "coprocessor.raw-borders": "flag",
   "raftstore.split-region-check-tick-interval": "duration",
 } as const;
 
@@ -47,5 +48,6 @@ export function splitSettings(file: SplitFile): SplitConfig {
       max: file["coprocessor.region-max-keys"] ?? Math.floor(partKeys * 1.5),
     },
     atOnce: file["coprocessor.batch-split-limit"] ?? 10,
+    ...(file["coprocessor.raw-borders"] === true ? { rawBorders: true } : {}),
   };
 }

@@ -11,7 +11,11 @@ import { MergeCluster } from "../store/merge-cluster.ts";
 const test = suite("decodable borders");
 
 const anyKey = fc
-  .array(fc.constantFrom("\0", "\x01", "a", "\xf7", "\xf8", "\xfe", "\xff"), { minLength: 1, maxLength: 22, size: "max" })
+  .array(fc.constantFrom("\0", "\x01", "a", "\xf7", "\xf8", "\xfe", "\xff"), {
+    minLength: 1,
+    maxLength: 22,
+    size: "max",
+  })
   .map((letters) => letters.join("") as Key);
 
 test("the outer borders of a split at any key are decodable, and a second split adds none", () => {

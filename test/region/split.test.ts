@@ -17,7 +17,10 @@ const CHILD = RegionId(900);
 const CHILD_PEER = 910;
 
 /** A message creates `peer` of the child before the parent has its data and applies the split. */
-function splitAfterMessage(peer: number, level: number): { turn: StoreTurn; child: Replica; discarded: number[] } {
+function splitAfterMessage(
+  peer: number,
+  level: number,
+): { turn: StoreTurn; child: Replica; discarded: number[] } {
   const cluster = new MergeCluster({}, level);
   const node = cluster.follower();
   const parent = cluster.replicaAt(node, "a");
@@ -27,14 +30,27 @@ function splitAfterMessage(peer: number, level: number): { turn: StoreTurn; chil
   turn.tree.discard = (numbers) => void discarded.push(...numbers);
   turn.replicas.put(withReplica(parent, { region: { ...parent.region, peers: [] } }));
   onMessage(turn, StoreId(1), {
-    type: "raft", region: CHILD, from: PeerId(901), to: PeerId(peer), confVer, version: version + 1,
-    startKey: "" as Key, endKey: "c" as Key,
+    type: "raft",
+    region: CHILD,
+    from: PeerId(901),
+    to: PeerId(peer),
+    confVer,
+    version: version + 1,
+    startKey: "" as Key,
+    endKey: "c" as Key,
     message: { type: "heartbeat_request", term: Term(9), commit: LogIndex(0), sentAt: 0, round: 0 },
   });
   const incoming = { head: { tables: [{ number: 77 }] } } as unknown as IncomingSnapshot;
   turn.replicas.put(withReplica(turn.replicas.get(CHILD)!, { incoming }));
-  const peers = parent.region.peers.map(({ id }, i) => (id === parent.peer.id ? CHILD_PEER : 901 + i));
-  applySplit(turn, parent, { type: "split", version, confVer, parts: [{ key: "c" as Key, region: CHILD, peers }] });
+  const peers = parent.region.peers.map(({ id }, i) =>
+    id === parent.peer.id ? CHILD_PEER : 901 + i,
+  );
+  applySplit(turn, parent, {
+    type: "split",
+    version,
+    confVer,
+    parts: [{ key: "c" as Key, region: CHILD, peers }],
+  });
   return { turn, child: turn.replicas.get(CHILD)!, discarded };
 }
 

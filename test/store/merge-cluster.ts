@@ -2,7 +2,11 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
-import { RawGetRequest, RawPutRequest, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  RawGetRequest,
+  RawPutRequest,
+  SplitRegionRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import { ScanRegionsResponse } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
@@ -21,7 +25,9 @@ class MergingPlacement extends ScriptedPlacement {
   override answer(call: PdCall): PdReply {
     const known = [...this.regions.values()].map(({ region }) => region);
     for (const old of known) {
-      const isReplaced = known.some((other) => overlaps(old, other) && epochOf(other).version > epochOf(old).version);
+      const isReplaced = known.some(
+        (other) => overlaps(old, other) && epochOf(other).version > epochOf(old).version,
+      );
       if (isReplaced) this.regions.delete(old.id);
     }
     if (call.method === "ScanRegions") {
@@ -31,10 +37,14 @@ class MergingPlacement extends ScriptedPlacement {
       return { method: call.method, response: ScanRegionsResponse.make({ regionMetas }) };
     }
     const reply = super.answer(call);
+    if (reply.method === "StoreHeartbeat") {
+      return { ...reply, response: { ...reply.response, featureLevel: this.announcedLevel } };
+    }
     if (reply.method === "PutStore") {
       return { ...reply, response: { ...reply.response, featureLevel: this.announcedLevel } };
     }
-    if (reply.method !== "RegionHeartbeat" || reply.response.regionId !== this.order?.source.id) return reply;
+    if (reply.method !== "RegionHeartbeat" || reply.response.regionId !== this.order?.source.id)
+      return reply;
     const { source, target } = this.order;
     if (reply.response.regionEpoch?.version !== epochOf(source).version) return reply;
     return { ...reply, response: { ...reply.response, merge: { target } } };
@@ -56,16 +66,24 @@ export class MergeCluster extends Cluster {
 
   split(key: string): void {
     const { node, replica } = this.leaderAt(key);
-    const request = SplitRegionRequest.make({ context: contextOf(replica), splitKeys: [key as Key], isRawKv: true });
+    const request = SplitRegionRequest.make({
+      context: contextOf(replica),
+      splitKeys: [key as Key],
+      isRawKv: true,
+    });
     assert.is(said(this.call(node, { method: "SplitRegion", request })), "done");
     this.run(2500);
   }
 
   put(key: string, value: string): void {
     const { node, replica } = this.leaderAt(key);
-    const request = RawPutRequest.make({ context: contextOf(replica), key: key as Key, value: bytes(value) });
+    const request = RawPutRequest.make({
+      context: contextOf(replica),
+      key: key as Key,
+      value: bytes(value),
+    });
     const reply = this.call(node, { method: "RawPut", request });
-assert.is(reply.method === "RawPut" && reply.response.regionError, undefined);
+    assert.is(reply.method === "RawPut" && reply.response.regionError, undefined);
   }
 
   /** The value, or the region error. */

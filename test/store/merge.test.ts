@@ -33,7 +33,10 @@ function compactLog(cluster: MergeCluster): void {
   for (let i = 0; i < 40; i++) cluster.put("y", "x".repeat(500));
 }
 
-for (const [source, target] of [["a", "z"], ["z", "a"]] as const) {
+for (const [source, target] of [
+  ["a", "z"],
+  ["z", "a"],
+] as const) {
   test(`the region of "${target}" takes over the range and data of its neighbour`, () => {
     const cluster = new MergeCluster();
     const before = cluster.leaderAt(target).replica.region;
@@ -77,8 +80,10 @@ test("neither region changes its members during a merge", () => {
   follower.stalled = true;
   cluster.orderMerge("a", "z");
   cluster.until("reserved", () => phaseAt(cluster, "z") === "reserved");
-  for (const { region, peer } of replicas(follower.state!)) cluster.placement.shunned.set(region.id, peer.storeId);
-  const counts = (): string => ["a", "z"].map((key) => cluster.leaderAt(key).replica.region.peers.length).join();
+  for (const { region, peer } of replicas(follower.state!))
+    cluster.placement.shunned.set(region.id, peer.storeId);
+  const counts = (): string =>
+    ["a", "z"].map((key) => cluster.leaderAt(key).replica.region.peers.length).join();
   cluster.run(2000);
   assert.is(counts(), "3,3");
   cluster.until("the peers are removed after the rollback", () => counts() === "2,2");
@@ -137,7 +142,8 @@ test("a source that a snapshot of its target does not cover is removed", () => {
 test("a peer that missed its removal is destroyed after its region is merged away", () => {
   const cluster = new MergeCluster();
   const follower = cluster.follower();
-  for (const { region, peer } of replicas(follower.state!)) cluster.placement.shunned.set(region.id, peer.storeId);
+  for (const { region, peer } of replicas(follower.state!))
+    cluster.placement.shunned.set(region.id, peer.storeId);
   cluster.crash(follower);
   cluster.run(3000);
   cluster.orderMerge("a", "z");
@@ -155,7 +161,10 @@ test("the target commits above every read of the source, and has its in-memory l
   cluster.run(2000);
   const source = cluster.leaderAt("a");
   const readTs = composeTimestamp(5000, 0);
-  assert.is(said(cluster.call(source.node, getCall(contextOf(source.replica), "b", readTs))), "none");
+  assert.is(
+    said(cluster.call(source.node, getCall(contextOf(source.replica), "b", readTs))),
+    "none",
+  );
   assert.is(said(cluster.call(source.node, lockCall(contextOf(source.replica), "c", 10n))), "done");
   assert.ok(source.node.state!.transactions.held.bytes > 0);
   cluster.placement.oracleMs = undefined;

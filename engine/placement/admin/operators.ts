@@ -30,6 +30,7 @@ import { requestScatter } from "../schedule/scatter.ts";
 import { bordersFor, NEEDS_UPGRADE } from "../schedule/split-jobs.ts";
 import type { OperatorRequest } from "./types.ts";
 import type { Leadership } from "../leadership.ts";
+import { requestMerge } from "../schedule/merge-checker.ts";
 
 type Steps = readonly OperatorStep[] | string;
 
@@ -38,6 +39,7 @@ export function addAdminOperator(
   id: number,
   request: OperatorRequest,
 ): string | undefined {
+  if (request.type === "merge-region") return requestMerge(context, id, request.target);
   if (request.type === "scatter-region") return requestScatter(context, id, request.group);
   const info = byId(context.leadership.registry, id);
   if (info === undefined) return `region ${id} not found`;
@@ -56,7 +58,7 @@ export function addAdminOperator(
 function stepsFor(
   context: CallContext,
   info: RegionInfo,
-  request: Exclude<OperatorRequest, { type: "scatter-region" }>,
+  request: Exclude<OperatorRequest, { type: "scatter-region" | "merge-region" }>,
 ): Steps {
   const { id, startKey, endKey } = info.region;
   const { voters, learners } = arrangementOf(info);

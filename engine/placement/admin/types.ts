@@ -28,4 +28,5 @@ export type OperatorRequest =
     }
   /** Without keys, the region is split in half. */
   | { readonly type: "split-region"; readonly keys: readonly Key[] }
+  | { readonly type: "merge-region"; readonly target: number }
   | { readonly type: "scatter-region"; readonly group: string };

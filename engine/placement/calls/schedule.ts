@@ -21,6 +21,7 @@ import { dispatch } from "../schedule/dispatch.ts";
 import { orderFields } from "../schedule/order.ts";
 import { byId, byKey, isNewerEpoch, put, versionOf } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
+import { noteVersion } from "../schedule/merge-checker.ts";
 
 /**
  * A split into more regions than this is a mistake of the caller. client-go splits a region at up
@@ -85,6 +86,7 @@ function learn(context: CallContext, info: RegionInfo): boolean {
     unrecorded = tree.set(unrecorded, idKey(id), id);
   }
   context.leadership = { ...leadership, registry, unrecorded };
+  noteVersion(context, byId(leadership.registry, id), info);
   return true;
 }
 

@@ -18,6 +18,7 @@ import { evictLeaders, evictSlowStore, releaseSlowStore } from "./schedulers/evi
 import { balanceHotRegions } from "./schedulers/hot-region.ts";
 import { continueSplitJobs } from "./split-jobs.ts";
 import { continueScan, isDue, setTimer } from "./state.ts";
+import { checkMerge, pruneSplits } from "./merge-checker.ts";
 
 /** How long periodic work pauses after a round that found nothing to do. */
 const IDLE_MS = 1000;
@@ -119,12 +120,13 @@ function patrol(context: CallContext): void {
       if (health !== "up" && health !== "offline") return false;
       if (
         runningOperator(context.leadership, info.region.id) === undefined &&
-        checkRegion(context, info, false)
+        (checkRegion(context, info, false) || checkMerge(context, info))
       )
         started += 1;
       return started === MAX_PATROL_OPERATORS;
     },
   );
+  pruneSplits(context);
   setTimer(context, "patrol", Math.max(intervalMs, isComplete ? IDLE_MS : 0));
 }
 

@@ -28,6 +28,8 @@ export interface Scheduling {
   /** By group, least recently used first: what scattering has placed on each store. */
   readonly scattered: ReadonlyMap<string, Tree<ScatterCount>>;
   readonly splitJobs: readonly SplitJob[];
+  /** By region: the monotonic time from which `split-merge-interval` counts. */
+  readonly splits: Tree<{ readonly region: number; readonly atMs: number }>;
   /** Where bounded scans continue, by the name of the scan. */
   readonly cursors: Tree<Key>;
   /** Monotonic deadlines of periodic work, by name. */
@@ -77,6 +79,7 @@ export const initialScheduling = (): Scheduling => ({
   slowStore: 0,
   scattered: new Map(),
   splitJobs: [],
+  splits: tree.empty(),
   cursors: tree.empty(),
   timers: tree.empty(),
 });
@@ -95,6 +98,7 @@ export function updateScheduling(context: CallContext, changes: Partial<Scheduli
     slowStore: changes.slowStore ?? old.slowStore,
     scattered: changes.scattered ?? old.scattered,
     splitJobs: changes.splitJobs ?? old.splitJobs,
+    splits: changes.splits ?? old.splits,
     cursors: changes.cursors ?? old.cursors,
     timers: changes.timers ?? old.timers,
   };

@@ -4931,6 +4931,9 @@ export interface StoreStats {
   readonly usedMemory: number;
   readonly networkSlowScores: ReadonlyMap<number, number>;
   readonly isStopping: boolean;
+  /** Not in kvproto: the bytes and keys at which the store splits a region; 0 at the base level. */
+  readonly regionMaxSize: number;
+  readonly regionMaxKeys: number;
 }
 
 export const StoreStats: MessageCodec<StoreStats> = messageCodec(
@@ -4973,6 +4976,8 @@ function makeStoreStats(partial: Partial<StoreStats> = {}): StoreStats {
     usedMemory: partial.usedMemory ?? 0,
     networkSlowScores: partial.networkSlowScores ?? NO_ENTRIES,
     isStopping: partial.isStopping ?? false,
+    regionMaxSize: partial.regionMaxSize ?? 0,
+    regionMaxKeys: partial.regionMaxKeys ?? 0,
   };
 }
 
@@ -5008,6 +5013,8 @@ export function readStoreStats(r: Reader, end: number): StoreStats {
   let usedMemory: number = 0;
   let networkSlowScores: Map<number, number> | undefined;
   let isStopping: boolean = false;
+  let regionMaxSize: number = 0;
+  let regionMaxKeys: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -5121,6 +5128,12 @@ export function readStoreStats(r: Reader, end: number): StoreStats {
       case 256:
         isStopping = reader.bool(r);
         break;
+      case 8080:
+        regionMaxSize = reader.safeUint64(r);
+        break;
+      case 8088:
+        regionMaxKeys = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5158,10 +5171,18 @@ export function readStoreStats(r: Reader, end: number): StoreStats {
     usedMemory,
     networkSlowScores: networkSlowScores ?? NO_ENTRIES,
     isStopping,
+    regionMaxSize,
+    regionMaxKeys,
   };
 }
 
 export function writeStoreStats(w: Writer, m: StoreStats): void {
+  if (m.regionMaxKeys !== 0) {
+    writer.safe64Field(w, 8088, m.regionMaxKeys);
+  }
+  if (m.regionMaxSize !== 0) {
+    writer.safe64Field(w, 8080, m.regionMaxSize);
+  }
   if (m.isStopping) {
     writer.boolField(w, 256, m.isStopping);
   }

@@ -1,0 +1,200 @@
+/**
+ * The merge checker: merges a small region into its smaller neighbour, by a pair of operators.
+ * It starts no merge that a split checker or a store would undo. The stores judge what is safe.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { allows } from "../../base/features.ts";
+import * as tree from "../../base/tree.ts";
+import { isDecodable } from "../../region/borders.ts";
+import { overlaps } from "../../region/descriptor.ts";
+import { endsAtStartOf } from "../../region/merge/state.ts";
+import type { CallContext } from "../calls/answer.ts";
+import { beforeKey, byId, byKey, type RegionInfo, versionOf } from "../catalog/registry.ts";
+import { checkBorders } from "./check-region.ts";
+import { viewOf } from "./cluster-view.ts";
+import { addOperator, hasRoom, runningOperator, startOperator } from "./controller.ts";
+import { isDenied, isHealthy, minBy, statsOf } from "./filters.ts";
+import { isHot } from "./hot-cache.ts";
+import { isSchedulable, movableFit, planMove } from "./moves.ts";
+import { arrangementOf, type OperatorPlan } from "./operator.ts";
+import { NEEDS_UPGRADE } from "./split-jobs.ts";
+import { continueScan, updateScheduling } from "./state.ts";
+
+const MIB = 2 ** 20;
+const PRUNED_PER_PATROL = 128;
+/** Of an encoded TiDB key: `t`, the table id, and the marker of the first group. */
+const TABLE_PREFIX_BYTES = 10;
+
+/** Starts a merge of `source` if it is due, and returns whether it did. */
+export function checkMerge(context: CallContext, source: RegionInfo): boolean {
+  const { settings } = viewOf(context);
+  if (source.approximateSize > settings["max-merge-region-size"]) return false;
+  if (source.approximateKeys > settings["max-merge-region-keys"]) return false;
+  if (!allows(context.catalog.level, "region_merge") || !hasRoom(context, "merge")) return false;
+  if (!isCandidate(context, source)) return false;
+  const { registry } = context.leadership;
+  const { startKey, endKey } = source.region;
+  const next = endKey === EMPTY_KEY ? undefined : byKey(registry, endKey);
+  const previous = settings["enable-one-way-merge"] ? undefined : beforeKey(registry, startKey);
+  const targets = [next, previous]
+    .filter((target) => target !== undefined)
+    .filter((target) => isCandidate(context, target) && fitTogether(context, source, target));
+  const target = minBy(targets, ({ approximateSize }) => approximateSize);
+  if (target === undefined) return false;
+  const cause = { description: "merge-region", kind: "merge", priority: "medium" } as const;
+  return startMerge(context, source, target, cause) === undefined;
+}
+
+/** `operator add merge-region`: ignores size, age and load. Returns why it refuses, if it does. */
+export function requestMerge(
+  context: CallContext,
+  sourceId: number,
+  targetId: number,
+): string | undefined {
+  if (!allows(context.catalog.level, "region_merge")) return `merging is ${NEEDS_UPGRADE}`;
+  const { leadership } = context;
+  const source = byId(leadership.registry, sourceId);
+  const target = byId(leadership.registry, targetId);
+  if (source === undefined) return `region ${sourceId} not found`;
+  if (target === undefined) return `region ${targetId} not found`;
+  if (
+    !endsAtStartOf(source.region, target.region) &&
+    !endsAtStartOf(target.region, source.region)
+  ) {
+    return `regions ${sourceId} and ${targetId} are not adjacent`;
+  }
+  for (const info of [source, target]) {
+    const { id, isInFlashback } = info.region;
+    if (!isHealthy(info))
+      return `region ${id} has no leader, or peers that are pending, down or changing roles`;
+    if (isInFlashback) return `region ${id} is in a flashback`;
+    const plan = runningOperator(leadership, id)?.plan;
+    if (plan?.priority === "urgent")
+      return `region ${id} already has the operator ${plan.description}`;
+  }
+  if (movableFit(context, target) === undefined && !haveSameStores(source, target)) {
+    return `region ${targetId} is not fully replicated on stores that are up`;
+  }
+  if (spreadsRawBorder(context, source, target)) {
+    return "the merged region would have a border that transactional clients cannot decode";
+  }
+  return startMerge(context, source, target, {
+    description: "admin-merge-region",
+    kind: "admin",
+    priority: "urgent",
+  });
+}
+
+function startMerge(
+  context: CallContext,
+  source: RegionInfo,
+  target: RegionInfo,
+  cause: Omit<OperatorPlan, "steps">,
+): string | undefined {
+  const moves = haveSameStores(source, target)
+    ? []
+    : planMove(context, source, arrangementOf(target));
+  if (moves === undefined) return `no store of region ${target.region.id} accepts leaders`;
+  const merge = { type: "merge", target: target.region, passive: false } as const;
+  const problem = addOperator(context, source, {
+    ...cause,
+    steps: [...moves, merge],
+    partner: target.region.id,
+  });
+  if (problem !== undefined) return problem;
+  startOperator(context, target, {
+    ...cause,
+    steps: [{ ...merge, passive: true }],
+    partner: source.region.id,
+  });
+  return undefined;
+}
+
+const haveSameStores = ({ region: a }: RegionInfo, { region: b }: RegionInfo): boolean =>
+  a.peers.length === b.peers.length &&
+  a.peers.every(({ storeId }) => b.peers.some((peer) => peer.storeId === storeId));
+
+function isCandidate(context: CallContext, info: RegionInfo): boolean {
+  const { leadership, now } = context;
+  const { id } = info.region;
+  // A new leader of PD does not know when regions were split, so it waits a whole interval.
+  const splitMs = tree.get(leadership.scheduling.splits, idKey(id))?.atMs ?? leadership.sinceMs;
+  return (
+    info.approximateSize > 0 &&
+    now.monotonicMs - splitMs >= viewOf(context).settings["split-merge-interval"] &&
+    isSchedulable(context, info) &&
+    !isDenied(context, info, "merge_option") &&
+    !isHot(context, id) &&
+    movableFit(context, info) !== undefined
+  );
+}
+
+const inOrder = (a: RegionInfo, b: RegionInfo): readonly [RegionInfo, RegionInfo] =>
+  a.region.startKey < b.region.startKey ? [a, b] : [b, a];
+
+function fitTogether(context: CallContext, source: RegionInfo, target: RegionInfo): boolean {
+  const view = viewOf(context);
+  const [{ region: left }, { region: right }] = inOrder(source, target);
+  const keepsTables =
+    view.settings["key-type"] === "table" && !view.settings["enable-cross-table-merge"];
+  if (keepsTables && tableOf(left.startKey) !== tableOf(right.startKey)) return false;
+  const merged = { ...target, region: { ...left, endKey: right.endKey } };
+  return (
+    checkBorders(view, merged) === undefined &&
+    !spreadsRawBorder(context, source, target) &&
+    !wouldBeSplit(context, source, target)
+  );
+}
+
+const tableOf = (key: Key): string => (key.startsWith("t") ? key.slice(0, TABLE_PREFIX_BYTES) : "");
+
+/** True if the border between the two encloses a raw one (`region/borders.ts`). */
+function spreadsRawBorder(context: CallContext, a: RegionInfo, b: RegionInfo): boolean {
+  if (viewOf(context).settings["key-type"] === "raw") return false;
+  const [{ region: left }, { region: right }] = inOrder(a, b);
+  return isDecodable(left.endKey) && !(isDecodable(left.startKey) && isDecodable(right.endKey));
+}
+
+function wouldBeSplit(context: CallContext, source: RegionInfo, target: RegionInfo): boolean {
+  if (source.approximateKeys === 0 && source.approximateSize === 1) return false;
+  const store = viewOf(context).stores.get(target.leader?.storeId ?? 0);
+  const stats = store === undefined ? undefined : statsOf(context, store);
+  // Each size is rounded down to whole MiB.
+  const bytes = (source.approximateSize + target.approximateSize + 2) * MIB;
+  const keys = source.approximateKeys + target.approximateKeys;
+  return stats === undefined || bytes > stats.regionMaxSize || keys >= stats.regionMaxKeys;
+}
+
+/**
+ * Starts `split-merge-interval` for a region that is new, or has a new version without having
+ * grown. That includes a rollback, so a merge that has failed is not repeated at once.
+ */
+export function noteVersion(
+  context: CallContext,
+  before: RegionInfo | undefined,
+  { region }: RegionInfo,
+): void {
+  if (before !== undefined) {
+    const old = before.region;
+    if (versionOf(old) === versionOf(region)) return;
+    const grewRight =
+      old.endKey !== EMPTY_KEY && overlaps(region, { startKey: old.endKey, endKey: EMPTY_KEY });
+    if (region.startKey < old.startKey || (region.startKey === old.startKey && grewRight)) return;
+  }
+  const split = { region: region.id, atMs: context.now.monotonicMs };
+  updateScheduling(context, {
+    splits: tree.set(context.leadership.scheduling.splits, idKey(region.id), split),
+  });
+}
+
+/** Forgets the split times of some regions that no longer exist. */
+export function pruneSplits(context: CallContext): void {
+  const { registry, scheduling } = context.leadership;
+  let { splits } = scheduling;
+  continueScan(context, "splits", splits, PRUNED_PER_PATROL, ({ region }) => {
+    if (byId(registry, region) === undefined) splits = tree.remove(splits, idKey(region));
+    return false;
+  });
+  updateScheduling(context, { splits });
+}
