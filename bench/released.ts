@@ -12,8 +12,8 @@ const CLI = "dist/runtime/cli.js";
 export const CURRENT_CLI: string = join(ROOT, CLI);
 
 /**
- * The release's `cli.js`: in the built checkout that `RUTILE_RELEASED` names, or built once from this
- * repository's history. Undefined if the history lacks the commit, as a shallow clone does.
+ * The release's `cli.js`: in the built checkout that `RUTILE_RELEASED` names, or built once from
+ * this repository's history. Undefined if the history lacks the commit, as a shallow clone does.
  */
 export function releasedCli(): string | undefined {
   const given = process.env["RUTILE_RELEASED"];
@@ -34,7 +34,8 @@ export function releasedCli(): string | undefined {
     const tsc = join(ROOT, "node_modules/.bin/tsc");
     execFileSync(tsc, ["-b", "runtime", "--noCheck"], { cwd, stdio: "inherit" });
     mkdirSync(join(cwd, "package"));
-    for (const kept of ["dist", "package.json"]) renameSync(join(cwd, kept), join(cwd, "package", kept));
+    for (const kept of ["dist", "package.json"])
+      renameSync(join(cwd, kept), join(cwd, "package", kept));
     if (!existsSync(built)) renameSync(join(cwd, "package"), built);
   } finally {
     rmSync(cwd, { recursive: true });

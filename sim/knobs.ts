@@ -10,7 +10,7 @@ import type { Scenario } from "./scenario.ts";
 import { seededDraws } from "./decisions/decisions.ts";
 import { CALM, type NetworkProfile } from "./network/network.ts";
 import { chance, MEDIAN, pick } from "./random.ts";
-import { LATEST_LEVEL } from "../engine/base/features.ts";
+import { BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
 
 export interface Knobs {
   readonly stores: number;
@@ -240,3 +240,10 @@ export const NETWORKS: readonly NetworkProfile[] = [
     bytesPerMs: 300,
   },
 ];
+
+/**
+ * Whether the run replays a schedule saved by release 0.1.0. Its nodes then make that release's
+ * calls to the placement driver, because the schedule names messages by their numbers.
+ */
+export const replaysFirstRelease = ({ featureLevel }: Knobs): boolean =>
+  featureLevel === BASE_LEVEL;

@@ -40,6 +40,7 @@ import type { CoverageCounts } from "./search/coverage.ts";
 import type { Novelty } from "./search/novelty.ts";
 import type { Trace } from "./trace/trace.ts";
 import type { PeerLevels } from "../engine/base/features.ts";
+import type { LeaderClient } from "../engine/client/leader-client.ts";
 
 export interface World {
   readonly seed: string;
@@ -172,6 +173,8 @@ export interface StoreMachine extends Process {
   /** Jobs whose slices are being written. */
   readonly jobs: Map<Ticket, RunningJob>;
   inbox: StoreInput[];
+  /** Of the running process; undefined where the run `replaysFirstRelease`. */
+  pdClient?: LeaderClient | undefined;
   /** The member that last answered as leader. */
   leader: number;
   /** The replicas as the checkers last saw them. */
@@ -233,6 +236,7 @@ export interface Call {
 }
 
 export type Owner =
+  | { readonly type: "callback"; readonly answered: (outcome: Outcome) => void }
   | { readonly type: "client"; readonly client: Client; readonly tag: number }
   | { readonly type: "ask"; readonly ask: Ask };
 

@@ -27,7 +27,7 @@ import { BASE_LEVELS, type PeerLevels } from "../engine/base/features.ts";
 /** Bytes that a call or an answer counts for on a narrow link. */
 const CALL_BYTES = 120;
 /** How long one member of the placement driver is waited for. */
-const ATTEMPT_US = 1_000_000;
+export const ATTEMPT_US = 1_000_000;
 const RETRY_US = 60_000;
 
 export function sendMessage(

@@ -151,6 +151,7 @@ function answered(world: World, call: Call, outcome: Outcome): void {
   if (call.over) return;
   call.over = true;
   if (world.timeline !== undefined) noteOutcome(world.timeline, world.timeUs, call, outcome);
+  if (call.owner.type === "callback") return call.owner.answered(outcome);
   if (call.owner.type === "client") {
     call.owner.client.answered(call.owner.tag, outcome);
     return;

@@ -4,7 +4,7 @@
  */
 import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
 import type { CallOptions, Clock, Transport } from "../../engine/client/ports.ts";
-import type { Answer, CallFailure, Random, Signal } from "../../engine/client/ports.ts";
+import type { Answer, Random, Signal } from "../../engine/client/ports.ts";
 import type { BatchCommandsRequest_Request } from "../../engine/protocol/gen/tikvpb.ts";
 import { PD_SERVICE, replyOfBatchResponse, TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
@@ -12,9 +12,9 @@ import { createGrpcClient } from "../grpc/client.ts";
 import type { GrpcClient, TlsOptions } from "../grpc/client.ts";
 import type { Method } from "../grpc/method.ts";
 import * as status from "../grpc/status.ts";
-import type { Status } from "../grpc/status.ts";
 import { commandOf, CommandStream } from "./commands.ts";
 import { TimestampStream } from "./timestamps.ts";
+import { CANCELLED, failed } from "./failures.ts";
 
 /** Connections to all addresses that were ever called, one each. */
 export class GrpcTransport implements Transport {
@@ -109,12 +109,12 @@ export class GrpcTransport implements Transport {
     if (signal?.aborted === true || this.#closed) return CANCELLED;
     let stream = this.#timestamps.get(endpoint);
     if (stream === undefined) {
-      stream = new TimestampStream(this.#client(endpoint));
+      stream = new TimestampStream(this.#client(endpoint), new MonotonicClock());
       this.#timestamps.set(endpoint, stream);
     }
-    const result = await stream.ask(request, timeoutMs, signal);
-    if (result.ok) return { ok: true, reply: { method: "Tso", response: result.response } };
-    return failed(result, signal);
+    const result = await stream.ask(request, { timeoutMs, signal });
+    if (result.ok) return { ok: true, reply: { method: "Tso", response: result.reply } };
+    return result;
   }
 
   #client(address: string): GrpcClient {
@@ -125,27 +125,6 @@ export class GrpcTransport implements Transport {
     }
     return client;
   }
-}
-
-const CANCELLED: { readonly ok: false } & CallFailure = {
-  ok: false,
-  reason: "cancelled",
-  code: status.CANCELLED,
-  message: "cancelled",
-};
-
-/**
- * A server that is not there has not done anything; but a connection that breaks looks the same, so
- * only a status that a server itself has sent counts as a refusal.
- */
-function failed(
-  { code, message }: Status,
-  signal: Signal | undefined,
-): { readonly ok: false } & CallFailure {
-  if (signal?.aborted === true) return CANCELLED;
-  const lost =
-    code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED || code === status.CANCELLED;
-  return { ok: false, reason: lost ? "lost" : "refused", code, message };
 }
 
 /** Real time, until it is closed: then nobody sleeps any more. */

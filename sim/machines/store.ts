@@ -24,6 +24,8 @@ import { giveStore, takeInputs } from "./inbox.ts";
 import { beginJob } from "./jobs.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
+import { replaysFirstRelease } from "../knobs.ts";
+import { pdClientOf } from "./pd-client.ts";
 
 /** What the checkers remember of a store's tables. */
 const WATCHED_BYTES = 4 << 20;
@@ -42,6 +44,7 @@ export function open(world: World, machine: StoreMachine): void {
     return;
   }
   machine.state = opened.state;
+  machine.pdClient = replaysFirstRelease(world.knobs) ? undefined : pdClientOf(world, machine);
   machine.seen.clear();
   machine.seenReplicas = undefined;
   noteIdentity(machine);
@@ -147,7 +150,10 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
       }
       case "ask_placement": {
         const origin = { type: "store", machine, incarnation, ticket: effect.ticket } as const;
-        askPlacement(world, origin, effect.call, ASK_US);
+        if (machine.pdClient === undefined) askPlacement(world, origin, effect.call, ASK_US);
+        machine.pdClient?.call(effect.call, (reply) =>
+          placementAnswered(world, origin, reply ? { type: "reply", reply } : { type: "lost" }),
+        );
         break;
       }
       case "yield":

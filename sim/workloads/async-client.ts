@@ -18,6 +18,8 @@ import type { Client, Machine, Outcome, World } from "../model.ts";
 import { nextOperation } from "../decisions/operations.ts";
 import type { Random } from "../random.ts";
 import { beginCall } from "../transport.ts";
+import { replaysFirstRelease } from "../knobs.ts";
+import { batchingTimestamps } from "./timestamp-batching.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */
 const SILENCE_MS = 1500;
@@ -134,10 +136,12 @@ export function asyncClient(
     leader: 0,
     start() {
       world.stirred = true;
-      live(ports, operate).catch((error: unknown) => {
-        const { message, stack } = error instanceof Error ? error : new Error(String(error));
-        violated(world, "assertions", `${name} threw: ${message}`, { nodes: [name] }, stack);
-      });
+      live(replaysFirstRelease(world.knobs) ? ports : batchingTimestamps(ports), operate).catch(
+        (error: unknown) => {
+          const { message, stack } = error instanceof Error ? error : new Error(String(error));
+          violated(world, "assertions", `${name} threw: ${message}`, { nodes: [name] }, stack);
+        },
+      );
     },
     wake: (tag) => settle(asleep, tag, undefined),
     answered: (tag, outcome) => settle(calls, tag, outcome),
@@ -195,7 +199,7 @@ function unlessAborted<T>(
   return waiting.finally(() => signal.removeEventListener("abort", abort));
 }
 
-function answerOf<Reply>(outcome: Outcome): Answer<Reply> {
+export function answerOf<Reply>(outcome: Outcome): Answer<Reply> {
   switch (outcome.type) {
     case "reply":
       return { ok: true, reply: outcome.reply as Reply };

@@ -9,6 +9,12 @@ import { pick } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "./history.ts";
 import { failureOf, libraryOf } from "./library.ts";
+import type { Cluster } from "../../engine/client/cluster.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
+import { Ending } from "../../engine/client/signals.ts";
+import { runsCollector } from "../../engine/placement/index.ts";
+import { replaysFirstRelease } from "../knobs.ts";
 
 export function collectorClient(
   world: World,
@@ -24,9 +30,33 @@ export function collectorClient(
   };
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster } = libraryOf(world, ports);
-    await operate(plan.intervalMs * 1000, async () => {
+    await operate(plan.intervalMs * 1000, async (_, number) => {
+      if (number % 4 === 3 && !replaysFirstRelease(world.knobs))
+        return runWorkers(world, name, cluster, plan);
       const failure = await failureOf(collect(cluster, plan, undefined));
       countOutcome(world, name, "collect", failure === undefined ? "ok" : "refused");
     });
   });
+}
+
+const WORKERS_MS = 2000;
+
+/** Runs the GC worker of every placement member, until one has finished a round or time is up. */
+async function runWorkers(
+  world: World,
+  name: string,
+  cluster: Cluster,
+  plan: CollectionPlan,
+): Promise<void> {
+  const stop = new Ending();
+  const report: GcWorker["report"] = (result) => {
+    countOutcome(world, name, "collect", result instanceof ClientError ? "refused" : "ok");
+    stop.abort();
+  };
+  const workers = world.members.map((member) => {
+    const leads = (): boolean => member.state !== undefined && runsCollector(member.state);
+    return runGcWorker({ cluster, plan, leads, report }, stop);
+  });
+  const timeout = cluster.ports.clock.sleep(WORKERS_MS, stop).then(() => stop.abort());
+  await Promise.all([...workers, timeout]);
 }

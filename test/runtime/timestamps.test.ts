@@ -7,6 +7,7 @@ import { TimestampStream } from "../../runtime/client/timestamps.ts";
 import type { GrpcClient, StreamEvents } from "../../runtime/grpc/client.ts";
 import * as status from "../../runtime/grpc/status.ts";
 import { suite } from "../harness.ts";
+import { MonotonicClock } from "../../runtime/client/transport.ts";
 
 const test = suite("runtime/client timestamps");
 
@@ -14,12 +15,12 @@ const test = suite("runtime/client timestamps");
 class Member {
   readonly counts: number[] = [];
   readonly streams: StreamEvents<TsoResponse>[] = [];
-  readonly timestamps: TimestampStream = new TimestampStream(this.#client());
+  readonly timestamps: TimestampStream = new TimestampStream(this.#client(), new MonotonicClock());
 
   /** The logical part of a timestamp, or the status instead of one. */
   async ask(timeoutMs = 10_000, signal?: AbortSignal): Promise<number> {
-    const result = await this.timestamps.ask(TsoRequest.make(), timeoutMs, signal);
-    return result.ok ? (result.response.timestamp?.logical ?? Number.NaN) : -result.code;
+    const result = await this.timestamps.ask(TsoRequest.make(), { timeoutMs, signal });
+    return result.ok ? (result.reply.timestamp?.logical ?? Number.NaN) : -result.code;
   }
 
   /** The greatest of those that the last question asked for is `logical`. */

@@ -1,0 +1,52 @@
+/**
+ * Runs rounds of garbage collection while a member leads the placement driver. A round is cancelled
+ * when the member loses leadership; the next leader starts its own.
+ */
+import type { Cluster } from "./cluster.ts";
+import { collect, type CollectionPlan, type Round } from "./collector.ts";
+import { ClientError } from "./errors.ts";
+import type { Signal } from "./ports.ts";
+import { eitherOf, Ending } from "./signals.ts";
+
+export interface GcWorker {
+  readonly cluster: Cluster;
+  readonly plan: CollectionPlan;
+  /** `runsCollector` of the member's current state. */
+  readonly leads: () => boolean;
+  readonly report: (result: Round | ClientError) => void;
+}
+
+const CHECKS_PER_INTERVAL = 20;
+const MAX_CHECK_INTERVAL_MS = 10_000;
+const LEADERSHIP_CHECK_MS = 1000;
+
+/** Resolves after `stop` is aborted. */
+export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void> {
+  const waitMs = Math.min(MAX_CHECK_INTERVAL_MS, worker.plan.intervalMs / CHECKS_PER_INTERVAL);
+  for (;;) {
+    await worker.cluster.ports.clock.sleep(waitMs, stop);
+    if (stop.aborted) return;
+    if (worker.leads()) await runRound(worker, stop);
+  }
+}
+
+async function runRound({ cluster, plan, leads, report }: GcWorker, stop: Signal): Promise<void> {
+  const round = new Ending();
+  const watchLeadership = async (): Promise<void> => {
+    while (!round.aborted) {
+      await cluster.ports.clock.sleep(LEADERSHIP_CHECK_MS, round);
+      if (!leads()) round.abort();
+    }
+  };
+  const watching = watchLeadership();
+  try {
+    const result = await collect(cluster, plan, eitherOf(round, stop));
+    if (result !== undefined) report(result);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    if (error.reason !== "cancelled") report(error);
+  } finally {
+    round.abort();
+    await watching;
+  }
+}
