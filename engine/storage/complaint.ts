@@ -13,7 +13,7 @@ export function complain(
   { reason, file }: Extract<TreeEffect, { readonly type: "stalled" }>,
 ): number {
   if (now.monotonicMs - saidAt < COMPLAIN_EVERY_MS) return saidAt;
-  const message = "the disk refuses writes: they are tried again until it takes them";
+  const message = "disk write failed; retrying until it succeeds";
   effects.push({ type: "log", level: "warn", message, fields: { reason, file } });
   return now.monotonicMs;
 }

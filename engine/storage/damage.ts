@@ -35,10 +35,10 @@ export function readExactly(
   length: number,
 ): { readonly ok: true; readonly bytes: Uint8Array } | Damage {
   const read = reader.read(file, offset, length);
-  if (!read.ok) return unreadable(file, offset, `the disk answers ${read.reason}`);
+  if (!read.ok) return unreadable(file, offset, `read failed: ${read.reason}`);
   if (read.bytes.length < length) {
     const end = offset + read.bytes.length;
-    return unreadable(file, end, `the disk gives ${read.bytes.length} of ${length} bytes`);
+    return unreadable(file, end, `short read: ${read.bytes.length} of ${length} bytes`);
   }
   return read;
 }

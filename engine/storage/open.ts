@@ -201,7 +201,7 @@ function checkGroup(group: ReplayedGroup, applied: LogIndex): string | undefined
     return `group ${region}: entries ${truncated.index + 1} to ${base} are missing`;
   }
   if (group.restored === undefined && truncated.index > Math.max(applied, begun)) {
-    return `group ${region}: the log starts behind ${truncated.index}, and what is durable besides it ends at ${applied}`;
+    return `group ${region}: the log is truncated at index ${truncated.index}, but the flushed apply state is at ${applied}`;
   }
   return undefined;
 }

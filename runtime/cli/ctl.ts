@@ -31,7 +31,7 @@ export function addCtl(program: Command): void {
   ctl
     .command("dump")
     .description("print a log segment, a manifest or a table")
-    .argument("<file>", "which one")
+    .argument("<file>", "the path of the file")
     .option("--json", "one JSON object per line; keys and values in hexadecimal")
     .option("--keys-only", "without values and records")
     .option("--limit <count>", "maximum number of entries, batches or edits", as("count"))

@@ -36,11 +36,11 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
     ...removed.map(({ cf, level, number }) => `remove from level ${level} ${number} of ${cf}`),
     ...applyStates.map(
       ({ region, applied, appliedTerm, meta }) =>
-        `mark region=${region} applied=${applied} term=${appliedTerm} meta=${meta.length} bytes`,
+        `apply state region=${region} applied=${applied} term=${appliedTerm} meta=${meta.length} bytes`,
     ),
-    ...regions("forget", forgotten),
+    ...regions("remove apply state of", forgotten),
     ...regions("quarantine", quarantined),
-    ...regions("heal", healed),
+    ...regions("end quarantine of", healed),
   ];
   const value = {
     batch,
@@ -64,7 +64,7 @@ export function tableText(meta: TableMeta): string {
   const largest = meta.largestExclusive ? `before ${bound(meta.largest)}` : escaped(meta.largest);
   return (
     `table of ${meta.cf}, ${sizeText(meta.size)}, ${entries} (${tombstones}), ` +
-    `${plural(meta.rangeTombstones.length, "clear")}, keys ${escaped(meta.smallest)} to ${largest}`
+    `${plural(meta.rangeTombstones.length, "range tombstone")}, keys ${escaped(meta.smallest)} to ${largest}`
   );
 }
 

@@ -56,7 +56,7 @@ function magicAt(file: OneFile, offset: number): Kind | "table" | undefined {
 
 function* dumpFrames(file: OneFile, kind: Kind, options: DumpOptions): Generator<Line> {
   const read = file.read("", 0, file.size());
-  if (!read.ok) return yield damaged(options, 0, `the disk says ${read.reason}`);
+  if (!read.ok) return yield damaged(options, 0, `read failed: ${read.reason}`);
   let left = options.limit;
   for (const part of framesOf(kind, read.bytes)) {
     if (part.type === "header") yield sound(options, headerText(part.header), part.header);
@@ -95,7 +95,7 @@ function* dumpFrame(
   if (options.keysOnly) return yield sound(options, text, value);
   const contents = kind === "log" ? batchContents(payload) : editContents(payload);
   if (!contents.ok) {
-    const detail = `${name} ${sequence} is whole and makes no sense: ${contents.reason}`;
+    const detail = `${name} ${sequence} has a valid checksum but cannot be decoded: ${contents.reason}`;
     return yield damaged(options, offset, detail);
   }
   yield sound(options, text, { ...value, contents: contents.value.value });
@@ -112,7 +112,7 @@ function* dumpTable(file: OneFile, options: DumpOptions): Generator<Line> {
   yield sound(options, tableText(meta), { table: tableValue(meta) });
   if (!options.json) {
     for (const { start, end } of meta.rangeTombstones) {
-      yield { text: `  clears ${escaped(start)} to ${bound(end)}`, isDamage: false };
+      yield { text: `  range tombstone ${escaped(start)} to ${bound(end)}`, isDamage: false };
     }
   }
   const tables = new TableCache(file, CACHE_BYTES);

@@ -174,7 +174,7 @@ function framedFindings(
 ): Finding[] {
   const read = reader.read(file, 0, reader.size(file) ?? 0);
   if (!read.ok) {
-    const detail = `the disk says ${read.reason}`;
+    const detail = `read failed: ${read.reason}`;
     return isKnown(known, file, 0) ? [] : [{ file, offset: 0, reason: "unreadable", detail }];
   }
   const findings: Finding[] = [];

@@ -25,7 +25,7 @@ export const endedWith = (ticket: Ticket, outcome: JobOutcome): JobEnded =>
 
 /** A slice that the disk refused ends its job. */
 export const refused = (ticket: Ticket, { reason, file }: OperationFailure): JobEnded =>
-  failed(ticket, reason, file, `the disk answers ${reason} to a slice of the job`);
+  failed(ticket, reason, file, `write failed: ${reason}`);
 
 /** The job ended and no table is to blame. */
 export const failed = (

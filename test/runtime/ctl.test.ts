@@ -327,7 +327,7 @@ test("a dump prints the edits of a manifest", () =>
     assert.not(bad);
     assert.match(out, /^manifest 1 of store 3 in cluster 77\nedit 1 at byte 56: \d+ bytes\n/);
     assert.match(out, "\n  add to level 0 1: table of default, ");
-    assert.match(out, "\n  mark region=2 applied=12 term=1 meta=4 bytes\n");
+    assert.match(out, "\n  apply state region=2 applied=12 term=1 meta=4 bytes\n");
     const [, line] = dumped(join(directory, MANIFEST), { json: true }).out.split("\n");
     const { contents } = JSON.parse(line!) as { contents: { added: { smallest: string }[] } };
     assert.is(contents.added[0]?.smallest, "6b65792d303030");
@@ -349,8 +349,8 @@ test("a dump prints a table whatever its file is called, and what damage leaves 
     writeFileSync(path, memory.files.get(tableFile(7))!);
     const whole = dumped(path);
     assert.not(whole.bad);
-    assert.match(whole.out, "100 entries (1 tombstone), 1 clear, keys key-000 to before y");
-    assert.match(whole.out, "\n  clears x to y\n");
+    assert.match(whole.out, "100 entries (1 tombstone), 1 range tombstone, keys key-000 to before y");
+    assert.match(whole.out, "\n  range tombstone x to y\n");
     assert.match(whole.out, "\nkey-004 = value 4\nkey-005 deleted\nkey-006 = value 6\n");
     assert.match(whole.out, "\nkey-099 = value 99\n");
     const keys = dumped(path, { keysOnly: true, limit: 3 });

@@ -263,7 +263,7 @@ function compacted(group: GroupLog, truncated: Truncated, segment: number): Judg
   if (index < group.truncated.index) return { ok: true, group };
   const lastIsKnown = group.anchored || group.spans.length > 0;
   if (lastIsKnown && index > group.last) {
-    return wrong(group, `it is truncated at ${index}, behind its last entry ${group.last}`);
+    return wrong(group, `it is truncated at ${index}, after its last entry ${group.last}`);
   }
   const spans: Span[] = [];
   for (const span of group.spans) {

@@ -148,7 +148,7 @@ function replayBatches(
       if (!isLast) return corrupt(file, at, "a batch is damaged, and a segment follows");
       const next = findFrame(replay.seed, bytes, at + 1);
       if (next === undefined) return at;
-      return corrupt(file, at, `a batch is damaged, and another one stands behind it at ${next}`);
+      return corrupt(file, at, `a batch is damaged, and a valid one follows at byte ${next}`);
     }
     if (frame.sequence !== replay.sequence + 1) {
       const detail = `batch ${frame.sequence} follows batch ${replay.sequence}`;
@@ -157,7 +157,7 @@ function replayBatches(
     if (frame.type === "damaged_payload") {
       if (!isLast) return corrupt(file, at, "a batch is damaged, and a segment follows");
       if (frame.end >= bytes.length) return at;
-      return corrupt(file, at, `a batch is damaged, and bytes stand behind it at ${frame.end}`);
+      return corrupt(file, at, `a batch is damaged, and more data follows at byte ${frame.end}`);
     }
     const detail = replayBatch(replay, number, frame.payload);
     if (detail !== undefined) return corrupt(file, at, detail);
@@ -170,7 +170,7 @@ function replayBatches(
 /** Enters the records of a batch; a sentence where they cannot be true. */
 function replayBatch(replay: Replay, segment: number, payload: Uint8Array): string | undefined {
   const decoded = decodeBatch(payload, replay.wire);
-  if (!decoded.ok) return `the batch is whole and makes no sense: ${decoded.reason}`;
+  if (!decoded.ok) return `the batch has a valid checksum but cannot be decoded: ${decoded.reason}`;
   const batch = decoded.value;
   replay.oldest = Math.max(replay.oldest, batch.oldest);
   for (const record of batch.records) {

@@ -99,7 +99,7 @@ const unknownRegion = ({ region }: Extraction): JobFailure => ({
   reason: "missing",
   file: "",
   offset: 0,
-  detail: `nothing is durable of region ${region}`,
+  detail: `region ${region} has no flushed apply state`,
   damage: undefined,
 });
 

@@ -81,7 +81,7 @@ export function decodeFooter(bytes: Uint8Array, fileSize: number): ReadFooter {
   }
   for (let i = 0; i < MAGIC.length; i++) {
     if (bytes[MAGIC_AT + i] !== MAGIC.charCodeAt(i)) {
-      return corrupt("the file does not end as a table does");
+      return corrupt("the table's magic number is missing");
     }
   }
   const version = bytes[MAGIC_AT + MAGIC.length]!;
@@ -98,7 +98,7 @@ export function decodeFooter(bytes: Uint8Array, fileSize: number): ReadFooter {
   const indexSize = readU32(bytes, 16);
   const propertiesSize = readU32(bytes, 20);
   if (dataSize + filterSize + indexSize + propertiesSize + FOOTER_BYTES !== fileSize) {
-    return corrupt("the parts of the table do not make up the file");
+    return corrupt("the sizes in the footer do not add up to the file size");
   }
   return { ok: true, footer: { number, dataSize, filterSize, indexSize, propertiesSize } };
 }

@@ -71,7 +71,7 @@ interface Part {
 /** Reads all but the data blocks of a file of `fileSize` bytes. */
 export function readParts(disk: DiskReader, number: number, fileSize: number): Checked<TableParts> {
   const footerAt = fileSize - FOOTER_BYTES;
-  if (footerAt < 0) return flawed(0, `a file of ${fileSize} bytes is no table`);
+  if (footerAt < 0) return flawed(0, `a file of ${fileSize} bytes is too short for a table`);
   const file = tableFile(number);
   const footerBytes = readBytes(disk, file, footerAt, FOOTER_BYTES);
   if (!footerBytes.ok) return footerBytes;
@@ -87,16 +87,16 @@ export function readParts(disk: DiskReader, number: number, fileSize: number): C
   const filter = filterSize === 0 ? NO_FILTER : readPart(disk, file, dataSize, filterSize, seed);
   if (!filter.ok) return filter;
   if (filterSize > 0 && !isFilter(filter.value.bytes, filter.value.size)) {
-    return flawed(dataSize, "the filter is not one");
+    return flawed(dataSize, "the Bloom filter is malformed");
   }
   const indexPart = readPart(disk, file, indexAt, indexSize, seed);
   if (!indexPart.ok) return indexPart;
   const index = decodeIndex(indexPart.value.bytes, indexPart.value.size, dataSize);
-  if (index === undefined) return flawed(indexAt, "the index is not one of these blocks");
+  if (index === undefined) return flawed(indexAt, "the index does not match the data blocks");
   const propertiesPart = readPart(disk, file, propertiesAt, propertiesSize, seed);
   if (!propertiesPart.ok) return propertiesPart;
   const properties = decodeProperties(propertiesPart.value.bytes, propertiesPart.value.size);
-  if (properties === undefined) return flawed(propertiesAt, "the properties are not any");
+  if (properties === undefined) return flawed(propertiesAt, "the table properties are malformed");
   const value = {
     seed,
     index,
@@ -111,7 +111,7 @@ export function readParts(disk: DiskReader, number: number, fileSize: number): C
 export function readPartsOf(disk: DiskReader, meta: TableMeta): Checked<TableParts> {
   const parts = readParts(disk, meta.number, meta.size);
   if (!parts.ok || areOf(parts.value.properties, meta)) return parts;
-  return flawed(meta.size - FOOTER_BYTES, "the file is another table than the manifest names");
+  return flawed(meta.size - FOOTER_BYTES, "the table's properties do not match the manifest");
 }
 
 /** What opening a data block needs to know of its table. */
@@ -146,7 +146,7 @@ export function openBlock(
   const part = unseal(sealed, parts.seed, offset, sealedSize(parts.index, ordinal));
   if (!part.ok) return flawed(offset, part.detail);
   const block = decodeBlock(number, ordinal, part, head);
-  if (block === undefined) return flawed(offset, "the restarts of the block are out of order");
+  if (block === undefined) return flawed(offset, "the restart points of the block are out of order");
   return { ok: true, value: block };
 }
 
@@ -183,7 +183,7 @@ export const flawed = (offset: number, detail: string): Checked<never> => ({
 
 const unreadable = (offset: number, reason: DiskFailure): Checked<never> => ({
   ok: false,
-  flaw: { offset, reason: "unreadable", detail: `the disk says ${reason}` },
+  flaw: { offset, reason: "unreadable", detail: `read failed: ${reason}` },
 });
 
 /** Exactly `length` bytes of the file. */

@@ -79,7 +79,7 @@ export function unseal(
   length: number = bytes.length,
 ): Unsealed {
   const size = length - SEAL_BYTES;
-  if (size < 0) return { ok: false, detail: `${length} bytes are no sealed block` };
+  if (size < 0) return { ok: false, detail: `${length} bytes are too short for a block` };
   if (xxh32(bytes, 0, size + 1, blockSeed(seed, offset)) !== readU32(bytes, size + 1)) {
     return { ok: false, detail: "the block does not match its checksum" };
   }
@@ -89,7 +89,7 @@ export function unseal(
   const rawSize = size < 4 ? Infinity : readU32(bytes, 0);
   // Before so much memory is asked for.
   if (rawSize > lz4MostFrom(size))
-    return { ok: false, detail: "a compressed block lies about its size" };
+    return { ok: false, detail: "a compressed block has an invalid size" };
   const raw = new Uint8Array(rawSize);
   return lz4Decompress(bytes, 4, size, raw)
     ? { ok: true, bytes: raw, size: rawSize }

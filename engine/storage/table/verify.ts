@@ -104,9 +104,9 @@ class BlockVerifier {
         if (this.entries === 0) this.firstKey = key;
         else if (key <= this.lastKey) return "the keys of the block do not ascend";
         if (key < start || (next !== undefined && key >= next)) {
-          return "the block has a key that the index says is elsewhere";
+          return "the block has a key outside its range in the index";
         }
-        if (!this.filterHas(key)) return "the filter denies a key of the block";
+        if (!this.filterHas(key)) return "the Bloom filter lacks a key of the block";
         this.lastKey = key;
         this.entries += 1;
         if (group.valueEnd(i) < 0) this.tombstones += 1;
@@ -119,7 +119,7 @@ class BlockVerifier {
   private checkTotals(): string | undefined {
     const { meta } = this;
     if (this.entries !== meta.entries || this.tombstones !== meta.tombstones) {
-      return `the table has ${this.entries} entries and not ${meta.entries}, or other tombstones`;
+      return `the table has ${this.entries} entries and not ${meta.entries}, or a wrong tombstone count`;
     }
     if (this.entries === 0) return undefined;
     const { largest } = meta;

@@ -165,7 +165,7 @@ test("a block of unknown codec, or one that lies about its size, is refused", ()
   const size = truth.block.length + 5;
   for (const [codec, detail] of [
     [7, "codec 7 of blocks is unknown"],
-    [1, "a compressed block lies about its size"],
+    [1, "a compressed block has an invalid size"],
   ] as const) {
     // The block's first four bytes, read as a size, are far above what it could hold.
     const body = Uint8Array.from([0x7f, ...truth.block.slice(1)]);

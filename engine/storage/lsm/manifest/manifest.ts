@@ -148,7 +148,7 @@ export function replayManifest(
     }
     const edit = decodeEdit(frame.payload, wire);
     if (!edit.ok) {
-      return corrupt(file, at, `the edit is whole and makes no sense: ${edit.reason}`);
+      return corrupt(file, at, `the edit has a valid checksum but cannot be decoded: ${edit.reason}`);
     }
     const after = applyEdit(facts, edit.value);
     if (typeof after === "string") return corrupt(file, at, after);
@@ -157,7 +157,7 @@ export function replayManifest(
     if (baseBytes === 0) baseBytes = frame.end - at;
     at = frame.end;
   }
-  if (baseBytes === 0) return corrupt(file, at, "the manifest says nothing");
+  if (baseBytes === 0) return corrupt(file, at, "the manifest has no edits");
   const torn = at < bytes.length;
   const manifest = { number, size: at, seed, sequence, baseBytes, torn };
   return { ok: true, identity: header.identity, facts, manifest };
