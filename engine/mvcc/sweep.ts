@@ -25,14 +25,18 @@ export interface Swept {
   readonly newer: boolean;
 }
 
-/** Of [start, end), where an empty end is no bound; ends when about `limit` records are seen. */
+/**
+ * Of [start, end), where an empty end is no bound; ends when about `limit` records are seen.
+ * `scanView` is `view` with a read budget, which also counts tombstones.
+ */
 export function sweep(
   view: KvView,
   { start, end }: KeyRange,
   safePoint: Timestamp,
   limit: number,
+  scanView: KvView = view,
 ): Swept {
-  const cursor = view.cursor("write", { lower: start, upper: end });
+  const cursor = scanView.cursor("write", { lower: start, upper: end });
   const operations: KvOperation[] = [];
   let looked = 0;
   let newer = false;
@@ -56,7 +60,14 @@ export function sweep(
     if (!collected.complete) return { operations, next: key, looked, newer };
     cursor.seek(afterVersions(key));
   }
-  return { operations, next: undefined, looked, newer };
+  if (cursor.stoppedAt === undefined) return { operations, next: undefined, looked, newer };
+  const key = keyOfVersion(cursor.stoppedAt);
+  if (decodeKey(key) === undefined) return { operations, next: cursor.stoppedAt, looked, newer };
+  if (key > start) return { operations, next: key, looked, newer };
+  // One key has more tombstones than the budget allows: starting at it again would never end.
+  const rest = collectGarbage(view, key, safePoint, limit);
+  const next = rest.complete ? afterVersions(key) : key;
+  return { operations: rest.operations, next, looked, newer: true };
 }
 
 /**

@@ -349,7 +349,10 @@ test("a dump prints a table whatever its file is called, and what damage leaves 
     writeFileSync(path, memory.files.get(tableFile(7))!);
     const whole = dumped(path);
     assert.not(whole.bad);
-    assert.match(whole.out, "100 entries (1 tombstone), 1 range tombstone, keys key-000 to before y");
+    assert.match(
+      whole.out,
+      "100 entries (1 tombstone), 1 range tombstone, keys key-000 to before y",
+    );
     assert.match(whole.out, "\n  range tombstone x to y\n");
     assert.match(whole.out, "\nkey-004 = value 4\nkey-005 deleted\nkey-006 = value 6\n");
     assert.match(whole.out, "\nkey-099 = value 99\n");

@@ -146,7 +146,8 @@ export function openBlock(
   const part = unseal(sealed, parts.seed, offset, sealedSize(parts.index, ordinal));
   if (!part.ok) return flawed(offset, part.detail);
   const block = decodeBlock(number, ordinal, part, head);
-  if (block === undefined) return flawed(offset, "the restart points of the block are out of order");
+  if (block === undefined)
+    return flawed(offset, "the restart points of the block are out of order");
   return { ok: true, value: block };
 }
 

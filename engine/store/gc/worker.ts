@@ -10,9 +10,14 @@ import { sweep } from "../../mvcc/sweep.ts";
 import { isSound } from "../../region/damage.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
+import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { admitsDeletes, verdictOf } from "../flow-control.ts";
 import type { StoreTurn } from "../turn.ts";
 import type { GcRound } from "./state.ts";
+
+/** A batch skips about this many tombstones, besides the records that it scans. */
+const TOMBSTONES_PER_BATCH = 8192;
 
 export function startGcRound(turn: StoreTurn): void {
   turn.gc = { ...turn.gc, round: { safePoint: turn.gc.safePoint, done: 0, current: undefined } };
@@ -24,8 +29,7 @@ export function tickGc(turn: StoreTurn): void {
   if (round === undefined || turn.disk.failure !== undefined) return;
   if (!admitsDeletes(turn) || verdictOf(turn).type === "slow") return;
   let left = batchRecords(turn, round);
-  for (const replica of turn.replicas.all()) {
-    if (replica.region.id <= round.done) continue;
+  for (const replica of turn.replicas.after(round.done)) {
     if (left <= 0) return;
     left -= scanRegion(turn, round, replica, left);
   }
@@ -50,7 +54,9 @@ function scanRegion(turn: StoreTurn, round: GcRound, replica: Replica, limit: nu
   if (resumed === undefined && hasNoGarbage(turn, replica)) return 0;
 
   const range = { start: resumed?.from ?? startKey, end: endKey };
-  const batch = sweep(turn.data.snapshot(), range, safePoint, limit);
+  const budget = new ReadBudget((4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK, "write");
+  const scanView = stackView(turn.data.current(), turn.tables, budget);
+  const batch = sweep(turn.data.snapshot(), range, safePoint, limit, scanView);
   if (!isSound(turn)) return batch.looked;
   for (const operation of batch.operations) turn.data.perform(operation);
   const removed = turn.gc.removed + batch.operations.length;

@@ -10,8 +10,11 @@ import type { StoreTurn } from "../turn.ts";
  * Truncates logs without waiting for a flush, when memory is low or the store is idle. Retained
  * entries may be all that blocks writes, and then no other flush would come.
  */
-export function truncateFlushedLogs(turn: StoreTurn): void {
-  for (const replica of turn.replicas.all()) {
+export function truncateFlushedLogs(
+  turn: StoreTurn,
+  replicas: Iterable<Replica> = turn.replicas.active(),
+): void {
+  for (const replica of replicas) {
     const { flushed } = replica;
     if (flushed > 0) truncateLog(turn, replica, truncationIndex(turn, replica, flushed));
   }

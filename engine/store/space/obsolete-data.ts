@@ -51,7 +51,12 @@ export function continueSampling(turn: StoreTurn): void {
     const table = tables[at]!;
     reader.charge(TABLE_COST);
     const overlaps = overlapsOf(turn.storage.tree.version, table);
-    if (overlaps === undefined || table.entries === 0) continue;
+    if (overlaps === undefined) continue;
+    if (table.entries === 0) {
+      // It holds only range tombstones, which are obsolete with nothing below them.
+      if (overlaps.older.length === 0) stepDisk(turn, { type: "purge", table });
+      continue;
+    }
     if (overlaps.newer.length + table.tombstones === 0 && !mayExpire(turn, table)) continue;
     const counted = checkSamples(turn, reader, table, overlaps, tally);
     if (reader.metCorruption() || counted === undefined) continue;

@@ -5,6 +5,7 @@
 import { isEmpty } from "../../storage/lsm/memtable/memtable.ts";
 import { COLUMN_FAMILIES } from "../../storage/types.ts";
 import { stepDisk } from "../disk.ts";
+import { isMemoryLow } from "../flow-control.ts";
 import type { StoreTurn } from "../turn.ts";
 import { isDiskFull, reportDiskFull } from "./disk-full.ts";
 import { limitLog } from "./log-limit.ts";
@@ -40,7 +41,7 @@ function check(turn: StoreTurn): void {
     flushedAt = now;
   }
   turn.space = { ...turn.space, checkedAt: now, flushedAt };
-  if (isIdle) truncateFlushedLogs(turn);
+  if (isIdle || isMemoryLow(turn)) truncateFlushedLogs(turn, turn.replicas.all());
   limitLog(turn);
   startSampling(turn);
 }

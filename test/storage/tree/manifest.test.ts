@@ -254,7 +254,7 @@ test("a store whose manifest or log is missing is refused by name", () => {
   const files = [...image.keys()];
   const manifest = files.find((file) => file.startsWith("manifest-"))!;
   // Without its manifest the log begins behind what is known.
-  assert.match(refusal(withFile(image, manifest, undefined)), /log starts behind/);
+  assert.match(refusal(withFile(image, manifest, undefined)), /log is truncated at index/);
   const withoutLog = files
     .filter((file) => file.startsWith("log-"))
     .reduce((left, file) => withFile(left, file, undefined), image);

@@ -9,6 +9,7 @@ import { compare, readAll } from "./content.ts";
 import type { Op } from "./content.ts";
 import { Owner, startOf } from "./owner.ts";
 import { SMALL_STORE, TreeRig } from "./rig.ts";
+import { allTables } from "../../../engine/storage/lsm/version.ts";
 
 const test = suite("tree against a model");
 
@@ -18,6 +19,8 @@ interface Action {
     | "turn"
     | "freeze"
     | "rest"
+    | "purge"
+    | "limit_merges"
     | "advance"
     | "settle"
     | "extract"
@@ -41,6 +44,8 @@ const anyAction: fc.Arbitrary<Action> = fc.record({
     weighted("turn", 6),
     weighted("freeze", 4),
     weighted("rest", 1),
+    weighted("purge", 3),
+    weighted("limit_merges", 1),
     weighted("advance", 16),
     weighted("settle", 3),
     weighted("extract", 2),
@@ -78,6 +83,7 @@ function someOps(region: number, seed: number): readonly Op[] {
 interface Reached {
   crashes: number;
   compactions: number;
+  purges: number;
   restores: number;
   extractions: number;
 }
@@ -103,6 +109,14 @@ function run(seed: number, actions: readonly Action[], reached: Reached): void {
         break;
       case "rest":
         rig.input({ type: "rest" });
+        break;
+      case "purge":
+        for (const { table } of allTables(rig.state.tree.version)) {
+          if ((table.number + own) % 2 === 0) rig.input({ type: "purge", table });
+        }
+        break;
+      case "limit_merges":
+        rig.input({ type: "limit_merges", bytes: own % 2 === 0 ? Infinity : own % 3000 });
         break;
       case "advance": {
         const tracks = rig.tracks();
@@ -153,11 +167,12 @@ function run(seed: number, actions: readonly Action[], reached: Reached): void {
   assert.not(rig.failed);
   reached.compactions += rig.jobs.filter(({ type }) => type === "compaction").length;
   reached.extractions += rig.jobs.filter(({ type }) => type === "extract").length;
+  reached.purges += rig.jobs.filter((job) => job.type === "compaction" && job.purge).length;
   reached.restores += owner.restores;
 }
 
 test("whatever crashes, all that was acknowledged comes back, and reads what a map would", () => {
-  const reached: Reached = { crashes: 0, compactions: 0, restores: 0, extractions: 0 };
+  const reached: Reached = { crashes: 0, compactions: 0, purges: 0, restores: 0, extractions: 0 };
   fc.assert(
     fc.property(
       fc.nat(),
@@ -170,6 +185,7 @@ test("whatever crashes, all that was acknowledged comes back, and reads what a m
   assert.ok(reached.crashes > 200, `${reached.crashes} crashes`);
   assert.ok(reached.compactions > 80, `${reached.compactions} compactions`);
   assert.ok(reached.extractions > 20, `${reached.extractions} extractions`);
+  assert.ok(reached.purges > 40, `${reached.purges} purges`);
   assert.ok(reached.restores > 5, `${reached.restores} restores`);
 });
 

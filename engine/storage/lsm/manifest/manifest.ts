@@ -148,7 +148,11 @@ export function replayManifest(
     }
     const edit = decodeEdit(frame.payload, wire);
     if (!edit.ok) {
-      return corrupt(file, at, `the edit has a valid checksum but cannot be decoded: ${edit.reason}`);
+      return corrupt(
+        file,
+        at,
+        `the edit has a valid checksum but cannot be decoded: ${edit.reason}`,
+      );
     }
     const after = applyEdit(facts, edit.value);
     if (typeof after === "string") return corrupt(file, at, after);

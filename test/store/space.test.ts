@@ -1,0 +1,197 @@
+import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
+import { allTables } from "../../engine/storage/lsm/version.ts";
+import { suite } from "../harness.ts";
+import { contextOf } from "./calls.ts";
+import { fileBytes, keys, KIB, leaveFree, LOG_BYTES, RESERVE, SpaceCluster } from "./space-kit.ts";
+
+const test = suite("space reclamation");
+
+const ALL = keys(400);
+const EVERY_OTHER = ALL.filter((_, i) => i % 2 === 0);
+
+const REMOVALS: Readonly<Record<string, (cluster: SpaceCluster) => unknown>> = {
+  "key deletes": (cluster) => cluster.delete(EVERY_OTHER),
+  "overwrites with small values": (cluster) => cluster.put(EVERY_OTHER, 1),
+  "TTL expiry": (cluster) => cluster.put(EVERY_OTHER, KIB, 3n),
+  "range deletes that cover no whole table": (cluster) => {
+    for (let i = 0; i < ALL.length; i += 10) {
+      cluster.send("", (context) => ({
+        method: "RawDeleteRange",
+        request: kv.RawDeleteRangeRequest.make({ context, startKey: ALL[i]!, endKey: ALL[i + 5]! }),
+      }));
+    }
+  },
+};
+
+for (const [name, remove] of Object.entries(REMOVALS)) {
+  test(`space comes back after ${name}`, () => {
+    const cluster = new SpaceCluster(1, true);
+    cluster.put(ALL, KIB);
+    remove(cluster);
+    cluster.expectTables(200 * KIB);
+  });
+}
+
+test("a few large values that are deleted among many small ones are reclaimed after a restart", () => {
+  const cluster = new SpaceCluster(1);
+  const small = keys(2000);
+  const large = small.filter((_, i) => i % 200 === 0).map((key) => Key(`${key}+`));
+  cluster.put(large, 100 * KIB);
+  cluster.put(small, 100);
+  cluster.run(5000);
+  cluster.delete(large);
+  cluster.crash(cluster.nodes[0]!);
+  cluster.start(cluster.nodes[0]!);
+  cluster.expectTables(2000 * 100);
+});
+
+test("a destroyed replica leaves no tables", () => {
+  const cluster = new SpaceCluster(3);
+  cluster.put(ALL, KIB);
+  cluster.run(1000);
+  const node = cluster.followers[0]!;
+  assert.ok(fileBytes(node, "table") > 400 * KIB);
+  cluster.placement.shunned.set(
+    cluster.leaderAt("").replica.region.id,
+    node.state!.identity!.store,
+  );
+  cluster.run(20_000);
+  assert.ok(fileBytes(node, "table") < KIB);
+});
+
+test("the tombstones of an emptied queue are dropped while other writes go on", () => {
+  const cluster = new SpaceCluster(1);
+  cluster.put(keys(3000, "q"), 10);
+  cluster.delete(keys(3000, "q"));
+  for (const key of keys(20)) {
+    cluster.put([key], 10);
+    cluster.run(500);
+  }
+  const tables = [...allTables(cluster.nodes[0]!.state!.storage.tree.version)];
+  assert.equal(
+    tables.filter(({ table }) => table.tombstones > 0),
+    [],
+  );
+});
+
+test("on a full disk transactions delete, GC runs, and writes resume", () => {
+  const cluster = new SpaceCluster(1);
+  cluster.commit(ALL, 10n, 4 * KIB);
+  cluster.run(5000);
+  leaveFree(cluster.nodes[0]!, RESERVE / 3);
+  cluster.run(100);
+  assert.not(cluster.commit(keys(1, "new"), 20n, 10));
+  assert.ok(cluster.commit(EVERY_OTHER, 30n, undefined));
+  cluster.placement.safePoints = { transaction: 40n, gc: 40n };
+  cluster.expectTables(800 * KIB);
+  assert.ok(cluster.commit(keys(1, "new"), 50n, 10));
+});
+
+test("GC continues past more tombstones than one batch may skip", () => {
+  const cluster = new SpaceCluster(1, false, {
+    space: { checkMs: 0, logBytes: LOG_BYTES, gcSpeedup: 1 },
+  });
+  const node = cluster.nodes[0]!;
+  cluster.commit([Key("a"), ...keys(99, "z")], 10n, KIB);
+  cluster.send("", (context) => ({
+    method: "RawBatchDelete",
+    request: kv.RawBatchDeleteRequest.make({ context, cf: "write", keys: keys(20_000) }),
+  }));
+  cluster.commit(keys(99, "z"), 20n, undefined);
+  cluster.placement.safePoints = { transaction: 40n, gc: 40n };
+  cluster.run(3000);
+  assert.is(node.state!.gc.removed, 3 * 99);
+});
+
+/** Puts values until one is rejected; returns the keys of the others. */
+function fill(cluster: SpaceCluster): Key[] {
+  const written: Key[] = [];
+  for (const key of keys(100)) {
+    if (!cluster.put([key], 8 * KIB)) break;
+    written.push(key);
+    cluster.run(50);
+  }
+  return written;
+}
+
+test("a region whose followers are full rejects puts, applies deletes, and resumes", () => {
+  const cluster = new SpaceCluster(3);
+  for (const node of cluster.followers) leaveFree(node, 2 * RESERVE);
+  const written = fill(cluster);
+  assert.ok(written.length < 100);
+  assert.ok(cluster.delete(written));
+  cluster.expectTables(0);
+  assert.ok(cluster.put(keys(1), 10));
+});
+
+test("a region goes on without one full follower, which catches up after deletes", () => {
+  const cluster = new SpaceCluster(3);
+  const node = cluster.followers[0]!;
+  leaveFree(node, 2 * RESERVE);
+  const written = fill(cluster);
+  assert.is(written.length, 100);
+  assert.ok(node.disk.free() > RESERVE / 8, "it keeps part of its reserve");
+  cluster.delete(written.slice(1));
+  cluster.run(20_000);
+  cluster.expectTables(8 * KIB);
+  assert.is(cluster.replicaAt(node, "").applied, cluster.leaderAt("").replica.applied);
+});
+
+function overwrite(cluster: SpaceCluster, key: string): void {
+  const { node } = cluster.leaderAt(key);
+  for (let i = 0; i < 150; i++) {
+    cluster.put([Key(key)], 8 * KIB);
+    cluster.run(50);
+  }
+  assert.ok(fileBytes(node, "log") <= 7 * LOG_BYTES, `${fileBytes(node, "log")} bytes of log`);
+  assert.ok(node.state!.flow.raftBytes <= 3 * LOG_BYTES);
+}
+
+function splitCluster(): SpaceCluster {
+  const cluster = new SpaceCluster(3);
+  cluster.send("", (context) => ({
+    method: "SplitRegion",
+    request: kv.SplitRegionRequest.make({ context, splitKeys: [Key("m")], isRawKv: true }),
+  }));
+  cluster.run(3000);
+  return cluster;
+}
+
+test("the log is bounded with a follower down, and keeps what it lacks of a quiet region", () => {
+  const cluster = splitCluster();
+  const down = cluster.followers.find((node) => node !== cluster.leaderAt("z").node)!;
+  const { applied } = cluster.replicaAt(down, "a");
+  cluster.crash(down);
+  cluster.put([Key("a")], 10);
+  cluster.run(4000);
+  overwrite(cluster, "z");
+  assert.ok(cluster.leaderAt("a").replica.raft.log.base <= applied);
+  cluster.start(down);
+  cluster.run(8000);
+  for (const key of ["a", "z"]) {
+    assert.is(cluster.replicaAt(down, key).applied, cluster.leaderAt(key).replica.applied);
+  }
+});
+
+test("an uncommitted entry of a region without a quorum pins no segment, and is not lost", () => {
+  const cluster = splitCluster();
+  const { node, replica } = cluster.leaderAt("a");
+  for (const each of cluster.nodes) {
+    each.misses = (message) => message.type === "raft" && message.region === replica.region.id;
+  }
+  const request = kv.RawPutRequest.make({
+    context: contextOf(replica),
+    key: Key("a"),
+    value: new Uint8Array(1),
+  });
+  cluster.ask(node, { method: "RawPut", request });
+  overwrite(cluster, "z");
+  assert.ok(fileBytes(node, "log") <= 7 * LOG_BYTES);
+  cluster.crash(node);
+  cluster.start(node);
+  assert.is(cluster.replicaAt(node, "a").raft.log.last, replica.raft.log.last + 1);
+});
+
+test.run();
