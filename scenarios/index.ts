@@ -36,6 +36,7 @@ import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
 import { swarm, swarmTransactions } from "./swarm.ts";
+import { merges, mergesTransactions } from "./merges.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -64,6 +65,8 @@ export const SCENARIOS: readonly Scenario[] = [
   rearrangements,
   briefStays,
   splits,
+  merges,
+  mergesTransactions,
   bank,
   flashbacks,
   isolation,

@@ -10,6 +10,7 @@ import type { StorageConfig } from "../engine/storage/types.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
 import type { Knobs } from "./knobs.ts";
 import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
+import { allows } from "../engine/base/features.ts";
 
 /** Where everything is frozen eagerly: what an entry or two take. */
 const EAGER_BYTES = 300;
@@ -44,6 +45,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
       gcSpeedup: knobs.spaceCheckMs === 0 ? 1 : 8,
     },
     split: splitConfig(knobs),
+    maxTombstones: knobs.maxTombstones,
     memtableBytes: knobs.freezesEagerly ? EAGER_BYTES : knobs.memtableBytes,
     cacheBytes: knobs.cacheBytes,
     throttle: {
@@ -87,14 +89,19 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
 }
 
 /** An entry has about so many bytes that now one limit is reached first, now the other. */
-function splitConfig({ regionEntries, valueBytes }: Knobs): StoreConfig["split"] {
+function splitConfig({
+  regionEntries,
+  mergeIntervalMs,
+  featureLevel,
+  valueBytes,
+}: Knobs): StoreConfig["split"] {
   const bytes = regionEntries * (valueBytes + 60);
   return {
     checkMs: 1000,
     bytes: { max: 1.5 * bytes, part: bytes },
     keys: { max: 1.5 * regionEntries, part: regionEntries },
     atOnce: 3,
-    rawBorders: true,
+    rawBorders: mergeIntervalMs === 0 || !allows(featureLevel, "region_merge"),
   };
 }
 
@@ -125,6 +132,7 @@ export function placementConfig(
     // A drain is taken back after a while.
     buriesDrained: false,
     operatorMs: 5000,
+    schedule: knobs.mergeIntervalMs > 0 ? { "split-merge-interval": knobs.mergeIntervalMs } : {},
     checkpointEntries: knobs.placementCheckpointEntries,
   };
 }

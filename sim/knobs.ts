@@ -84,6 +84,9 @@ export interface Knobs {
   readonly regionEntries: number;
   /** Whether the placement driver is told of racks, and keeps replicas on different ones. */
   readonly spreadsReplicas: boolean;
+  /** PD's `split-merge-interval`; 0 leaves the default, which is longer than any run. */
+  readonly mergeIntervalMs: number;
+  readonly maxTombstones: number;
   /** Interval of space reclamation; 0: off. */
   readonly spaceCheckMs: number;
   readonly ttlEnabled: boolean;
@@ -178,6 +181,10 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     spaceCheckMs: setting("spaceCheckMs", 0, [200, 1000]),
     ttlEnabled: scenario.workload.churn === "raw",
     spreadsReplicas: setting("spreadsReplicas", false, [true]),
+    mergeIntervalMs: scenario.faults.some(({ type }) => type === "merge_region")
+      ? setting("mergeIntervalMs", 4000, [500, 10_000])
+      : 0,
+    maxTombstones: setting("maxTombstones", 1024, [3]),
   };
 }
 

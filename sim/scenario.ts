@@ -200,6 +200,8 @@ export type Fault = FaultTiming &
      * of two majorities.
      */
     | { readonly type: "rearrange_region" }
+    /** An operator merges two regions. In a scenario with this fault, PD merges small ones too. */
+    | { readonly type: "merge_region" }
     /** An operator drains a store of its peers, and takes that back. */
     | { readonly type: "drain_store" }
     | { readonly type: "clock_drift" }

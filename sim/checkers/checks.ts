@@ -15,6 +15,7 @@ import { emptyHistory } from "../workloads/history.ts";
 import { groupChecker } from "./group.ts";
 import { replicaChecker } from "./replicas.ts";
 import { timestampChecker } from "./timestamps.ts";
+import { type MergeChecker, mergeChecker } from "./merges.ts";
 
 /** Mutable: one for each run. */
 export interface Checks {
@@ -28,6 +29,7 @@ export interface Checks {
   readonly timestamps: TimestampChecker;
   readonly groups: GroupChecker;
   readonly replicas: ReplicaChecker;
+  readonly merges: MergeChecker;
   /** Empty where nobody runs transactions. */
   readonly authors: Authors;
   /** What the client library has written outside of transactions. */
@@ -53,6 +55,7 @@ export const checksOf = (): Checks => ({
   timestamps: timestampChecker(),
   groups: groupChecker(),
   replicas: replicaChecker(),
+  merges: mergeChecker(),
   authors: new Map(),
   rawKeys: new Set(),
   hearts: new Map(),

@@ -242,6 +242,8 @@ function missingMember(
 ): string | undefined {
   if (member === undefined) return `peer ${peer.id} is not on store ${peer.storeId}`;
   if (!isInitialized(member.region)) return `peer ${peer.id} has no data yet`;
+  if (member.merge !== undefined)
+    return `peer ${peer.id} is still ${member.merge.phase} for a merge`;
   if (member.damaged !== undefined) {
     return `the data of peer ${peer.id} is damaged (${member.damaged.file}) and not replaced`;
   }

@@ -19,6 +19,7 @@ import { noteSafePoint } from "./safe-points.ts";
 import { collectedAt, replicaApplied } from "./replicas.ts";
 import { checkDamage } from "./tables.ts";
 import { checkRetainedLog } from "./space.ts";
+import { checkMergeState, checkRemoval } from "./merges.ts";
 
 /** The replicas of a store that is up, in order of region. */
 export function replicasOf(machine: StoreMachine): Replica[] {
@@ -84,6 +85,7 @@ export function lookAtStore(world: World, machine: StoreMachine): void {
     }
     checkMembers(world, machine, before, replica);
     if (replica.region !== before?.region) noteRange(world, replica);
+    checkMergeState(world, machine, before, replica);
     if (replica.damaged !== before?.damaged) checkDamage(world, machine, replica);
     // What is damaged is out of service, and no state that anybody could have applied.
     const counts = replica.damaged === undefined && isInitialized(replica.region);
@@ -113,6 +115,7 @@ function forgetDestroyed(world: World, machine: StoreMachine): void {
   const present = new Set(replicasOf(machine).map(({ region }) => region.id));
   for (const [region, replica] of machine.seen) {
     if (present.has(region)) continue;
+    checkRemoval(world, machine, replica);
     machine.seen.delete(region);
     const members = world.checks.groups.groups.get(region)?.members;
     const member = members?.get(replica.peer.id as PeerId);

@@ -24,6 +24,8 @@ export function checkMonotone(
 }
 
 function ordered(raft: RaftState): string | undefined {
+  if (raft.log.lastTerm > raft.term)
+    return `last log term ${raft.log.lastTerm} > term ${raft.term}`;
   if (raft.applied > raft.commit) return `applied ${raft.applied} > committed ${raft.commit}`;
   if (raft.commit > raft.log.last) return `committed ${raft.commit} > last ${raft.log.last}`;
   // A snapshot becomes the state at once, and is durable later; only entries have to be durable

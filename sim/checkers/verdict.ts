@@ -27,6 +27,10 @@ export type CheckName =
   | "members"
   | "disjoint leases"
   | "equal replicas"
+  /** A merge commits or rolls back, never both, and only after every peer is prepared. */
+  | "merges"
+  /** A destroyed peer is not created again. */
+  | "removed peers"
   /** What a store's tables hold is there and whole, as far as nobody damaged it. */
   | "tables"
   /** Flushed Raft entries are bounded in bytes. */

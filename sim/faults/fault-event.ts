@@ -64,6 +64,7 @@ import { drawTrap, layTrap, type TrapFaultEvent } from "./traps.ts";
 import { drawLogRot, type LogRot, rotLog } from "./log-rot.ts";
 import { drawWipe, type Wipe, wipe } from "./wipes.ts";
 import { wordsOf } from "./words.ts";
+import { drawMerge, type MergeOrder, orderMerge } from "./merges.ts";
 
 export type FaultEvent =
   | CutFaultEvent
@@ -72,6 +73,7 @@ export type FaultEvent =
   | ProcessFaultEvent
   | StagedIsolation
   | Order
+  | MergeOrder
   | ClockFaultEvent
   | DiskFaultEvent
   | DamageFaultEvent
@@ -139,6 +141,8 @@ export function drawFaultEvent(
       return drawTransfer(world, random);
     case "rearrange_region":
       return drawRearrangement(world, random);
+    case "merge_region":
+      return drawMerge(world, random);
     case "drain_store":
       return drawDrain(world, random);
     case "clock_drift":
@@ -218,6 +222,8 @@ function affectedBy(
       return transfer(world, faultEvent);
     case "rearrange_region":
       return rearrange(world, faultEvent);
+    case "merge_region":
+      return orderMerge(world, faultEvent);
     case "drain_store":
       return drain(world, faultEvent);
     case "clock_drift":

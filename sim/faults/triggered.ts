@@ -16,7 +16,7 @@ import { deal, type FaultEvent } from "./fault-event.ts";
 import { namedLinks } from "./targets.ts";
 
 /** What an ambush waits for. */
-export const MOMENTS = ["elections", "changes", "snapshots"] as const;
+export const MOMENTS = ["elections", "changes", "snapshots", "merges"] as const;
 
 export type Moment = (typeof MOMENTS)[number];
 

@@ -74,6 +74,8 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
       const others = learners.length === 0 ? "" : `, learners on ${learners.join(", ")}`;
       return `the operator wants region ${region} to have voters on ${voters.join(", ")}${others}`;
     }
+    case "merge_region":
+      return `the operator merges region ${faultEvent.source} into region ${faultEvent.target}`;
     case "drain_store":
       return `the operator drains ${faultEvent.store} ${lasts}`;
     case "clock_drift": {

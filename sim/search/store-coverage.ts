@@ -80,7 +80,7 @@ export function coverReplica(world: World, before: Replica, replica: Replica): v
   const { regionEpoch: old } = before.region;
   const { regionEpoch } = replica.region;
   if ((regionEpoch?.version ?? 0) > (old?.version ?? 0) && before.region.peers.length > 0) {
-    reached(world, "region split");
+    if (replica.region.startKey > before.region.startKey) reached(world, "region split");
   }
 }
 

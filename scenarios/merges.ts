@@ -1,0 +1,68 @@
+/** Regions are split and merged all the time, and stores fail in each phase of a merge. */
+import type { Fault, Scenario } from "../sim/scenario.ts";
+import { ANY_CLUSTER, WORKLOAD, CHANCE } from "./common.ts";
+import { isolation } from "./isolation.ts";
+
+const FAULTS: readonly Fault[] = [
+  { type: "merge_region", chance: CHANCE, every: [300, 2000], lasts: [1, 1], steady: true },
+  {
+    type: "ambush",
+    at: "merges",
+    triggerEffects: ["isolate", "mute", "deaf", "crash", "power", "pause"],
+    chance: 600_000,
+    every: [0, 1500],
+    lasts: [50, 4000],
+    steady: true,
+  },
+  { type: "transfer_leader", chance: 700_000, every: [200, 2000], lasts: [1, 1] },
+  { type: "rearrange_region", chance: 300_000, every: [1000, 5000], lasts: [1, 1] },
+  {
+    type: "crash",
+    of: "servers",
+    power: "sometimes",
+    chance: 300_000,
+    every: [1000, 6000],
+    lasts: [50, 2000],
+  },
+  {
+    type: "partition",
+    shapes: ["isolate", "bridge"],
+    among: "stores",
+    chance: 300_000,
+    every: [2000, 8000],
+    lasts: [500, 5000],
+  },
+  {
+    type: "hold",
+    types: ["merge_ready", "append_request", "vote_request", "answer Tso", "call RegionHeartbeat"],
+    chance: 400_000,
+    every: [1000, 5000],
+    lasts: [500, 4000],
+  },
+  { type: "damage", kinds: ["rot"], chance: 300_000, every: [500, 4000], lasts: [1, 1] },
+];
+
+export const merges: Scenario = {
+  name: "merges",
+  summary: "regions are split and merged under raw load, and stores fail in each phase of a merge",
+  cluster: ANY_CLUSTER,
+  workload: { ...WORKLOAD, registers: 4, thinkMs: 50, splits: 20 },
+  faults: FAULTS,
+  network: "any",
+  safetyMs: 25_000,
+  livenessMs: 60_000,
+  settings: "drawn",
+  extreme: ["retainedEntries", "freezeLogBytes"],
+};
+
+export const mergesTransactions: Scenario = {
+  ...merges,
+  name: "merges-transactions",
+  summary: "the same under recorded transactions, checked for isolation",
+  workload: { ...isolation.workload, splits: 20 },
+  faults: [
+    ...FAULTS,
+    { type: "hold_transactions", chance: 400_000, every: [500, 4000], lasts: [500, 4000] },
+  ],
+  extreme: [],
+};

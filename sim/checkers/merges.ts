@@ -1,0 +1,113 @@
+/**
+ * Invariants of region merge, and of the removal of replicas:
+ *
+ * - A source is merged only when each of its peers has stopped at the same version.
+ * - A merged source never reaches a later version: commit and rollback exclude each other.
+ * - The replicas of a store do not overlap after a merge.
+ * - A peer that a running store has destroyed is not created again.
+ */
+import { idKey } from "../../engine/base/big-endian.ts";
+import * as tree from "../../engine/base/tree.ts";
+import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import type { StoreMachine, World } from "../model.ts";
+import { reached } from "../search/coverage.ts";
+import { narrate } from "../trace/trace.ts";
+import { passed, violated } from "./verdict.ts";
+
+/** Mutable: one for each run. */
+export interface MergeChecker {
+  /** By source. */
+  readonly merged: Map<number, { readonly target: number; readonly version: number }>;
+  /** By peer: the incarnation of the store that destroyed it. A crash may undo that. */
+  readonly destroyed: Map<number, number>;
+}
+
+export const mergeChecker = (): MergeChecker => ({ merged: new Map(), destroyed: new Map() });
+
+/** A replica has appeared on `machine`, or has changed. */
+export function checkMergeState(
+  world: World,
+  machine: StoreMachine,
+  before: Replica | undefined,
+  replica: Replica,
+): void {
+  if (before?.peer.id !== replica.peer.id) checkNotDestroyed(world, machine, replica);
+  if (before?.merge?.phase !== replica.merge?.phase) {
+    for (const watcher of world.watchers) watcher(machine, "merges");
+    if (before !== undefined) cover(world, before, replica);
+  }
+  if (before?.region === replica.region || world.checks.merges.merged.size === 0) return;
+  checkNotRolledBack(world, machine, replica.region.id);
+  if (isInitialized(replica.region)) checkDisjoint(world, machine, replica);
+}
+
+/** `replica`, as it was last seen, is no longer on `machine`. */
+export function checkRemoval(world: World, machine: StoreMachine, replica: Replica): void {
+  const { merged, destroyed } = world.checks.merges;
+  const { region, peer } = replica;
+  const { replicas } = machine.state!;
+  const tombstone = tree.get(replicas.tombstones, idKey(region.id));
+  const member = world.checks.groups.groups.get(region.id)?.members.get(replica.raft.config.id);
+  const isSuspended = tree.has(replicas.sleeping, idKey(region.id));
+  if (member?.incarnation === machine.incarnation && !isSuspended) {
+    destroyed.set(peer.id, machine.incarnation);
+  }
+  if (tombstone?.mergedInto === undefined) {
+    if (merged.has(region.id)) reached(world, "stale source removed");
+    return;
+  }
+  if (merged.has(region.id)) return;
+  const { mergedInto: target, version } = tombstone;
+  merged.set(region.id, { target, version });
+  reached(world, "regions merged");
+  narrate(
+    world.trace,
+    world.timeUs,
+    "cluster",
+    `region ${region.id} is merged into region ${target}`,
+  );
+  checkNotRolledBack(world, machine, region.id);
+  for (const store of world.stores) {
+    if (store === machine || !region.peers.some(({ storeId }) => storeId === store.id)) continue;
+    const other = store.seen.get(region.id);
+    if (other === undefined || epochOf(other.region).version >= version) continue;
+    const text = `region ${region.id} is merged on ${machine.name} before its peer on ${store.name} is prepared`;
+    violated(world, "merges", text, { nodes: [machine.name, store.name], group: region.id });
+  }
+}
+
+function checkNotDestroyed(world: World, machine: StoreMachine, { region, peer }: Replica): void {
+  if (world.checks.merges.destroyed.get(peer.id) !== machine.incarnation) {
+    return passed(world, "removed peers");
+  }
+  const text = `${machine.name} creates peer ${peer.id} of region ${region.id} after destroying it`;
+  violated(world, "removed peers", text, { nodes: [machine.name], group: region.id });
+}
+
+function checkNotRolledBack(world: World, { name }: StoreMachine, region: number): void {
+  const merge = world.checks.merges.merged.get(region);
+  if (merge === undefined) return;
+  const latest = world.checks.groups.groups.get(region)?.range?.version ?? 0;
+  if (latest <= merge.version) return passed(world, "merges");
+  const text =
+    `region ${region} is merged into region ${merge.target} at version ${merge.version}, ` +
+    `and also continues with version ${latest}`;
+  violated(world, "merges", text, { nodes: [name], group: region });
+}
+
+function checkDisjoint(world: World, { state, name }: StoreMachine, { region }: Replica): void {
+  for (const [, { region: other }] of tree.entries(state!.replicas.byId)) {
+    if (other.id === region.id || !isInitialized(other) || !overlaps(other, region)) continue;
+    const text = `regions ${region.id} and ${other.id} overlap on ${name}`;
+    violated(world, "merges", text, { nodes: [name], group: region.id });
+  }
+}
+
+function cover(world: World, { merge, region, mergedAt }: Replica, replica: Replica): void {
+  if (merge === undefined || epochOf(replica.region).version <= epochOf(region).version) return;
+  if (merge.phase === "prepared") reached(world, "merge rolled back");
+  else if (replica.raft.restoring !== undefined && replica.mergedAt === mergedAt) {
+    if (overlaps(replica.region, merge.other)) reached(world, "merge by snapshot");
+  }
+}

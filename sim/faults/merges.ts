@@ -1,0 +1,41 @@
+/** An administrator merges a region into a neighbour, whatever their sizes. */
+import { all, byId } from "../../engine/placement/catalog/registry.ts";
+import { arrangementOf } from "../../engine/placement/schedule/operator.ts";
+import type { World } from "../model.ts";
+import { below, chance, type Random } from "../random.ts";
+import { isMostlyWell } from "./damage-budget.ts";
+import type { InjectedFault } from "./fault-event.ts";
+import { leaderOf, order } from "./orders.ts";
+
+export interface MergeOrder {
+  readonly type: "merge_region";
+  readonly source: number;
+  readonly target: number;
+}
+
+export function drawMerge(world: World, random: Random): MergeOrder | undefined {
+  const registry = leaderOf(world)?.state?.leadership?.registry;
+  const ids = registry === undefined ? [] : [...all(registry)].map(({ region }) => region.id);
+  if (ids.length < 2) return undefined;
+  const left = below(random, ids.length - 1);
+  const [source, target] = chance(random, 500_000) ? [left, left + 1] : [left + 1, left];
+  return { type: "merge_region", source: ids[source]!, target: ids[target]! };
+}
+
+export function orderMerge(
+  world: World,
+  { source, target }: MergeOrder,
+): InjectedFault | undefined {
+  const leader = leaderOf(world);
+  const registry = leader?.state?.leadership?.registry;
+  const info = registry === undefined ? undefined : byId(registry, target);
+  // The source moves to the target's stores, which must keep a majority of undamaged copies.
+  if (leader === undefined || info === undefined || !isMostlyWell(world, arrangementOf(info)))
+    return undefined;
+  order(world, leader, {
+    type: "add_operator",
+    region: source,
+    request: { type: "merge-region", target },
+  });
+  return { end: undefined };
+}
