@@ -18,6 +18,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   storage: () => import("./storage.ts"),
   cluster: () => import("./cluster.ts"),
   churn: () => import("./churn.ts"),
+  scale: () => import("./scale.ts"),
   txn: () => import("./txn.ts"),
 };
 

@@ -21,6 +21,8 @@ export interface ClusterPlan {
   readonly directory: string;
   readonly pds: 1 | 3;
   readonly stores: number;
+  /** Further stores, which are not started. */
+  readonly spareStores?: number;
   /** A configuration file for the stores, as its text. */
   readonly storeConfig?: string;
   /** Another build's `cli.js` for each node's first start, so that a restart upgrades it. */
@@ -61,7 +63,8 @@ export interface Cluster {
 
 /** Starts a cluster; waits until every node serves and the first region is replicated. */
 export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
-  const ports = await freePorts(2 * plan.pds + 2 * plan.stores);
+  const storeCount = plan.stores + (plan.spareStores ?? 0);
+  const ports = await freePorts(2 * plan.pds + 2 * storeCount);
   const take = (): string => `127.0.0.1:${ports.pop()}`;
   const members = numbered("pd", plan.pds).map((name) => ({ name, client: take(), peer: take() }));
   const initial = members.map(({ name, peer }) => `${name}=http://${peer}`).join(",");
@@ -84,7 +87,7 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
     config.config = join(plan.directory, "store.toml");
     writeFileSync(config.config, plan.storeConfig);
   }
-  const stores = numbered("store", plan.stores).map((name) => {
+  const stores = numbered("store", storeCount).map((name) => {
     const [address, status] = [take(), take()];
     return node(plan, name, address, `http://${status}/status`, [
       "tikv-server",
@@ -108,7 +111,7 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
   };
   try {
     await Promise.all(pds.map((pd) => pd.start()));
-    await Promise.all(stores.map((store) => store.start()));
+    await Promise.all(stores.slice(0, plan.stores).map((store) => store.start()));
     await waitFor("the first region has all its replicas", patienceMs, async () => {
       const region = await regionOf(members[0]!.client, EMPTY_KEY);
       return region?.leader !== undefined && region.voters === Math.min(plan.stores, MAX_REPLICAS);

@@ -41,6 +41,7 @@ import { initialSpaceState } from "./space/state.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { initialHibernation } from "./hibernation/state.ts";
 import { noPdCalls } from "./pd-calls.ts";
+import { noLoad } from "./load/state.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -84,6 +85,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     space: initialSpaceState(now.monotonicMs),
     gc: initialGcState(),
     sizes: noSizes(),
+    load: noLoad(),
     hibernation: initialHibernation(),
     readPool: EMPTY_POOL,
     nextTicket: Ticket(1),

@@ -3,7 +3,7 @@ import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import { onSafePoints } from "./gc/safe-points.ts";
 import { onRegistrationAnswer } from "./registration.ts";
-import { onMembership, onRegionOrders } from "./reports.ts";
+import { onMembership, onRegionOrders, reportRequested } from "./reports.ts";
 import { onSplitIds } from "./splits.ts";
 import { recordTso } from "./scheduler/oracle.ts";
 import { onDetectorLocated } from "./scheduler/deadlock-reporting.ts";
@@ -33,6 +33,7 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
       onRegistrationAnswer(turn, answer);
       return;
     case "store_heartbeat":
+      if (reply?.method === "StoreHeartbeat") reportRequested(turn, reply.response.reportRegions);
       // A lost response may have carried the request.
       if (reply?.method !== "StoreHeartbeat" || reply.response.requireDetailedReport) {
         setHibernation(turn, { fullReportAt: turn.now.monotonicMs });

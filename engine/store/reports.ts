@@ -22,7 +22,7 @@ import { drive } from "../region/drive.ts";
 import { canOrder, configurationChange, type MemberOrder } from "../region/members.ts";
 import { acquaint, type Replica, regionId, withReplica } from "../region/replica.ts";
 import { header } from "./header.ts";
-import { sizeOf } from "./sizes.ts";
+import { onSplitOrder, sizeOf } from "./sizes.ts";
 import { proposeMemoryLocks } from "./scheduler/memory.ts";
 import { callPd, isPdCallPending } from "./pd-calls.ts";
 import type { StoreTurn } from "./turn.ts";
@@ -32,6 +32,7 @@ import { checkStaleReplica } from "./stale-replicas.ts";
 import { allows } from "../base/features.ts";
 import { withoutIncoming } from "../region/snapshot/receive.ts";
 import { isHibernating, raftWithContact, wakeForRequest } from "../region/wake.ts";
+import { takeLoadStats } from "./load/flow.ts";
 
 /** Sends what is due. Called at every tick once the store has joined. */
 export function report(turn: StoreTurn): void {
@@ -62,6 +63,21 @@ export function reportChangedRegions(turn: StoreTurn): void {
   }
 }
 
+/** While the placement driver has operators for it, the store asks for more after this time. */
+const POLL_MS = 200;
+
+/** Sends the region heartbeats that the placement driver has asked for, to fetch their orders. */
+export function reportRequested(turn: StoreTurn, regions: readonly number[]): void {
+  if (regions.length === 0) return;
+  for (const region of regions) {
+    const replica = turn.replicas.get(region as RegionId);
+    if (replica !== undefined && isInitialized(replica.region) && isLeader(replica.raft))
+      reportRegion(turn, replica);
+  }
+  const soon = turn.now.monotonicMs + POLL_MS - turn.before.config.storeHeartbeatMs;
+  turn.pd.heartbeatAt = Math.min(turn.pd.heartbeatAt, soon);
+}
+
 /** A region with a learner waits for the order to promote it, so it reports more often. */
 function patience({ region }: Replica, usualMs: number): number {
   const isGrowing = region.peers.some(({ role }) => role === PeerRole.Learner);
@@ -90,6 +106,7 @@ function reportStore(turn: StoreTurn, replicas: readonly Replica[]): void {
           receivingSnapCount: replicas.filter(({ incoming }) => incoming !== undefined).length,
           startTime: turn.before.startedSeconds,
           interval: TimeInterval.make({ startTimestamp: seconds, endTimestamp: seconds }),
+          ...takeLoadStats(turn),
         }),
       }),
     },
@@ -158,7 +175,12 @@ export function onRegionOrders(
 ): void {
   const found = turn.replicas.get(region);
   if (found === undefined || !isLeader(found.raft)) return;
-  const order = orders.transferLeader ?? orders.changePeer ?? orders.changePeerV2 ?? orders.merge;
+  const order =
+    orders.transferLeader ??
+    orders.changePeer ??
+    orders.changePeerV2 ??
+    orders.merge ??
+    orders.splitRegion;
   const replica = order === undefined ? found : wakeForRequest(turn, found);
   const { confVer, version } = epochOf(replica.region);
   const meant = orders.regionEpoch;
@@ -173,6 +195,7 @@ export function onRegionOrders(
   }
   if (orders.merge?.target !== undefined) return onMergeOrder(turn, replica, orders.merge.target);
   if (isInMerge(turn, replica)) return;
+  if (orders.splitRegion !== undefined) return onSplitOrder(turn, replica, orders.splitRegion.keys);
   const changes = orders.changePeerV2?.changes ?? toList(orders.changePeer);
   const members = changes.flatMap(memberOrder);
   if (members.length === 0 || !canOrder(replica.region, members)) return;

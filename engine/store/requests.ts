@@ -39,6 +39,7 @@ import { onCheckLeader, onGetStoreSafeTs } from "./scheduler/stale.ts";
 import { onGetLockWaitInfo } from "./scheduler/lock-manager.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
+import { healthFeedback } from "./load/health.ts";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void {
   const { method } = call;
@@ -123,7 +124,10 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
       onCheckLeader(turn, ticket, call.request);
       return;
     case "GetHealthFeedback":
-      reply(turn, ticket, { method: call.method, response: GetHealthFeedbackResponse.make() });
+      reply(turn, ticket, {
+        method: call.method,
+        response: GetHealthFeedbackResponse.make({ healthFeedback: healthFeedback(turn.before) }),
+      });
       return;
     case "BroadcastTxnStatus":
       // A hint for stores that remember fates of transactions. This one looks them up.

@@ -160,6 +160,25 @@ function measure(turn: StoreTurn, replica: Replica): void {
   });
 }
 
+/** Starts a split at exactly these borders, unless the region cannot be split now. */
+export function splitAt(turn: StoreTurn, replica: Replica, borders: readonly Key[]): boolean {
+  if (replica.region.isInFlashback || replica.damaged !== undefined || isSplitting(turn, replica))
+    return false;
+  askForIds(turn, replica, undefined, borders, true);
+  return true;
+}
+
+/** The placement driver orders a split at `keys`, or in half by size if there are none. */
+export function onSplitOrder(turn: StoreTurn, replica: Replica, keys: readonly Key[]): void {
+  if (keys.length > 0) return void splitAt(turn, replica, keys);
+  const size = sizeOf(turn, replica);
+  if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
+  if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
+  const part = size.bytes * 0.45;
+  const half = { ...turn.before.config.split, bytes: { part, max: part + 1 }, atOnce: 1 };
+  askForIds(turn, replica, undefined, findBorders(turn, replica, size, "bytes", half));
+}
+
 function keep(turn: StoreTurn, replica: Replica, size: RegionSize): void {
   if (size.bytes !== sizeOf(turn, replica)?.bytes) reportSoon(turn, regionId(replica));
   const { known, begunAt, done } = turn.sizes;
@@ -186,8 +205,8 @@ function findBorders(
   replica: Replica,
   size: RegionSize,
   excess: Excess,
+  split: SplitConfig = turn.before.config.split,
 ): readonly Key[] {
-  const { split } = turn.before.config;
   const limit = split[excess];
   const parts = Math.min(size[excess] / limit.part, MAX_ESTIMATES / ESTIMATES_PER_PART);
   const estimates = estimatesIn(turn, replica, size.bytes / parts / ESTIMATES_PER_PART);

@@ -60,8 +60,9 @@ export function askForIds(
   replica: Replica,
   ticket: Ticket | undefined,
   wanted: readonly Key[],
+  isExact = false,
 ): void {
-  const keys = bordersIn(turn, replica, wanted);
+  const keys = isExact ? splitKeys(replica.region, wanted) : bordersIn(turn, replica, wanted);
   if (keys.length === 0) return;
   const { version, confVer } = epochOf(replica.region);
   callPd(
@@ -78,7 +79,7 @@ export function askForIds(
   );
 }
 
-/** The new borders of a split at `wanted`. Every split passes here. */
+/** The new borders of a split at `wanted`. */
 function bordersIn(turn: StoreTurn, { region }: Replica, wanted: readonly Key[]): readonly Key[] {
   const keys = splitKeys(region, wanted);
   return keepsRawBorders(turn) ? keys : splitKeys(region, keys.flatMap(bordersFor));

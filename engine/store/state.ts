@@ -24,6 +24,7 @@ import type { ReadPool } from "./reads/state.ts";
 import type { Drain } from "./drain.ts";
 import type { HibernationState } from "./hibernation/state.ts";
 import type { Tree } from "../base/tree.ts";
+import type { Load } from "./load/state.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -42,6 +43,7 @@ export interface StoreState {
   readonly space: SpaceState;
   readonly gc: GcState;
   readonly sizes: Sizes;
+  readonly load: Load;
   readonly hibernation: HibernationState;
   readonly readPool: ReadPool;
   readonly nextTicket: Ticket;

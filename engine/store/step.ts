@@ -34,6 +34,7 @@ import { adoptLevel } from "./feature-level.ts";
 import { resumeReads, yieldIfSuspended } from "./reads/pool.ts";
 import { cancelScan } from "./scheduler/budget.ts";
 import { beginDrain } from "./drain.ts";
+import { recordFlow } from "./load/events.ts";
 
 export interface StoreStep {
   readonly state: StoreState;
@@ -68,6 +69,7 @@ export function step(
   reportLockWaits(turn);
   reportChangesToPd(turn);
   yieldIfSuspended(turn);
+  recordFlow(turn, inputs);
   const { state: next, effects } = closeTurn(turn);
   const { newReads, resumedReads, writes } = turn.staged.work;
   return { state: next, effects, readWork: newReads + resumedReads + writes };

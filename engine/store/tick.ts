@@ -32,12 +32,16 @@ import { tickMerge } from "./merges.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain.ts";
 import { tickHibernation } from "./hibernation/tick.ts";
+import { sumFlow } from "./load/flow.ts";
+import { inspectDisk } from "./load/health.ts";
 
 export function onTick(turn: StoreTurn): void {
   measureUsage(turn);
   if (isMemoryLow(turn)) truncateFlushedLogs(turn);
   retryWrites(turn);
   tickIdle(turn);
+  sumFlow(turn);
+  inspectDisk(turn);
   tickReplicas(turn);
   tickDrain(turn);
   limitSnapshots(turn);

@@ -28,6 +28,7 @@ export interface StoreTurn extends Turn {
   space: StoreState["space"];
   gc: StoreState["gc"];
   sizes: StoreState["sizes"];
+  load: StoreState["load"];
   hibernation: StoreState["hibernation"];
   readPool: StoreState["readPool"];
   lastTicket: Ticket;

@@ -15,6 +15,7 @@ import type { SpaceConfig } from "./space/state.ts";
 export type { StoreMessage } from "../region/types.ts";
 import type { ReadConfig } from "./reads/state.ts";
 import type { HibernationConfig } from "./hibernation/state.ts";
+import type { LoadConfig } from "./load/state.ts";
 
 export type StoreInput =
   /** Time has passed; comes at least every `tickMs`. */
@@ -127,6 +128,8 @@ export interface StoreConfig {
   readonly collection: CollectionConfig;
   readonly space: SpaceConfig;
   readonly split: SplitConfig;
+  /** `DEFAULT_LOAD` if absent. */
+  readonly load?: LoadConfig;
   /** How many region tombstones are kept; 1,024 by default. */
   readonly maxTombstones?: number;
   /** When writes are slowed down and refused. */

@@ -19,6 +19,7 @@ import type { LogFlags, LogSettings } from "./log.ts";
 import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { SCHEDULE_SCHEMA, scheduleProblem, scheduleSettings } from "./schedule.ts";
 
 const MEMBER_SCHEMA = {
   name: "text",
@@ -46,9 +47,10 @@ const MEMBER_SCHEMA = {
 } as const;
 
 /** The keys that a member implements. A topic with a file of its own adds its schema here. */
-export const PD_SCHEMA: typeof MEMBER_SCHEMA & typeof LOG_SCHEMA = {
+export const PD_SCHEMA: typeof MEMBER_SCHEMA & typeof LOG_SCHEMA & typeof SCHEDULE_SCHEMA = {
   ...MEMBER_SCHEMA,
   ...LOG_SCHEMA,
+  ...SCHEDULE_SCHEMA,
 };
 
 /** What the configuration file says. */
@@ -108,7 +110,8 @@ export interface Seeds {
 
 /** Settings, or one line that says what is wrong with them. */
 export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<PdSettings> {
-  const problem = boundsProblem(file, BOUNDS);
+  const problem =
+    boundsProblem(file, BOUNDS) ?? scheduleProblem(file, file["replication.location-labels"]);
   if (problem !== undefined) return { ok: false, detail: problem };
   const name = flags.name ?? file["name"] ?? "pd";
   const security = securityOf(flags, file);
@@ -167,6 +170,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
         windowMs: file["tso-save-interval"] ?? DEFAULT_CONFIG.windowMs,
         maxReplicas: file["replication.max-replicas"] ?? DEFAULT_CONFIG.maxReplicas,
         locationLabels: file["replication.location-labels"] ?? [],
+        schedule: scheduleSettings(file),
         storeDownMs: file["schedule.max-store-down-time"] ?? DEFAULT_CONFIG.storeDownMs,
       },
       collection: file["gc.enable"] === false ? undefined : collectionOf(file),

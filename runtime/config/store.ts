@@ -7,6 +7,7 @@ import { lsmProblem, lsmSettings } from "./lsm.ts";
 import { memoryShares } from "./memory.ts";
 import { splitProblem, splitSettings } from "./split.ts";
 import type { TikvFile } from "./tikv-schema.ts";
+import { loadProblem, loadSettings } from "./load.ts";
 
 /** The version that is told to the placement driver and to clients that look for features. */
 export const TIKV_VERSION = "8.5.0";
@@ -55,6 +56,7 @@ export function storeProblem(file: TikvFile): string | undefined {
     boundsProblem(file, BOUNDS) ?? consistencyProblem(file),
     lsmProblem(file),
     splitProblem(file),
+    loadProblem(file),
   ]);
 }
 
@@ -129,6 +131,7 @@ export function storeSettings(file: TikvFile): StoreSettings {
       inCompactions: file["gc.enable-compaction-filter"] ?? true,
     },
     split: splitSettings(file),
+    load: loadSettings(file),
     memtableBytes,
     cacheBytes,
     throttle: {

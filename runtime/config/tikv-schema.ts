@@ -3,6 +3,7 @@ import type { Values } from "./file.ts";
 import { LOG_SCHEMA } from "./log.ts";
 import { LSM_SCHEMA } from "./lsm.ts";
 import { SPLIT_SCHEMA } from "./split.ts";
+import { LOAD_SCHEMA } from "./load.ts";
 
 const STORE_SCHEMA = {
   "server.addr": "address",
@@ -56,10 +57,12 @@ const STORE_SCHEMA = {
 } as const;
 
 export const TIKV_SCHEMA: typeof STORE_SCHEMA &
+  typeof LOAD_SCHEMA &
   typeof LOG_SCHEMA &
   typeof LSM_SCHEMA &
   typeof SPLIT_SCHEMA = {
   ...STORE_SCHEMA,
+  ...LOAD_SCHEMA,
   ...LOG_SCHEMA,
   ...LSM_SCHEMA,
   ...SPLIT_SCHEMA,

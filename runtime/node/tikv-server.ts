@@ -39,6 +39,7 @@ import { statusRoutes } from "../status/store-status.ts";
 import { createStoreDirectory } from "../network/store-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { recoveryBytes } from "./reserved-space.ts";
+import { healthFeedback } from "../../engine/store/load/health.ts";
 
 const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
@@ -230,8 +231,10 @@ class Store {
 
   #serve(calls: LatencyTable): GrpcServer {
     const single = createServiceHandler(this.#requests);
-    const batch = createBatchHandler(this.#requests, (method, milliseconds) =>
-      calls.observe(method, milliseconds, false),
+    const batch = createBatchHandler(
+      this.#requests,
+      (method, milliseconds) => calls.observe(method, milliseconds, false),
+      () => healthFeedback(this.#driver.state),
     );
     const batchPath = TIKV_SERVICE.methods.BatchCommands.path;
     const handler = choosing(({ method }) => (method.path === batchPath ? batch : single));

@@ -20,6 +20,7 @@ import { admit } from "./admission.ts";
 import type { CallWaiter } from "./admission.ts";
 import type { Requests } from "./requests.ts";
 import { STOPPING } from "./handler.ts";
+import type { HealthFeedback } from "../../engine/protocol/gen/kvrpcpb.ts";
 
 /** Told of each command that was answered: its method, and how long that took. */
 export type ObserveCommand = (method: string, milliseconds: number) => void;
@@ -29,6 +30,11 @@ const NO_ANSWER: BatchCommandsResponse_Response = { cmd: undefined };
 
 /** Replies beyond this size are encoded at once, so that they count as unsent. */
 const MESSAGE_BYTES = 256 << 10;
+
+/** As in TiKV, a stream carries health feedback this often, and whenever it is asked for. */
+const FEEDBACK_MS = 1000;
+
+type Feedback = (() => HealthFeedback) | undefined;
 
 /** One stream with the answers of the current turn. */
 class Batch {
@@ -41,12 +47,16 @@ class Batch {
   #requestIds: number[] = [];
   #bytes = 0;
   #flushing = false;
+  readonly #feedback: Feedback;
+  #feedbackAt = 0;
 
-  constructor(call: ServerCall) {
+  constructor(call: ServerCall, feedback: Feedback) {
+    this.#feedback = feedback;
     this.call = call;
   }
 
   add(requestId: number, response: BatchCommandsResponse_Response, bytes = 0): void {
+    if (response.cmd?.case === "getHealthFeedback") this.#feedbackAt = 0;
     this.#responses.push(response);
     this.#requestIds.push(requestId);
     this.#bytes += bytes;
@@ -63,8 +73,15 @@ class Batch {
   }
 
   #send(): void {
+    const now = performance.now();
+    const healthFeedback = now >= this.#feedbackAt ? this.#feedback?.() : undefined;
+    if (healthFeedback !== undefined) this.#feedbackAt = now + FEEDBACK_MS;
     this.call.send(
-      BatchCommandsResponse.make({ responses: this.#responses, requestIds: this.#requestIds }),
+      BatchCommandsResponse.make({
+        responses: this.#responses,
+        requestIds: this.#requestIds,
+        healthFeedback,
+      }),
     );
     this.#responses = [];
     this.#requestIds = [];
@@ -125,10 +142,14 @@ class CommandWaiter implements CallWaiter {
   }
 }
 
-export function createBatchHandler(requests: Requests, observe: ObserveCommand): Handler {
+export function createBatchHandler(
+  requests: Requests,
+  observe: ObserveCommand,
+  feedback?: Feedback,
+): Handler {
   return {
     message(call, message) {
-      const batch = batchOf(call);
+      const batch = batchOf(call, feedback);
       const { requests: commands, requestIds } = message as BatchCommandsRequest;
       const arrivedAt = performance.now();
       for (const [i, command] of commands.entries()) {
@@ -148,24 +169,24 @@ export function createBatchHandler(requests: Requests, observe: ObserveCommand):
       }
     },
     halfClosed(call) {
-      const batch = batchOf(call);
+      const batch = batchOf(call, feedback);
       batch.halfClosed = true;
       batch.endIfDone();
     },
     cancelled(call) {
-      if (batchOf(call).open > 0) requests.cancelAll(call);
+      if (batchOf(call, feedback).open > 0) requests.cancelAll(call);
     },
     draining(call) {
-      const batch = batchOf(call);
+      const batch = batchOf(call, feedback);
       batch.draining = true;
       batch.endIfDone();
     },
   };
 }
 
-function batchOf(call: ServerCall): Batch {
+function batchOf(call: ServerCall, feedback: Feedback): Batch {
   if (call.context instanceof Batch) return call.context;
-  const batch = new Batch(call);
+  const batch = new Batch(call, feedback);
   call.context = batch;
   return batch;
 }

@@ -1,0 +1,30 @@
+/** Horizontal scale: balancing, hibernation, merge, and the placement driver of a large cluster. */
+import { whole } from "../runtime/cli/numbers.ts";
+import { type Declare, listOption } from "./options.ts";
+import { growAndShrink } from "./scale/grow-shrink.ts";
+import { largeCluster } from "./scale/large-cluster.ts";
+
+interface Options {
+  readonly parts: readonly string[];
+  readonly stores: number;
+}
+
+const PARTS: Readonly<Record<string, (options: Options) => Promise<void> | void>> = {
+  balance: () => growAndShrink(),
+  placement: ({ stores }) => largeCluster(stores),
+};
+
+export const declare: Declare = (program) =>
+  program
+    .command("scale")
+    .description("how a cluster grows and shrinks, and what many regions cost")
+    .addOption(listOption("--parts", Object.keys(PARTS)))
+    .option(
+      "--stores <count>",
+      "modelled stores of the placement part, with 500 regions each",
+      whole(10, 2000),
+      1000,
+    )
+    .action(async (options: Options) => {
+      for (const part of options.parts) await PARTS[part]?.(options);
+    });

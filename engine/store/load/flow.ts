@@ -1,0 +1,111 @@
+/** Sums the flow by region at each tick, and reports it with the store heartbeat. */
+import { idKey } from "../../base/big-endian.ts";
+import { allows } from "../../base/features.ts";
+import type { RegionId } from "../../base/ids.ts";
+import * as tree from "../../base/tree.ts";
+import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.ts";
+import type { StoreTurn } from "../turn.ts";
+import { splitByLoad, withSamples } from "./split.ts";
+import type { Counters, FlowEvent } from "./state.ts";
+
+const MAX_OPEN_READS = 1024;
+const MAX_REPORTED_REGIONS = 128;
+
+export function sumFlow(turn: StoreTurn): void {
+  const { events: newest, window, health } = turn.load;
+  if (newest === undefined) return;
+  const events: FlowEvent[] = [];
+  for (let event: FlowEvent | undefined = newest; event !== undefined; event = event.previous)
+    events.push(event);
+  const openReads = new Map(window.openReads.size > MAX_OPEN_READS ? [] : window.openReads);
+  const changed = new Map<number, Counters>();
+  for (const event of events.reverse()) {
+    const { type, ticket, keys, bytes } = event;
+    const region = type === "result" ? (openReads.get(ticket) ?? 0) : event.region;
+    let counters = changed.get(region);
+    if (counters === undefined) {
+      if (!Number.isSafeInteger(region) || turn.replicas.get(region as RegionId) === undefined)
+        continue;
+      counters = {
+        region,
+        reads: 0,
+        readKeys: 0,
+        readBytes: 0,
+        writes: 0,
+        writtenKeys: 0,
+        writtenBytes: 0,
+        ...tree.get(window.regions, idKey(region)),
+      };
+      changed.set(region, counters);
+    }
+    if (type === "write") {
+      counters.writes += 1;
+      counters.writtenKeys += keys;
+      counters.writtenBytes += bytes;
+    } else if (type === "result") {
+      openReads.delete(ticket);
+      counters.readKeys += keys;
+      counters.readBytes += bytes;
+    } else {
+      openReads.set(ticket, region);
+      counters.reads += 1;
+    }
+  }
+  const regions = tree.edit(window.regions);
+  for (const [region, counters] of changed) regions.set(idKey(region), counters);
+  const candidates = withSamples(turn, window.candidates, events);
+  turn.load = {
+    events: undefined,
+    window: { sinceMs: window.sinceMs, regions: regions.done(), openReads, candidates },
+    health,
+  };
+}
+
+/**
+ * The load fields of a store heartbeat. Once a heartbeat interval has passed, they include the
+ * flow, a new window begins, and regions that were read too much are split.
+ */
+export function takeLoadStats(turn: StoreTurn): Partial<StoreStats> {
+  if (!allows(turn.level, "scheduling")) return {};
+  const { events, window, health } = turn.load;
+  const slowScore = Math.round(health.slowScore);
+  const nowMs = turn.now.monotonicMs;
+  const intervalMs = Math.max(turn.before.config.storeHeartbeatMs, 1000);
+  const elapsedMs = window.sinceMs === undefined ? intervalMs : nowMs - window.sinceMs;
+  if (elapsedMs < intervalMs) return { slowScore };
+  const all = Array.from(tree.entries(window.regions), ([, counters]) => counters).sort(
+    (a, b) => weigh(b) - weigh(a),
+  );
+  const busiest = all.slice(0, MAX_REPORTED_REGIONS);
+  const candidates = splitByLoad(turn, busiest, elapsedMs);
+  turn.load = {
+    events,
+    window: { sinceMs: nowMs, regions: tree.empty(), openReads: window.openReads, candidates },
+    health,
+  };
+  const total = (field: keyof Counters): number =>
+    all.reduce((sum, counters) => sum + counters[field], 0);
+  const endTimestamp = Math.floor(turn.now.wallMs / 1000);
+  return {
+    slowScore,
+    interval: {
+      startTimestamp: Math.max(endTimestamp - Math.round(elapsedMs / 1000), 0),
+      endTimestamp,
+    },
+    bytesRead: total("readBytes"),
+    keysRead: total("readKeys"),
+    bytesWritten: total("writtenBytes"),
+    keysWritten: total("writtenKeys"),
+    queryStats: QueryStats.make({ get: total("reads"), put: total("writes") }),
+    peerStats: busiest.map(({ region, reads, writes, ...sizes }) =>
+      PeerStat.make({
+        regionId: region,
+        queryStats: QueryStats.make({ get: reads, put: writes }),
+        ...sizes,
+      }),
+    ),
+  };
+}
+
+const weigh = ({ reads, writes, readBytes, writtenBytes }: Counters): number =>
+  reads + writes + (readBytes + writtenBytes) / 4096;

@@ -1,0 +1,47 @@
+/**
+ * The slow score, by TiKV's rule. An inspection times out if a log write of the previous one is
+ * still not durable. A round with timeouts raises the score, at most to its double; a round without
+ * lowers it by one.
+ */
+import type { HealthFeedback } from "../../protocol/gen/kvrpcpb.ts";
+import type { StoreState } from "../state.ts";
+import type { StoreTurn } from "../turn.ts";
+import { DEFAULT_LOAD } from "./state.ts";
+
+const INSPECTIONS_PER_ROUND = 30;
+/** So many timeouts in a round double the score. */
+const DOUBLING_TIMEOUTS = 3;
+const MAX_SCORE = 100;
+
+export function inspectDisk(turn: StoreTurn): void {
+  const { events, window, health } = turn.load;
+  const inspectedAt = turn.now.monotonicMs;
+  if (inspectedAt - health.inspectedAt < (turn.before.config.load ?? DEFAULT_LOAD).inspectMs)
+    return;
+  const { unsynced } = turn.disk;
+  const inspections = health.inspections + 1;
+  let timeouts = health.timeouts + Number(unsynced.some(({ ticket }) => ticket === health.awaited));
+  let { slowScore } = health;
+  if (inspections % INSPECTIONS_PER_ROUND === 0) {
+    const factor = 1 + Math.min(timeouts / DOUBLING_TIMEOUTS, 1);
+    slowScore =
+      timeouts === 0 ? Math.max(slowScore - 1, 1) : Math.min(slowScore * factor, MAX_SCORE);
+    timeouts = 0;
+  }
+  turn.load = {
+    events,
+    window,
+    health: { slowScore, inspections, inspectedAt, awaited: unsynced[0]?.ticket, timeouts },
+  };
+}
+
+/** The sequence number grows with each inspection, and across restarts. */
+export const healthFeedback = ({
+  identity,
+  startedSeconds,
+  load: { health },
+}: StoreState): HealthFeedback => ({
+  storeId: identity?.store ?? 0,
+  feedbackSeqNo: startedSeconds * 1000 + health.inspections,
+  slowScore: Math.round(health.slowScore),
+});

@@ -1,0 +1,98 @@
+/** What a store measures for the placement driver's schedulers: request flow and disk latency. */
+import type { Key } from "../../base/bytes.ts";
+import type { Ticket } from "../../base/ids.ts";
+import * as tree from "../../base/tree.ts";
+import type { Tree } from "../../base/tree.ts";
+
+export interface LoadConfig {
+  /** A region is split when its reads exceed either rate for `detectMs`. 0 switches a rate off. */
+  readonly splitQps: number;
+  readonly splitBytesPerSecond: number;
+  readonly detectMs: number;
+  /** The most that the two sides of a split may differ, as a part of all sampled reads. */
+  readonly splitBalance: number;
+  /** A log write that takes longer counts towards the slow score. */
+  readonly inspectMs: number;
+}
+
+/** TiKV's defaults. */
+export const DEFAULT_LOAD: LoadConfig = {
+  splitQps: 3000,
+  splitBytesPerSecond: 30 << 20,
+  detectMs: 10_000,
+  splitBalance: 0.25,
+  inspectMs: 100,
+};
+
+export interface Load {
+  /** Since the last tick, newest first. A list, so that a request costs one allocation. */
+  readonly events: FlowEvent | undefined;
+  readonly window: FlowWindow;
+  readonly health: Health;
+}
+
+export interface FlowEvent {
+  /** `result` is the reply to a read, and has no region. */
+  readonly type: "raw_read" | "read" | "write" | "result";
+  readonly ticket: Ticket;
+  readonly region: number;
+  /** The first key of a read. */
+  readonly key: Key | undefined;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly previous: FlowEvent | undefined;
+}
+
+export interface Counters {
+  readonly region: number;
+  reads: number;
+  readKeys: number;
+  readBytes: number;
+  writes: number;
+  writtenKeys: number;
+  writtenBytes: number;
+}
+
+/** The flow since it was last reported. */
+export interface FlowWindow {
+  readonly sinceMs: number | undefined;
+  readonly regions: Tree<Readonly<Counters>>;
+  /** The regions of reads that are not answered yet. */
+  readonly openReads: ReadonlyMap<Ticket, number>;
+  /** By region: those whose reads exceed a split threshold. */
+  readonly candidates: ReadonlyMap<number, SplitCandidate>;
+}
+
+export interface SplitCandidate {
+  readonly sinceMs: number;
+  /** The stored keys of recent reads. */
+  readonly samples: readonly Key[];
+}
+
+export interface Health {
+  /** From 1 to 100. */
+  readonly slowScore: number;
+  readonly inspections: number;
+  readonly inspectedAt: number;
+  /** The oldest log write that was not durable at the last inspection. */
+  readonly awaited: Ticket | undefined;
+  /** Of this round's inspections. */
+  readonly timeouts: number;
+}
+
+export const noLoad = (): Load => ({
+  events: undefined,
+  window: {
+    sinceMs: undefined,
+    regions: tree.empty(),
+    openReads: new Map(),
+    candidates: new Map(),
+  },
+  health: {
+    slowScore: 1,
+    inspections: 0,
+    inspectedAt: Number.NEGATIVE_INFINITY,
+    awaited: undefined,
+    timeouts: 0,
+  },
+});
