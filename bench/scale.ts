@@ -3,6 +3,7 @@ import { whole } from "../runtime/cli/numbers.ts";
 import { type Declare, listOption } from "./options.ts";
 import { growAndShrink } from "./scale/grow-shrink.ts";
 import { largeCluster } from "./scale/large-cluster.ts";
+import { idleRegions } from "./scale/idle-regions.ts";
 
 interface Options {
   readonly parts: readonly string[];
@@ -11,6 +12,7 @@ interface Options {
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<void> | void>> = {
   balance: () => growAndShrink(),
+  hibernation: () => idleRegions(),
   placement: ({ stores }) => largeCluster(stores),
 };
 

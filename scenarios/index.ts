@@ -37,6 +37,8 @@ import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
 import { swarm, swarmTransactions } from "./swarm.ts";
 import { merges, mergesTransactions } from "./merges.ts";
+import { emptiedQueue } from "./emptied-queue.ts";
+import { hibernation } from "./hibernation.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -53,6 +55,8 @@ export const SCENARIOS: readonly Scenario[] = [
   slowDisks,
   oneSlowDisk,
   fullDisks,
+  emptiedQueue,
+  hibernation,
   churn,
   churnTransactions,
   rottingDisks,

@@ -98,7 +98,7 @@ export const swarm: Scenario = {
   safetyMs: 30_000,
   livenessMs: 60_000,
   settings: "drawn",
-  extreme: [],
+  extreme: ["hibernateMs"],
   buggify: true,
 };
 

@@ -54,6 +54,7 @@ import { strayClient } from "./workloads/future-reads.ts";
 import { timestampClient } from "./workloads/timestamps.ts";
 import { transactionalSplitter } from "./workloads/transactional-splitter.ts";
 import { churnClient } from "./workloads/churn.ts";
+import { queueClient } from "./workloads/queue.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -194,6 +195,7 @@ function clientCount({ workload }: Scenario): number {
     workload.collectors +
     workload.lockResolvers +
     workload.deleters +
+    (workload.queue === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +
     workload.futureReaders +
     workload.flashbackUsers +
@@ -257,6 +259,7 @@ function addClients(
   for (let i = 0; i < workload.deleters; i++) {
     add((node, name) => resurrectionClient(world, node, name, thinkUs));
   }
+  if (workload.queue === true) add((node, name) => queueClient(world, node, name));
   const { churn } = workload;
   if (churn !== undefined) {
     add((node, name) => churnClient(world, node, name, churn, (safetyMs / 2) * 1000));

@@ -70,6 +70,12 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
       waitMs: knobs.lockWaitMs,
       wakeDelayMs: 20,
     },
+    reads: {
+      sliceWork: knobs.readSliceWork,
+      stepWork: 8 * knobs.readSliceWork,
+      replyBytes: 64 << 20,
+    },
+    hibernation: { idleMs: knobs.hibernateMs, checkMs: 2 * knobs.electionMs },
     maxTs: { action: "error", syncMs: 15_000, driftMs: 60_000 },
     region: {
       raft: raftConfig(knobs, knobs.checkQuorum),

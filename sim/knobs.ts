@@ -90,6 +90,10 @@ export interface Knobs {
   /** Interval of space reclamation; 0: off. */
   readonly spaceCheckMs: number;
   readonly ttlEnabled: boolean;
+  /** Work after which a read is suspended. */
+  readonly readSliceWork: number;
+  /** Idle time after which a region hibernates. */
+  readonly hibernateMs: number;
 }
 
 /**
@@ -180,6 +184,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     regionEntries: setting("regionEntries", 1_000_000, [40, 160]),
     spaceCheckMs: setting("spaceCheckMs", 0, [200, 1000]),
     ttlEnabled: scenario.workload.churn === "raw",
+    readSliceWork: setting("readSliceWork", 256 << 10, [1500, 6000]),
+    hibernateMs: setting("hibernateMs", 3000, [0, 100, 500]),
     spreadsReplicas: setting("spreadsReplicas", false, [true]),
     mergeIntervalMs: scenario.faults.some(({ type }) => type === "merge_region")
       ? setting("mergeIntervalMs", 4000, [500, 10_000])

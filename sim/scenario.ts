@@ -82,6 +82,8 @@ export interface Workload {
   readonly deleters: number;
   /** A client that writes large values and removes them; disk space is checked at the end. */
   readonly churn?: "raw" | "transactional";
+  /** Adds a raw client that empties and polls a queue. */
+  readonly queue?: boolean;
   /** Clients that read as of timestamps that nobody gave. */
   readonly futureReaders: number;
   /** Clients that take keys of their own back to what they were, beside those of the bank. */

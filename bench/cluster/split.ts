@@ -30,8 +30,22 @@ export async function splitAt(cluster: Cluster, keys: readonly Key[], raw: boole
   }
 }
 
+/** Splits at all of `borders` in one request. They are encoded, ascend and lie in one region. */
+export async function splitBatch(cluster: Cluster, borders: readonly Key[]): Promise<void> {
+  const pd = createGrpcClient(cluster.pds[0]!.address);
+  try {
+    await waitFor("the region is split", 120_000, () => startsAt(pd, borders.at(-1)!, borders));
+  } finally {
+    pd.close();
+  }
+}
+
 /** True if a region starts at `bound`; otherwise its leader has been asked to split it there. */
-async function startsAt(pd: GrpcClient, bound: Key): Promise<boolean> {
+async function startsAt(
+  pd: GrpcClient,
+  bound: Key,
+  splitKeys: readonly Key[] = [bound],
+): Promise<boolean> {
   const members = await pd.unary(GetMembers, GetMembers.request.make(), options);
   const clusterId = members.ok ? members.response.header?.clusterId : undefined;
   if (clusterId === undefined) return false;
@@ -50,7 +64,7 @@ async function startsAt(pd: GrpcClient, bound: Key): Promise<boolean> {
   const context = Context.make({ regionId, regionEpoch, peer: leader });
   const client = createGrpcClient(address);
   try {
-    const split = SplitRegion.request.make({ context, splitKeys: [bound], isRawKv: true });
+    const split = SplitRegion.request.make({ context, splitKeys, isRawKv: true });
     await client.unary(SplitRegion, split, options);
   } finally {
     client.close();

@@ -154,6 +154,7 @@ function regionValues(file: TikvFile, config: StoreConfig): KeyValues {
     "raftstore.pd-heartbeat-tick-interval": config.regionHeartbeatMs,
     "raftstore.pd-store-heartbeat-tick-interval": config.storeHeartbeatMs,
     "raftstore.region-compact-check-interval": config.space.checkMs,
+    "raftstore.hibernate-regions": config.hibernation !== undefined,
     "raftstore.max-peer-down-duration": region.downAfterMs,
     "raftstore.split-region-check-tick-interval": split.checkMs,
     "coprocessor.region-split-size": split.bytes.part,

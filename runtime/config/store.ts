@@ -161,6 +161,10 @@ export function storeSettings(file: TikvFile): StoreSettings {
       waitMs: file["pessimistic-txn.wait-for-lock-timeout"] ?? 1000,
       wakeDelayMs: file["pessimistic-txn.wake-up-delay-duration"] ?? 20,
     },
+    hibernation:
+      file["raftstore.hibernate-regions"] === false
+        ? undefined
+        : { idleMs: 2 * electionMs, checkMs: 30 * electionMs },
     maxTs: {
       action: file["storage.max-ts.action-on-invalid-update"] ?? "error",
       syncMs: file["storage.max-ts.cache-sync-interval"] ?? MAX_TS_SYNC_MS,

@@ -38,6 +38,7 @@ const STORE_SCHEMA = {
   "raftstore.raft-log-gc-count-limit": "count",
   "raftstore.pd-heartbeat-tick-interval": "duration",
   "raftstore.pd-store-heartbeat-tick-interval": "duration",
+  "raftstore.hibernate-regions": "flag",
   "raftstore.max-peer-down-duration": "duration",
   "pessimistic-txn.in-memory": "flag",
   "pessimistic-txn.in-memory-peer-size-limit": "size",

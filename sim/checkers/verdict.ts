@@ -65,6 +65,8 @@ export type CheckName =
   | "inserts"
   /** What all records of all keys say together, and against what clients asked and were told. */
   | "records"
+  /** A step of a store stays within its read budget. */
+  | "work per step"
   | "convergence"
   /** An invariant of a scenario file. */
   | "invariant"

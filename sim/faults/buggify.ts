@@ -22,6 +22,8 @@ export const SITES = [
   "false_unreachable",
   /** The placement driver has done what a store asked, and the store hears that it failed. */
   "lost_answer",
+  /** After one of its heartbeats a store is stopped cleanly, and restarted. */
+  "clean_stop",
 ] as const;
 
 export type Site = (typeof SITES)[number];

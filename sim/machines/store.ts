@@ -26,6 +26,7 @@ import { answer, fallInto, logged, refuseToStart, stopped, write } from "./proce
 import type { PeerLevels } from "../../engine/base/features.ts";
 import { replaysFirstRelease } from "../knobs.ts";
 import { pdClientOf } from "./pd-client.ts";
+import { checkReadWork } from "../checkers/read-work.ts";
 
 /** What the checkers remember of a store's tables. */
 const WATCHED_BYTES = 4 << 20;
@@ -63,10 +64,21 @@ export function turn(world: World, machine: StoreMachine): void {
   const result = engine.step(state, readClock(machine.clock, world.timeUs), machine.tables, inbox);
   machine.state = result.state;
   noteIdentity(machine);
+  checkReadWork(world, machine, result.readWork);
   afterStoreStep(world, machine, result.effects);
   coverStore(world, state, result.state, result.effects);
   perform(world, machine, result.effects);
   restartAfterDiskFailure(world, machine, state);
+  stopCleanly(world, machine, state);
+}
+
+function stopCleanly(world: World, machine: StoreMachine, before: engine.StoreState): void {
+  const pd = machine.state?.pd;
+  if (pd === undefined) return;
+  if (pd.drain?.isDone === true) stopped(world, machine, "clean stop");
+  else if (pd.heartbeatAt > before.pd.heartbeatAt && buggify(world, machine, "clean_stop")) {
+    giveStore(world, machine, { type: "drain" });
+  }
 }
 
 /** A store whose disk has refused stays up to say so; an operator notices and starts it again. */

@@ -52,6 +52,8 @@ export const COVERAGE_POINTS = {
   "write refused for want of room": "a client is told that the disk is full",
   "store in trouble": "a store stops serving after a disk error",
   "writes slowed down": "flow control queues a write",
+  "read suspended": "a read continues in a later step",
+  "region hibernated": "an idle replica is no longer ticked",
   "server busy": "a client gets ServerIsBusy",
   "not the leader": "a client is sent to another replica",
   "region changed": "a client gets EpochNotMatch",

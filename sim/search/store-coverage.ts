@@ -23,6 +23,10 @@ export function coverStore(
   if (state.disk.failure !== undefined && before.disk.failure === undefined) {
     reached(world, "store in trouble");
   }
+  if (state.readPool.tasks.length > before.readPool.tasks.length) reached(world, "read suspended");
+  if (state.replicas.activity.hibernating.size > before.replicas.activity.hibernating.size) {
+    reached(world, "region hibernated");
+  }
   if (state.transactions !== before.transactions) coverWaiting(world, before, state, effects);
 }
 

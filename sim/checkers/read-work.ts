@@ -1,0 +1,18 @@
+/** No step of a store reads much more than its budget, whatever clients ask for. */
+import type { StoreMachine, World } from "../model.ts";
+import { passed, violated } from "./verdict.ts";
+
+/** New and suspended reads and writes each have a budget, which their last slice may overrun. */
+const BUDGETS = 4;
+const SLICES_OVER = 3;
+/** Work that is never divided: the keys of one write, or the live versions of one key. */
+const INDIVISIBLE_WORK = 1 << 20;
+
+export function checkReadWork(world: World, { name, config }: StoreMachine, work: number): void {
+  if (work === 0 || config.reads === undefined) return;
+  const { stepWork, sliceWork } = config.reads;
+  const limit = BUDGETS * (stepWork + SLICES_OVER * sliceWork) + INDIVISIBLE_WORK;
+  if (work <= limit) return passed(world, "work per step");
+  const text = `${name} does ${work} units of read work in one step; the limit is ${limit}`;
+  violated(world, "work per step", text, { nodes: [name] });
+}

@@ -1,0 +1,19 @@
+/** Planted bugs of read budgets. */
+import type { PlantedBug } from "./bug.ts";
+
+export const STORE_BUGS: readonly PlantedBug[] = [
+  {
+    id: "Q01",
+    name: "a scan checks its budget only at live entries, so tombstones stall the store",
+    source: "TiKV #1179",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/lsm/reading/budgeted-cursor.ts",
+        find: "if (this.#isScan && budget.used >=",
+        replace: "if (this.#isScan && merge.entry !== TOMBSTONE && budget.used >=",
+      },
+    ],
+    scenarios: ["emptied-queue"],
+  },
+];

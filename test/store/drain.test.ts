@@ -1,0 +1,44 @@
+import * as assert from "uvu/assert";
+import { isDrained } from "../../engine/store/index.ts";
+import { suite } from "../harness.ts";
+import { LATE, lockCall, said } from "./calls.ts";
+import { RunningCluster } from "./clients.ts";
+import type { Node } from "./harness.ts";
+
+const test = suite("store: clean stop");
+
+function drain(cluster: RunningCluster, nodes: readonly Node[]): void {
+  for (const node of nodes) node.inbox.push({ type: "drain" });
+  cluster.run(600);
+  for (const node of nodes) assert.ok(isDrained(node.state!));
+  for (const node of nodes) cluster.crash(node);
+}
+
+function withLock(stores: number): RunningCluster {
+  const cluster = new RunningCluster(stores, { hibernation: { idleMs: 500, checkMs: 5000 } });
+  assert.is(said(cluster.send(lockCall(cluster.context(), "k", LATE))), "done");
+  cluster.run(3000);
+  assert.ok(cluster.leaderAt("").node.state!.transactions.held.bytes > 0);
+  return cluster;
+}
+
+const rivalLock = (cluster: RunningCluster): string =>
+  said(cluster.send(lockCall(cluster.context(), "k", LATE + 1n, { waitTimeout: -1n })));
+
+test("another store leads at once, and has the in-memory locks", () => {
+  const cluster = withLock(3);
+  drain(cluster, [cluster.leaderAt("").node]);
+  assert.is(rivalLock(cluster), `locked by ${LATE}`);
+});
+
+for (const stores of [1, 3]) {
+  test(`in-memory locks survive when all of ${stores} stores stop together`, () => {
+    const cluster = withLock(stores);
+    drain(cluster, cluster.nodes);
+    for (const node of cluster.nodes) cluster.start(node);
+    cluster.run(5000);
+    assert.is(rivalLock(cluster), `locked by ${LATE}`);
+  });
+}
+
+test.run();
