@@ -12,7 +12,7 @@ region 5   341   leader         8     8     8
 region 12  6     pre_candidate  6     12    0
 convergence is violated at 31.250000s of virtual time:
 region 5 has no leader
-excused: region 12: its entries 4 to 9 are lost
+expected unavailability: region 12: its entries 4 to 9 are lost
 replay: npm run sim -- calm --seed 3
 draw:   npm run sim -- calm --seed 3 --html run.html
 FAIL seed=3 trace=01 PASSED
@@ -36,7 +36,7 @@ test("verdicts, violations, leaders and times are seen, and words like them are 
       "32 leader",
       "33 pre_candidate",
       "31 convergence is violated at 31.250000s of virtual time:",
-      "33 excused: region 12: its entries 4 to 9 are lost",
+      "33 expected unavailability: region 12: its entries 4 to 9 are lost",
       "2 replay: ",
       "2 draw:   ",
       "31 FAIL",

@@ -9,11 +9,11 @@ export default defineScenario({
   duration: "10s",
   faults: [
     { type: "crash", target: "leader", at: "8s", for: "1s" },
-    { type: "partition", target: "client", every: "500ms", for: "2s", probability: 0.3 },
+    { type: "partition", target: "client", every: "2s", for: "1s", probability: 0.3 },
+    "late-messages",
   ],
   state: () => ({ deposits: 0 }),
   workload: {
-    interval: "20ms",
     operations: {
       async deposit({ txn, state }) {
         await deposit(txn);
