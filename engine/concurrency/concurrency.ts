@@ -1,8 +1,7 @@
 /**
- * What keeps reads and commit timestamps that were calculated here apart: the greatest timestamp
- * at which anybody has read, and the locks of prewrites that are on their way into the log. A read
- * raises `maxTs` first and then looks at the locks; a prewrite takes a timestamp above `maxTs` and
- * puts its locks here in the same step. So one of the two sees the other.
+ * The concurrency manager: `max_ts`, and the locks of async-commit prewrites that are not applied
+ * yet. A read raises `maxTs` and then checks the locks. A prewrite takes a timestamp above `maxTs`
+ * and adds its locks in the same step. So one of the two always sees the other.
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
@@ -24,13 +23,13 @@ export interface Concurrency {
 
 export const noConcurrency = (): Concurrency => ({ maxTs: ZERO_TIMESTAMP, locks: tree.empty() });
 
-/** Notes that somebody reads at `timestamp`. */
+/** Raises `maxTs` for a read at `timestamp`. */
 export function raise(concurrency: Concurrency, timestamp: Timestamp): Concurrency {
   const maxTs = maxTimestamp(concurrency.maxTs, timestamp);
   return maxTs === concurrency.maxTs ? concurrency : { maxTs, locks: concurrency.locks };
 }
 
-/** Shows `locks` to reads until they are forgotten. Their keys are latched. */
+/** Makes locks visible to reads. Their keys are latched. */
 export function show({ maxTs, locks }: Concurrency, added: readonly MemoryLock[]): Concurrency {
   const run = tree.edit(locks);
   for (const lock of added) {
@@ -39,7 +38,7 @@ export function show({ maxTs, locks }: Concurrency, added: readonly MemoryLock[]
   return { maxTs, locks: run.done() };
 }
 
-/** The data show these locks now, or they never came to be. */
+/** Removes locks whose entry was applied or dropped. */
 export function forget({ maxTs, locks }: Concurrency, gone: readonly MemoryLock[]): Concurrency {
   const run = tree.edit(locks);
   for (const { key } of gone) run.remove(key);
@@ -47,8 +46,8 @@ export function forget({ maxTs, locks }: Concurrency, gone: readonly MemoryLock[
 }
 
 /**
- * Why a read of `footprint` has to wait for somebody's commit, if it has. `byFollower`: the reader
- * is one, and cannot know whether what it meets has been committed meanwhile.
+ * The in-memory lock that blocks a read of `footprint`, if any. A follower (`byFollower`) cannot
+ * know whether the lock's transaction has committed meanwhile.
  */
 export function conflictWith(
   { locks }: Concurrency,

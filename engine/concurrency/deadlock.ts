@@ -1,7 +1,7 @@
 /**
- * The graph of who waits for whom, and whether one more wait closes a circle. What it holds was
- * told by the stores where transactions wait, and is soft: an edge is told when a wait begins and
- * again while it lasts, taken back when it ends, and fades where neither is heard of.
+ * The wait-for graph and its cycle detection. It is soft state: stores report an edge when a wait
+ * begins, repeat it while it lasts and remove it when it ends. An edge that is not repeated
+ * expires.
  */
 import type { Key } from "../base/bytes.ts";
 import type { StoreId, Ticket } from "../base/ids.ts";
@@ -15,10 +15,10 @@ export interface Wait {
   /** Start timestamps. */
   readonly waiter: Timestamp;
   readonly holder: Timestamp;
-  /** The user's key whose lock it is. */
+  /** The locked user key. */
   readonly key: Key;
   readonly tag: Uint8Array;
-  /** Where it waits, and its number there. A later wait, for the same lock too, has another. */
+  /** The waiter's store, and the id of the wait on that store. */
   readonly store: StoreId;
   readonly number: Ticket;
 }
@@ -35,10 +35,10 @@ export const noEdges = (): WaitGraph => tree.empty();
 
 export type Detected =
   | { readonly type: "waits"; readonly graph: WaitGraph }
-  /** The wait would never end. `chain` leads from the holder back to the waiter. */
+  /** A cycle. `chain` leads from the holder back to the waiter. */
   | { readonly type: "circle"; readonly chain: readonly Wait[] };
 
-/** Adds or renews `wait`, to last `ttlMs`, unless it closes a circle. */
+/** Adds or renews the edge for `ttlMs`, unless it closes a cycle. */
 export function detect(graph: WaitGraph, wait: Wait, nowMs: number, ttlMs: number): Detected {
   const chain = pathBetween(graph, wait.holder, wait.waiter, nowMs);
   if (chain !== undefined) return { type: "circle", chain };
@@ -49,20 +49,19 @@ export function detect(graph: WaitGraph, wait: Wait, nowMs: number, ttlMs: numbe
   return { type: "waits", graph: tree.set(graph, nodeKey(wait.waiter), [...others, edge]) };
 }
 
-/** Which wait is meant. */
+/** Identifies a wait. */
 export type WaitName = Pick<Wait, "waiter" | "store" | "number">;
 
 export const isSame = (a: WaitName, b: WaitName): boolean =>
   a.number === b.number && a.store === b.store && a.waiter === b.waiter;
 
-/** The wait is over. */
 export function forgetWait(graph: WaitGraph, wait: WaitName): WaitGraph {
   const edges = edgesOf(graph, wait.waiter);
   const left = edges.filter((edge) => !isSame(edge, wait));
   return left.length === edges.length ? graph : withEdges(graph, wait.waiter, left);
 }
 
-/** Drops what has faded. */
+/** Removes expired edges. */
 export function expire(graph: WaitGraph, nowMs: number): WaitGraph {
   let left = graph;
   for (const [, edges] of tree.entries(graph)) {

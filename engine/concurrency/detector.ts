@@ -1,9 +1,7 @@
 /**
- * The detector of deadlocks of a cluster, which runs at the leader of the region that holds the
- * smallest key. What it is told may be late: before a circle is called a deadlock, every store that
- * told of a wait in it is asked whether that wait still lasts. All of these waits began before the
- * question and had not ended after it, so there is a moment at which all of them stood still: no
- * message that was lost or late makes a deadlock of a wait that has ended.
+ * The cluster's deadlock detector, which runs on the leader of the first region. Reports may be
+ * stale, so it asks each store in a cycle whether its waits still exist. All confirmed waits
+ * existed at the time of that request, so a lost or late message cannot cause a false deadlock.
  */
 import type { StoreId, Ticket } from "../base/ids.ts";
 import {
@@ -20,23 +18,23 @@ import {
 export interface Detector {
   readonly graph: WaitGraph;
   readonly suspicions: readonly Suspicion[];
-  /** Number of the last question. */
+  /** The number of the last confirmation round. */
   readonly round: number;
 }
 
-/** A circle whose waits have not all been confirmed. */
+/** A cycle whose waits are not all confirmed. */
 interface Suspicion {
-  /** Closes the circle; it is not in the graph. */
+  /** The edge that closes the cycle; it is not in the graph. */
   readonly wait: Wait;
   readonly chain: readonly Wait[];
   readonly round: number;
-  /** Waits of the chain that nobody has confirmed since. */
+  /** The unconfirmed waits of the chain. */
   readonly open: readonly Wait[];
   /** Monotonic time. */
   readonly expiresAt: number;
 }
 
-/** What is to be done about what was heard. */
+/** A message that the detector must send. */
 export type Finding =
   /** Ask `store` whether these still wait. */
   | {
@@ -45,7 +43,7 @@ export type Finding =
       readonly round: number;
       readonly numbers: readonly Ticket[];
     }
-  /** Tell `wait.store` that the wait never ends. */
+  /** Report the deadlock to `wait.store`. */
   | { readonly type: "deadlock"; readonly wait: Wait; readonly chain: readonly Wait[] };
 
 export interface DetectorStep {
@@ -56,15 +54,15 @@ export interface DetectorStep {
 export const noDetector = (): Detector => ({ graph: noEdges(), suspicions: [], round: 0 });
 
 /**
- * Whoever leads the first region no more knows nothing. Questions are numbered on, so that no
- * answer that is still under way is taken for one to a later question.
+ * Resets the detector when leadership is lost. Round numbers continue, so that a late response
+ * cannot match a later round.
  */
 export const forgetAll = ({ round }: Detector): Detector => ({ ...noDetector(), round });
 
 export const isIdle = ({ graph, suspicions }: Detector): boolean =>
   graph.size === 0 && suspicions.length === 0;
 
-/** These wait, which holds for `ttlMs` from now on unless it is told again or taken back. */
+/** Adds or renews waits for `ttlMs`. */
 export function addWaits(
   detector: Detector,
   waits: readonly Wait[],
@@ -76,7 +74,7 @@ export function addWaits(
   for (const wait of waits) {
     const standing = suspicions.find((other) => isSame(other.wait, wait));
     if (standing !== undefined && standing.expiresAt > nowMs) {
-      // The question or an answer may have been lost.
+      // The request or a response may have been lost.
       findings.push(...questions(standing));
       continue;
     }
@@ -102,7 +100,7 @@ function questions({ open, round }: Suspicion): readonly Finding[] {
   });
 }
 
-/** These have ended. */
+/** Removes waits that have ended. */
 export function forget(detector: Detector, ended: readonly WaitName[]): Detector {
   let { graph } = detector;
   for (const wait of ended) graph = forgetWait(graph, wait);
@@ -112,7 +110,7 @@ export function forget(detector: Detector, ended: readonly WaitName[]): Detector
   return { graph, suspicions, round: detector.round };
 }
 
-/** `store` answers question `round`: of those asked about it still has `lasting`. */
+/** Handles the response of `store` in `round`: the waits in `lasting` still exist. */
 export function confirm(
   detector: Detector,
   store: StoreId,
@@ -126,7 +124,7 @@ export function confirm(
   const asked = suspicion.open.filter((wait) => wait.store === store);
   const ended = asked.filter(({ number }) => !lasting.includes(number));
   if (ended.length > 0) {
-    // That was no circle; there may be another.
+    // This cycle is broken, but the wait may close another.
     return addWaits(forget(detector, [...ended, suspicion.wait]), [suspicion.wait], nowMs, ttlMs);
   }
   const open = suspicion.open.filter((wait) => wait.store !== store);
@@ -140,7 +138,7 @@ export function confirm(
   return { detector: { ...detector, suspicions: others }, findings };
 }
 
-/** Drops what has faded. */
+/** Removes expired edges and unconfirmed cycles. */
 export function expireWaits(detector: Detector, nowMs: number): Detector {
   if (isIdle(detector)) return detector;
   return {

@@ -1,8 +1,7 @@
 /**
- * Pessimistic locks that a region's leader holds in memory only. Losing one is no harm: whoever
- * relied on it finds, when it prewrites, that nobody has written the key since, or starts over. But
- * a lock must never outlive the leadership under which it was given, as somebody may have written
- * under another since: so each table belongs to one term.
+ * In-memory pessimistic locks of a region's leader. If one is lost, the prewrite checks for newer
+ * writes and fails if there are any. A lock must not outlive its term, because another leader may
+ * have accepted a write since.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Term } from "../base/ids.ts";
@@ -12,7 +11,7 @@ import type { KvOperation } from "../storage/types.ts";
 
 /** The locks of one region. */
 export interface HeldLocks {
-  /** Of the leader that has given them. */
+  /** The term in which the locks were granted. */
   readonly term: Term;
   /** Records by encoded key. */
   readonly locks: Tree<Uint8Array>;
@@ -28,7 +27,7 @@ type Put = Extract<KvOperation, { readonly type: "put" }>;
 export const areLocks = (operations: readonly KvOperation[]): operations is readonly Put[] =>
   operations.every(({ type, cf }) => type === "put" && cf === "lock");
 
-/** Keeps the records. */
+/** Keeps the records without copying them. */
 export function hold(held: HeldLocks, operations: readonly Put[]): HeldLocks {
   const locks = tree.edit(held.locks);
   let { bytes } = held;
@@ -39,7 +38,7 @@ export function hold(held: HeldLocks, operations: readonly Put[]): HeldLocks {
   return { term: held.term, locks: locks.done(), bytes };
 }
 
-/** What was written to the data takes the place of what was held. */
+/** Removes the locks that applied operations have overwritten or deleted. */
 export function supersede(held: HeldLocks, operations: readonly KvOperation[]): HeldLocks {
   if (held.locks.size === 0) return held;
   const locks = tree.edit(held.locks);
@@ -71,6 +70,6 @@ export function partOfHeld(held: HeldLocks, start: Key, end: Key, term: Term): H
   return hold(noHeldLocks(term), puts);
 }
 
-/** The same as they have to be written for the next leader. */
+/** The locks as writes, to replicate them before a leader transfer. */
 export const recordsOf = ({ locks }: HeldLocks): readonly Put[] =>
   [...tree.entries(locks)].map(([key, value]) => ({ type: "put", cf: "lock", key, value }));

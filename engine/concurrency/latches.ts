@@ -1,7 +1,6 @@
 /**
- * Latches: calls that touch the same keys are evaluated one after another, in the order in which
- * they came. A call stands in the queues of all its keys from the start and is served when it is
- * first in each, so two calls can never wait for each other.
+ * Latches serialize commands on the same keys in order of arrival. A command joins the queues of
+ * all its keys at once and runs when it is first in each, so latches cannot deadlock.
  */
 import { assert } from "../base/assert.ts";
 import { idKey } from "../base/big-endian.ts";
@@ -11,7 +10,7 @@ import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
 
 export interface Latches {
-  /** Who wants each key, first come first; the first one of each has it. */
+  /** The queue of each key. Its first ticket holds the latch. */
   readonly queues: Tree<readonly Ticket[]>;
   /** By `idKey` of the ticket. */
   readonly holders: Tree<Holder>;
@@ -20,7 +19,7 @@ export interface Latches {
 interface Holder {
   readonly ticket: Ticket;
   readonly keys: readonly Key[];
-  /** How many of its keys others have. */
+  /** The number of latches that it still waits for. */
   readonly missing: number;
 }
 
@@ -72,5 +71,5 @@ export function release(
   return { latches: { queues: queues.done(), holders: holders.done() }, granted };
 }
 
-/** Whether nobody holds or waits for anything. */
+/** True if no latch is held. */
 export const isIdle = (latches: Latches): boolean => latches.holders.size === 0;

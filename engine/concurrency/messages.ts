@@ -25,13 +25,13 @@ import {
 import type { Wait } from "./deadlock.ts";
 
 export type DetectorMessage =
-  /** To the detector: these wait at the sender, those do not any more. */
+  /** To the detector: waits that exist on the sender, and waits that have ended. */
   | { readonly type: "waits"; readonly begun: readonly Wait[]; readonly ended: readonly Ended[] }
   /** From the detector: do these still wait? */
   | { readonly type: "waits_asked"; readonly round: number; readonly numbers: readonly Ticket[] }
-  /** To the detector: those of the ones asked about that do. */
+  /** To the detector: the requested waits that still exist. */
   | { readonly type: "waits_answered"; readonly round: number; readonly numbers: readonly Ticket[] }
-  /** From the detector: `wait` closes a circle that `chain` leads back through. */
+  /** From the detector: `wait` and `chain` form a cycle. */
   | { readonly type: "deadlock"; readonly wait: Wait; readonly chain: readonly Wait[] }
   /** The sender does not lead the first region. */
   | { readonly type: "no_detector" };

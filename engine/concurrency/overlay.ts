@@ -1,4 +1,4 @@
-/** A view of data in which locks that are held in memory lie over those that were written. */
+/** A view that merges in-memory locks with stored ones. */
 import { assert } from "../base/assert.ts";
 import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
 import * as tree from "../base/tree.ts";
@@ -22,7 +22,7 @@ export function withLocks(view: KvView, locks: Tree<Uint8Array>): KvView {
   };
 }
 
-/** Stands at the nearer one of two cursors that move in the same direction. */
+/** Merges two cursors that move in the same direction. */
 class LockCursor implements KvCursor {
   readonly #under: KvCursor;
   readonly #locks: Tree<Uint8Array>;

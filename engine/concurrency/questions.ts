@@ -1,7 +1,6 @@
 /**
- * What a follower that reads must ask its leader besides an index: whether a commit below its
- * timestamp is being calculated, and that none will be. The question travels with the one for the
- * index, as its note, and the answer with the answer:
+ * Lock checks for follower reads. The leader raises `max_ts` and checks its in-memory locks for
+ * each read. The checks and their results travel as the note of the read index messages:
  *
  *   questions   [question, …], one for each read of the follower; nil where a read has none
  *   question    [timestamp, 0, [key, …]]  or  [timestamp, 1, start, end]
@@ -38,10 +37,7 @@ export type Verdicts = readonly (LockInfo | undefined)[];
 
 const NO_LOCKS: ReadonlySet<bigint> = new Set();
 
-/**
- * The leader's part: afterwards no commit is calculated at or below the timestamps of those reads
- * that it lets pass.
- */
+/** Runs on the leader: raises `max_ts` for each read and checks it against the in-memory locks. */
 export function answer(
   concurrency: Concurrency,
   questions: Questions,
@@ -76,7 +72,7 @@ export function encodeQuestions(questions: Questions, wire: Wire): Uint8Array {
   );
 }
 
-/** Undefined where the bytes are something else. */
+/** Undefined if the bytes are malformed. */
 export function decodeQuestions(note: Uint8Array, wire: Wire): Questions | undefined {
   if (note.length === 0) return [];
   const decoded = wire.decodeWith(note, (value) =>
@@ -105,7 +101,7 @@ export function encodeVerdicts(verdicts: Verdicts, wire: Wire): Uint8Array {
   );
 }
 
-/** Undefined where the bytes are something else. */
+/** Undefined if the bytes are malformed. */
 export function decodeVerdicts(note: Uint8Array, wire: Wire): Verdicts | undefined {
   if (note.length === 0) return [];
   const decoded = wire.decodeWith(note, (value) =>

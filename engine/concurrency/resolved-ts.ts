@@ -1,11 +1,10 @@
 /**
- * Timestamps up to which everything is settled. A leader draws a timestamp T from the oracle,
- * raises `max_ts` to it, and then looks at the locks of its region. Whoever has no lock by then,
- * in the data or in memory, will commit above T: a commit timestamp is drawn after all locks are
- * there, or calculated above `max_ts`. So nothing is ever again committed at or below the least of
- * T and what each lock leaves open, and all that was lies in the log up to what is applied when
- * the last lock has been looked at. That is a fact about the log: any replica that has applied as
- * much may read there, whoever leads by then.
+ * Resolved timestamps. A leader gets a timestamp T from the oracle, raises `max_ts` to it and scans
+ * the locks of its region. A transaction without a lock by then commits above T: its commit
+ * timestamp is drawn after all its locks exist, or calculated above `max_ts`. So no new commit
+ * falls at or below the minimum of T and the bounds of the locks, and all earlier commits are
+ * applied when the scan ends. Any replica that has applied that index can read at that timestamp,
+ * under any leader.
  */
 import { type Key, keyAfter } from "../base/bytes.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -18,23 +17,23 @@ import type { Lock } from "../mvcc/record/lock.ts";
 import type { KvView } from "../storage/view.ts";
 import type { Concurrency } from "./concurrency.ts";
 
-/** Nothing is committed at or below `ts` behind `index`, while the region has this version. */
+/** No entry after `index` commits at or below `ts` while the region has this version. */
 export interface ResolvedTs {
   readonly version: number;
   readonly index: LogIndex;
   readonly ts: Timestamp;
 }
 
-/** The greatest timestamp at which no read has to ask what becomes of the lock's transaction. */
+/** The greatest timestamp at which the lock blocks no read. */
 const boundOf = ({ startTs, minCommitTs }: Lock): Timestamp =>
   (maxTimestamp(startTs, minCommitTs) - 1n) as Timestamp;
 
-/** Locks that change nothing when they are committed are nothing to readers. */
+/** Only puts and deletes affect readers. */
 const changes = ({ type }: Lock): boolean => type === "put" || type === "delete";
 
 const lesser = (a: Timestamp, b: Timestamp): Timestamp => (a < b ? a : b);
 
-/** What the locks in memory leave of `ts` in `range`. */
+/** The minimum of `ts` and the bounds of the in-memory locks in `range`. */
 export function boundInMemory(
   { locks }: Concurrency,
   { start, end }: KeyRange,
@@ -47,14 +46,14 @@ export function boundInMemory(
 
 export interface ScannedLocks {
   readonly bound: Timestamp;
-  /** Where to go on; undefined where all were looked at. */
+  /** Where the scan continues; undefined at its end. */
   readonly next: Key | undefined;
   readonly count: number;
   /** Whether every record could be read. */
   readonly isSound: boolean;
 }
 
-/** What the first `limit` locks of `range` in the data leave of `ts`. */
+/** The minimum of `ts` and the bounds of the first `limit` stored locks in `range`. */
 export function boundInData(
   view: KvView,
   range: KeyRange,
@@ -74,8 +73,8 @@ export function boundInData(
 }
 
 /**
- * What a replica remembers that has applied up to `applied`: the best of what it may serve by, the
- * next that it will come to, and the last.
+ * Adds an update and keeps at most three: the greatest that is applied, and the first and last that
+ * are not.
  */
 export function remember(
   known: readonly ResolvedTs[],
@@ -99,7 +98,7 @@ export function remember(
   return kept.filter((one) => one !== undefined);
 }
 
-/** The greatest timestamp that such a replica may read at; 0: none. */
+/** The safe ts: the greatest resolved timestamp whose index is applied, or 0. */
 export function safeTs(
   known: readonly ResolvedTs[],
   version: number,

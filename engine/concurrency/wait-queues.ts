@@ -1,8 +1,7 @@
 /**
- * Pessimistic lock requests that wait for somebody's lock to go. They wait by key, oldest
- * transaction first: it is the one that others may already depend on. The release of the lock wakes
- * the first; the others follow a little later, by when the first has probably locked the key again
- * and they find its lock instead of starting over for nothing.
+ * Wait queues of pessimistic lock requests, by key, oldest transaction first. A release wakes the
+ * first waiter. The others wake after a delay, when the first has probably locked the key, which
+ * saves them a futile retry.
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
@@ -18,15 +17,15 @@ export interface Waiter {
   readonly key: Key;
   /** Of the waiting transaction. */
   readonly startTs: Timestamp;
-  /** The lock that it met. */
+  /** The lock that blocks it. */
   readonly lock: LockInfo;
-  /** The resource group that its client names, for people who look for culprits. */
+  /** The client's resource group tag, for diagnostics. */
   readonly tag: Uint8Array;
-  /** Monotonic time at which it is told that the lock is still there. */
+  /** Monotonic time at which the wait times out. */
   readonly until: number;
-  /** Monotonic time from which on it tries again, though nobody has woken it by name. */
+  /** Monotonic time of its delayed wake-up. */
   readonly retryAt: number;
-  /** What it is told of the lock's end: timestamps of the transaction that released it. */
+  /** Set once the lock has been released. */
   readonly released: Released | undefined;
 }
 
@@ -78,7 +77,7 @@ export function wake(
   return { queues: withQueue(queues, key, later), waiters: [{ ...first, released }] };
 }
 
-/** Those whose time has come: to try again, or (`until` has passed) to be told of the lock. */
+/** Removes the waiters whose delayed wake-up or timeout is due. */
 export function due(queues: WaitQueues, nowMs: number): Woken {
   const waiters: Waiter[] = [];
   let left = queues;
@@ -91,9 +90,7 @@ export function due(queues: WaitQueues, nowMs: number): Woken {
   return waiters.length === 0 ? { queues, waiters: NOBODY } : { queues: left, waiters };
 }
 
-/**
- * Takes out those that `leave` chooses: their region has gone, or they were found in a deadlock.
- */
+/** Removes the waiters that `leave` selects. */
 export function remove(queues: WaitQueues, leave: (waiter: Waiter) => boolean): Woken {
   const waiters: Waiter[] = [];
   let left = queues;
@@ -113,11 +110,11 @@ export function remove(queues: WaitQueues, leave: (waiter: Waiter) => boolean): 
 const withQueue = (queues: WaitQueues, key: Key, queue: readonly Waiter[]): WaitQueues =>
   queue.length === 0 ? tree.remove(queues, key) : tree.set(queues, key, queue);
 
-/** Everybody, in the order of keys. */
+/** All waiters, in key order. */
 export function* waiters(queues: WaitQueues): IterableIterator<Waiter> {
   for (const [, queue] of tree.entries(queues)) yield* queue;
 }
 
-/** Those who wait for the lock of `key`, oldest transaction first. */
+/** The waiters on `key`, oldest transaction first. */
 export const waitersAt = (queues: WaitQueues, key: Key): readonly Waiter[] =>
   tree.get(queues, key) ?? NOBODY;

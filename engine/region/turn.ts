@@ -1,7 +1,4 @@
-/**
- * One step of a store, as the replicas in it see it: what they read and where they leave what they
- * want done. It is made at the beginning of a step and taken apart at its end; nothing keeps it.
- */
+/** The part of a step's context that replicas use. It does not outlive the step. */
 import type { PeerId, RegionId, StoreId, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import type { Timestamp } from "../base/timestamp.ts";
@@ -24,15 +21,15 @@ import type { RawRead } from "../raw/request.ts";
 
 export interface Turn {
   readonly now: Now;
-  /** Whether the store is being opened: what is known committed is applied again. */
+  /** True during log replay at startup. */
   readonly replaying: boolean;
   /** The cluster's feature level as far as this store knows. Apply must not depend on it. */
   level: FeatureLevel;
   readonly store: StoreId;
   readonly config: RegionConfig;
   /**
-   * At least as late as every point at which versions of the data here were collected: what reads
-   * below it may see is not whole. Undefined while that is not known: after a start, for one.
+   * At or above every safe point at which local data was collected. Reads below it are rejected.
+   * Undefined while unknown, as after a restart.
    */
   safePoint: Timestamp | undefined;
   /** Mixed into the seed of each Raft group. */
@@ -44,38 +41,35 @@ export interface Turn {
   readonly records: LogRecord[];
   /** Out: which Raft tickets `records` make durable. */
   readonly persisting: Persisting[];
-  /** The applied data. Another one after an ingestion. */
+  /** The applied data. Ingestion replaces it. */
   data: Workspace;
-  /** The tables under it. Whoever has read asks it for damage before acting on what it read. */
+  /** Readers must check it for corruption before they use a result (`isSound`). */
   readonly tables: TableCache;
   /** Starts a read of what the replica has applied. It may be answered in a later step. */
   readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;
   readonly tree: TreePort;
   readonly replicas: Registry;
-  /** Out: regions of which the placement driver should hear at once; most steps have no news. */
+  /** Out: regions that need a heartbeat at once. */
   changedRegions: Set<RegionId> | undefined;
-  /** Out: whether something waits for what is applied now to be flushed. */
+  /** Out: requests a flush. */
   wantsFreeze: boolean;
-  /** Out: what reading has met; every replica it concerns is taken out of service. */
+  /** Out: corruption found by reads. The affected replicas are quarantined. */
   readonly damage: TableDamage[];
-  /**
-   * Out: transactional writes that may be evaluated now, as the data hold all that was committed
-   * when they asked.
-   */
+  /** Out: transactional writes whose data is up to date, ready to be evaluated. */
   readonly readyWrites: Ticket[];
-  /** Out: what became of transactional writes. */
+  /** Out: the results of transactional writes. */
   readonly applyResults: ApplyResult[];
   /** Out: replicas that a split has made, to be started at the end of the step. */
   readonly started: { readonly region: RegionId; readonly campaign: boolean }[];
 }
 
-/** The fate of a transactional write: applied, or (`error`) not done. */
+/** A transactional write was applied, or has failed with `error`. */
 export interface ApplyResult {
   readonly ticket: Ticket;
   readonly error: RegionError | undefined;
 }
 
-/** What replicas ask of the tables that are received and made for them. */
+/** Storage operations for snapshots and quarantine. */
 export interface TreePort {
   /** A number for a table that will be received. */
   reserve(): number;
@@ -96,16 +90,14 @@ export interface TreePort {
   release(ticket: Ticket): void;
 }
 
-/**
- * The peer is named too: a destroyed replica's tickets mean nothing to a later one of the region.
- */
+/** Includes the peer, because a later replica of the region reuses ticket numbers. */
 export interface Persisting {
   readonly region: RegionId;
   readonly peer: PeerId;
   readonly ticket: Ticket;
 }
 
-/** The placement driver should hear of `region` at once. */
+/** Schedules a region heartbeat at the end of the step. */
 export function markChanged(turn: Turn, region: RegionId): void {
   turn.changedRegions ??= new Set();
   turn.changedRegions.add(region);

@@ -29,8 +29,8 @@ import { refusedByMerge } from "../region/merge/propose.ts";
 import { wakeForRequest } from "../region/wake.ts";
 
 /**
- * The replica that may serve the call, or undefined where the call has been answered with the
- * reason why none may. `byLeader`: only the leader may.
+ * Returns the replica for a request, or answers with an error and returns undefined. With
+ * `byLeader` it must be the leader.
  */
 export function admit(
   turn: StoreTurn,
@@ -68,7 +68,7 @@ export function admit(
   return undefined;
 }
 
-/** Why `replica` can't serve a call with this context, if it can't. */
+/** The region error for a context that does not match `replica`, if any. */
 export function checkContext(
   turn: StoreTurn,
   replica: Replica | undefined,
@@ -78,7 +78,7 @@ export function checkContext(
   const requested = context.peer?.storeId ?? 0;
   if (requested !== 0 && requested !== turn.store) return storeNotMatch(requested, turn.store);
   if (turn.disk.failure !== undefined) return diskFailureError(turn);
-  // Whoever holds it whole may serve it: the client asks the placement driver again.
+  // This makes the client reload the region from PD and try another replica.
   if (replica === undefined || replica.damaged !== undefined) {
     return regionNotFound(context.regionId);
   }
@@ -86,7 +86,7 @@ export function checkContext(
   if (peer !== 0 && peer !== replica.peer.id) return mismatchPeerId(peer, replica.peer.id);
   if (!isInitialized(replica.region)) return regionNotInitialized(context.regionId);
   if (byLeader && !isLeader(replica.raft)) return notLeader(context.regionId, leaderOf(replica));
-  // A term one behind may have met a leader that has just been elected.
+  // A request may be one term behind just after an election.
   if (context.term !== 0 && context.term + 1 < term(replica.raft)) return staleCommand();
   if (context.regionEpoch?.version !== epochOf(replica.region).version) {
     return epochNotMatch(currentRegions(turn, replica, context));
@@ -94,7 +94,6 @@ export function checkContext(
   return undefined;
 }
 
-/** What the disk's refusal means for clients. */
 export function diskFailureError(turn: StoreTurn): RegionError {
   return turn.disk.failure?.reason === "no_space"
     ? diskFull(turn.store, `no space for ${turn.disk.failure.file}`)
@@ -106,7 +105,7 @@ function leaderOf(replica: Replica): ReturnType<typeof peerById> {
   return id === undefined ? undefined : peerById(replica.region, id);
 }
 
-/** The region as it is, and its neighbour that a split may have moved the caller's key to. */
+/** The region, and the neighbours that splits may have moved the client's key to. */
 function currentRegions(
   turn: StoreTurn,
   { region }: Replica,
@@ -141,8 +140,8 @@ export function refuse(turn: StoreTurn, ticket: Ticket, code: number, message: s
 }
 
 /**
- * Whether the data has all that is committed. A leader's may not: the followers can commit an entry
- * that its own disk has not finished, and answer reads from it.
+ * True if all committed entries are applied. Followers can commit an entry, and serve reads from
+ * it, before the leader's own disk has it.
  */
 export const holdsCommitted = (replica: Replica): boolean =>
   replica.applied >= committed(replica.raft);

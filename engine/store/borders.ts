@@ -1,4 +1,4 @@
-/** Where a region that has grown too large is to be split, from what is known of its data. */
+/** Chooses the split keys of an oversized region from size estimates. */
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import { ceilMemcomparable } from "../base/memcomparable.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
@@ -43,10 +43,9 @@ export function candidatesOf(
 }
 
 /**
- * At most `most` of the `candidates`, which ascend: between two of them lie parts of `part` at
- * least, and behind the last one `max - part`. None where the data cannot be divided so. What
- * reaches over a border counts as behind it, so that each part takes away what was counted, however
- * little is known of where it lies.
+ * Selects up to `most` of the ascending `candidates`, at least `part` apart and with `max - part`
+ * after the last. An estimate that spans a border counts for the right side, so that every split
+ * removes at least the size that was counted.
  */
 export function bordersOf(
   candidates: readonly Key[],
@@ -75,6 +74,6 @@ export function bordersOf(
   return borders;
 }
 
-/** An empty end is behind all others. */
+/** An empty end sorts last. */
 const compareEnds = (a: Key, b: Key): number =>
   a === b ? 0 : a !== EMPTY_KEY && (b === EMPTY_KEY || a < b) ? -1 : 1;

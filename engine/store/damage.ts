@@ -1,12 +1,11 @@
-/** What is done at the end of a step about damage that was met in its course. */
+/** Quarantines the replicas in which a step has found corruption. */
 import { concerned, isSound } from "../region/damage.ts";
 import { drive } from "../region/drive.ts";
 import { quarantine } from "../region/quarantine.ts";
 import type { StoreTurn } from "./turn.ts";
 
 /**
- * Takes every replica out of service whose data has been found damaged in this step. True where
- * there was one: writes that waited for it are to be answered, and others go on in their place.
+ * Returns true if a replica was quarantined. The scheduler must then run again to fail its writes.
  */
 export function quarantineDamaged(turn: StoreTurn): boolean {
   isSound(turn);

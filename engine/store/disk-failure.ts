@@ -1,6 +1,6 @@
 /**
- * The end of a store whose disk has refused a write: what the disk holds is what counts, and only a
- * restart finds out what that is. Whoever waits is told so, as is everybody who comes later.
+ * Handles a fatal write error. Only a restart can tell what the disk holds, so all pending and
+ * later requests fail.
  */
 import { abandon } from "../region/destroy.ts";
 import { regionErrorReply } from "../region/errors.ts";
@@ -15,7 +15,7 @@ import { EMPTY_POOL } from "./reads/state.ts";
 import { entries } from "../base/tree.ts";
 import { noPdCalls } from "./pd-calls.ts";
 
-/** Answers all who wait. Returns the state before the step, with nobody waiting in it. */
+/** Fails all pending requests. Returns the state before the step, without them. */
 export function failAllRequests(turn: StoreTurn): StoreState {
   const { before } = turn;
   if (before.disk.failure !== undefined) return before;
@@ -25,7 +25,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     answerError(turn, ticket, call, error);
   }
   for (const [, { purpose }] of entries(turn.pd.calls.byTicket)) {
-    // Nobody waits for a split that the store has begun by itself.
+    // An automatic split has no client.
     if (purpose.type !== "split" || purpose.ticket === undefined) continue;
     reply(turn, purpose.ticket, regionErrorReply("SplitRegion", error));
   }

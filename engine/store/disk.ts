@@ -1,7 +1,4 @@
-/**
- * A turn's dealings with its storage: what the disk and the jobs have to say at its beginning, what
- * is logged and frozen in its course, and the port by which replicas receive and make tables.
- */
+/** A step's access to storage: completions, log batches, memtable freezes and snapshot files. */
 import { RegionId, type Ticket } from "../base/ids.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { Persisting, TreePort } from "../region/turn.ts";
@@ -16,7 +13,7 @@ import { applyStatesOf } from "./flush.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 import type { StoreInput } from "./types.ts";
 
-/** What the disk and the jobs say. */
+/** The result of a disk write or a background job. */
 export type Completion = Extract<
   StoreInput,
   { readonly type: "written" | "write_failed" | "job_done" | "job_failed" }
@@ -30,9 +27,7 @@ export function isCompletion(input: StoreInput): input is Completion {
   );
 }
 
-/**
- * Steps the storage. Effects for the world leave with the turn's; the others are kept in `heard`.
- */
+/** Steps the storage. I/O effects go to the driver; other events are queued in `disk.events`. */
 export function stepDisk(turn: StoreTurn, input: StorageInput): void {
   const { state, effects } = stepStorage(turn.storage, input);
   turn.storage = state;
@@ -51,14 +46,13 @@ export function stepDisk(turn: StoreTurn, input: StorageInput): void {
   }
 }
 
-/** Opens the data anew: the stack under it has changed. */
+/** Replaces the workspace after the set of memtables or tables has changed. */
 export function reopenData(turn: StoreTurn): void {
   turn.data = new Workspace(stackOf(turn.storage), turn.tables);
 }
 
 /**
- * Hands what the replicas want written to the log, as one batch. Returns its ticket if there was
- * any.
+ * Writes the staged records as one log batch. Returns its ticket, or undefined if there are none.
  */
 export function logRecords(turn: StoreTurn): Ticket | undefined {
   if (turn.records.length === 0) return undefined;
@@ -71,7 +65,7 @@ export function logRecords(turn: StoreTurn): Ticket | undefined {
   return ticket;
 }
 
-/** About as many bytes as the records take in the log. */
+/** The approximate size of the records in the log. */
 function bytesOf(records: readonly LogRecord[]): number {
   let bytes = 0;
   for (const record of records) {
@@ -85,22 +79,22 @@ function bytesOf(records: readonly LogRecord[]): number {
   return bytes;
 }
 
-/** Gives the memtable back as the turn has left it. */
+/** Stores the workspace's memtable in the storage state. */
 export function handBack(turn: StoreTurn): void {
   turn.storage = withMemtable(turn.storage, turn.data.done());
 }
 
-/** Freezes what is applied. The memtable has been handed back, and what was logged with it. */
+/** Freezes the memtable. Call `logRecords` and `handBack` first. */
 export function freeze(turn: StoreTurn): void {
   turn.disk.loggedBytes = 0;
   stepDisk(turn, { type: "freeze", applyStates: applyStatesOf(turn) });
 }
 
-/** What replicas may ask of the storage in this turn. */
+/** The storage operations that replicas use during a step. */
 export class TurnTree implements TreePort {
   private turn: StoreTurn | undefined;
 
-  /** Before anything is asked. */
+  /** Must be called before the other methods. */
   serve(turn: StoreTurn): void {
     this.turn = turn;
   }

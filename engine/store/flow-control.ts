@@ -1,6 +1,6 @@
 /**
- * Writes at the door: let in, kept in line, or told why not and when to come back (see
- * `throttle.ts`, and `docs/design/009-lsm.md`, "Debt and budget").
+ * Write flow control. `throttle.ts` computes the rate; this module queues and rejects writes
+ * (docs/design/009-lsm.md).
  */
 import { unreachable } from "../base/assert.ts";
 import { DiskFullOpt, Op } from "../protocol/gen/kvrpcpb.ts";
@@ -22,7 +22,7 @@ import type { StoreTurn } from "./turn.ts";
 import type { RegionId } from "../base/ids.ts";
 import { fullStoreInQuorum } from "./space/disk-full.ts";
 
-/** What is to be done with writes in this step. */
+/** The flow control decision for this step. */
 export function verdictOf(turn: StoreTurn): Verdict {
   return (turn.staged.verdict ??= judge(loadOf(turn), turn.before.config.throttle));
 }
@@ -42,26 +42,26 @@ function loadOf(turn: StoreTurn): Load {
   };
 }
 
-/** What counts for the budget: memtables, cached tables, logs and waiting writes. */
+/** Memory that counts towards the limit. */
 export function memoryBytes(turn: StoreTurn): number {
   const { memtableBytes, frozenBytes } = pressure(turn.before.storage);
   const { raftBytes, queuedBytes } = turn.flow;
   return memtableBytes + frozenBytes + turn.tables.usedBytes + raftBytes + queuedBytes;
 }
 
-/** Whether memory is so short that nothing is kept for convenience. */
+/** True when optional data, such as retained log entries, should be dropped. */
 export const isMemoryLow = (turn: StoreTurn): boolean =>
   memoryBytes(turn) >= 0.75 * turn.before.config.throttle.memoryBytes;
 
-/** At every tick: what is too dear to be asked at every step. */
+/** Samples disk and memory usage once per tick. */
 export function measureUsage(turn: StoreTurn): void {
   turn.disk.freeBytes = turn.tables.disk.free();
   turn.flow.raftBytes = turn.replicas.logBytes;
-  // A flush gives back the memtable, and the logs up to it.
+  // A flush frees the memtable and the log entries that it covers.
   if (isMemoryLow(turn) && pressure(turn.before.storage).memtableBytes > 0) turn.wantsFreeze = true;
 }
 
-/** A write is at the door: in with it, or into the line, or away. */
+/** Admits, queues or rejects a write. */
 export function admitWrite(turn: StoreTurn, write: IncomingWrite, deadlineAt: number): void {
   if (turn.disk.failure !== undefined) {
     rejectWrite(turn, write, diskFailureError(turn));
@@ -87,7 +87,7 @@ export function admitWrite(turn: StoreTurn, write: IncomingWrite, deadlineAt: nu
   turn.flow.queuedBytes += bytes;
 }
 
-/** Whether the write need not wait: nothing is slowed down, or it makes room on a full disk. */
+/** True if writes are not throttled, or this one frees space on a full disk. */
 const isFree = (verdict: Verdict, write: IncomingWrite): boolean =>
   verdict.type === "open" || (isReserveOpen(verdict) && makesRoom(write));
 
@@ -148,7 +148,7 @@ function bytesOf(write: IncomingWrite): number {
   return bytes;
 }
 
-/** Why a write of `bytes` cannot even wait, if it cannot. */
+/** The error for a write that cannot be queued, if any. */
 function refusalOf(turn: StoreTurn, verdict: Verdict, bytes: number): RegionError | undefined {
   switch (verdict.type) {
     case "refuse":
@@ -159,7 +159,7 @@ function refusalOf(turn: StoreTurn, verdict: Verdict, bytes: number): RegionErro
       return undefined;
     case "slow": {
       const { lineBytes } = turn.before.config.throttle;
-      // A single write that is larger than the line may wait alone.
+      // An empty queue accepts a write of any size.
       if (turn.flow.queuedBytes === 0 || turn.flow.queuedBytes + bytes <= lineBytes)
         return undefined;
       const backoffMs = waitMs(turn.flow.queuedBytes, verdict.bytesPerSecond);
@@ -170,7 +170,7 @@ function refusalOf(turn: StoreTurn, verdict: Verdict, bytes: number): RegionErro
   }
 }
 
-/** Lets in of the line what may pass by now, and sends away what has waited for too long. */
+/** Admits queued writes as the rate allows, and rejects those that have timed out. */
 export function admitQueuedWrites(turn: StoreTurn): void {
   if (turn.flow.queue.length === 0) return;
   const verdict = verdictOf(turn);

@@ -38,8 +38,8 @@ export function applyStatesOf(turn: StoreTurn): readonly ApplyState[] {
 }
 
 /**
- * Whether the memtable should be frozen now: it is full, or nothing is being flushed and somebody
- * waits for that, or the log would grow too long.
+ * True if the memtable is full, or if no flush is running and one was requested or the log is too
+ * long.
  */
 export function isFreezeDue(turn: StoreTurn): boolean {
   if (turn.identity === undefined) return false;

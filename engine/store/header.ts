@@ -1,8 +1,8 @@
-/** The header of every question to the placement driver. */
+/** The header of requests to PD. */
 import { RequestHeader } from "../protocol/gen/pdpb.ts";
 import type { StoreTurn } from "./turn.ts";
 
-/** The cluster id is 0 until it is known, as all clients do. */
+/** The cluster id is 0 until it is known. */
 export function header(turn: StoreTurn): RequestHeader {
   const { identity } = turn;
   const { registration } = turn.pd;

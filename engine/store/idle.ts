@@ -1,13 +1,9 @@
-/**
- * When a store is at rest: nothing was logged for a while. Its tree then does what writers would
- * pay for too often and only readers gain by.
- */
+/** When the store is idle, lets storage merge sorted runs to cut read amplification. */
 import { stepDisk } from "./disk.ts";
 import type { StoreTurn } from "./turn.ts";
 
 const IDLE_MS = 2000;
 
-/** At every tick. */
 export function tickIdle(turn: StoreTurn): void {
   const { now } = turn;
   const { loggedBytes, idle } = turn.disk;

@@ -1,4 +1,4 @@
-/** The jobs of a store's tree, with what a store knows of versions. */
+/** Runs LSM jobs with the MVCC compaction filter. */
 import type { DiskOperation, DiskReader } from "../storage/disk.ts";
 import { garbageFilter } from "../mvcc/garbage-filter.ts";
 import { runJob } from "../storage/lsm/jobs/job.ts";

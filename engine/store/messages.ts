@@ -1,6 +1,5 @@
 /**
- * Messages from other stores: to the replica they are for, which may have to be made, or may be
- * gone.
+ * Routes messages from other stores to their replicas, and creates or removes replicas as needed.
  */
 import type { LogIndex, PeerId, StoreId, Term } from "../base/ids.ts";
 import { Peer, type Region, RegionEpoch } from "../protocol/gen/metapb.ts";
@@ -29,7 +28,7 @@ import { wake } from "../region/wake.ts";
 import { onHibernationMessage } from "./hibernation/polls.ts";
 
 export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage): void {
-  // It was meant for the store whose address this one has now: nothing here belongs to that.
+  // The message is for a store that had this address before.
   if (turn.identity === undefined) return;
   if (message.type === "detector") {
     onDetectorMessage(turn, from, message.message);
@@ -101,11 +100,10 @@ function onEnvelope(
   drive(turn, acquainted, { type: "received", from: envelope.from, message });
 }
 
-/** Messages that members send of their own accord, not as answers. */
 const isRequest = ({ type }: RaftMessage): boolean =>
   type === "vote_request" || type === "append_request" || type === "heartbeat_request";
 
-/** Whether the sender is no member any more, and does not know it. */
+/** True if the sender is a removed peer with a stale epoch. */
 const isOutsider = ({ region }: Replica, envelope: RaftEnvelope): boolean =>
   isInitialized(region) &&
   peerById(region, envelope.from) === undefined &&
@@ -132,10 +130,7 @@ function tellRemoved(
   });
 }
 
-/**
- * The replica that `envelope` is for, made if need be; undefined where there is none and may be
- * none.
- */
+/** Finds or creates the replica for `envelope`. Undefined if the message must be dropped. */
 function receiverOf(
   turn: StoreTurn,
   from: StoreId,
@@ -167,10 +162,7 @@ export function onPeerCheck(
   onEnvelope(turn, from, envelope, create(turn, from, envelope));
 }
 
-/**
- * What a store knows of a region that it has only heard of: an epoch that cannot be newer than the
- * truth.
- */
+/** An uninitialized replica takes its epoch from a message, so it is never too new. */
 const withEpoch = (region: Region, { confVer, version }: RaftEnvelope): Region => ({
   ...region,
   regionEpoch: RegionEpoch.make({ confVer, version }),
@@ -183,11 +175,11 @@ function mayCreate(turn: StoreTurn, envelope: RaftEnvelope): boolean {
   if (gone !== undefined && gone.peer >= envelope.to) return false;
   const asleep = turn.replicas.sleeping(envelope.region);
   if (asleep !== undefined && hasLog(asleep)) return false;
-  // A region split off here has its range from its parent: the parent must come to that first.
+  // An overlapping parent must apply its split first.
   return turn.replicas.overlapping(envelope.startKey, envelope.endKey).length === 0;
 }
 
-/** Whether the group was more than heard of: then it comes from a split, and waits for it. */
+/** A recovered group with a log comes from a split, and waits for it to be applied again. */
 const hasLog = ({ entries, truncated }: RecoveredGroup): boolean =>
   entries.length > 0 || truncated.index > 0;
 
@@ -205,7 +197,7 @@ function create(turn: StoreTurn, from: StoreId, envelope: RaftEnvelope): Replica
   const replica = newReplica({
     region: withEpoch(unknownRegion(envelope.region), envelope),
     peer: Peer.make({ id: envelope.to, storeId: turn.store }),
-    // A vote that was given before a restart stays given.
+    // Keep a vote from before the restart.
     raft:
       asleep === undefined
         ? start(config, nothing, now)
@@ -224,17 +216,14 @@ function create(turn: StoreTurn, from: StoreId, envelope: RaftEnvelope): Replica
   return replica;
 }
 
-/**
- * After a restart a region that was only heard of has lost its epoch; the next message brings it
- * back.
- */
+/** Restores the epoch of an uninitialized replica, which a restart loses. */
 function withMessageEpoch(replica: Replica, envelope: RaftEnvelope): Replica {
   const { region } = replica;
   if (isInitialized(region) || epochOf(region).confVer > 0) return replica;
   return withReplica(replica, { region: withEpoch(region, envelope) });
 }
 
-/** Remembers where a peer lives that the descriptor does not name (yet). */
+/** Caches the store of a peer that the descriptor does not list yet. */
 function withAcquaintance(replica: Replica, peer: PeerId, store: StoreId): Replica {
   if (peerById(replica.region, peer) !== undefined) return replica;
   const known = replica.acquaintances.find(({ id }) => id === peer);

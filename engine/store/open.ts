@@ -100,7 +100,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
   return { ok: true, state, effects: [...repairs, ...effects] };
 }
 
-/** A replica as the last flush has it. */
+/** A replica as of the last flush. */
 interface Known {
   readonly region: Region;
   readonly peer: number;
@@ -133,12 +133,12 @@ function readApplyStates(
   return { replicas: { ...none, tombstones }, regions };
 }
 
-/** Regions before the log was applied to them: as the last flush has them, or just split off. */
+/** Descriptors before log replay: as of the last flush, or of their split. */
 type Begun = Map<RegionId, Region>;
 
 /**
- * Groups as the log left them. Those without a snapshot of their own come first, and apply what
- * they know committed; a snapshot came later than all that it could overlap with.
+ * Recovers the Raft groups. Those without a snapshot replay first, because a snapshot is newer than
+ * everything that it overlaps.
  */
 function recoverGroups(
   turn: StoreTurn,
@@ -150,8 +150,8 @@ function recoverGroups(
     if (group.restored === undefined) recoverKnown(turn, group, known.get(group.region));
   }
   applyCommitted(turn, begun);
-  // What the last flush has of a region may reach over others whose snapshots came before its own,
-  // so all of it goes before any of them is loaded.
+  // A region's flushed range may overlap other regions with earlier snapshots, so clear all
+  // replaced ranges before loading any.
   for (const { region, restored } of groups) {
     if (restored !== undefined) forgetKnown(turn, region, known.get(region));
   }
@@ -163,10 +163,7 @@ function recoverGroups(
   return begun;
 }
 
-/**
- * Takes out of service again what was damaged, with all that has been split off from it since, and
- * what has been found damaged just now.
- */
+/** Restores quarantines, including those of regions split off since, and adds newly found ones. */
 function recoverQuarantine(
   turn: StoreTurn,
   begun: Begun,
@@ -203,8 +200,8 @@ function replayedSources(
 }
 
 /**
- * Lets every replica apply what it knows committed; also those that a split among it makes, before
- * anything that came later is loaded. Nothing is due, so nothing else happens.
+ * Applies the committed entries of all replicas, including those that replayed splits create. No
+ * timer is due yet.
  */
 function applyCommitted(turn: StoreTurn, begun: Begun): void {
   const done = new Set<RegionId>();
@@ -249,13 +246,13 @@ function recoverKnown(turn: StoreTurn, group: RecoveredGroup, known: Known | und
   );
 }
 
-/** Drops the data that the last flush has of a region which a snapshot has replaced. */
+/** Clears the flushed data of a region that a snapshot has replaced. */
 function forgetKnown(turn: StoreTurn, region: RegionId, known: Known | undefined): void {
   if (known === undefined || turn.replicas.get(region) !== undefined) return;
   if (isInitialized(known.region)) clearRange(turn, known.region.startKey, known.region.endKey);
 }
 
-/** Its tables go on top of everything applied until now, as they did before. */
+/** Ingests the snapshot's tables above everything replayed so far. */
 function recoverSnapshot(
   turn: StoreTurn,
   group: RecoveredGroup,
@@ -303,16 +300,13 @@ function revive(
   return acquaint(withReplica(replica, { merge: at.merge }), peersInLog(turn, group, applied));
 }
 
-/**
- * A region that a split has made is in the term its log begins behind, before anything is written
- * of it.
- */
+/** A region created by a split has the initial term even before its hard state is written. */
 function sinceBegin({ hardState, truncated }: RecoveredGroup): HardState {
   if (hardState.term >= truncated.term) return hardState;
   return { term: truncated.term, vote: 0 as PeerId, commit: truncated.index };
 }
 
-/** Peers that entries beyond `applied` add: the group counts on them already. */
+/** Peers added by unapplied entries. Raft already counts them. */
 function peersInLog(
   turn: StoreTurn,
   { entries }: RecoveredGroup,

@@ -1,4 +1,4 @@
-/** The placement driver's answers, each handed to whoever asked. */
+/** Dispatches PD's responses by the purpose of their calls. */
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import { onSafePoints } from "./gc/safe-points.ts";

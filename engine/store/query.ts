@@ -1,4 +1,4 @@
-/** What others may ask of a store's state: the status page, the simulator's checkers, tests. */
+/** Queries on a store's state, for the status page, checkers and tests. */
 import * as tree from "../base/tree.ts";
 import type { RegionId, StoreId } from "../base/ids.ts";
 import { type Damaged, type Replica, regionId } from "../region/replica.ts";
@@ -14,14 +14,11 @@ import type { StoreDiskFailure } from "./types.ts";
 export const replicas = (state: StoreState): readonly Replica[] =>
   [...tree.entries(state.replicas.byId)].map(([, replica]) => replica);
 
-/**
- * Everything applied, of all regions, read through `tables`. What is damaged reads as if it were
- * not there.
- */
+/** The applied data of all regions. Corrupt blocks read as empty. */
 export const view = (state: StoreState, tables: TableReader): KvView =>
   stackView(stackOf(state.storage), tables);
 
-/** The replicas that serve nobody because their data is damaged, and what is known of it. */
+/** The quarantined replicas, with the corruption found in each. */
 export const damage = (state: StoreState): readonly (Damaged & { readonly region: RegionId })[] =>
   replicas(state).flatMap((replica) =>
     replica.damaged === undefined ? [] : [{ region: regionId(replica), ...replica.damaged }],
@@ -33,5 +30,5 @@ export const storeId = (state: StoreState): StoreId | undefined => state.identit
 /** Whether the placement driver knows this store. */
 export const isJoined = (state: StoreState): boolean => state.pd.registration.type === "joined";
 
-/** Why the store takes part in nothing any more, if it does not. */
+/** The write error that has stopped the store, if any. */
 export const diskFailure = (state: StoreState): StoreDiskFailure | undefined => state.disk.failure;

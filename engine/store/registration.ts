@@ -1,11 +1,8 @@
 /**
- * How a store joins its cluster: it learns the cluster's id, gets an id of its own, bootstraps the
- * cluster if nobody has, and tells the placement driver where it is. Each stage asks one question
- * or waits for one write; a question without an answer is asked again at a later tick.
- *
- * The first region is durable on this store before the placement driver hears of it. It takes part
- * in nothing until the answer: a crash in between leaves a region whose Raft group has never been
- * started, by which it is known as not confirmed.
+ * Registers a store with PD: gets the cluster id and a store id, bootstraps the cluster if needed,
+ * and calls `PutStore`. Each stage makes one call or waits for one write; a failed call is repeated
+ * at a later tick. The first region is durable before PD learns of it, and its Raft group starts
+ * only after PD's response. After a crash in between, the unstarted group marks it as unconfirmed.
  */
 import { unreachable } from "../base/assert.ts";
 import type { RegionId, StoreId, Ticket } from "../base/ids.ts";
@@ -39,8 +36,8 @@ import { type StoreTurn, takeTicket } from "./turn.ts";
 import { buildTag, LATEST_LEVEL } from "../base/features.ts";
 
 /**
- * Asks the stage's question, unless it is asked already. Called at every tick until the store has
- * joined.
+ * Makes the current stage's call unless it is in flight. Runs at every tick until registration
+ * ends.
  */
 export function pursueRegistration(turn: StoreTurn): void {
   const call = question(turn, turn.pd.registration);
@@ -112,7 +109,7 @@ export function onRegistrationAnswer(turn: StoreTurn, answer: PlacementAnswer): 
   pursueRegistration(turn);
 }
 
-/** The stage that an answer leads to; undefined: ask again. */
+/** The next stage, or undefined to repeat the call. */
 function afterAnswer(
   turn: StoreTurn,
   stage: Registration,
@@ -240,7 +237,7 @@ function prepare(turn: StoreTurn, regionNumber: number, peerNumber: number): Reg
 export function onRegistrationDurable(turn: StoreTurn, ticket: Ticket): void {
   const stage = turn.pd.registration;
   if (stage.type === "identify" && stage.ticket <= ticket) {
-    // The next tick asks on, with the new id in hand.
+    // The next tick continues with the new store id.
     turn.pd.registration = { type: "check_bootstrap" };
   } else if (stage.type === "prepare" && stage.ticket <= ticket) {
     turn.pd.registration = { type: "bootstrap", region: stage.region };
@@ -272,7 +269,7 @@ function firstReplica(turn: StoreTurn, region: Region): Replica {
   });
 }
 
-/** Another store was first: this region never was. */
+/** Another store bootstrapped the cluster first: destroys the prepared region. */
 function discard(turn: StoreTurn, region: Region): Registration {
   const replica = turn.replicas.get(idOf(region)) ?? firstReplica(turn, region);
   turn.replicas.put(replica);

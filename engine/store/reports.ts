@@ -1,6 +1,4 @@
-/**
- * What the store tells the placement driver, and what it is told to do in return.
- */
+/** Store and region heartbeats, and the operator steps in PD's responses. */
 import type { PeerId, RegionId } from "../base/ids.ts";
 import { ConfChangeType } from "../protocol/gen/eraftpb.ts";
 import { type Peer, PeerRole } from "../protocol/gen/metapb.ts";
@@ -34,7 +32,7 @@ import { withoutIncoming } from "../region/snapshot/receive.ts";
 import { isHibernating, raftWithContact, wakeForRequest } from "../region/wake.ts";
 import { takeLoadStats } from "./load/flow.ts";
 
-/** Sends what is due. Called at every tick once the store has joined. */
+/** Sends the heartbeats that are due. */
 export function report(turn: StoreTurn): void {
   const { config } = turn.before;
   const now = turn.now.monotonicMs;
@@ -52,7 +50,7 @@ export function report(turn: StoreTurn): void {
   }
 }
 
-/** Tells at once of regions that have changed in this step. */
+/** Sends heartbeats for the regions that have changed in this step. */
 export function reportChangedRegions(turn: StoreTurn): void {
   if (turn.changedRegions === undefined) return;
   for (const region of turn.changedRegions) {
@@ -159,15 +157,12 @@ export function reportRegion(turn: StoreTurn, replica: Replica): void {
       }),
     },
   );
-  // Without check-quorum a leader may lead nobody for ever, its group having gone on without it.
+  // Without check-quorum a removed leader would never step down.
   if (!quorumActive(raft, now)) askMembership(turn, region);
   turn.replicas.put(withReplica(replica, { reportedAt: now }));
 }
 
-/**
- * Does what the placement driver orders a region's leader to do, if the region is still as it knew
- * it.
- */
+/** Executes an operator step if the region's epoch still matches. */
 export function onRegionOrders(
   turn: StoreTurn,
   region: RegionId,
@@ -223,9 +218,7 @@ function memberOrder({ peer, changeType }: ChangePeer): readonly MemberOrder[] {
   }
 }
 
-/**
- * Asks whether a replica that no leader talks to is still a member: it may have missed its removal.
- */
+/** Asks PD whether a replica without a leader is still a member. It may have missed its removal. */
 function checkMembership(turn: StoreTurn, replica: Replica): void {
   const region = regionId(replica);
   const now = turn.now.monotonicMs;
@@ -267,15 +260,12 @@ export function onMembership(
   if (newer) {
     if (canLeave(turn, replica)) destroy(turn, replica, epochOf(current));
   } else if (isEmptyPlaceholder(replica)) {
-    // The entry that was to add it may have been lost with its leader. Should it come after all,
-    // the next message makes the replica anew, with the vote it has given.
+    // The entry that added it may have been lost. If not, the next message creates the replica
+    // again, with its vote.
     turn.replicas.doze(withoutIncoming(turn, replica));
   }
 }
 
-/**
- * Whether nothing is known of the region but that it exists, and the disk has all that it was
- * given.
- */
+/** True for an uninitialized replica without a log or pending writes. */
 const isEmptyPlaceholder = ({ region, raft }: Replica): boolean =>
   !isInitialized(region) && raft.log.last === 0 && raft.writes.length === 0;

@@ -1,8 +1,6 @@
 /**
- * Clients' calls: the checks that decide whether this store may serve them, then the way in.
- *
- * Raw reads are answered at once under the leader's lease, else they wait for Raft to name an index
- * (always, on followers). Raw writes of one step share log entries, region by region.
+ * Dispatches client requests. Reads start at once under the leader's lease; otherwise, and on
+ * followers, they wait for a read index. The raw writes of one step share log entries per region.
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { RegionId, Ticket } from "../base/ids.ts";
@@ -43,9 +41,9 @@ import { healthFeedback } from "./load/health.ts";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void {
   const { method } = call;
-  // The values of transactions have no expiry at their end, where raw ones have theirs.
+  // Transactional values lack the expiry suffix of raw values.
   if (turn.config.raw.ttlEnabled && (isMvccRead(method) || isMvccWrite(method))) {
-    // Whoever collects garbage asks for locks everywhere, and is right to find none.
+    // GC scans all regions for locks, and there are none.
     if (method === "KvScanLock") {
       reply(turn, ticket, { method, response: ScanLockResponse.make() });
       return;
@@ -130,7 +128,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
       });
       return;
     case "BroadcastTxnStatus":
-      // A hint for stores that remember fates of transactions. This one looks them up.
+      // A hint for a transaction status cache, which this store does not have.
       reply(turn, ticket, { method: call.method, response: BroadcastTxnStatusResponse.make() });
       return;
     case "RawCoprocessor":
@@ -159,7 +157,7 @@ function onRead(turn: StoreTurn, ticket: Ticket, call: RawRead): void {
   }
 }
 
-/** Answers at once where the lease allows it, else when Raft has named an index. */
+/** Reads under the lease if possible, otherwise after a read index. */
 function read(turn: StoreTurn, replica: Replica, call: ReadCall): void {
   if (leaseValid(replica.raft, turn.now.monotonicMs) && holdsCommitted(replica)) {
     answerNow(turn, replica, call);
@@ -207,7 +205,7 @@ function add<T>(lists: Map<RegionId, T[]>, region: RegionId, item: T): void {
   else list.push(item);
 }
 
-/** Gives each region the writes and the unconfirmed reads that this step has brought it. */
+/** Proposes the staged raw writes and requests read indexes, once per region. */
 export function submitStaged(turn: StoreTurn): void {
   const { writes, reads } = turn.staged;
   turn.staged.writes = undefined;
@@ -248,7 +246,7 @@ function submitReads(turn: StoreTurn, region: RegionId, calls: readonly ReadCall
   for (const read of calls) {
     // A split may have been applied since the call was checked, earlier in this step.
     if (read.call.request.context?.regionEpoch?.version === version) {
-      // So may have become of a follower that took the call the leader who answers it.
+      // A follower that accepted the read may have become leader since.
       if (!isLeader(replica.raft) || passesLocks(turn, read)) current.push(read);
     } else refuseRead(turn, read, epochNotMatch([replica.region]));
   }
@@ -256,7 +254,7 @@ function submitReads(turn: StoreTurn, region: RegionId, calls: readonly ReadCall
   const ticket = takeTicket(turn);
   const waiting = awaitIndex(turn, replica, ticket, current);
   if (leaseValid(replica.raft, turn.now.monotonicMs)) {
-    // The lease makes the commit index a read index; only the data is not there yet.
+    // Under the lease the commit index is a read index; wait until it is applied.
     const index = committed(replica.raft);
     const confirmed = noteReadIndex(turn, waiting, { ticket, index, note: EMPTY_BYTES });
     turn.replicas.put(serveReads(turn, confirmed));

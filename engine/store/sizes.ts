@@ -1,7 +1,6 @@
 /**
- * How large the regions are that this store leads. Rounds go over all of them, one region a tick,
- * as each may have indexes of tables read. Those that are too large are split, and the placement
- * driver hears of all sizes with the heartbeats.
+ * The split checker. It estimates the size of one leader's region per tick, since that may read
+ * table indexes, and splits oversized regions. Heartbeats report the sizes.
  */
 import { idKey } from "../base/big-endian.ts";
 import type { Key } from "../base/bytes.ts";
@@ -23,7 +22,6 @@ import { splitKeys } from "../region/split.ts";
 import { reportSoon } from "./hibernation/report-soon.ts";
 import { allows } from "../base/features.ts";
 
-/** What a store remembers of its regions' sizes. */
 export interface Sizes {
   /** By `idKey` of the region. */
   readonly known: Tree<RegionSize>;
@@ -39,7 +37,7 @@ export interface Sizes {
 export interface RegionSize {
   readonly bytes: number;
   readonly keys: number;
-  /** Of the replica when it was made. */
+  /** The replica's applied index and version at the estimate. */
   readonly applied: LogIndex;
   readonly version: number;
   /** The last edit of the manifest at that time. */
@@ -49,8 +47,8 @@ export interface RegionSize {
 }
 
 /**
- * A snapshot is of no use once its region is split, so splits wait for followers that need one. If
- * it takes longer than this, the region is too large for it. TiKV waits for as many rounds.
+ * A split invalidates a snapshot, so it waits up to this many rounds for one, as in TiKV. A region
+ * that takes longer is too large to send.
  */
 const MOST_DELAYS = 3;
 
@@ -61,13 +59,13 @@ export const noSizes = (): Sizes => ({
   rechecked: 0,
 });
 
-/** The size of the region, if it was found out since its range has changed. */
+/** The estimate for the region's current range, if there is one. */
 export function sizeOf({ sizes }: StoreTurn, replica: Replica): RegionSize | undefined {
   const size = tree.get(sizes.known, idKey(regionId(replica)));
   return size?.version === epochOf(replica.region).version ? size : undefined;
 }
 
-/** Goes on with the round, or begins one when it is time. */
+/** Continues the round, or starts one when it is due. */
 export function measureRegions(turn: StoreTurn): void {
   const { checkMs } = turn.before.config.split;
   const now = turn.now.monotonicMs;
@@ -108,7 +106,7 @@ export function refreshSize(turn: StoreTurn, replica: Replica): void {
   if (turn.before.config.split.checkMs > 0 && isToMeasure(turn, replica)) measure(turn, replica);
 }
 
-/** Without regions that others lead now. */
+/** Keeps only the regions that this store leads. */
 function led({ replicas }: StoreTurn, known: Sizes["known"]): Sizes["known"] {
   const kept = tree.edit(tree.empty<RegionSize>());
   for (const replica of replicas.all()) {
@@ -222,7 +220,7 @@ function findBorders(
   return bordersOf(candidates, estimates, weigh, limit, split.atOnce);
 }
 
-/** What is known of the region's data; undefined where damage keeps it from being known. */
+/** Undefined if a table index is corrupt. */
 function estimatesIn(
   turn: StoreTurn,
   { region }: Replica,

@@ -89,7 +89,7 @@ function bordersIn(turn: StoreTurn, { region }: Replica, wanted: readonly Key[])
 export const keepsRawBorders = ({ before, config }: StoreTurn): boolean =>
   before.config.split.rawBorders === true || config.raw.ttlEnabled;
 
-/** The placement driver has answered, or not (`response` undefined). */
+/** `response` is undefined if the call failed. */
 export function onSplitIds(
   turn: StoreTurn,
   purpose: SplitPurpose,
@@ -124,7 +124,7 @@ export function onSplitIds(
   drive(turn, replica, { type: "propose", commands: [data] }, [{ data, parts: calls }]);
 }
 
-/** Whether a split may be under way: an entry that no call waits for may be one, too. */
+/** True if a split may be in progress. A proposal without a client may be one. */
 export const isSplitting = (turn: StoreTurn, replica: Replica): boolean =>
   isPdCallPending(turn, { type: "split", region: regionId(replica) }) ||
   replica.pending.some(({ parts }) => parts.every(({ method }) => method === "SplitRegion"));

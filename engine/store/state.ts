@@ -99,15 +99,13 @@ export interface UnsyncedBatch {
   readonly persisting: readonly Persisting[];
 }
 
-/** A write of tables that this region receives. */
+/** A write of a snapshot's tables. */
 export interface FileWrite {
   readonly ticket: Ticket;
   readonly region: RegionId;
 }
 
-/**
- * A write that adds to what the store has. What ends a transaction does not: it is always let in.
- */
+/** A write that flow control applies to. Commits and rollbacks are exempt. */
 export type IncomingWrite =
   /** It has passed all checks. */
   | { readonly type: "raw"; readonly region: RegionId; readonly proposal: RawProposal }
@@ -120,7 +118,6 @@ export type IncomingWrite =
       >;
     };
 
-/** A write in line. */
 export interface QueuedWrite {
   readonly write: IncomingWrite;
   readonly bytes: number;
@@ -129,9 +126,9 @@ export interface QueuedWrite {
   readonly deadlineAt: number;
 }
 
-/** How far the store has come in joining its cluster. */
+/** The stage of registration with PD. */
 export type Registration =
-  /** Wants the cluster's id; with an identity already, to compare. */
+  /** Gets the cluster id, and compares it with the stored one. */
   | { readonly type: "find_cluster" }
   | { readonly type: "get_store_id"; readonly cluster: bigint }
   /** Waits for the identity to be durable. */
@@ -161,7 +158,7 @@ export interface PendingPdCall {
   readonly purpose: Purpose;
 }
 
-/** What an answer of the placement driver is for. */
+/** Why PD was called. */
 export type Purpose =
   | StaleCheck
   | TombstoneCheck
@@ -170,18 +167,18 @@ export type Purpose =
   | { readonly type: "store_heartbeat" }
   | { readonly type: "safe_points" }
   | { readonly type: "region_heartbeat"; readonly region: RegionId }
-  /** A timestamp above all at which earlier leaders of the region have read. */
+  /** Syncs `max_ts` for a new leader. */
   | {
       readonly type: "max_timestamp";
       readonly region: RegionId;
       readonly term: Term;
       readonly mergedAt: LogIndex;
     }
-  /** A timestamp up to which regions may be settled. */
+  /** Gets the timestamp that the resolver advances to. */
   | { readonly type: "resolved_timestamp" }
-  /** The placement driver is told what is settled here. */
+  /** Reports the minimum resolved timestamp. */
   | { readonly type: "resolved_report" }
-  /** The oracle's time, against which timestamps of clients are judged. */
+  /** Samples the oracle, to check clients' timestamps. */
   | { readonly type: "oracle" }
   /** Who leads the first region? */
   | { readonly type: "detector" }
@@ -197,15 +194,14 @@ export type Purpose =
       readonly confVer: number;
     };
 
-/** What a store tells about itself at a glance. */
 export const isJoined = (state: StoreState): boolean => state.pd.registration.type === "joined";
 
-/** Since when nothing was logged. */
+/** Tracks how long nothing has been logged. */
 export interface IdleState {
   /** Bytes that had been logged since the last freeze. */
   readonly loggedBytes: number;
   /** On the monotonic clock. */
   readonly since: number;
-  /** Whether the tree has been told. */
+  /** True once storage has been notified. */
   readonly notified: boolean;
 }

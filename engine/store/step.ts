@@ -1,7 +1,6 @@
 /**
- * The core of a store. All inputs that have arrived since the last step are taken in order; then
- * the regions get the writes and reads that came in; then everything to be written leaves as one
- * batch.
+ * The state machine of a store. A step handles all pending inputs together, in the phases that
+ * `step` lists, and writes one log batch.
  */
 import { unreachable } from "../base/assert.ts";
 import type { RegionId, StoreId } from "../base/ids.ts";
@@ -43,10 +42,7 @@ export interface StoreStep {
   readonly readWork: number;
 }
 
-/**
- * What all that has arrived makes of `state`. `tables` is the store's own for as long as it lives:
- * its disk, only nearer.
- */
+/** `tables` is the store's block cache, which lives as long as the process. */
 export function step(
   state: StoreState,
   now: Now,
@@ -120,8 +116,7 @@ function reportChangesToPd(turn: StoreTurn): void {
 }
 
 /**
- * Before it is open a store knows only its disk; after the disk has refused, it only explains
- * itself.
+ * Before recovery is durable and after a disk failure, only requests are handled, to reject them.
  */
 function admits(turn: StoreTurn, { type }: StoreInput): boolean {
   if (type === "request") return true;
@@ -171,7 +166,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
     case "write_failed":
     case "job_done":
     case "job_failed":
-      // Heard before.
+      // See `handleCompletions`.
       return;
     default:
       unreachable(input);
@@ -189,7 +184,7 @@ function onUnreachable(turn: StoreTurn, store: StoreId): void {
   }
 }
 
-/** Starts what splits have made in this step. */
+/** Starts the replicas that splits have created in this step, and returns their regions. */
 function startSplitRegions(turn: StoreTurn): readonly RegionId[] {
   if (turn.started.length === 0) return NO_REGIONS;
   const grown = turn.started.map(({ region }) => region);

@@ -1,4 +1,4 @@
-/** What the storage has to say, each thing to whom it concerns. */
+/** Dispatches storage events to replicas and subsystems. */
 import type { Ticket } from "../base/ids.ts";
 import { exposed, ownerless } from "../region/damage.ts";
 import { clearRange } from "../region/destroy.ts";
@@ -14,7 +14,7 @@ import { onRegistrationDurable } from "./registration.ts";
 import type { StoreTurn } from "./turn.ts";
 import { trimTombstones } from "./tombstones.ts";
 
-/** How long a disk that has refused tables is left alone, in milliseconds. */
+/** The delay before a failed table write is retried. */
 const RETRY_MS = 1000;
 
 export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
@@ -78,7 +78,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
   }
 }
 
-/** Keeps the replica and tells its group what has become of its transfers. */
+/** Stores the replica and reports the results of its snapshot transfers to Raft. */
 export function applySendResult(turn: StoreTurn, { replica, inputs }: Sent): void {
   turn.replicas.put(replica);
   let current: Replica | undefined = replica;
@@ -95,7 +95,7 @@ function replicaBehind(turn: StoreTurn, ticket: Ticket): Replica | undefined {
   return turn.replicas.get(write.region);
 }
 
-/** Everything logged up to `ticket` is on the disk: the groups that it belongs to go on. */
+/** Notifies the Raft groups whose log batches up to `ticket` are durable. */
 function onDurable(turn: StoreTurn, ticket: Ticket): void {
   onRegistrationDurable(turn, ticket);
   const done = turn.disk.unsynced.filter((batch) => batch.ticket <= ticket);

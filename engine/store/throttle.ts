@@ -1,55 +1,48 @@
 /**
- * How much the store lets in. What it is behind with (layers waiting for their flush, tables in
- * level 0, levels too large) slows writes down between a soft and a hard limit: a bucket is filled
- * with bytes as time passes, ever more slowly, and a write that it cannot pay for waits in line. At
- * the hard limit, at a full line, or at the budget of memory, a write is refused with the reason
- * and a time to come back. Nobody just waits.
+ * Computes the write rate. Unflushed memtables, level 0 tables and pending compaction bytes each
+ * have a soft and a hard limit. Between them a token bucket admits writes at a falling rate. At a
+ * hard limit or the memory limit, writes are rejected with a reason and a backoff.
  */
 import { assert } from "../base/assert.ts";
 
 export interface ThrottleConfig {
-  /**
-   * Bytes of frozen memtables: writes are slowed down from the one on, and refused at the other.
-   */
+  /** Limits on the bytes of immutable memtables. */
   readonly softFrozenBytes: number;
   readonly hardFrozenBytes: number;
-  /** Tables of level 0 over one key, likewise. */
+  /** Limits on the overlapping tables in level 0. */
   readonly softTables: number;
   readonly hardTables: number;
-  /** Bytes of levels 0 and 1 that should have gone down, likewise. */
+  /** Limits on pending compaction bytes. */
   readonly softDebtBytes: number;
   readonly hardDebtBytes: number;
-  /** Bytes a second that are let in right at the soft limit; next to nothing at the hard one. */
+  /** The write rate at a soft limit. */
   readonly bytesPerSecond: number;
-  /** Bytes of writes that may wait in line, and for how long, in milliseconds. */
+  /** Limits on the size of the write queue and on the time in it. */
   readonly lineBytes: number;
   readonly lineMs: number;
-  /** The budget of memory: at this many bytes writes are refused. */
+  /** Writes are rejected at this memory usage. */
   readonly memoryBytes: number;
-  /**
-   * Room on the disk that is kept for the log, flushes, compactions and deletions: below it other
-   * writes are refused.
-   */
+  /** Disk space reserved for the log, flushes, compactions and deletes. */
   readonly reserveBytes: number;
 }
 
-/** What decides, as the store finds it at the beginning of a step. */
+/** The inputs of flow control at the start of a step. */
 export interface Load {
   readonly frozenBytes: number;
   readonly levelZero: number;
   readonly debtBytes: number;
   /** In use for memtables, cached tables, logs and waiting writes. */
   readonly memoryBytes: number;
-  /** Room on the disk, and whether the log waits for some. */
+  /** Free disk space, and whether the log is blocked by a lack of it. */
   readonly freeBytes: number;
   readonly blocked: boolean;
   /** A compaction is due and does not fit on the disk. */
   readonly lacksSpace?: boolean;
 }
 
-/** Between steps. A value. */
+/** A token bucket. */
 export interface Bucket {
-  /** Bytes that may be let in; negative after one that was larger than what there was. */
+  /** Available tokens; negative after a large write. */
   readonly bytes: number;
   /** Monotonic milliseconds up to which it has been filled. */
   readonly filledAt: number;
@@ -58,9 +51,9 @@ export interface Bucket {
 export const emptyBucket = (nowMs: number): Bucket => ({ bytes: 0, filledAt: nowMs });
 
 export type Verdict =
-  /** Everything may pass. */
+  /** Writes are not throttled. */
   | { readonly type: "open" }
-  /** Bytes are let in at this rate. */
+  /** Writes are admitted at this rate. */
   | { readonly type: "slow"; readonly bytesPerSecond: number }
   | { readonly type: "refuse"; readonly reason: string; readonly backoffMs: number }
   /**
@@ -71,12 +64,11 @@ export type Verdict =
 
 const OPEN: Verdict = { type: "open" };
 
-/** At the hard limit a client may ask again after this long, in milliseconds. */
+/** The backoff suggested at a hard limit. */
 const HARD_BACKOFF_MS = 1000;
-/** The slowest rate before writes are refused: a part of the rate at the soft limit. */
+/** The lowest rate, as a fraction of that at the soft limit. */
 const SLOWEST = 1 / 64;
 
-/** What is to be done with writes under `load`. */
 export function judge(load: Load, config: ThrottleConfig): Verdict {
   if (load.blocked) {
     return { type: "full", reason: "there is no room for the log", isReserveOpen: false };
@@ -90,7 +82,7 @@ export function judge(load: Load, config: ThrottleConfig): Verdict {
   return { type: "full", reason: `${load.freeBytes} bytes are free, ${cause}`, isReserveOpen };
 }
 
-/** The same on a disk with room. */
+/** The decision apart from disk space. */
 function judgeWork(load: Load, config: ThrottleConfig): Verdict {
   if (load.memoryBytes >= config.memoryBytes) {
     return refusal("the store is at its memory budget", HARD_BACKOFF_MS);
@@ -112,7 +104,7 @@ function judgeWork(load: Load, config: ThrottleConfig): Verdict {
     worst = Math.max(worst, (value - soft) / (hard - soft));
   }
   if (worst <= 0) return OPEN;
-  // Falls by the same factor over each part of the way, so that it is felt early and bites late.
+  // The rate falls exponentially between the limits.
   const steps = Math.round(worst * 12);
   let bytesPerSecond = config.bytesPerSecond;
   for (let i = 0; i < steps; i++) bytesPerSecond *= Math.SQRT1_2;
@@ -128,7 +120,7 @@ const refusal = (reason: string, backoffMs: number): Verdict => ({
   backoffMs,
 });
 
-/** The bucket at `nowMs`, filled at `bytesPerSecond`. It holds at most a tenth of a second's. */
+/** Refills the bucket. It holds at most 100 ms of tokens. */
 export function filled(bucket: Bucket, nowMs: number, bytesPerSecond: number): Bucket {
   const most = bytesPerSecond / 10;
   const passedMs = Math.max(0, nowMs - bucket.filledAt);
@@ -136,7 +128,7 @@ export function filled(bucket: Bucket, nowMs: number, bytesPerSecond: number): B
   return { bytes, filledAt: nowMs };
 }
 
-/** Whether a write may pass now: one at a time may overdraw, so that large ones pass too. */
+/** One write may overdraw the bucket, so that large writes are admitted too. */
 export const mayPass = (bucket: Bucket): boolean => bucket.bytes > 0;
 
 export const taken = (bucket: Bucket, bytes: number): Bucket => ({
@@ -144,6 +136,6 @@ export const taken = (bucket: Bucket, bytes: number): Bucket => ({
   filledAt: bucket.filledAt,
 });
 
-/** When a line of `bytes` will have passed, in whole milliseconds: what to tell who is refused. */
+/** The time to drain a queue of `bytes`, which is the suggested backoff. */
 export const waitMs = (bytes: number, bytesPerSecond: number): number =>
   Math.ceil((bytes * 1000) / bytesPerSecond);

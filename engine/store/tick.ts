@@ -62,7 +62,7 @@ export function onTick(turn: StoreTurn): void {
   tickSpace(turn);
 }
 
-/** What the disk has refused is tried again: there may be room now. */
+/** Retries writes that failed for lack of space. */
 function retryWrites(turn: StoreTurn): void {
   const { stalled, blocked } = pressure(turn.storage);
   if ((stalled || blocked) && turn.now.monotonicMs >= turn.disk.retryAt)
@@ -103,7 +103,7 @@ function tickReplica(turn: StoreTurn, replica: Replica): void {
   if (current !== undefined) syncMaxTs(turn, current);
 }
 
-/** Takes a snapshot that is here, but was not offered at once: its sender may never do so. */
+/** Installs a complete snapshot whose Raft message has not arrived, and may never do so. */
 function useReceived(turn: StoreTurn, replica: Replica): Replica | undefined {
   const metadata = replica.incoming?.head.metadata;
   if (metadata === undefined || !canRestore(turn, replica, metadata)) return replica;

@@ -1,4 +1,4 @@
-/** How a step of a store begins on its state, and how it ends in the next state and the effects. */
+/** Builds the working copy of a step from the state, and the next state from it. */
 import { assert } from "../base/assert.ts";
 import type { StoreId } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
@@ -140,7 +140,7 @@ export function closeTurn(turn: StoreTurn): {
   return { state, effects: turn.effects };
 }
 
-/** What is applied now will be in the tables: those that followers wait for can be made of them. */
+/** Starts generating the requested snapshots, now that the applied state is frozen. */
 function orderExtractions(turn: StoreTurn): void {
   for (const replica of turn.replicas.active()) {
     const { extraction, region } = replica;

@@ -1,6 +1,4 @@
-/**
- * One step of a store while it is taken (see `turn-ends.ts` for how it begins and ends).
- */
+/** The mutable context of one step. `turn-ends.ts` creates and closes it. */
 import { nextTicket, type RegionId, type Ticket } from "../base/ids.ts";
 import type { ReadCall } from "../region/replica.ts";
 import type { RawProposal } from "../region/propose.ts";

@@ -1,7 +1,4 @@
-/**
- * One store: one server, one disk, many replicas. Its core is `step(state, now, inputs)`: all that
- * has arrived since the last step goes in together, so that one write to the disk serves it all.
- */
+/** The inputs, effects and settings of a store: one server with one disk and many replicas. */
 import type { StoreId, Ticket } from "../base/ids.ts";
 import type { PdCall, PdReply, TikvCall } from "../protocol/services.ts";
 import type { RegionConfig, RegionEffect, StoreMessage } from "../region/types.ts";
@@ -43,10 +40,7 @@ export type StoreInput =
   | Extract<TreeInput, { readonly type: "job_done" | "job_failed" }>
   | DiskInput;
 
-/**
- * `unavailable`: no leader of the placement driver could be asked, or it gave no answer in time. It
- * may have acted.
- */
+/** `unavailable`: no PD leader responded in time. The call may have taken effect. */
 export type PlacementAnswer =
   | { readonly ok: true; readonly reply: PdReply }
   | { readonly ok: false; readonly reason: "unavailable" };
@@ -62,10 +56,10 @@ export type StoreEffect =
   | { readonly type: "ask_placement"; readonly ticket: Ticket; readonly call: PdCall }
   /** Work is suspended: handle pending I/O, then input `resume`. */
   | { readonly type: "yield" }
-  /** The store can go on no more: end it. */
+  /** A fatal error: end the process. */
   | { readonly type: "stop"; readonly reason: string };
 
-/** Why a store refuses writes, where it does. */
+/** A fatal write error. */
 export interface StoreDiskFailure {
   readonly reason: DiskFailure;
   readonly file: FileName;
@@ -77,9 +71,9 @@ export interface SizeLimit {
   readonly part: number;
 }
 
-/** When leaders split regions of their own accord. */
+/** Settings of the split checker. */
 export interface SplitConfig {
-  /** Between two rounds over all regions to see how large they are, in milliseconds; 0: never. */
+  /** The interval of size checks; 0 disables them. */
   readonly checkMs: number;
   readonly bytes: SizeLimit;
   readonly keys: SizeLimit;
@@ -89,13 +83,13 @@ export interface SplitConfig {
   readonly rawBorders?: boolean;
 }
 
-/** How a store collects old versions. */
+/** Settings of MVCC garbage collection. */
 export interface CollectionConfig {
-  /** Between two questions for the safe points, in milliseconds. */
+  /** The interval at which safe points are polled. */
   readonly pollMs: number;
-  /** Records that the sweep looks at in one tick, about. */
+  /** Approximate records scanned per tick. */
   readonly sweepRecords: number;
-  /** Whether compactions leave out what is garbage. */
+  /** Enables the compaction filter. */
   readonly inCompactions: boolean;
 }
 
@@ -119,11 +113,11 @@ export interface StoreConfig {
   readonly tickMs: number;
   readonly storeHeartbeatMs: number;
   readonly regionHeartbeatMs: number;
-  /** How often it is found out up to when followers may be read by themselves; 0: never. */
+  /** The interval at which resolved timestamps advance; 0 disables them. */
   readonly resolveMs: number;
   /** Bytes of a memtable at which it is frozen and flushed. */
   readonly memtableBytes: number;
-  /** Bytes of tables that whoever drives the store lets its `TableCache` remember. */
+  /** The capacity of the `TableCache`. */
   readonly cacheBytes: number;
   readonly collection: CollectionConfig;
   readonly space: SpaceConfig;
@@ -134,7 +128,7 @@ export interface StoreConfig {
   readonly maxTombstones?: number;
   /** When writes are slowed down and refused. */
   readonly throttle: ThrottleConfig;
-  /** Log bytes after which it is frozen all the same, so that the log can be shortened. */
+  /** Logged bytes that force a flush, so that the log can be truncated. */
   readonly freezeLogBytes: number;
   readonly pessimistic: PessimisticConfig;
   /** Overrides the default work budgets of reads. */
@@ -146,9 +140,9 @@ export interface StoreConfig {
   readonly storage: StorageConfig;
 }
 
-/** What becomes of calls that would raise `max_ts` beyond the oracle's time. */
+/** Handling of timestamps ahead of the oracle. */
 export interface MaxTsConfig {
-  /** Refuse the call, refuse it and stop the store, or only say so. */
+  /** Reject the request, also stop the store, or only log it. */
   readonly action: "error" | "panic" | "log";
   /** Milliseconds after which the oracle's time is asked for again. */
   readonly syncMs: number;
@@ -167,6 +161,6 @@ export interface PessimisticConfig {
   readonly pipelined: boolean;
   /** Longest wait for a lock, and the wait of requests that do not say how long. */
   readonly waitMs: number;
-  /** Between the first waiter that is woken when a lock goes, and the others. */
+  /** The delay between waking the first waiter and the others. */
   readonly wakeDelayMs: number;
 }

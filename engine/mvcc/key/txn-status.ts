@@ -1,6 +1,4 @@
-/**
- * What the write records of one key say about a transaction.
- */
+/** The status of a transaction according to the write records of one key. */
 import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import type { MvccReader } from "../read/reader.ts";
@@ -21,7 +19,7 @@ export interface OverlappedWrite {
   readonly gcFence: Timestamp;
 }
 
-/** The fate of the transaction `startTs` on an encoded key. */
+/** The status of transaction `startTs` on an encoded key. */
 export function txnStatusOf(reader: MvccReader, key: Key, startTs: Timestamp): TxnStatus {
   const versions = reader.versions(key);
   let gcFence = ZERO_TIMESTAMP;

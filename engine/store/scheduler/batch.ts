@@ -1,4 +1,4 @@
-/** What the transactional writes of one region come to in one step: a few entries of its log. */
+/** Packs the transactional writes of one region and step into log entries. */
 import { epochOf } from "../../region/descriptor.ts";
 import { sizeOf } from "../../region/propose.ts";
 import { type PendingPart, type Replica, regionId } from "../../region/replica.ts";
@@ -6,7 +6,7 @@ import type { KvOperation } from "../../storage/types.ts";
 import type { StoreTurn } from "../turn.ts";
 
 export interface Batch {
-  /** Of the region when the writes were evaluated. */
+  /** The region's version when the writes were evaluated. */
   readonly version: number;
   readonly entries: BatchEntry[];
 }
@@ -18,8 +18,7 @@ interface BatchEntry {
 }
 
 /**
- * Adds what a call has come to in `replica`. It shares an entry with others while that stays below
- * `batchBytes`, and is never torn apart.
+ * Adds a command's operations. Commands share an entry up to `batchBytes` and are never divided.
  */
 export function addToBatch(
   turn: StoreTurn,

@@ -1,8 +1,7 @@
 /**
- * Between the waits of this store and the detector of deadlocks, which is the leader of the first
- * region (`concurrency/detector.ts`). New waits and those that have ended are told at the end of
- * each step; all that last are told again after a while, and at once to a new detector: whatever
- * was lost, or forgotten with the old one, is known again by that.
+ * Reports lock waits to the deadlock detector (`concurrency/detector.ts`). Changes are sent at the
+ * end of each step. All waits are sent again periodically and to a new detector, which repairs lost
+ * messages and lost state.
  */
 import { unreachable } from "../../base/assert.ts";
 import { EMPTY_KEY } from "../../base/bytes.ts";
@@ -30,14 +29,14 @@ import { setParts } from "./parts.ts";
 import type { DeadlockReporting } from "./state.ts";
 import { activeWaits, refuseWait } from "./lock-manager.ts";
 
-/** Waits are told again after so long. */
+/** The interval at which waits are reported again. */
 const RESEND_MS = 300;
-/** An edge that is not heard of for so long is no wait any more. */
+/** An edge expires after this long without a report. */
 const EDGE_MS = 4 * RESEND_MS;
-/** The placement driver is asked again who leads the first region after so long. */
+/** How long the detector's location from PD is cached. */
 const LEADER_CACHE_MS = 2 * RESEND_MS;
 
-/** Tells the detector what has changed in this step. */
+/** Reports the waits that began or ended in this step. */
 export function reportLockWaits(turn: StoreTurn): void {
   if (turn.staged.waitsBegun.length === 0 && turn.staged.waitsEnded.length === 0) return;
   const begun = turn.staged.waitsBegun.splice(0);
@@ -47,7 +46,6 @@ export function reportLockWaits(turn: StoreTurn): void {
   else reportTo(turn, store, begun, ended);
 }
 
-/** Time has passed. */
 export function tickDetector(turn: StoreTurn): void {
   const { now, transactions } = turn;
   const { detector, reporting, waitQueues } = transactions;
@@ -65,7 +63,7 @@ export function tickDetector(turn: StoreTurn): void {
   }
   const isNew = store !== reporting.reportedTo;
   if (!isNew && now.monotonicMs - reporting.reportedAt < RESEND_MS) return;
-  // A replica of the first region hears of another leader by itself; whoever has none must ask.
+  // Without a replica of the first region, only PD can tell of a leader change.
   if (localLeaderHint(turn) === undefined) seekDetector(turn);
   setReporting(turn, { reportedTo: store, reportedAt: now.monotonicMs });
   const lasting = [...activeWaits(turn)];
@@ -76,7 +74,7 @@ export function tickDetector(turn: StoreTurn): void {
 const detectorStore = (turn: StoreTurn): StoreId | undefined =>
   localLeaderHint(turn) ?? turn.transactions.reporting.detectorHint;
 
-/** The same, as far as this store's own replica of that region knows. */
+/** The leader of the first region according to the local replica, if there is one. */
 function localLeaderHint(turn: StoreTurn): StoreId | undefined {
   const replica = turn.replicas.at(EMPTY_KEY);
   if (replica === undefined) return undefined;

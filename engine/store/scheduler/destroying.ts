@@ -1,12 +1,9 @@
 /**
- * `UnsafeDestroyRange`: everything in a range goes, with all versions and locks, in all regions.
- * The caller asks every store and sees to it that nobody uses the range any more.
- *
- * TiKV deletes in its own data, past all logs, and a replica that is behind may bring some of it
- * back. Here each store has the regions that it leads do it through theirs, so that replicas stay
- * equal, and a crash forgets nothing that was answered. Where a region has no leader, or cannot do
- * it, that is told as an error: the caller asks again. One whose leadership moves just while the
- * caller goes from store to store may still be left out.
+ * `UnsafeDestroyRange` deletes all versions and locks of a range. The caller sends it to every
+ * store and ensures that the range is unused. TiKV bypasses Raft, so a lagging replica may restore
+ * data. Here each store proposes the deletion to the regions that it leads, which keeps replicas
+ * equal and survives crashes. A region without a working leader gives an error, and the caller
+ * retries. A region whose leader moves between the calls may be missed.
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
@@ -38,7 +35,7 @@ interface Destruction {
   readonly regions: readonly RegionPart[];
   /** Regions whose entry has not been applied yet. */
   readonly left: number;
-  /** Why it was not done in some region; empty where it was in all so far. */
+  /** The first error of any region, or empty. */
   readonly problem: string;
 }
 
@@ -74,7 +71,7 @@ export function onUnsafeDestroyRange(
     const bounds = { start: replica.region.startKey, end: replica.region.endKey };
     const { operations } = deleteRange(request, bounds);
     if (operations.length === 0) continue;
-    // To the log it is one of these.
+    // It is replicated like a `KvDeleteRange`.
     addToBatch(turn, replica, operations, { ticket, method: "KvDeleteRange", commands: 0 });
     regions.push({ region: regionId(replica), operations });
   }
@@ -82,7 +79,7 @@ export function onUnsafeDestroyRange(
   else setDestruction(turn, ticket, { regions, left: regions.length, problem });
 }
 
-/** One region has done it, or could not. False where the ticket is of another kind of call. */
+/** Handles one region's apply result. False if the ticket belongs to another method. */
 export function onDestroyed(turn: StoreTurn, { ticket, error }: ApplyResult): boolean {
   const under = tree.get(turn.transactions.destroying, idKey(ticket));
   if (under === undefined) return false;

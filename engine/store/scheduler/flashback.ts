@@ -1,7 +1,7 @@
 /**
- * The two calls of a flashback on their way. The first closes its region before anything is
- * evaluated, the second opens it when everything is applied; each by an entry of its own. A call
- * that comes again finds how far the first one came.
+ * Schedules the two flashback commands. The first closes the region before it is evaluated, and the
+ * second reopens it after all writes are applied, each with its own log entry. A repeated request
+ * continues where the last one ended.
  */
 import { unreachable } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
@@ -30,17 +30,17 @@ export type FlashbackCall = Extract<
 export const isFlashback = (call: MvccWrite): call is FlashbackCall =>
   call.method === "KvPrepareFlashbackToVersion" || call.method === "KvFlashbackToVersion";
 
-/** What is to be done about a call before its first part. */
+/** The action to take before a request's first part. */
 export type Admission =
   /** Go on with the parts. */
   | { readonly type: "passes" }
   | { readonly type: "close_first" }
   | { readonly type: "open_only" }
-  /** All of it has been done. */
+  /** The flashback is already complete. */
   | { readonly type: "answer"; readonly reply: TikvReply }
   | { readonly type: "refuse"; readonly error: RegionError };
 
-/** Judges `call` on `view`, which holds everything committed. */
+/** `view` must include all committed entries. */
 export function admitFlashback(view: KvView, replica: Replica, call: FlashbackCall): Admission {
   const { region } = replica;
   const bounds = { start: region.startKey, end: region.endKey };
@@ -64,7 +64,7 @@ export function admitFlashback(view: KvView, replica: Replica, call: FlashbackCa
   }
 }
 
-/** Whether `response` says that everything is as it was. */
+/** True if the flashback has succeeded. */
 export const isFlashedBack = (call: MvccWrite, response: TikvReply): call is FlashbackCall =>
   call.method === "KvFlashbackToVersion" &&
   response.method === "KvFlashbackToVersion" &&
@@ -91,7 +91,7 @@ export function proposeGate(
   propose(turn, replica, [{ data, parts: [part] }]);
 }
 
-/** The call as one to the region as it is now: closing has raised the version. */
+/** Updates the request's epoch, because closing the region raises its version. */
 export function readdress<Call extends FlashbackCall>(call: Call, { region }: Replica): Call {
   const context = call.request.context;
   if (context === undefined) return call;

@@ -1,4 +1,4 @@
-/** What is asked of the keys that a transactional call names, before anything is made of it. */
+/** Validates the keys of a transactional request. */
 import type { Ticket } from "../../base/ids.ts";
 import {
   type Footprint,
@@ -15,7 +15,7 @@ import { answerError } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
 import { strayRange } from "../../raw/request.ts";
 
-/** Whether the call's keys lie in the region; it is answered where not. */
+/** True if the keys lie in the region. Otherwise answers `KeyNotInRegion`. */
 export function isInside(
   turn: StoreTurn,
   { region }: Replica,

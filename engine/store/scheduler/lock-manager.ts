@@ -1,6 +1,6 @@
 /**
- * Pessimistic lock requests that wait for others: parked without latches, woken when the lock that
- * they met is gone, told of it when they have waited long enough.
+ * The lock manager. A blocked pessimistic lock request releases its latches and waits until the
+ * lock is released, its timeout passes or a deadlock is detected.
  */
 import { assert } from "../../base/assert.ts";
 import { encodeKey } from "../../mvcc/keys.ts";
@@ -43,8 +43,8 @@ import { type Running, runningOf } from "./state.ts";
 type LockCall = Extract<Running["call"], { readonly method: "KvPessimisticLock" }>;
 
 /**
- * Lets `running` wait for the lock it has met, if it did and wants to. True where it waits or has
- * been answered. `free` gives its latches back.
+ * Queues a blocked request if it is willing to wait, and then returns true. `free` releases its
+ * latches.
  */
 export function park(
   turn: StoreTurn,
@@ -54,7 +54,7 @@ export function park(
 ): boolean {
   const { call, ticket } = running;
   if (blockedBy === undefined || call.method !== "KvPessimisticLock") return false;
-  // Whoever is woken and finds the next lock waits on, but no longer than it wanted to in all.
+  // The timeout covers all waits of the request.
   const until = running.waitsUntil ?? turn.now.monotonicMs + timeoutOf(turn, call.request);
   if (until <= turn.now.monotonicMs) return false;
   const waiter: Waiter = {
@@ -88,7 +88,7 @@ function timeoutOf(turn: StoreTurn, { waitTimeout }: PessimisticLockRequest): nu
   return waitTimeout === 0n || waitTimeout > waitMs ? waitMs : Number(waitTimeout);
 }
 
-/** The wait as the detector knows it. */
+/** The waiter's edge in the wait-for graph. */
 const waitOf = (turn: StoreTurn, { ticket, startTs, lock, tag }: Waiter): Wait => ({
   waiter: startTs,
   holder: Timestamp(lock.lockVersion),
@@ -98,21 +98,20 @@ const waitOf = (turn: StoreTurn, { ticket, startTs, lock, tag }: Waiter): Wait =
   number: ticket,
 });
 
-/** Those who wait for a lock that is held, as far as this store knows. */
+/** The waits whose locks have not been released. */
 export function* activeWaits(turn: StoreTurn): IterableIterator<Wait> {
   for (const waiter of waiters(turn.transactions.waitQueues)) {
     if (waiter.released === undefined) yield waitOf(turn, waiter);
   }
 }
 
-/** Who waits here, for people and tools. */
 export function onGetLockWaitInfo(turn: StoreTurn, ticket: Ticket): void {
   const entries = [...activeWaits(turn)].map(entryOf);
   const response = GetLockWaitInfoResponse.make({ entries });
   reply(turn, ticket, { method: "GetLockWaitInfo", response });
 }
 
-/** Locks are gone: the oldest waiter of each is woken, the others a little later. */
+/** Wakes the oldest waiter of each released lock, and the others after a delay. */
 export function wakeWaiters(
   turn: StoreTurn,
   released: readonly ReleasedLock[],
@@ -123,7 +122,7 @@ export function wakeWaiters(
     if (turn.transactions.waitQueues.size === 0) return;
     const { monotonicMs } = turn.now;
     const lock = { startTs, commitTs };
-    // Whoever is not woken now does not wait for this lock any more either.
+    // The edges of delayed waiters end now too.
     for (const waiter of waitersAt(turn.transactions.waitQueues, key)) {
       if (waiter.released === undefined) turn.staged.waitsEnded.push(waitOf(turn, waiter));
     }
@@ -133,7 +132,6 @@ export function wakeWaiters(
   }
 }
 
-/** Time has passed. */
 export function tickWaiters(turn: StoreTurn, retry: (running: Running) => void): void {
   const { transactions, now } = turn;
   if (transactions.waitQueues.size === 0) return;
@@ -145,7 +143,7 @@ export function tickWaiters(turn: StoreTurn, retry: (running: Running) => void):
   }
 }
 
-/** This store does not lead `region` any more: who waits there has to ask whoever does. */
+/** Fails the waiters of a region that this store no longer leads. */
 export function dismissWaiters(
   turn: StoreTurn,
   region: RegionId,
@@ -163,7 +161,7 @@ export function dismissWaiters(
   }
 }
 
-/** The wait of one is over: for a lock that was released, or because it took too long. */
+/** Ends a wait after a release or a timeout. */
 function resume(turn: StoreTurn, waiter: Waiter, retry: (running: Running) => void): void {
   const running = runningOf(turn.transactions, waiter.ticket);
   if (running === undefined) return;
@@ -183,7 +181,7 @@ function resume(turn: StoreTurn, waiter: Waiter, retry: (running: Running) => vo
   }
 }
 
-/** The client draws another timestamp and tries again: what it would lock has changed. */
+/** A write conflict makes the client retry with a new `for_update_ts`. */
 function conflictReply(
   call: LockCall,
   waiter: Waiter,
@@ -200,7 +198,7 @@ function conflictReply(
   });
 }
 
-/** The detector has found that `wait` never ends; it may have ended all the same. */
+/** Fails a wait with a deadlock error, if it still exists. */
 export function refuseWait(turn: StoreTurn, wait: Wait, chain: readonly Wait[]): void {
   const isMeant = (waiter: Waiter): boolean =>
     waiter.released === undefined && isSame(waitOf(turn, waiter), wait);

@@ -1,6 +1,6 @@
 /**
- * Pessimistic locks in memory: taken without a word to followers, seen by everything that this
- * store evaluates, written when something else writes the key, and before leadership is handed on.
+ * In-memory pessimistic locks. The leader grants them without replication and overlays them on its
+ * reads. They are replicated before a leader transfer.
  */
 import { idKey } from "../../base/big-endian.ts";
 import { nextTerm, type RegionId } from "../../base/ids.ts";
@@ -30,7 +30,7 @@ import { isInMerge } from "../../region/merge/propose.ts";
 export interface MemoryLocks {
   /** By `idKey` of the region; no empty ones. */
   readonly tables: Tree<HeldLocks>;
-  /** Of all of them. */
+  /** The total size of all tables. */
   readonly bytes: number;
 }
 
@@ -44,7 +44,7 @@ export function heldBy(turn: StoreTurn, replica: Replica): HeldLocks | undefined
   return held?.term === term(replica.raft) ? held : undefined;
 }
 
-/** Takes the locks of `call`, where that is all its operations do and there is room for them. */
+/** Keeps the locks in memory if the command writes nothing else and the limits allow it. */
 export function takeInMemory(
   turn: StoreTurn,
   replica: Replica,
@@ -53,7 +53,7 @@ export function takeInMemory(
 ): boolean {
   const { inMemory, regionBytes, storeBytes } = turn.before.config.pessimistic;
   if (!inMemory || method !== "KvPessimisticLock" || !areLocks(operations)) return false;
-  // What was handed over must not be changed behind the next leader's back.
+  // The next leader would miss a lock that is granted after the handover.
   if (isTransferring(replica.raft) || turn.pd.drain !== undefined) return false;
   if (isInMerge(turn, replica)) return false;
   const data = turn.data.snapshot();
@@ -66,7 +66,7 @@ export function takeInMemory(
   return true;
 }
 
-/** These operations of `region` have been applied. */
+/** Drops the in-memory locks that applied operations replace. */
 export function onWritten(
   turn: StoreTurn,
   region: RegionId,
@@ -79,9 +79,8 @@ export function onWritten(
 }
 
 /**
- * Writes the locks into the log, whose end the next leader must have before it is one. Here they
- * stay in memory as well, for the case that nothing comes of it. A key that is latched may be
- * written by an entry that stands before this one: its lock is left to that.
+ * Proposes the locks, so that the target of a transfer has them. They also stay in memory in case
+ * the transfer fails. Latched keys are left out, because an earlier entry may replace their locks.
  */
 export function proposeMemoryLocks(turn: StoreTurn, replica: Replica): Replica | undefined {
   const held = heldBy(turn, replica);
@@ -95,9 +94,8 @@ export function proposeMemoryLocks(turn: StoreTurn, replica: Replica): Replica |
 }
 
 /**
- * Gives regions that were split off in this step their locks. Nobody can have led such a region
- * before its first leader, and no later leader of its parent can have written below the split: so
- * they hold if this store is that first leader.
+ * Moves locks to the regions split off in this step. They stay valid if this store is such a
+ * region's first leader, because no other leader can have written in between.
  */
 export function splitMemoryLocks(turn: StoreTurn, grown: readonly RegionId[]): void {
   if (grown.length === 0 || turn.transactions.held.tables.size === 0) return;

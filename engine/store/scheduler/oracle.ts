@@ -1,11 +1,8 @@
 /**
- * What a store knows of the oracle's time, and the timestamps that it does not believe because of
- * it. Reads raise `max_ts`, and every commit calculated here lies above it: one request with a
- * timestamp that the oracle never gave would carry all later commits away into the future.
- *
- * A timestamp is doubtful that lies further ahead than the oracle can have come since it was last
- * asked. Whoever brings one is told to come again, and the oracle is asked. It is refused for good
- * once an answer, asked for after it was first seen, has not reached it.
+ * Rejects timestamps ahead of the oracle. One such request could otherwise move `max_ts`, a lock or
+ * a commit into the future. A timestamp beyond the last TSO response, the time since and the
+ * allowed drift gets a retryable error while the store asks PD. It is rejected if a response to a
+ * later request has still not reached it.
  */
 import { MAX_TIMESTAMP, physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { type MvccCall, maxTsOf } from "../../mvcc/calls.ts";
@@ -20,16 +17,16 @@ import { setParts } from "./parts.ts";
 import { newestTimestampOf } from "../../mvcc/timestamps.ts";
 
 export interface Oracle {
-  /** Its latest answer; undefined before the first. */
+  /** The latest TSO response; undefined before the first. */
   readonly sample: TsoSample | undefined;
-  /** Monotonic time at which it was last asked for this. */
+  /** Monotonic time of the last request. */
   readonly askedAt: number;
-  /** Timestamps that are not believed yet, oldest first. */
+  /** Timestamps that await verification, oldest first. */
   readonly unverified: readonly Unverified[];
 }
 
 interface TsoSample {
-  /** Milliseconds of the timestamp: the oracle's time. */
+  /** The physical part of the timestamp. */
   readonly ms: number;
   /** Monotonic time at which it was asked for. */
   readonly askedAt: number;
@@ -47,13 +44,13 @@ export const newOracle = (): Oracle => ({
   unverified: [],
 });
 
-/** Doubts that are remembered, and for how long, in milliseconds. */
+/** Bounds on the number and age of unverified timestamps. */
 const MAX_UNVERIFIED = 64;
 const UNVERIFIED_MS = 10_000;
-/** No oracle gives timestamps from here on before the year 3084, whatever it says. */
+/** Corresponds to the year 3084. */
 const IMPOSSIBLE_TS = (1n << 63n) as Timestamp;
 
-/** Asks when it is time, and at every tick while nothing has been heard. */
+/** Samples the oracle every `syncMs`, and at every tick until the first response. */
 export function tickOracle(turn: StoreTurn): void {
   const { oracle } = turn.transactions;
   const now = turn.now.monotonicMs;
@@ -75,7 +72,7 @@ export function requestTimestamp(turn: StoreTurn, purpose: Purpose): void {
   callPdOnce(turn, purpose, { method: "Tso", request });
 }
 
-/** A timestamp that was asked for at `askedAt`, for whatever purpose. */
+/** Records any TSO response, whose request was sent at `askedAt`. */
 export function recordTso(turn: StoreTurn, askedAt: number, { timestamp }: TsoResponse): void {
   const { sample } = turn.transactions.oracle;
   if (timestamp === undefined || (sample !== undefined && sample.askedAt > askedAt)) return;
@@ -108,13 +105,13 @@ export function checkTimestamp(
   return action === "log" && ts < IMPOSSIBLE_TS ? undefined : error;
 }
 
-/** Whether somebody may be answered for whom `max_ts` is raised to `ts`. */
+/** True if the oracle may have issued `ts`. */
 export function isPlausible(turn: StoreTurn, ts: Timestamp): boolean {
   if (ts <= turn.transactions.concurrency.maxTs || ts === MAX_TIMESTAMP) return true;
   return physicalOf(ts) <= limitMs(turn);
 }
 
-/** Notes that `ts` was met and is not believed, and asks the oracle. */
+/** Records `ts` as unverified and samples the oracle. */
 export function verifyLater(turn: StoreTurn, ts: Timestamp): void {
   const now = turn.now.monotonicMs;
   const { unverified } = turn.transactions.oracle;
@@ -125,14 +122,14 @@ export function verifyLater(turn: StoreTurn, ts: Timestamp): void {
   requestSample(turn);
 }
 
-/** The greatest time that the oracle can have come to by now, and a bit; -1: nothing is known. */
+/** The oracle's estimated physical time plus the allowed drift; -1 before the first sample. */
 function limitMs({ transactions, now, before }: StoreTurn): number {
   const { sample } = transactions.oracle;
   if (sample === undefined) return -1;
   return sample.ms + Math.ceil(now.monotonicMs - sample.askedAt) + before.config.maxTs.driftMs;
 }
 
-/** Whether the oracle has been asked since `ts` came, and has not come near it. */
+/** True if the latest sample was requested after `ts` was first seen. */
 function isConfirmed({ transactions }: StoreTurn, ts: Timestamp): boolean {
   const { sample, unverified } = transactions.oracle;
   const known = unverified.find((other) => other.ts === ts);

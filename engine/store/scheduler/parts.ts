@@ -1,10 +1,10 @@
-/** How a step changes what a store knows of its transactions. */
+/** Updates the scheduler's state. */
 import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
 import type { StoreTurn } from "../turn.ts";
 import type { Running, Transactions } from "./state.ts";
 
-/** Sets some parts, in the one shape of all (`docs/design/001-base-and-tree.md`). */
+/** Replaces some fields and keeps the hidden class (`docs/design/001-base-and-tree.md`). */
 export function setParts(turn: StoreTurn, parts: Partial<Transactions>): void {
   const { transactions } = turn;
   turn.transactions = {

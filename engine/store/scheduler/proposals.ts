@@ -9,7 +9,6 @@ import type { StoreTurn } from "../turn.ts";
 import { setRunning } from "./parts.ts";
 import { runningOf } from "./state.ts";
 
-/** Gives each region's log what was evaluated since the last call. */
 export function submitBatches(turn: StoreTurn): void {
   const { batches } = turn.staged;
   turn.staged.batches = undefined;
@@ -31,8 +30,8 @@ export function submitBatches(turn: StoreTurn): void {
 }
 
 /**
- * Pessimistic locks are answered when they are in the leader's log: to lose one is no harm. Their
- * latches stay taken until the entry is applied.
+ * Pipelined pessimistic locks are answered when they are proposed, since prewrite detects a lost
+ * one. Their latches are held until the entry is applied.
  */
 function answerLocks(turn: StoreTurn, parts: readonly PendingPart[]): void {
   for (const { ticket, method } of parts) {

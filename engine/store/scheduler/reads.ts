@@ -1,6 +1,6 @@
 /**
- * Transactional reads. A read first raises `maxTs`, so that whoever calculates a commit timestamp
- * later takes a greater one, and then looks for the locks of those who have calculated theirs.
+ * Admits transactional reads. A read raises `max_ts`, so that later async commits fall above it,
+ * and then checks the in-memory locks of earlier ones.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
@@ -36,8 +36,8 @@ import { notReady } from "./stale.ts";
 import { setParts } from "./parts.ts";
 
 /**
- * The replica that reads for `call`, or undefined where the call is answered already. A follower,
- * which does not know what commits are being calculated, asks its leader (`questionsOf`).
+ * Returns the replica for a read, or answers it and returns undefined. A follower has its leader
+ * check the in-memory locks (`questionsOf`).
  */
 export function admitRead(turn: StoreTurn, ticket: Ticket, call: MvccRead): Replica | undefined {
   const { context } = call.request;
@@ -60,8 +60,8 @@ export function admitRead(turn: StoreTurn, ticket: Ticket, call: MvccRead): Repl
 }
 
 /**
- * As the leader: notes at which timestamp `call` reads and looks for locks that it must not pass.
- * Where there is one, the call is answered.
+ * On the leader: raises `max_ts` and checks in-memory locks. Answers a blocked read and returns
+ * false.
  */
 export function passesLocks(turn: StoreTurn, { ticket, call }: ReadCall): boolean {
   if (!isMvccRead(call.method)) return true;
@@ -73,7 +73,7 @@ export function passesLocks(turn: StoreTurn, { ticket, call }: ReadCall): boolea
   return false;
 }
 
-/** What a follower must ask its leader on behalf of these calls. */
+/** The lock checks that a follower sends with its read index request. */
 export function questionsOf(
   turn: StoreTurn,
   { raft }: Replica,
@@ -93,8 +93,8 @@ function questionOf({ call }: ReadCall): Question | undefined {
 }
 
 /**
- * As the leader: the answer to a follower's questions; undefined where they are not understood, or
- * about timestamps that the oracle cannot have given.
+ * On the leader: performs a follower's lock checks. Undefined if they are malformed or ahead of the
+ * oracle.
  */
 export function answerQuestions(turn: StoreTurn, note: Uint8Array): Uint8Array | undefined {
   const questions = decodeQuestions(note, turn.wire);
@@ -109,13 +109,12 @@ export function answerQuestions(turn: StoreTurn, note: Uint8Array): Uint8Array |
   return encodeVerdicts(verdicts, turn.wire);
 }
 
-/** Whether the call is content with what is settled anyway. */
 export const isStaleRead = (call: MvccRead): call is VersionedRead =>
   isVersioned(call) && call.request.context?.staleRead === true;
 
 type VersionedRead = Extract<MvccRead, { readonly method: "KvGet" | "KvBatchGet" | "KvScan" }>;
 
-/** Whether the call reads as of a timestamp that its client has drawn. */
+/** True for snapshot reads. */
 const isVersioned = (call: MvccRead): call is VersionedRead =>
   call.method === "KvGet" || call.method === "KvBatchGet" || call.method === "KvScan";
 
@@ -133,8 +132,8 @@ function memoryConflict(turn: StoreTurn, call: MvccRead): Refusal | undefined {
     return conflictWith(concurrency, snapshotOf(context, version), footprintOf(call));
   }
   if (call.method !== "KvScanLock") return undefined;
-  // What is calculated from now on lies above the timestamp, and what was calculated before lies
-  // in the data or here: whoever has seen all locks has seen all commits that are still to come.
+  // Later async commits fall above the timestamp. Earlier ones have a stored or an in-memory lock,
+  // so the scan sees every pending commit.
   const { context, maxVersion } = call.request;
   const region = turn.replicas.get(context?.regionId as RegionId)?.region;
   if (region === undefined) return undefined;

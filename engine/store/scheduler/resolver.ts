@@ -1,8 +1,7 @@
 /**
- * How regions come by timestamps at which any of their replicas may read (`concurrency/resolved`).
- * Now and then a store draws a timestamp for all regions that it leads. A region takes part while
- * its leader's lease holds, so there was no other leader when the timestamp had been drawn; its
- * locks are looked at a few at a time, and what they leave is told to the other replicas.
+ * Advances resolved timestamps (`concurrency/resolved-ts.ts`). The store periodically gets one
+ * timestamp for all regions that it leads. Once a lease or a leader check shows that a region had
+ * no later leader, its locks are scanned in batches and the result is sent to its followers.
  */
 import { idKey } from "../../base/big-endian.ts";
 import type { Key } from "../../base/bytes.ts";
@@ -34,25 +33,25 @@ import { stackView } from "../../storage/lsm/reading/view.ts";
 import { allows } from "../../base/features.ts";
 import { setHibernation } from "../hibernation/state.ts";
 
-/** Work of one step: locks looked at, and what a look into one more region costs beside them. */
+/** The lock entries scanned per step, and the cost of starting a region in the same unit. */
 const LOCKS_AT_ONCE = 2048;
 const REGION_COST = 8;
 
 export interface Resolver {
-  /** Regions whose locks are being looked at, in the order in which that is done. */
+  /** The queue of lock scans. */
   readonly scans: readonly LockScan[];
   /** Monotonic time at which the last timestamp was asked for. */
   readonly askedAt: number;
   /** Monotonic time at which changes are reported to PD; infinity if there are none. */
   readonly reportAt: number;
-  /** By `idKey` of the region: what this store's replica of it knows. */
+  /** By `idKey` of the region. */
   readonly resolved: Tree<readonly ResolvedTs[]>;
 }
 
 interface LockScan {
   readonly region: RegionId;
   readonly version: number;
-  /** What the locks up to here have left of the timestamp. */
+  /** The minimum over the locks scanned so far. */
   readonly bound: Timestamp;
   readonly from: Key;
 }
@@ -64,7 +63,6 @@ export const newResolver = (): Resolver => ({
   resolved: tree.empty(),
 });
 
-/** Time has passed. */
 export function tickResolvedTs(turn: StoreTurn): void {
   continueScans(turn);
   const { resolver } = turn.transactions;
@@ -93,7 +91,7 @@ function withoutGone(turn: StoreTurn, resolved: Resolver["resolved"]): Resolver[
   return left.done();
 }
 
-/** The oracle has answered, or the placement driver could not be asked. */
+/** `response` is undefined if the call failed. */
 export function onResolvedTimestamp(turn: StoreTurn, response: TsoResponse | undefined): void {
   const drawn = response?.timestamp;
   if (drawn === undefined) return;
@@ -136,7 +134,7 @@ function continueScans(turn: StoreTurn): void {
     const scan = scans[done] as LockScan;
     done += 1;
     const replica = turn.replicas.get(scan.region);
-    // After a split the locks of one part say nothing of the other's.
+    // A scan is void once the region's range has changed.
     if (replica === undefined || epochOf(replica.region).version !== scan.version) continue;
     const range = { start: scan.from, end: replica.region.endKey };
     const work = new ReadBudget(budget * ENTRY_WORK, "lock");
@@ -159,7 +157,7 @@ function continueScans(turn: StoreTurn): void {
     reportMinResolvedTs(turn);
 }
 
-/** The least timestamp at which replicas here can be read, of those that can be at all. */
+/** The minimum safe ts of the replicas that have one. */
 export function leastSafeTs(turn: StoreTurn, replicas: Iterable<Replica>): Timestamp {
   let least = ZERO_TIMESTAMP;
   for (const replica of replicas) {
@@ -202,7 +200,7 @@ function sendToFollowers(turn: StoreTurn, found: readonly SafeTimestamp[]): void
   }
 }
 
-/** A leader has told what is settled. */
+/** Records resolved timestamps from a leader. */
 export function onSafeTimestamps(turn: StoreTurn, regions: readonly SafeTimestamp[]): void {
   for (const { region, version, index, ts } of regions) {
     const replica = turn.replicas.get(region);
@@ -220,7 +218,7 @@ export function learn(turn: StoreTurn, replica: Replica, update: ResolvedTs): vo
   setResolver(turn, { resolved: tree.set(resolved, key, known), reportAt });
 }
 
-/** The greatest timestamp at which `replica` may be read as it is; 0: none. */
+/** The greatest timestamp at which `replica` serves stale reads, or 0. */
 export function safeTsOf(turn: StoreTurn, replica: Replica): Timestamp {
   const known = tree.get(turn.transactions.resolver.resolved, idKey(regionId(replica))) ?? [];
   const applied: LogIndex = replica.applied;

@@ -1,7 +1,4 @@
-/**
- * Reads of the past: any replica answers them from what it has, without a word to its leader, at
- * or below the timestamp up to which it knows everything to be settled.
- */
+/** Stale reads. Any replica serves them locally at or below its safe ts. */
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { LogIndex, RegionId, Ticket } from "../../base/ids.ts";
 import { Timestamp } from "../../base/timestamp.ts";
@@ -21,7 +18,7 @@ import type { StoreTurn } from "../turn.ts";
 import { learn, leastSafeTs, safeTsOf } from "./resolver.ts";
 import { isPast } from "./oracle.ts";
 
-/** Why `replica` can't be read at `version` yet, if it can't. */
+/** `DataIsNotReady` if `version` is above the replica's safe ts. */
 export function notReady(
   turn: StoreTurn,
   replica: Replica,
@@ -32,10 +29,7 @@ export function notReady(
   return dataIsNotReady(replica.region.id, replica.peer.id, safe);
 }
 
-/**
- * The least timestamp at which the replicas here can be read, of those in the range that can be
- * at all; 0 where there is none.
- */
+/** Answers with the minimum safe ts of the replicas in the range that have one, or 0. */
 export function onGetStoreSafeTs(
   turn: StoreTurn,
   ticket: Ticket,
@@ -49,9 +43,8 @@ export function onGetStoreSafeTs(
 }
 
 /**
- * Another store names regions that it leads; the answer names those where the replica here sees it
- * the same way. What is settled there is learned by the way. Stores of this kind do not ask each
- * other: the lease says more.
+ * TiKV's `CheckLeader`: returns the regions whose leader, term and epoch match, and records their
+ * resolved timestamps. Rutile's stores use leases and peer messages instead.
  */
 export function onCheckLeader(
   turn: StoreTurn,

@@ -1,4 +1,4 @@
-/** What a store remembers of transactional calls between steps. */
+/** The state of the transaction scheduler. */
 import { idKey } from "../../base/big-endian.ts";
 import type { RegionId, StoreId, Ticket, Term } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
@@ -25,36 +25,33 @@ export interface Transactions {
   /** Writes that are not answered yet, by `idKey` of the ticket. */
   readonly running: Tree<Running>;
   readonly waitQueues: WaitQueues;
-  /** What this store knows as the one that leads the first region; empty while it does not. */
+  /** Empty unless this store leads the first region. */
   readonly detector: Detector;
   readonly reporting: DeadlockReporting;
   readonly resolver: Resolver;
   readonly held: MemoryLocks;
-  /**
-   * By `idKey` of the region: the term in which this store, as its leader, has learned that no
-   * predecessor has read above `maxTs`.
-   */
+  /** By `idKey` of the region: when its leader last synced `max_ts`. */
   readonly synced: Tree<SyncPoint>;
   readonly oracle: Oracle;
   readonly destroying: Destroying;
 }
 
-/** How this store's waits come to the detector. Times are monotonic. */
+/** Times are monotonic. */
 export interface DeadlockReporting {
-  /** The store of the detector in the placement driver's words, and when they were heard. */
+  /** The detector's store according to PD, and when PD reported it. */
   readonly detectorHint: StoreId | undefined;
   readonly hintAt: number;
-  /** Who was told of all waits here, and when. */
+  /** The receiver and time of the last report of all waits. */
   readonly reportedTo: StoreId | undefined;
   readonly reportedAt: number;
 }
 
-/** A write on its way. */
+/** A transactional write in progress. */
 export interface Running {
   readonly ticket: Ticket;
   readonly region: RegionId;
   readonly call: MvccWrite;
-  /** What is latched and done now; undefined while that is not known yet. */
+  /** The current batch of keys; undefined until it has been found. */
   readonly part: Part | undefined;
   /** Of the evaluation that is being replicated, or that waits for a lock. */
   readonly response: TikvReply | undefined;

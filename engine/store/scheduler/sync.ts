@@ -32,7 +32,7 @@ export function forgetSync(turn: StoreTurn, region: RegionId): void {
   setParts(turn, { synced: tree.remove(turn.transactions.synced, idKey(region)) });
 }
 
-/** Asks on behalf of `replica` where it leads and has not been told in this term. */
+/** Requests a timestamp if `replica` leads and is not synced. */
 export function syncMaxTs(turn: StoreTurn, replica: Replica): void {
   if (!isLeader(replica.raft) || turn.pd.registration.type !== "joined") return;
   const region = regionId(replica);
@@ -46,7 +46,7 @@ export function syncMaxTs(turn: StoreTurn, replica: Replica): void {
   });
 }
 
-/** Undefined where the placement driver did not answer: it is asked again at the next tick. */
+/** `response` is undefined if the call failed. The next tick repeats it. */
 export function onMaxTs(
   turn: StoreTurn,
   region: RegionId,

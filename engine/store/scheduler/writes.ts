@@ -1,6 +1,6 @@
 /**
- * Transactional writes: latched in the order they came, evaluated on data that hold everything that
- * was committed, replicated, and answered when they are applied (docs/design/010-transactions.md).
+ * The scheduler of transactional writes: latch, evaluate on up-to-date data, replicate, and answer
+ * after apply (docs/design/010-transactions.md).
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
@@ -82,7 +82,7 @@ export function onMvccWrite(
     ticket,
     region: regionId(replica),
     call,
-    // Keys that the call does not name are looked for when the data are known to be all there.
+    // A command without keys scans for them once the data is up to date.
     part: footprint.type === "keys" ? wholePart(footprint.keys) : undefined,
     response: undefined,
     memoryLocks: [],
@@ -100,7 +100,7 @@ export function onMvccWrite(
   else latch(turn, running, running.part);
 }
 
-/** Takes the keys of `part`; the call goes on when it has them all. */
+/** Acquires the latches of `part`. The command continues when it holds them all. */
 function latch(turn: StoreTurn, running: Running, part: Part): void {
   setRunning(turn, { ...running, part, skipped: undefined });
   const { latches, granted } = acquire(turn.transactions.latches, running.ticket, part.keys);
@@ -108,7 +108,7 @@ function latch(turn: StoreTurn, running: Running, part: Part): void {
   if (granted) confirm(turn, running);
 }
 
-/** Lets the call be evaluated as soon as the data are known to hold all that was committed. */
+/** Schedules the evaluation: at once under the lease, otherwise after a read index. */
 function confirm(turn: StoreTurn, { ticket, region, call }: Running): void {
   const replica = turn.replicas.get(region);
   if (replica !== undefined && isUpToDate(turn, replica)) {
@@ -123,7 +123,7 @@ function confirm(turn: StoreTurn, { ticket, region, call }: Running): void {
 const isUpToDate = (turn: StoreTurn, replica: Replica): boolean =>
   leaseValid(replica.raft, turn.now.monotonicMs) && holdsCommitted(replica);
 
-/** Evaluates what can be, gives the log what came of it, and goes on with what that sets free. */
+/** Evaluates, proposes and completes writes until none can proceed. */
 export function advance(turn: StoreTurn, submitReads: () => void): void {
   for (;;) {
     if (turn.staged.reads !== undefined) submitReads();
@@ -178,7 +178,7 @@ function evaluateCall(turn: StoreTurn, ticket: Ticket): void {
   }
 }
 
-/** Goes on with a flashback where an earlier call, or an earlier leader, has left it. */
+/** Starts a flashback, or continues that of an earlier request or leader. */
 function beginFlashback(
   turn: StoreTurn,
   running: Running,
@@ -249,9 +249,9 @@ function evaluatePart(turn: StoreTurn, running: Running, part: Part, replica: Re
   if (!isSound(turn)) {
     endWith(turn, running, regionNotFound(replica.region.id));
   } else if (park(turn, running, evaluation, (next) => free(turn, next))) {
-    // It waits for somebody's lock.
+    // The lock manager continues it.
   } else if (evaluation.operations.length === 0) {
-    // Whoever asks again for what was done already hears that it was, however old it is.
+    // A retry of a completed command succeeds even below the safe point.
     onPartDone(turn, running, evaluation.response, replica);
   } else {
     const refusal = tooOld(turn, running.region, running.call);
@@ -279,7 +279,7 @@ function replicate(
   addToBatch(turn, replica, operations, { ticket, method: call.method, commands: 0 });
 }
 
-/** The log has decided, or will never know of it. */
+/** The command's entry was applied, or the command has failed. */
 function onApplyResult(turn: StoreTurn, { ticket, error }: ApplyResult): void {
   const running = runningOf(turn.transactions, ticket);
   if (running === undefined) {
@@ -302,7 +302,7 @@ function onApplyResult(turn: StoreTurn, { ticket, error }: ApplyResult): void {
   onPartDone(turn, running, running.response, replica);
 }
 
-/** Goes on with the rest of the call, or answers it. */
+/** Continues with the next part, or answers after the last. */
 function onPartDone(
   turn: StoreTurn,
   running: Running,
@@ -349,7 +349,7 @@ function endWith(turn: StoreTurn, running: Running, error: RegionError): void {
   end(turn, running, regionErrorReply(running.call.method, error));
 }
 
-/** Answers the call and lets those behind it go on. */
+/** Answers the command and releases its latches. */
 function end(turn: StoreTurn, running: Running, answer: TikvReply): void {
   if (!running.answered) reply(turn, running.ticket, answer);
   const { running: all } = turn.transactions;
@@ -357,13 +357,13 @@ function end(turn: StoreTurn, running: Running, answer: TikvReply): void {
   free(turn, running);
 }
 
-/** Ends all calls: those that the log has decided as it has, the others with `error`. */
+/** Completes the commands that have an apply result, and fails the others with `error`. */
 export function abandonWrites(turn: StoreTurn, error: RegionError): void {
   for (const result of turn.applyResults.splice(0)) onApplyResult(turn, result);
   for (const [, running] of tree.entries(turn.transactions.running)) endWith(turn, running, error);
 }
 
-/** Gives the latches back; a call without any has none to give. */
+/** Releases the command's latches, if it holds any. */
 function free(turn: StoreTurn, { ticket }: Running): void {
   const { latches } = turn.transactions;
   if (tree.get(latches.holders, idKey(ticket)) === undefined) return;
