@@ -1,5 +1,5 @@
 /**
- * What stores say to each other about waits, as tuples for the codec of store messages.
+ * Messages of the deadlock detector, as tuples for the codec of store messages.
  *
  *   waits           [0, [wait, …], [[waiter, number], …]]      begun or lasting, then ended
  *   waits_asked     [1, round, [number, …]]
@@ -67,7 +67,7 @@ const waitToTuple = ({ waiter, holder, key, tag, store, number }: Wait): readonl
 
 /** For use within `decodeWith`. What is kept of it is copied. */
 export function detectorFromTuple(value: unknown): DetectorMessage {
-  if (!Array.isArray(value)) return malformed("a message about waits is a tuple");
+  if (!Array.isArray(value)) return malformed("deadlock detector message: not a tuple");
   const t = value as readonly unknown[];
   switch (t[0]) {
     case 0:
@@ -89,7 +89,7 @@ export function detectorFromTuple(value: unknown): DetectorMessage {
     case 4:
       return { type: "no_detector" };
     default:
-      return malformed("no such message about waits");
+      return malformed("unknown deadlock detector message");
   }
 }
 

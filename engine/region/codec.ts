@@ -101,7 +101,7 @@ export const decodeStoreMessage = (bytes: Uint8Array, wire: Wire): Decoded<Store
   wire.decodeWith(bytes, fromTuple);
 
 function fromTuple(value: unknown): StoreMessage {
-  if (!Array.isArray(value)) return malformed("a store message is a tuple");
+  if (!Array.isArray(value)) return malformed("store message: not a tuple");
   const t = value as readonly unknown[];
   if (t[0] === DISK_FULL) return { type: "disk_full" };
   if (t[0] === HIBERNATE_REQUEST || t[0] === HIBERNATE_RESPONSE) return hibernationFromTuple(t);
@@ -163,7 +163,7 @@ function fromTuple(value: unknown): StoreMessage {
         version: expectCount(t[5], "version"),
       };
     default:
-      return malformed("no such store message");
+      return malformed("unknown store message type");
   }
 }
 

@@ -165,7 +165,7 @@ function dropError(replica: Replica, reason: DropReason): RegionError {
     case "voters_lacking":
       return serverIsBusy(`membership change refused: ${reason}`, 100);
     case "too_many_pending":
-      return serverIsBusy("too many writes wait for a quorum", 100);
+      return serverIsBusy("too many uncommitted Raft entries", 100);
     default:
       return unreachable(reason);
   }

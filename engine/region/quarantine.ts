@@ -17,11 +17,16 @@ export function quarantine(
   damage: Pick<TableDamage, "file" | "offset" | "detail">,
 ): Replica {
   const region = regionId(replica);
-  abandon(turn, replica, "the replica's data is damaged", regionNotFound(region));
+  abandon(
+    turn,
+    replica,
+    "the replica is quarantined because its data is corrupt",
+    regionNotFound(region),
+  );
   turn.effects.push({
     type: "log",
     level: "error",
-    message: "data is damaged: the replica is out of service until it is replaced",
+    message: "corruption detected: the replica is quarantined until a snapshot replaces it",
     fields: {
       region,
       peer: replica.peer.id,
@@ -44,5 +49,5 @@ export function quarantine(
 /** A replica that was found to be damaged before the store was started. */
 export const quarantinedBefore = (replica: Replica, nowMs: number): Replica =>
   withReplica(replica, {
-    damaged: { file: "", offset: 0, detail: "found before this start", sinceMs: nowMs },
+    damaged: { file: "", offset: 0, detail: "quarantined before the last restart", sinceMs: nowMs },
   });

@@ -94,7 +94,7 @@ export function dropReads(turn: Turn, replica: Replica, ticket: Ticket): Replica
 export function expireReads(turn: Turn, replica: Replica): Replica {
   const limit = turn.now.monotonicMs - turn.config.readTimeoutMs;
   if (!replica.reads.some((waiting) => waiting.since < limit)) return replica;
-  return refuseWhere(turn, replica, "it took too long", (waiting) => waiting.since < limit);
+  return refuseWhere(turn, replica, "the read index timed out", (waiting) => waiting.since < limit);
 }
 
 function refuseWhere(

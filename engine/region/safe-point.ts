@@ -24,7 +24,10 @@ export function tooOld({ safePoint }: Turn, region: number, call: MvccCall): Tik
   const startTs = oldestOf(call);
   if (startTs === undefined) return undefined;
   if (safePoint === undefined) {
-    return regionErrorReply(call.method, readIndexNotReady(region, "the safe point is not known"));
+    return regionErrorReply(
+      call.method,
+      readIndexNotReady(region, "the store has not received the GC safe point from PD yet"),
+    );
   }
   if (startTs >= safePoint) return undefined;
   return refuseCall(call.method, { type: "too_old", startTs, safePoint });

@@ -29,7 +29,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     if (purpose.type !== "split" || purpose.ticket === undefined) continue;
     reply(turn, purpose.ticket, regionErrorReply("SplitRegion", error));
   }
-  const reason = "the store's disk has refused a write";
+  const reason = "a disk write failed before the entry was applied";
   for (const replica of turn.replicas.all()) abandon(turn, replica, reason, error);
   abandonWrites(turn, error);
   const replicas = new Registry(before.replicas);

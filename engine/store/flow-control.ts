@@ -163,7 +163,10 @@ function refusalOf(turn: StoreTurn, verdict: Verdict, bytes: number): RegionErro
       if (turn.flow.queuedBytes === 0 || turn.flow.queuedBytes + bytes <= lineBytes)
         return undefined;
       const backoffMs = waitMs(turn.flow.queuedBytes, verdict.bytesPerSecond);
-      return serverIsBusy("too many writes wait for the disk", backoffMs);
+      return serverIsBusy(
+        "the flow control queue is full: flushes or compactions are behind",
+        backoffMs,
+      );
     }
     default:
       return unreachable(verdict);
@@ -190,7 +193,14 @@ export function admitQueuedWrites(turn: StoreTurn): void {
     } else if (verdict.type === "refuse" || verdict.type === "full") {
       rejectWrite(turn, write, refusalOf(turn, verdict, bytes) as RegionError);
     } else if (now - since >= throttle.lineMs) {
-      rejectWrite(turn, write, serverIsBusy("writes are slowed down", throttle.lineMs));
+      rejectWrite(
+        turn,
+        write,
+        serverIsBusy(
+          "the write timed out in flow control: flushes or compactions are behind",
+          throttle.lineMs,
+        ),
+      );
     } else {
       left.push(waiting);
       continue;

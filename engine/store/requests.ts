@@ -48,7 +48,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
       reply(turn, ticket, { method, response: ScanLockResponse.make() });
       return;
     }
-    const detail = "there are no transactions where storage.enable-ttl is set";
+    const detail = "transactions are not supported when storage.enable-ttl is set";
     reply(turn, ticket, refuseCall(method, { type: "invalid_request", detail }));
     return;
   }

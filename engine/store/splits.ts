@@ -97,7 +97,7 @@ export function onSplitIds(
 ): void {
   const { ticket, keys } = purpose;
   if (response === undefined || response.ids.length !== keys.length) {
-    failSplit(turn, ticket, serverIsBusy("the placement driver gave no ids for a split", 500));
+    failSplit(turn, ticket, serverIsBusy("PD did not allocate ids for the split", 500));
     return;
   }
   const replica = turn.replicas.get(purpose.region);

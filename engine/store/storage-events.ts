@@ -69,7 +69,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       turn.effects.push({
         type: "log",
         level: "error",
-        message: "the disk has refused a write: this store takes no more part",
+        message: "disk write failed: the store rejects all requests until it is restarted",
         fields: { reason: effect.reason, file: effect.file },
       });
       return;

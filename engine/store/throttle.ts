@@ -71,7 +71,7 @@ const SLOWEST = 1 / 64;
 
 export function judge(load: Load, config: ThrottleConfig): Verdict {
   if (load.blocked) {
-    return { type: "full", reason: "there is no room for the log", isReserveOpen: false };
+    return { type: "full", reason: "no disk space for the Raft log", isReserveOpen: false };
   }
   const verdict = judgeWork(load, config);
   const isStuck = load.lacksSpace === true && verdict.type === "refuse";
@@ -85,17 +85,22 @@ export function judge(load: Load, config: ThrottleConfig): Verdict {
 /** The decision apart from disk space. */
 function judgeWork(load: Load, config: ThrottleConfig): Verdict {
   if (load.memoryBytes >= config.memoryBytes) {
-    return refusal("the store is at its memory budget", HARD_BACKOFF_MS);
+    return refusal("memory usage has reached memory-usage-limit", HARD_BACKOFF_MS);
   }
   const parts = [
     [
-      "memtables wait to be flushed",
+      "too many immutable memtables",
       load.frozenBytes,
       config.softFrozenBytes,
       config.hardFrozenBytes,
     ],
-    ["tables wait in level 0", load.levelZero, config.softTables, config.hardTables],
-    ["compaction is behind", load.debtBytes, config.softDebtBytes, config.hardDebtBytes],
+    ["too many level 0 tables", load.levelZero, config.softTables, config.hardTables],
+    [
+      "too many pending compaction bytes",
+      load.debtBytes,
+      config.softDebtBytes,
+      config.hardDebtBytes,
+    ],
   ] as const;
   let worst = 0;
   for (const [reason, value, soft, hard] of parts) {

@@ -110,7 +110,10 @@ const SENTENCES: ReadonlyMap<string, CoveragePoint> = new Map([
   ["region is too large: it will be split", "region too large"],
   ["replica created by a message", "replica created"],
   ["replica destroyed", "replica destroyed"],
-  ["data is damaged: the replica is out of service until it is replaced", "replica quarantined"],
+  [
+    "corruption detected: the replica is quarantined until a snapshot replaces it",
+    "replica quarantined",
+  ],
 ]);
 
 export function coverLine(world: World, { message }: LogEffect): void {

@@ -275,7 +275,7 @@ test("data that nobody has whole holds up nobody else on its store", () => {
   }
   assert.is(damage(leader.state!).length, 1);
   const { levelZero } = pressure(leader.state!.storage);
-  assert.ok(levelZero <= 4, `${levelZero} tables wait in level 0`);
+  assert.ok(levelZero <= 4, `${levelZero} too many level 0 tables`);
   for (let i = 45; i < 100; i++) assert.is(get(cluster, leader, keyOf(i)), valueOf(i + 39));
 });
 

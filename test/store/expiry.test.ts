@@ -79,7 +79,7 @@ test("transactions are refused where raw values expire: their values would be ta
   const request = GetRequest.make({ context, key: Key("k"), version: 1n });
   const reply = cluster.call(node, { method: "KvGet", request });
   const error = reply.method === "KvGet" ? reply.response.error?.abort : undefined;
-  assert.match(error ?? "", "there are no transactions where storage.enable-ttl is set");
+  assert.match(error ?? "", "transactions are not supported when storage.enable-ttl is set");
   // Who collects garbage finds no locks, and goes on.
   const scan = ScanLockRequest.make({ context, maxVersion: 1n, limit: 1 });
   const found = cluster.call(node, { method: "KvScanLock", request: scan });

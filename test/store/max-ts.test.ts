@@ -45,7 +45,7 @@ class Story {
 }
 
 const at = (ms: number): bigint => composeTimestamp(ms, 1);
-const ASKED = /^region: read index not ready, reason the oracle is asked/;
+const ASKED = /^region: read index not ready, reason checking with PD/;
 const INVALID = /^region: invalid max_ts update: /;
 
 test("a read from the far future is asked back once, then refused, and moves nothing", () => {

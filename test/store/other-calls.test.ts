@@ -134,7 +134,7 @@ test("a region without a leader is told of, and the others do it", () => {
   for (const node of story.cluster.nodes) {
     assert.is(
       story.destroy(node, "", ""),
-      `region ${replica.region.id} has no leader that could do it`,
+      `region ${replica.region.id} has no leader, or its leader is quarantined`,
     );
   }
   assert.is(story.read("e"), "none");

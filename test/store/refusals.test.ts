@@ -158,7 +158,7 @@ test("everybody once its disk has failed: who waits, and who comes later", () =>
   store.failDisk();
 
   const busy = "region: server is busy, reason: the disk has failed at log-1";
-  const unknown = "region: the store's disk has refused a write";
+  const unknown = "region: a disk write failed before the entry was applied";
   assert.equal(answersTo(store, locks), ["done", busy]);
   assert.equal(answersTo(store, written), Array(3).fill(unknown));
   assert.equal(answersTo(store, [behind]), [busy]);

@@ -51,10 +51,10 @@ test("the rate falls from the soft limit on, never to nothing before the hard on
 
 test("each kind of debt, and memory, is named when it is too much", () => {
   const cases = [
-    [{ frozenBytes: 1 << 20 }, /memtables wait/],
+    [{ frozenBytes: 1 << 20 }, /immutable memtables/],
     [{ levelZero: 100 }, /level 0/],
-    [{ debtBytes: 1 << 30 }, /compaction is behind/],
-    [{ memoryBytes: 1 << 26 }, /memory budget/],
+    [{ debtBytes: 1 << 30 }, /pending compaction bytes/],
+    [{ memoryBytes: 1 << 26 }, /memory-usage-limit/],
   ] as const;
   for (const [load, reason] of cases) {
     const verdict = judge({ ...idle, ...load }, throttle);
@@ -140,7 +140,7 @@ test("a full line, and one that is too slow, end in ServerIsBusy with a time to 
   const tickets = Array.from({ length: 20 }, (_, i) => put(cluster, `k${i}`, 100));
   const last = outcome(cluster, tickets[19]!);
   if (typeof last === "string") throw new Error(last);
-  assert.match(last.serverIsBusy?.reason ?? "", /wait for the disk/);
+  assert.match(last.serverIsBusy?.reason ?? "", /flow control queue is full/);
   assert.ok((last.serverIsBusy?.backoffMs ?? 0) > 1000);
   cluster.run(1500);
   const outcomes = tickets.map((ticket) => outcome(cluster, ticket));
@@ -160,7 +160,7 @@ test("at the budget of memory writes are refused until a flush has given some ba
     const ticket = put(cluster, `k${i}`, 900);
     const end = outcome(cluster, ticket);
     if (typeof end !== "string") {
-      assert.match(end.serverIsBusy?.reason ?? "", /memory budget/);
+      assert.match(end.serverIsBusy?.reason ?? "", /memory-usage-limit/);
       refused += 1;
       assert.ok(readable(cluster, "k0"));
       cluster.run(200);

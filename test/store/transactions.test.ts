@@ -159,7 +159,7 @@ test("so does a snapshot, which cannot tell what became of entries that it repla
   }
   heal(story);
   const answers = tickets.map((ticket) => said(story.reply(ticket)));
-  const replaced = "region: a snapshot has replaced the log this write was in";
+  const replaced = "region: a snapshot replaced the Raft log before the write was applied";
   const first = answers.indexOf("region: stale command");
   assert.ok(first > 0, answers.join(", "));
   assert.ok(answers.every((answer, i) => answer === (i < first ? replaced : answers[first])));

@@ -182,7 +182,7 @@ export const flashback = (
 /** A commit timestamp may have been calculated that the oracle has given out since. */
 const late = (commitTs: Timestamp): Refusal => ({
   type: "invalid_request",
-  detail: `commit_ts is ${commitTs}, and a version of the range is not older`,
+  detail: `commit_ts is ${commitTs}, but the range has a version at or above it`,
 });
 
 const finished = (): Outcome<FlashbackToVersionResponse> => done(FlashbackToVersionResponse.make());

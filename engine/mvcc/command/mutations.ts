@@ -39,7 +39,7 @@ export function mutationsOf(
   const expected = new Map<number, Timestamp>();
   for (const { index, expectedForUpdateTs } of checks.constraints) {
     if (index >= mutations.length) {
-      const detail = `a constraint on mutation ${index} of ${mutations.length}`;
+      const detail = `for_update_ts constraint index ${index} is out of range for ${mutations.length} mutations`;
       return refused({ type: "invalid_request", detail });
     }
     expected.set(index, timestamp(expectedForUpdateTs));

@@ -60,11 +60,11 @@ function check(request: PessimisticLockRequest): Refusal | undefined {
   const { startVersion, forUpdateTs, minCommitTs, mutations } = request;
   const strange = mutations.find(({ op }) => op !== Op.PessimisticLock);
   if (strange !== undefined) {
-    const detail = `${OpName(strange.op)} is no pessimistic lock that can be taken`;
+    const detail = `${OpName(strange.op)} is not supported in a pessimistic lock request`;
     return { type: "invalid_request", detail };
   }
   if (isForced(request) && mutations.length > 1) {
-    const detail = "only one key at a time can be locked with conflict";
+    const detail = "WakeUpModeForceLock requires a single key";
     return { type: "invalid_request", detail };
   }
   if (request.lockOnlyIfExists && !request.returnValues) {

@@ -56,7 +56,7 @@ export function decodeHead(bytes: Uint8Array, wire: Wire): SnapshotHead | undefi
 
 function headFrom(value: unknown): SnapshotHead {
   const isMerging = Array.isArray(value) && value.length === 5;
-  const tuple = expectTuple(value, isMerging ? 5 : 4, "head of a snapshot");
+  const tuple = expectTuple(value, isMerging ? 5 : 4, "snapshot header");
   const region = Region.decode(expectBytes(tuple[0], "descriptor"));
   if (!region.ok) return malformed("descriptor: not a region");
   const metadata = snapshotMetadataFromTuple(tuple[1]) ?? malformed("metadata: malformed");

@@ -96,7 +96,7 @@ function dropPending(turn: Turn, replica: Replica, metadata: SnapshotMetadata): 
     const error =
       waiting.index > metadata.index
         ? staleCommand()
-        : undetermined("a snapshot has replaced the log this write was in");
+        : undetermined("a snapshot replaced the Raft log before the write was applied");
     for (const part of waiting.parts) fail(turn, part, error);
     return false;
   });

@@ -65,7 +65,7 @@ export function onUnsafeDestroyRange(
     const leads = isLeader(replica.raft);
     if (!leads && leader(replica.raft) !== undefined) continue;
     if (!leads || replica.damaged !== undefined) {
-      problem = `region ${replica.region.id} has no leader that could do it`;
+      problem = `region ${replica.region.id} has no leader, or its leader is quarantined`;
       continue;
     }
     const bounds = { start: replica.region.startKey, end: replica.region.endKey };

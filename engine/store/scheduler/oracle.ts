@@ -91,7 +91,10 @@ export function checkTimestamp(
   const limit = limitMs(turn);
   if (ts < IMPOSSIBLE_TS && !isConfirmed(turn, ts)) {
     verifyLater(turn, ts);
-    return readIndexNotReady(replica.region.id, `the oracle is asked whether it gave ${ts}`);
+    return readIndexNotReady(
+      replica.region.id,
+      `checking with PD whether it has issued timestamp ${ts}`,
+    );
   }
   const error = invalidMaxTs(ts, limit);
   turn.effects.push({
