@@ -64,8 +64,7 @@ export class ConnectionLimit {
   }
 }
 
-const keyOf = ({ remoteAddress, remotePort }: Socket): string =>
-  `${remoteAddress} ${remotePort}`;
+const keyOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
 function openFilesLimit(): number {
   try {

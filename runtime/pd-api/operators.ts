@@ -27,6 +27,7 @@ const PARSERS: Readonly<Record<string, (body: Fields) => OperatorRequest>> = {
   "add-peer": (body) => ({ type: "add-peer", store: idOf(body, "store_id") }),
   "add-learner": (body) => ({ type: "add-learner", store: idOf(body, "store_id") }),
   "remove-peer": (body) => ({ type: "remove-peer", store: idOf(body, "store_id") }),
+  "merge-region": (body) => ({ type: "merge-region", target: idOf(body, "target_region_id") }),
   "split-region": parseSplit,
   "scatter-region": (body) => ({
     type: "scatter-region",

@@ -1,6 +1,6 @@
 /** PD's HTTP API on a running cluster. Every request goes through a follower. */
 import * as assert from "uvu/assert";
-import { RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { Context, RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import { PD_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import { connectRaw } from "../../runtime/client/index.ts";
@@ -178,9 +178,13 @@ async function checkStoreForwarding({ cluster, ok }: Api): Promise<void> {
   const client = createGrpcClient(stores[0]!.store.address);
   const codes: number[] = [];
   for (const target of [stores[1]!.store.address, cluster.pd]) {
-    const result = await client.unary(TIKV_SERVICE.methods.RawGet, RawGetRequest.make(), {
-      metadata: { "tikv-forwarded-host": target },
-    });
+    const result = await client.unary(
+      TIKV_SERVICE.methods.RawGet,
+      RawGetRequest.make({ context: Context.make() }),
+      {
+        metadata: { "tikv-forwarded-host": target },
+      },
+    );
     codes.push(result.ok ? 0 : result.code);
   }
   client.close();
@@ -195,6 +199,17 @@ async function checkHotRegions({ cluster, send, regions }: Api): Promise<void> {
     return (await send("GET /hotspot/regions/write")).includes(`"region_id":${id},`);
   }).finally(close);
   assert.match(await send("GET /regions/writeflow?limit=1"), /"written_bytes":[1-9]/);
+}
+
+async function checkMergeAndScatter({ send, ok, regions }: Api): Promise<void> {
+  const [first, second] = await regions();
+  const merge = { name: "merge-region", source_region_id: second?.id, target_region_id: first?.id };
+  await eventually("a merge operator", async () =>
+    (await send("POST /operators", merge)).startsWith("200"),
+  );
+  await eventually("the merge", async () => (await regions()).length === 2);
+  const scattered = await ok("POST /regions/scatter", { start_key: HIGH, end_key: "" });
+  assert.equal(scattered, { "processed-percentage": 100 });
 }
 
 test("each resource reads and changes the cluster; a bad request changes nothing", () =>
@@ -218,6 +233,7 @@ test("each resource reads and changes the cluster; a bad request changes nothing
     await eventually("the store is Down", async () =>
       (await send("GET /stores/check?state=down")).includes(`"${stopped.endpoints["addr"]}"`),
     );
+    await checkMergeAndScatter(api);
     const metrics = await (await fetch(`${leader}/metrics`)).text();
     assert.match(metrics, 'type="store_up_count"} 3');
     assert.match(metrics, 'type="store_down_count"} 1');

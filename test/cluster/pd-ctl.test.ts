@@ -83,9 +83,14 @@ test("pd-ctl shows and changes the cluster", async () => {
   await withApi(async ({ follower, stores, regions }) => {
     const run = (command: string): Promise<string> =>
       new Promise((resolve) => {
-        execFile(binary, ["-u", follower, ...command.split(" ")], { cwd }, (error, out, err) =>
-          resolve(`${out}${err}${error?.message ?? ""}`.replace(/[\s"]/g, "")),
+        const child = execFile(
+          binary,
+          ["-u", follower, ...command.split(" ")],
+          { cwd },
+          (error, out, err) => resolve(`${out}${err}${error?.message ?? ""}`.replace(/[\s"]/g, "")),
         );
+        // pd-ctl reads further arguments from a pipe until it ends.
+        child.stdin?.end();
       });
     const { id, leader } = (await regions())[0]!;
     const store = stores.find((one) => one !== leader?.store_id)!;
@@ -97,6 +102,11 @@ test("pd-ctl shows and changes the cluster", async () => {
     assert.equal(failures, []);
     await eventually("the split", async () => (await regions()).length === 2);
     assert.match(await run("operator history"), "admin-split-region");
+    const ids = (await regions()).map((region) => region.id).join(" ");
+    await eventually("a merge operator", async () =>
+      (await run(`operator add merge-region ${ids}`)).includes("Success"),
+    );
+    await eventually("the merge", async () => (await regions()).length === 1);
     assert.match(await run(`store delete ${store}`), "Success");
     assert.match(await run("store check offline"), "count:1");
     assert.match(await run(`store cancel-delete ${store}`), "Success");
