@@ -32,6 +32,7 @@ import { partitions } from "./partitions.ts";
 import { powerLoss } from "./power-loss.ts";
 import { rearrangements } from "./rearrangements.ts";
 import { rottingDisks } from "./rotting-disks.ts";
+import { balancing, dataCentres } from "./scheduling.ts";
 import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
@@ -81,6 +82,8 @@ export const SCENARIOS: readonly Scenario[] = [
   lateCollections,
   lateHandovers,
   lateRemovals,
+  balancing,
+  dataCentres,
   swarm,
   swarmTransactions,
 ];

@@ -11,6 +11,9 @@ import type { StoreConfig } from "../engine/store/types.ts";
 import type { Knobs } from "./knobs.ts";
 import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
 import { allows } from "../engine/base/features.ts";
+import { DEFAULT_SCHEDULERS } from "../engine/placement/policy/policy.ts";
+import { MAX_STORE_LIMIT } from "../engine/placement/policy/settings.ts";
+import { DEFAULT_LOAD } from "../engine/store/load/state.ts";
 
 /** Where everything is frozen eagerly: what an entry or two take. */
 const EAGER_BYTES = 300;
@@ -45,6 +48,9 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
       gcSpeedup: knobs.spaceCheckMs === 0 ? 1 : 8,
     },
     split: splitConfig(knobs),
+    load: knobs.balances
+      ? { ...DEFAULT_LOAD, splitQps: 60, detectMs: 3000, inspectMs: 40 }
+      : DEFAULT_LOAD,
     maxTombstones: knobs.maxTombstones,
     memtableBytes: knobs.freezesEagerly ? EAGER_BYTES : knobs.memtableBytes,
     cacheBytes: knobs.cacheBytes,
@@ -111,6 +117,19 @@ function splitConfig({
   };
 }
 
+/** Low enough to be reached with a few empty regions. */
+const TIGHT_LIMITS = {
+  "default-add-peer-limit": 4,
+  "default-remove-peer-limit": 4,
+  "leader-schedule-limit": 2,
+  "region-schedule-limit": 3,
+  "replica-schedule-limit": 8,
+};
+const NO_LIMITS = {
+  "default-add-peer-limit": MAX_STORE_LIMIT,
+  "default-remove-peer-limit": MAX_STORE_LIMIT,
+};
+
 export function placementConfig(
   knobs: Knobs,
   members: readonly Member[],
@@ -138,7 +157,11 @@ export function placementConfig(
     // A drain is taken back after a while.
     buriesDrained: false,
     operatorMs: 5000,
-    schedule: knobs.mergeIntervalMs > 0 ? { "split-merge-interval": knobs.mergeIntervalMs } : {},
+    schedulers: knobs.balances ? DEFAULT_SCHEDULERS : [],
+    schedule: {
+      ...(knobs.balances ? TIGHT_LIMITS : NO_LIMITS),
+      ...(knobs.mergeIntervalMs > 0 ? { "split-merge-interval": knobs.mergeIntervalMs } : {}),
+    },
     checkpointEntries: knobs.placementCheckpointEntries,
   };
 }

@@ -84,6 +84,8 @@ export interface Knobs {
   readonly regionEntries: number;
   /** Whether the placement driver is told of racks, and keeps replicas on different ones. */
   readonly spreadsReplicas: boolean;
+  /** Whether the schedulers run, and stores split by load at simulated request rates. */
+  readonly balances: boolean;
   /** PD's `split-merge-interval`; 0 leaves the default, which is longer than any run. */
   readonly mergeIntervalMs: number;
   readonly maxTombstones: number;
@@ -186,6 +188,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     ttlEnabled: scenario.workload.churn === "raw",
     readSliceWork: setting("readSliceWork", 256 << 10, [1500, 6000]),
     hibernateMs: setting("hibernateMs", 3000, [0, 100, 500]),
+    balances: settle(decisions, "balances", scenario.scheduling !== undefined, false),
     spreadsReplicas: setting("spreadsReplicas", false, [true]),
     mergeIntervalMs: scenario.faults.some(({ type }) => type === "merge_region")
       ? setting("mergeIntervalMs", 4000, [500, 10_000])

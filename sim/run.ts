@@ -28,6 +28,10 @@ import { close, traceText } from "./trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { runUntil } from "./world.ts";
 import { awaitReclamation } from "./liveness/reclamation.ts";
+import { allows } from "../engine/base/features.ts";
+import { awaitBalance } from "./liveness/balance.ts";
+import { startAdministrator } from "./workloads/administrator.ts";
+import { startDataCentres } from "./workloads/data-centres.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -89,6 +93,8 @@ async function runPhases(
   if (driver !== undefined) await driver.start(world);
   const faults = unleash(world, scenario);
   applyStrategy(world, scenario);
+  if (scenario.scheduling === "administrator") startAdministrator(world);
+  if (scenario.scheduling === "data-centres") startDataCentres(world);
   if (driver === undefined) for (const client of world.clients) client.start();
   const safetyUs = Math.min(
     world.timeUs + scenario.safetyMs * 1000,
@@ -105,6 +111,9 @@ async function runPhases(
     const leftOut = drawLeftOut(world);
     const latecomer = drawLatecomer(world, leftOut);
     await recover(world, built.audit, scenario.livenessMs, leftOut, latecomer);
+  }
+  if (!over(world) && world.knobs.balances && allows(world.knobs.featureLevel, "scheduling")) {
+    await awaitBalance(world, scenario.livenessMs);
   }
   options.onChecks?.();
   let undecided = 0;

@@ -30,6 +30,11 @@ export interface Scenario {
   readonly extreme: readonly (keyof Knobs)[];
   /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
   readonly buggify?: boolean;
+  /**
+   * Runs PD's schedulers under tight limits: alone, beside random commands of an administrator, or
+   * in three data centres of which one fails.
+   */
+  readonly scheduling?: "balance" | "administrator" | "data-centres";
   /** Faults with a chosen time or target. */
   readonly faultRules?: readonly FaultRule[];
   /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */

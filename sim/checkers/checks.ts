@@ -34,6 +34,8 @@ export interface Checks {
   readonly authors: Authors;
   /** What the client library has written outside of transactions. */
   readonly rawKeys: Set<Key>;
+  /** By placement term and store: when operators that add a peer there were started. */
+  readonly peersAdded: Map<string, readonly number[]>;
   readonly hearts: HeartbeatChecker;
   /** Up to which the placement driver lets versions be collected. */
   safePoint: bigint;
@@ -58,6 +60,7 @@ export const checksOf = (): Checks => ({
   merges: mergeChecker(),
   authors: new Map(),
   rawKeys: new Set(),
+  peersAdded: new Map(),
   hearts: new Map(),
   safePoint: 0n,
   placementCommit: 0,

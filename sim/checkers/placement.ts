@@ -8,6 +8,7 @@ import type { PlacementState } from "../../engine/placement/index.ts";
 import { type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { RACK } from "../configs.ts";
 import type { StoreMachine, World } from "../model.ts";
+import { GEO_GROUP, geoProblem } from "../workloads/data-centres.ts";
 
 /**
  * What is wrong, in words. Nothing is demanded while servers are left out: the placement driver may
@@ -15,10 +16,12 @@ import type { StoreMachine, World } from "../model.ts";
  */
 export function misplaced(
   world: World,
-  { peers }: Region,
+  region: Region,
   { catalog, config }: PlacementState,
 ): string | undefined {
   if (world.leftOut.size > 0) return undefined;
+  if (catalog.policy.rules.groups.has(GEO_GROUP)) return geoProblem(world, region);
+  const { peers } = region;
   const wanted = catalog.maxPeerCount > 0 ? catalog.maxPeerCount : config.maxReplicas;
   const staying = world.stores.filter((machine) =>
     catalog.stores.some(({ id, state }) => id === machine.id && state === StoreState.Up),

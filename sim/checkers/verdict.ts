@@ -68,6 +68,10 @@ export type CheckName =
   /** A step of a store stays within its read budget. */
   | "work per step"
   | "convergence"
+  | "schedule limits"
+  /** An idle cluster stops moving regions, and is then balanced. */
+  | "balance"
+  | "data centre loss"
   /** An invariant of a scenario file. */
   | "invariant"
   /** The code of a scenario file threw, did not return or was not deterministic. */

@@ -22,6 +22,7 @@ import { sendMessage } from "../transport.ts";
 import { givePlacement, takeInputs } from "./inbox.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
+import { checkOperators } from "../checkers/scheduling.ts";
 
 export function open(world: World, machine: PlacementMachine): void {
   const now = readClock(machine.clock, world.timeUs);
@@ -44,6 +45,7 @@ export function turn(world: World, machine: PlacementMachine): void {
   const result = engine.step(state, readClock(machine.clock, world.timeUs), inbox);
   machine.state = result.state;
   afterPlacementStep(world, machine, result.effects);
+  if (world.knobs.balances) checkOperators(world, machine, state, result.state);
   coverPlacement(world, state, result.state);
   perform(world, machine, result.effects);
 }

@@ -45,6 +45,8 @@ export interface Network {
   readonly clogs: Float64Array;
   /** How long messages of each link wait behind others (`search/pct.ts`), in microseconds. */
   readonly behind: Float64Array;
+  /** The fixed latency that each link adds, in microseconds. It is no fault, and is not healed. */
+  readonly distances: Float64Array;
   /** When the latest ordered message of each link arrives, and when the link has sent it. */
   readonly arrivals: Float64Array;
   readonly busy: Float64Array;
@@ -74,6 +76,7 @@ export const networkOf = (size: number, profile: NetworkProfile, lanes: Lanes): 
   cuts: new Uint16Array(size * size),
   clogs: new Float64Array(size * size),
   behind: new Float64Array(size * size),
+  distances: new Float64Array(size * size),
   arrivals: new Float64Array(size * size),
   busy: new Float64Array(size * size),
   holds: [],
@@ -125,7 +128,8 @@ function arrival(
     leaves += Math.ceil((bytes * 1000) / profile.bytesPerMs);
     network.busy[link] = leaves;
   }
-  let arrives = Math.max(leaves, network.clogs[link] as number) + delayUs;
+  let arrives =
+    Math.max(leaves, network.clogs[link] as number) + delayUs + (network.distances[link] as number);
   if (profile.ordered) {
     arrives = Math.max(arrives, network.arrivals[link] as number);
     network.arrivals[link] = arrives;

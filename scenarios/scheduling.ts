@@ -1,0 +1,37 @@
+import type { Scenario } from "../sim/scenario.ts";
+import { bank } from "./bank.ts";
+
+export const balancing: Scenario = {
+  ...bank,
+  name: "balancing",
+  summary:
+    "schedulers and an administrator move the regions of a bank while stores fail or slow down",
+  cluster: { stores: [4, 5, 6], members: [1, 3], replicas: [3] },
+  faults: [
+    ...bank.faults,
+    { type: "drain_store", chance: 500_000, every: [2000, 10_000], lasts: [1000, 8000] },
+    {
+      type: "slow_disk",
+      of: "one",
+      times: [200],
+      chance: 300_000,
+      every: [500, 2000],
+      lasts: [5000, 20_000],
+    },
+  ],
+  scheduling: "administrator",
+};
+
+export const dataCentres: Scenario = {
+  ...bank,
+  name: "data-centres",
+  summary: "three data centres with WAN latency and placement rules lose one and keep serving",
+  cluster: { stores: [6], members: [3], replicas: [3] },
+  workload: { ...bank.workload, collectors: 0, thinkMs: 150, splits: 4 },
+  faults: [],
+  network: "calm",
+  safetyMs: 56_000,
+  settings: "usual",
+  extreme: ["spreadsReplicas"],
+  scheduling: "data-centres",
+};

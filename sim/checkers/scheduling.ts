@@ -1,0 +1,57 @@
+/** After each step of the placement leader: its operators stay within the limits. */
+import * as tree from "../../engine/base/tree.ts";
+import { runningOperators } from "../../engine/placement/admin/queries.ts";
+import type { PlacementState } from "../../engine/placement/index.ts";
+import { settingsOf } from "../../engine/placement/schedule/cluster-view.ts";
+import { runningOperator } from "../../engine/placement/schedule/controller.ts";
+import { BURST_MS, costOf } from "../../engine/placement/schedule/store-limit.ts";
+import { readClock } from "../clock/clock.ts";
+import type { PlacementMachine, World } from "../model.ts";
+import { passed, violated } from "./verdict.ts";
+
+export function checkOperators(
+  world: World,
+  machine: PlacementMachine,
+  before: PlacementState,
+  state: PlacementState,
+): void {
+  const { leadership } = state;
+  if (
+    leadership === undefined ||
+    leadership.scheduling.running === before.leadership?.scheduling.running
+  )
+    return;
+  const report = (text: string): void =>
+    violated(world, "schedule limits", text, { nodes: [machine.name] });
+  const settings = settingsOf(state);
+  const running = runningOperators({ leadership });
+  for (const kind of ["leader", "region", "replica", "hot-region"] as const) {
+    const count = running.filter(({ plan }) => plan.kind === kind).length;
+    if (count > settings[`${kind}-schedule-limit`])
+      report(`${count} ${kind} operators are running`);
+  }
+  const hasInfluence = [...tree.entries(leadership.scheduling.activity)].some(
+    ([, one]) => one.size !== 0 || one.leaders !== 0 || one.snapshots !== 0,
+  );
+  if (running.length === 0 && hasInfluence)
+    report("a store has pending influence without an operator");
+  const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
+  // Every region costs at least as much as an empty one.
+  const msPerPeer = (60_000 * costOf(0)) / settings["default-add-peer-limit"];
+  for (const { region, plan } of running) {
+    const old = before.leadership && runningOperator(before.leadership, region);
+    if (old?.plan === plan || plan.priority === "urgent") continue;
+    for (const step of plan.steps) {
+      if (step.type !== "add_learner") continue;
+      const name = `${leadership.term}/${step.store}`;
+      const times = [...(world.checks.peersAdded.get(name) ?? []), nowMs];
+      world.checks.peersAdded.set(name, times);
+      if (
+        times.some((atMs, i) => (times.length - 1 - i) * msPerPeer > nowMs - atMs + BURST_MS + 1)
+      ) {
+        report(`store id ${step.store} gets peers faster than its limit`);
+      }
+    }
+  }
+  passed(world, "schedule limits");
+}

@@ -1,0 +1,73 @@
+/** Once faults and clients have stopped, scheduling must come to rest, with the stores balanced. */
+import { storePolicy } from "../../engine/placement/policy/policy.ts";
+import { replicasOf } from "../checkers/look.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { leaderOf } from "../faults/orders.ts";
+import type { StoreMachine, World } from "../model.ts";
+import { runUntil } from "../world.ts";
+import { converge } from "./phase.ts";
+
+/** Longer than any pause of a scheduler, and than flow statistics last. */
+const QUIET_US = 10_000_000;
+const WITHIN_US = 180_000_000;
+
+export async function awaitBalance(world: World, livenessMs: number): Promise<void> {
+  if (world.leftOut.size > 0 || world.checks.exemptions.size > 0) return;
+  const deadlineUs = world.timeUs + WITHIN_US;
+  let totals: unknown;
+  for (let quietSinceUs = world.timeUs; world.timeUs - quietSinceUs < QUIET_US;) {
+    await runUntil(world, world.timeUs + 1_000_000);
+    if (world.checks.violation !== undefined || world.phase === "over") return;
+    const scheduling = leaderOf(world)?.state?.leadership?.scheduling;
+    if (scheduling?.running.size !== 0 || scheduling.totals !== totals) quietSinceUs = world.timeUs;
+    totals = scheduling?.totals;
+    if (quietSinceUs > deadlineUs)
+      return violated(
+        world,
+        "balance",
+        `an idle cluster still runs operators after ${WITHIN_US / 1e6} s`,
+        {},
+      );
+  }
+  await converge(world, livenessMs, "scheduling came to rest");
+  const problem = world.checks.exemptions.size > 0 ? undefined : imbalance(world);
+  if (problem === undefined) passed(world, "balance");
+  else violated(world, "balance", problem, {});
+}
+
+/** Judged from the stores' own replicas, among stores without weights, evictions or rules. */
+function imbalance(world: World): string | undefined {
+  const state = leaderOf(world)?.state;
+  if (state === undefined || state.catalog.policy.rules.rules.length > 1) return undefined;
+  const stores = world.stores.filter(({ id, state: own }) => {
+    const { leaderWeight, regionWeight, evictLeader } = storePolicy(state.catalog.policy, id);
+    const isUp = state.leadership?.scheduling.view?.stores.get(id)?.health === "up";
+    return (
+      isUp &&
+      leaderWeight === 1 &&
+      regionWeight === 1 &&
+      !evictLeader &&
+      own?.load.health.slowScore === 1
+    );
+  });
+  const led = (store: StoreMachine): ReturnType<typeof replicasOf> =>
+    replicasOf(store).filter(({ raft }) => raft.role === "leader");
+  // A region with a peer on a lost store is not moved.
+  const isWhole = (store: StoreMachine): boolean =>
+    replicasOf(store).every(({ region }) =>
+      region.peers.every(({ storeId }) => world.stores.some(({ id }) => id === storeId)),
+    );
+  for (const from of stores) {
+    for (const to of stores) {
+      const canTransfer = led(from).some(({ region }) =>
+        region.peers.some(({ storeId }) => storeId === to.id),
+      );
+      if (canTransfer && led(from).length > led(to).length + 1)
+        return `${from.name} leads ${led(from).length} regions, ${to.name} ${led(to).length}`;
+      const [more, fewer] = [replicasOf(from).length, replicasOf(to).length];
+      if (!world.knobs.spreadsReplicas && isWhole(from) && more > fewer + 1)
+        return `${from.name} has ${more} replicas, ${to.name} ${fewer}`;
+    }
+  }
+  return undefined;
+}
