@@ -18,11 +18,6 @@ const RACES = [
   race(3, Infinity, 5, Infinity, Infinity),
 ];
 
-test("a bug's line tells the hunt in the middle, and how many were in vain", () => {
-  const [, , line] = comparisonOf(RACES).split("\n");
-  assert.is(line, "| R01 | 3 | 8.0 (2) | 2.0 | – (1) | 8.0 (2) |");
-});
-
 test("hunts from the same seed are pairs, and one in vain has cost its whole time", () => {
   const [random, pct, hold, guided] = comparisonOf(RACES).split("\n").slice(-4);
   assert.is(random, "| random | 2 of 3 | | | 1 | |");

@@ -1,18 +1,12 @@
 /** The comparison of strategies, from the races that they have run: tables in Markdown. */
-import { BUGS } from "./bugs.ts";
 import type { Hunted } from "./hunt.ts";
 import type { Race } from "./record.ts";
-import { middleOf, numberText, secondsOf } from "./report.ts";
+import { secondsOf } from "./report.ts";
 import { BASE, EQUAL_SECONDS, STRATEGIES } from "./strategies.ts";
 
 export function comparisonOf(races: readonly Race[]): string {
   if (races.length === 0) return "Nothing has been measured yet.";
-  const bugs = BUGS.map(({ id }) => ({ id, of: races.filter(({ bug }) => bug === id) }));
   return [
-    `| bug | races | ${STRATEGIES.join(" | ")} |`,
-    `| --- | ---: |${" ---: |".repeat(STRATEGIES.length)}`,
-    ...bugs.filter(({ of }) => of.length > 0).map(({ id, of }) => bugLine(id, of)),
-    "",
     `| strategy | caught within ${EQUAL_SECONDS} s | quicker than ${BASE} | slower | times as long | by chance |`,
     "| --- | ---: | ---: | ---: | ---: | ---: |",
     ...STRATEGIES.map((name, place) => strategyLine(name, place, races)),
@@ -25,17 +19,6 @@ const huntsOf = (races: readonly Race[], place: number): readonly Hunted[] =>
 
 const catchesOf = (hunts: readonly Hunted[]): number =>
   hunts.filter(({ caught }) => caught !== undefined).length;
-
-/** Seconds until half of the hunts have their catch, and how many have one if some have not. */
-function bugLine(id: string, races: readonly Race[]): string {
-  const cells = STRATEGIES.map((_, place) => {
-    const hunts = huntsOf(races, place);
-    const caught = catchesOf(hunts);
-    const middle = numberText(middleOf(hunts.map(secondsOf)), 1);
-    return middle + (caught < races.length ? ` (${caught})` : "");
-  });
-  return `| ${id} | ${races.length} | ${cells.join(" | ")} |`;
-}
 
 /**
  * In how many races a strategy was the quicker one, and the geometric mean of how many times as

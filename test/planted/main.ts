@@ -11,6 +11,7 @@ import { inTurns } from "./child.ts";
 import { startHunter, startsOf } from "./hunting.ts";
 import { keep, replayKept } from "./kept.ts";
 import { type Options, run } from "./options.ts";
+import { writePages } from "./pages.ts";
 import { planting } from "./plant.ts";
 import { record } from "./recording.ts";
 import { refresh } from "./refresh.ts";
@@ -63,6 +64,7 @@ async function replay(bugs: readonly PlantedBug[], options: Options): Promise<nu
     return problem;
   });
   const problems = await inTurns(replays, options.jobs);
+  if (options.refresh) writePages(root);
   const failed = problems.filter((problem) => problem !== undefined).length;
   console.log(`${bugs.length - failed} passed, ${failed} failed`);
   return failed > 0 ? 1 : 0;

@@ -1,6 +1,7 @@
 /** The tables of the documentation that are made of the record. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { displayName } from "../../sim/labels.ts";
 import { sizeOf } from "../../sim/shrink/shrink.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
@@ -52,26 +53,22 @@ export function trackRecordOf(
   decisions: (bug: PlantedBug) => number | undefined,
 ): string {
   return [
-    "| bug | tier | what is wrong | source | hunted by | caught by | hunts | seeds, median | 90 % | decisions | build |",
-    "| --- | ---: | --- | --- | --- | --- | ---: | ---: | ---: | ---: | --- |",
+    "| bug | tier | what is wrong | source | hunted by | caught by | hunts | seeds, median | 90 % | decisions |",
+    "| --- | ---: | --- | --- | --- | --- | ---: | ---: | ---: | ---: |",
     ...BUGS.map((bug) => {
       const { id, tier, name, source, scenarios } = bug;
       const known = [id, tier, name, source, scenarios.join(", ")];
       const hunts = entries.filter((one) => one.bug === id && isOver(bug, one));
-      const cells = [...known, ...seedsOf(bug, hunts), decisions(bug), oldestOf(hunts)];
+      const cells = [...known, ...seedsOf(bug, hunts), decisions(bug)];
       return `| ${cells.map((cell) => cell ?? "").join(" | ")} |`;
     }),
   ].join("\n");
 }
 
-/** Builds begin with their day. */
-const oldestOf = (hunts: readonly Entry[]): string | undefined =>
-  hunts.map(({ build }) => build).sort()[0];
-
 /** What caught the bug, in how many hunts, and after how many seeds. */
 function seedsOf(bug: PlantedBug, hunts: readonly Entry[]): readonly (string | number)[] {
   if (hunts.length === 0) return ["", "", "", ""];
   const row = rowOf(hunts, BUDGETS[bug.tier]);
-  const by = [...missesOf(row), ...row.checks].join(", ");
+  const by = [...missesOf(row), ...row.checks.map(displayName)].join(", ");
   return [by, row.hunts, numberText(row.median), numberText(row.ninetieth)];
 }

@@ -99,7 +99,7 @@ test("races are run once, and again where they are to be renewed", () => {
 test("a row has the hunts that are over", () => {
   const entries = [caughtAfter(9), inVain(5, { first: 2 })];
   const line = trackRecordOf(entries, () => 7).split("\n")[2];
-  assert.is(line?.split("|").slice(-7).join("|"), " answers | 1 | 9 | 9 | 7 | 2026-01-01 abc |");
+  assert.is(line?.split("|").slice(-6).join("|"), " valid responses | 1 | 9 | 9 | 7 |");
 });
 
 test("tables take the marked place of a page, and a page without one is refused", () => {
