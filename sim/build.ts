@@ -71,7 +71,7 @@ export interface Options {
   readonly untilUs: number | undefined;
   /** Written to: what was decided. */
   readonly decisionLog: DecisionLog | undefined;
-  /** Films the run. */
+  /** Records the timeline. */
   readonly timeline: Recorder | undefined;
   /** Keeps every event of the run, and may hold it. */
   readonly eventLog: EventLog | undefined;

@@ -74,7 +74,7 @@ export interface World {
   /** Places in the one order of all invocations and answers. */
   nextOrder: number;
   phase: "safety" | "liveness" | "over";
-  /** Servers that do not recover when the faults end, and what is wrong with them for good. */
+  /** Servers that do not recover when the faults end, and what is wrong with them permanently. */
   leftOut: LeftOut;
   /** The fewest replicas that regions are asked to have, now or ever. */
   readonly fewestReplicas: number;
@@ -147,7 +147,7 @@ export interface Process {
   readonly tickMs: number;
   /** Where it is to crash in the middle of a step. */
   trap: Trap | undefined;
-  /** What it has lost for good. */
+  /** What it has lost permanently. */
   readonly losses: Loss[];
   /** Counts starts and stops: events of an earlier one are void. */
   incarnation: number;

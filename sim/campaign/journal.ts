@@ -53,7 +53,7 @@ export interface Run {
   readonly virtualSeconds: number;
   readonly events: number;
   readonly operations: number;
-  /** Whether something that has not converged was excused. */
+  /** Whether something that has not converged was exempt. */
   readonly excused: boolean;
   /** Number of a name, how often, and so on: what the run has met (`tally.ts`). */
   readonly counts: readonly number[];

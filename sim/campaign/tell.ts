@@ -34,7 +34,7 @@ export function tellLedger(ledger: Ledger, plan: Plan): string {
   );
 }
 
-/** The last line: `PASS runs=38 failed=0`, and how many were excused if any were. */
+/** The last line: `PASS runs=38 failed=0`, and how many were exempt if any were. */
 export function verdictOf(ledger: Ledger): string {
   const { runs, failed } = ledger;
   const excused = ledger.total((totals) => totals.excused);

@@ -38,7 +38,7 @@ export interface Host {
   readFile(path: string): FileRead;
   /** What is wrong, where the file cannot be written. */
   writeFile(path: string, content: string | Uint8Array): string | undefined;
-  /** Writes a page that shows a film (`film/codec.ts`); gives its size in bytes. */
+  /** Writes a page that shows a timeline (`timeline/codec.ts`); gives its size in bytes. */
   writePicture(path: string, title: string, timeline: Uint8Array): PictureWritten;
   /** Writes the live page as one file. */
   writeWeb(path: string): PictureWritten;

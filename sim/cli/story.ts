@@ -16,7 +16,7 @@ import { counted, displayName, operationName } from "../labels.ts";
 /** Commands that lead on from a run, by what they do. */
 export type Next = Readonly<Record<string, string>>;
 
-/** Lines of the story that are printed unless all are asked for. */
+/** Log lines that are printed unless all are asked for. */
 const MOST_LINES = 200;
 const MOST_OPERATIONS = 50;
 

@@ -60,11 +60,11 @@ export interface Summary extends RunName {
   readonly before?: readonly Job[];
   /** The code that was to run it and is another one than the job says: nothing was run. */
   readonly otherBuild?: string;
-  /** Why not everything has converged, with proof (`excuses/excuse.ts`). */
+  /** Why not everything has converged, with proof (`exemptions/exemption.ts`). */
   readonly excused: readonly string[];
   /** Key histories whose linearizability could not be decided. */
   readonly undecided: number;
-  /** By situation, how often it was met (`search/marks.ts`). */
+  /** By situation, how often it was met (`search/coverage.ts`). */
   readonly marks: readonly (readonly [CoveragePoint, number])[];
   /** The first violated check, and what is wrong in words; empty where all passed. */
   readonly check: string;

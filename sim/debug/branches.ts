@@ -1,5 +1,5 @@
 /**
- * The timelines of a session. Looking back needs nothing but the chronicle; going on from there
+ * The timelines of a session. Looking back needs nothing but the event log; going on from there
  * with something changed means the same seed again up to that event, then the change, then another
  * timeline: clients are asynchronous functions, whose progress nobody can copy.
  */

@@ -1,10 +1,7 @@
 /**
- * What is kept of a run so that any moment of it can be looked at: every event by reference, and
- * each server's state by reference wherever it changed. The engine's states are values, so an old
- * reference still says what was; of the world around them only plain copies are kept.
- *
- * A chronicle also holds the run at a given event, for a session that goes on step by step. It only
- * looks and waits: nothing of the world depends on it.
+ * The debugger's record of a run: every event and every changed server state. Engine states are
+ * immutable and kept by reference; other data is copied. The log can also suspend the run at an
+ * event. It never affects the simulation.
  */
 import type { Clock } from "../clock/clock.ts";
 import type { DiskModel } from "../disk/model.ts";
@@ -27,7 +24,7 @@ export interface EventLog {
   readonly timesUs: number[];
   /** The sequence number by which the queue knew the event. */
   readonly sequences: number[];
-  /** By how many events are over: the queue's next sequence number. What is scheduled is below. */
+  /** The queue's next sequence number after each event. */
   readonly scheduled: number[];
   /** Both lanes of the trace's hash after the event. */
   readonly lows: number[];
@@ -36,7 +33,7 @@ export interface EventLog {
   readonly moments: Moment[][];
   /** The run waits for `hold` before it goes beyond so many events. */
   holdAt: number;
-  /** Called with a world in which everybody who could go on has; resolves when it is to go on. */
+  /** Called after pending promises have settled; resolves to resume the run. */
   readonly hold: (world: World) => Promise<void>;
 }
 
@@ -52,7 +49,7 @@ export const eventLogOf = (hold: EventLog["hold"]): EventLog => ({
   moments: [],
 });
 
-/** Takes an event down, after it has happened, and what came of it. */
+/** Records an event and its results. */
 export function takeDown(eventLog: EventLog, world: World, event: WorldEvent): void {
   const { hash } = world.trace;
   eventLog.events.push(event);
@@ -63,10 +60,7 @@ export function takeDown(eventLog: EventLog, world: World, event: WorldEvent): v
   takeStock(eventLog, world);
 }
 
-/**
- * Takes down how things stand after the events so far. To be called once more where something other
- * than an event has changed them.
- */
+/** Records the current state. Call it again after any change that is not an event. */
 export function takeStock(eventLog: EventLog, world: World): void {
   const event = eventLog.events.length;
   eventLog.scheduled[event] = world.queue.nextSequence;

@@ -13,7 +13,7 @@ fill|failsync|repair NAME  its disk is full, fails at the next sync, is repaired
 heal                       every fault ends
 `;
 
-/** The deed that the words say; a text says what is wrong with them. Clients have only links. */
+/** The action that the words say; a text says what is wrong with them. Clients have only links. */
 export function readOrder(
   words: string,
   servers: readonly string[],

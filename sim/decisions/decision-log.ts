@@ -1,10 +1,10 @@
-/** What was decided in a run, written down while it goes on: what a schedule can be made of. */
+/** Records a run's decisions, from which a schedule can be built. */
 import type { Choice } from "./choices.ts";
 import type { PlannedDelivery, PlannedOperation, PlannedFaultEvent, Setting } from "./schedule.ts";
 
 /** Mutable: one for a run. */
 export interface DecisionLog {
-  /** Of the cluster, where they are not what they are without a draw. */
+  /** Cluster settings that differ from their defaults. */
   readonly settings: Record<string, Setting>;
   readonly strikes: PlannedFaultEvent[];
   readonly operations: TakenOperation[];

@@ -22,7 +22,7 @@ export interface ScheduleFile {
 }
 
 export type DecodedSchedule =
-  /** `leftOut` counts the strikes of kinds that this version does not know. */
+  /** `leftOut` counts the fault events of kinds that this version does not know. */
   | { readonly ok: true; readonly file: ScheduleFile; readonly leftOut: number }
   | { readonly ok: false; readonly reason: string };
 
@@ -108,7 +108,7 @@ type Field = "text" | "number" | "flag" | "list" | "any";
 
 const DAMAGE = { machine: "text", file: "text", offset: "number", bit: "number" } as const;
 
-/** What the strikes of each type are made of. */
+/** What the fault events of each type are made of. */
 const FAULT_EVENTS: Readonly<Record<FaultEvent["type"], Readonly<Record<string, Field>>>> = {
   cut: { shape: "text", nodes: "list", links: "list" },
   clog: { nodes: "list", links: "list" },
@@ -159,7 +159,7 @@ const isPlannedFaultEvent = (value: unknown): value is PlannedFaultEvent =>
   isTime(value["lastsUs"]) &&
   isRecord(value["strike"]);
 
-/** What a strike means to this version, if anything: flags that are new are not set. */
+/** What a fault event means to this version, if anything: flags that are new are not set. */
 function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEvent | undefined {
   const type = String(faultEvent["type"]);
   if (!Object.hasOwn(FAULT_EVENTS, type)) return undefined;

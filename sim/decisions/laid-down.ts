@@ -23,7 +23,7 @@ export const kindsOf = (strategy: Strategy | undefined): readonly string[] =>
 /** What a name stands for where it stands for a whole kind of decisions. */
 export const wordsOfKind = (name: string): string | undefined => WORDS.get(name);
 
-/** The same run, whose settings, strikes and operations no longer depend on the seed. */
+/** The same run, whose settings, fault events and operations no longer depend on the seed. */
 export const laidDown = (
   { settings, strikes: faultEvents, operations }: DecisionLog,
   beforeUs: number = Infinity,

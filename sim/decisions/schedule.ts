@@ -33,7 +33,7 @@ export interface Schedule {
 
 export type Setting = Choice | NetworkProfile;
 
-/** A strike and when it falls. Times in virtual microseconds. */
+/** A fault event and when it falls. Times in virtual microseconds. */
 export interface PlannedFaultEvent {
   readonly name: string;
   readonly atUs: number;

@@ -1,6 +1,6 @@
 /**
- * The decisions of one machine's disk: `disk/MACHINE/LANE/N` is how long the N-th work of a lane
- * takes and what of it fails. Jobs share the lane `job`.
+ * Random streams of one disk. `disk/MACHINE/LANE/N` decides latency and failures of a lane's N-th
+ * write. Jobs share the lane `job`.
  */
 import type { Decisions } from "../decisions/decisions.ts";
 import { baseOf, isDrawn } from "../decisions/decisions.ts";
@@ -30,7 +30,7 @@ export const diskRandomnessOf = (decisions: Decisions, name: string): DiskRandom
   random: quickRandom(),
 });
 
-/** What the next work to begin on a track draws from, until the next call. */
+/** The generator for the next write to start; valid until the next call. */
 export function onBeginning(randomness: DiskRandomness, track: Track): Random {
   const series = seriesOf(randomness, track);
   const number = series.begun;
@@ -38,7 +38,7 @@ export function onBeginning(randomness: DiskRandomness, track: Track): Random {
   return series.drawn ? randomness.random.reseed(series.beginnings, number) : MEDIAN;
 }
 
-/** What the next work to end on a track draws from, until the next call. */
+/** The generator for the next write to finish; valid until the next call. */
 export function onEnding(randomness: DiskRandomness, track: Track): Random {
   const series = seriesOf(randomness, track);
   const number = series.ended;

@@ -1,9 +1,7 @@
 /**
- * Why something cannot converge. An excuse is a proof from what was done to the disks of servers
- * and from what the checkers have seen of each group: it names the quorum that is lost, with each
- * member and why it is gone, the committed entry that nobody has any more, or the damaged files.
- * What cannot be proved is not excused. In particular nobody counts as gone who is down, cut off,
- * left out or without his replica for a reason that nobody knows.
+ * Expected unavailability: a proof that a group cannot converge because of injected disk faults. It
+ * names the lost quorum, the lost committed entry or the damaged files. A peer that is merely down,
+ * partitioned, unhealed or missing for an unknown reason does not count as lost.
  */
 import { unreachable } from "../../engine/base/assert.ts";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
@@ -21,7 +19,7 @@ export interface Exemption {
   readonly text: string;
 }
 
-/** The excuse, or undefined where there is none. */
+/** The exemption, or undefined where there is none. */
 export function exemptionOf(world: World, { of }: Lack): Exemption | undefined {
   switch (of.type) {
     case "group":
@@ -32,7 +30,7 @@ export function exemptionOf(world: World, { of }: Lack): Exemption | undefined {
     }
     case "server":
     case "clients":
-      // A server that loses its disk gets another, and who calls what is lost gives up in time.
+      // A lost disk is replaced, and clients time out, so neither is exempt.
       return undefined;
     default:
       return unreachable(of);
@@ -41,13 +39,13 @@ export function exemptionOf(world: World, { of }: Lack): Exemption | undefined {
 
 function exemptionOfGroup(world: World, region: number): Exemption | undefined {
   const group = world.checks.groups.groups.get(region);
-  // Where faults leave every group a majority of whole members, it is the engine that has lost it.
+  // If the faults preserve a majority of every group, any loss is an engine bug.
   if (group === undefined || !world.losesGroups) return undefined;
   const text = proofOf(world, group);
   return text === undefined ? undefined : { group: region, text };
 }
 
-/** It asks about older regions only, and so comes to an end. */
+/** Terminates because it recurses only into older regions. */
 function proofOf(world: World, group: Group): string | undefined {
   const isLost = (region: number): boolean => {
     const other = world.checks.groups.groups.get(region);
@@ -68,9 +66,8 @@ function regionAt(world: World, key: Key): number | undefined {
 }
 
 /**
- * The region that a key belonged to when a replica of it was last seen. A region that came from a
- * split may be lost before anybody has told the placement driver of it; of those whose keys these
- * have been, the one with the greatest version came last.
+ * The region that last held a key according to its replicas, by highest version. A split's new
+ * region may be lost before it reports to PD.
  */
 function unreportedAt(world: World, key: Key): number | undefined {
   let newest: Group | undefined;

@@ -1,28 +1,25 @@
-/** Members of groups that are gone for good, and why. */
+/** Members of groups that are gone permanently, and why. */
 import type { PeerId, StoreId } from "../../engine/base/ids.ts";
 import type { Group } from "../checkers/group.ts";
 import { placedReplicas } from "../checkers/look.ts";
 import type { World } from "../model.ts";
 import { seconds } from "../trace/trace.ts";
 
-/** Something that a server has lost for good. */
+/** Something that a server has lost permanently. */
 export interface Loss {
   readonly timeUs: number;
   /** Which store it was until then; 0 where it did not know that yet. */
   readonly store: StoreId;
-  /** Lives of the server up to this one have lost what they had. */
+  /** Incarnations up to this one have lost their data. */
   readonly incarnation: number;
   /** In words, as in `its disk was lost`. */
   readonly why: string;
 }
 
-/** Members of a group that are gone, each in words with where it was and what became of it. */
+/** Descriptions of a group's lost peers. */
 export type Gone = ReadonlyMap<PeerId, string>;
 
-/**
- * Those that were seen before the loss, and those that the group's replicas know to be on a store
- * that is no more, though they may never have come into being there.
- */
+/** Peers seen before the loss, and peers assigned to a lost store even if never created there. */
 export function goneFrom(world: World, group: Group): Gone {
   const gone = new Map<PeerId, string>();
   const add = (peer: PeerId, server: string, loss: Loss | undefined): void => {
@@ -47,6 +44,6 @@ export function goneFrom(world: World, group: Group): Gone {
   return gone;
 }
 
-/** Some of them in words. */
+/** Describes the given lost peers. */
 export const obituaries = (gone: Gone, peers: readonly PeerId[]): string =>
   peers.flatMap((peer) => gone.get(peer) ?? []).join(", ");

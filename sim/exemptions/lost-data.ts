@@ -1,6 +1,6 @@
 /**
- * A group that has voters, but whose data nobody has whole: each member is gone, waits for its
- * first data, has a damaged file that the run itself has damaged, or is too far behind.
+ * Proves that no voter has complete data: each is lost, uninitialized, damaged by a fault or too
+ * far behind.
  */
 import { members } from "../../engine/raft/configuration.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
@@ -23,7 +23,7 @@ export function lostData(world: World, group: Group): string | undefined {
   for (const peer of members(committed)) {
     if (gone.has(peer)) continue;
     const here = placeOf(regions, group, peer);
-    // Who had entries and is no more, for no known reason, may have taken the data along.
+    // A peer with entries that vanished for an unknown reason may have had the data.
     if (here === undefined && (group.members.get(peer)?.logIndex ?? 0) > 0) return undefined;
     if (here?.replica.incoming?.complete === true) return undefined;
     if (here === undefined || !isInitialized(here.replica.region)) continue;
@@ -42,10 +42,7 @@ export function lostData(world: World, group: Group): string | undefined {
   return `no replica has the complete data of region ${group.region}: ${why.join("; ")}`;
 }
 
-/**
- * The replica that has a member's data: its own, or on the same store that of the region which it
- * is still a part of, as that one has not come to the split yet.
- */
+/** The peer's replica, or its parent region's on the same store if the split is not applied yet. */
 function placeOf(
   regions: ReadonlyMap<number, readonly Placed[]>,
   group: Group,
@@ -59,10 +56,7 @@ function placeOf(
   return store === undefined ? undefined : ancestorOn(regions, group, store);
 }
 
-/**
- * Whether the replica lacks entries that are in no log any more: all who had them have applied them
- * to data that are lost.
- */
+/** True if the replica needs entries that were compacted from all remaining logs. */
 function isStranded(group: Group, gone: Gone, { damaged, raft: { log } }: Replica): boolean {
   const ahead = [...group.members.values()].flatMap(({ peer, raft }) =>
     raft === undefined || gone.has(peer) || raft.log.last <= log.last ? [] : raft,
@@ -76,6 +70,6 @@ function lostFile({ disk }: StoreMachine, { damaged }: Replica): string | undefi
   if (damaged === undefined) return undefined;
   const { harmed } = disk;
   if (harmed.has(damaged.file)) return damaged.file;
-  // A store that has been started again knows that there was damage, and no more where.
+  // After a restart a store knows of the damage but not its location.
   return damaged.file === "" && harmed.size > 0 ? [...harmed].join(" or ") : undefined;
 }

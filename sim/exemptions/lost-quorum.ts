@@ -1,8 +1,7 @@
 /**
- * A group whose quorum is lost: so many of its voters are gone for good that none of the others
- * finds a majority, each by the configuration that is in force for it. A configuration is in force
- * as soon as it is in a log, so voters may be stuck in one that will never be committed. Who has
- * not heard of that one may count enough voters, but those who have do not vote for him.
+ * Proves a lost quorum: no remaining voter can win under its own configuration. A configuration
+ * applies once it is in the log, so voters may be stuck in an uncommitted one, and they reject
+ * candidates that lack it.
  */
 import type { PeerId } from "../../engine/base/ids.ts";
 import { inForce, isVoter, type Placed } from "../../engine/raft/configuration.ts";
@@ -23,12 +22,12 @@ export function lostQuorum(
   const committed = committedConfiguration(group);
   if (committed === undefined) return undefined;
   const gone = new Map([...unbornOf(world, group, isLost), ...goneFrom(world, group)]);
-  /** Whose log is the best: nobody refuses it a vote. */
+  /** The peer with the most up-to-date log. */
   let foremost: RaftState | undefined;
   for (const { raft, peer } of group.members.values()) {
     if (raft === undefined || gone.has(peer)) continue;
     const { index, configuration } = inForce(raft.history);
-    // Who was removed, and does not know it, cannot win: he lacks what removed him.
+    // A removed peer cannot win: it lacks the entry that removed it.
     if (index <= lastCommitted(group) && !isVoter(committed, peer)) continue;
     const votes = (voter: PeerId): boolean =>
       !gone.has(voter) && !isAhead(group.members.get(voter)?.raft, raft);
@@ -45,7 +44,7 @@ export function lostQuorum(
   return `${name} has lost its quorum: ${count} are gone, ${which}${lostEntry(group, gone)}`;
 }
 
-/** The last committed entry where nobody is left who has it, in words. */
+/** Describes the last committed entry if no remaining peer has it. */
 function lostEntry(group: Group, gone: Gone): string {
   const { terms } = group.committed;
   const index = lastCommitted(group);
@@ -56,7 +55,7 @@ function lostEntry(group: Group, gone: Gone): string {
   return `; entry ${index} of term ${terms.at(-1)} was committed, and no remaining peer has it`;
 }
 
-/** Whether those who do are a quorum. */
+/** True if the matching voters form a quorum. */
 const hasQuorum = (configuration: Configuration, votes: (voter: PeerId) => boolean): boolean =>
   quorumValue(configuration, (voter) => (votes(voter) ? 1 : 0)) > 0;
 

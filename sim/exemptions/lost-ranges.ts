@@ -1,4 +1,4 @@
-/** The keys that clients cannot have any more, as what holds them is lost for good. */
+/** Key ranges that are permanently unavailable. */
 import { EMPTY_KEY, inRange, type Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
 import { takesPart } from "../liveness/freeze.ts";
@@ -6,12 +6,12 @@ import type { World } from "../model.ts";
 import { replicasOf } from "../checkers/look.ts";
 
 /**
- * All that no leader has whose group is not excused. Right when all else has converged: before
- * that, a group may only be between two leaders.
+ * Ranges without a leader in a non-exempt group. Valid only after the rest has converged, when no
+ * election is in progress.
  */
 export function lostRanges(world: World): readonly KeyRange[] {
   const { exemptions } = world.checks;
-  // Nobody finds a region without the placement driver.
+  // Clients cannot locate any region without PD.
   if (exemptions.has(0)) return [EVERYWHERE];
   const served = world.stores
     .filter((machine) => takesPart(world, machine))

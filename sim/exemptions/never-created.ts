@@ -1,7 +1,4 @@
-/**
- * Members that never come to be: on their store the region has not been split off yet, and the one
- * that it is still a part of there is lost itself.
- */
+/** Peers that can never be created, because their store must first split a region that is lost. */
 import type { PeerId } from "../../engine/base/ids.ts";
 import { isEmptyRange, within } from "../../engine/base/range.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";

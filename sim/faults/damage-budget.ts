@@ -1,9 +1,7 @@
 /**
- * What may be damaged at all: never more at once than the engine promises to survive. A store is
- * *sick* from the moment bytes of its tables are lost until no such file is left and no replica of
- * it waits for a snapshot. Of each region a majority of the voters has its data whole, on stores
- * that are not sick, and would have were it arranged as an operator has wished, or left with the
- * fewest replicas that somebody may ask for.
+ * Limits disk damage to what the engine must survive. A store is *sick* until its damaged files are
+ * gone and no replica waits for a snapshot. Each region keeps a majority of complete voters on
+ * healthy stores, also after any pending membership change or reduction of the replica count.
  */
 import { quorumValue } from "../../engine/raft/quorum.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
@@ -49,7 +47,7 @@ export function isMostlyWell(
   return 2 * well.length > voters.length;
 }
 
-/** Whether damage was done to this store that it has not got over. */
+/** True if the store has unrepaired damage. */
 export function isSick(machine: StoreMachine): boolean {
   const { disk } = machine;
   if (disk.goesAstray || disk.damaged().length > 0) return true;

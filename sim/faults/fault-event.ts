@@ -1,7 +1,7 @@
 /**
- * A strike is one blow of a fault, as plain data: whom it hits and how hard. It is drawn from the
- * world as it is at that moment, and dealt. What is dealt may as well come from a file or from a
- * person; where it makes no sense any more (the machine is down, the file is gone) nothing happens.
+ * A fault event is one occurrence of a fault as plain data: its target and parameters. It is drawn
+ * from the current world or read from a schedule. Injecting it does nothing if the target no longer
+ * exists.
  */
 import type { TimedFault } from "../scenario.ts";
 import type { World } from "../model.ts";
@@ -86,13 +86,13 @@ export type FaultEvent =
   | TrapFaultEvent
   | Reconfiguration;
 
-/** How a strike that was dealt is taken back. */
+/** How an injected fault is undone. */
 export interface InjectedFault {
   /** Undefined where it ends by itself. */
   readonly end: (() => void) | undefined;
 }
 
-/** Draws whom a fault strikes now; undefined where there is nobody to strike. */
+/** Draws a target and parameters; undefined if there is no target. */
 export function drawFaultEvent(
   world: World,
   fault: TimedFault,
@@ -162,8 +162,8 @@ export function drawFaultEvent(
 }
 
 /**
- * Deals a strike for `lastsUs`, tells of it, and has it taken back. `name` is that of the decision
- * that led to it. False where there was nothing to strike.
+ * Injects and logs a fault event, and schedules its end. `name` identifies the decision. Returns
+ * false if it had no target.
  */
 export function deal(world: World, name: string, faultEvent: FaultEvent, lastsUs: number): boolean {
   const { timeUs, trace } = world;

@@ -1,7 +1,7 @@
 /**
  * A bit of a store's log or manifest rots, and the store starts again. Behind the bit may lie what
  * it has acknowledged, so it must refuse to serve, and name the file and the damaged part. Whoever
- * runs it puts an empty disk in, as after a `wipe` and where the atlas allows one.
+ * runs it puts an empty disk in, as after a `wipe` and where the damage budget allows one.
  *
  * What was written last to a file is spared: damaged, it cannot be told from what a loss of power
  * has torn, which is no promise broken.

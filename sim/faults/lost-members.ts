@@ -1,5 +1,5 @@
 /**
- * A member of the placement driver loses its disk for good, and whoever runs it starts it again
+ * A member of the placement driver loses its disk permanently, and whoever runs it starts it again
  * with an empty one. It must stand aside until the operator has told the others that the old disk
  * is lost, which may be long before it is back or long after. A majority always keeps its disks.
  */

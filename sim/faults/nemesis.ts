@@ -33,7 +33,7 @@ export function unleash(world: World, scenario: Scenario): readonly string[] {
   ];
   const seen = new Map<string, number>();
   for (const { name, atUs, lastsUs, strike: faultEvent } of faultEvents) {
-    // A program's setup may have taken longer than when the strike was noted.
+    // A program's setup may have taken longer than when the fault event was noted.
     const waitUs = Math.max(0, atUs - world.timeUs);
     later(world, waitUs, faultEvent.type, () => deal(world, name, faultEvent, lastsUs));
   }

@@ -17,7 +17,9 @@ export interface RackFaultEvent {
   /** What it is called, as `rack 2`. */
   readonly rack: string;
   readonly loses: "power" | "network";
-  /** Who stands in it, and when each is started behind the end of the strike, if it went down. */
+  /**
+   * Who stands in it, and when each is started behind the end of the fault event, if it went down.
+   */
   readonly servers: readonly { readonly machine: string; readonly afterUs: number }[];
 }
 

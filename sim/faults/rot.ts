@@ -1,6 +1,6 @@
 /**
  * Damage to tables at rest: a bit flips, a sector cannot be read any more, a write lands in another
- * table than its own. Which store may be hit is for the atlas to say.
+ * table than its own. Which store may be hit is for the damage budget to say.
  */
 import type { StoreMachine, World } from "../model.ts";
 import type { Random } from "../random.ts";
@@ -21,7 +21,7 @@ export interface DamageFaultEvent {
   readonly offset: number;
   /** Which bit of the byte rots, from 0 to 7. */
   readonly bit: number;
-  /** Whatever is lost by it; else only where the atlas lets it be. */
+  /** Whatever is lost by it; else only where the damage budget lets it be. */
   readonly regardless: boolean;
 }
 

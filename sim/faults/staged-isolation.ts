@@ -1,7 +1,7 @@
 /**
- * A leader loses its followers one after another, and the last of them forget: first some (the
- * heirs) stop hearing it, and when they are past their election timeouts the others (its friends)
- * are restarted within a moment and do not hear it either. Clients still reach everyone.
+ * Isolates a leader in two stages. First some followers (`heirs`) are cut off from it. After their
+ * election timeout the others (`friends`) restart and are cut off too. Clients still reach all
+ * nodes.
  */
 import type { Group } from "../checkers/group.ts";
 import { isAlive } from "../machines/inbox.ts";

@@ -38,7 +38,7 @@ export const storeCalled = (world: World, name: string): StoreMachine | undefine
 export const clientCalled = (world: World, name: string): Client | undefined =>
   world.clients.find((client) => client.name === name);
 
-/** Whether its code has ended for good: nothing reaches it any more. */
+/** Whether its code has ended permanently: nothing reaches it any more. */
 export const isGone = (world: World, client: Client): boolean =>
   world.still.get(client) === Number.POSITIVE_INFINITY;
 

@@ -1,7 +1,6 @@
 /**
- * Faults that wait for a leader to hand over. The heir stands still before it can stand for
- * election, for longer than the leader waits for it; and when it goes on, the leader, who reads by
- * its lease again by then, mostly stands still in turn and learns late of what its heir does.
+ * Stalls leader transfers. The target pauses until the leader aborts the transfer and uses its
+ * lease again. When the target resumes, the leader usually pauses and learns of the election late.
  */
 import type { Machine, World } from "../model.ts";
 import type { Fault } from "../scenario.ts";
@@ -13,13 +12,13 @@ import { deal } from "./fault-event.ts";
 
 type TransferStall = Extract<Fault, { type: "detain" }>;
 
-/** A leader that stands still does so for a little before its heir goes on, and after. */
+/** The leader's pause starts shortly before the target resumes. */
 const BEFORE_MS = { least: 1, most: 200 };
 const AFTER_MS = { least: 10, most: 1000 };
 
-/** From now on detains members that are told to lead. */
+/** Starts pausing the targets of leader transfers. */
 export function watchTransferees(world: World, fault: TransferStall, name: string): void {
-  /** By machine, how often it was to lead. */
+  /** Transfers per target machine. */
   const told = new Map<Machine, number>();
   world.successorWatchers.push((leader, successor) => {
     const nth = (told.get(successor) ?? 0) + 1;

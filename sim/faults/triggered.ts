@@ -1,9 +1,6 @@
 /**
- * Faults that wait for elections, for changes of members and for snapshots. Most of what can go
- * wrong in Raft goes wrong around them: with entries of earlier terms in the log, with leases that
- * still run, with answers to the leader before, with members that count by different
- * configurations, with data that is only half replaced. Faults that strike by the clock seldom meet
- * those moments; these do.
+ * Faults triggered by elections, membership changes and snapshots. Most Raft bugs need a fault at
+ * these moments, which timed faults rarely hit.
  */
 import type { Machine, World } from "../model.ts";
 import type { Link } from "../network/topology.ts";
@@ -15,25 +12,25 @@ import { later } from "./later.ts";
 import { deal, type FaultEvent } from "./fault-event.ts";
 import { namedLinks } from "./targets.ts";
 
-/** What an ambush waits for. */
+/** The triggers. */
 export const MOMENTS = ["elections", "changes", "snapshots", "merges"] as const;
 
 export type Moment = (typeof MOMENTS)[number];
 
-/** What an ambush does to the machine it has waited for. */
+/** The fault applied to the triggering machine. */
 export type TriggerEffect = "isolate" | "mute" | "deaf" | "crash" | "power" | "pause";
 
-/** How many of the moments a seed's ambush lets pass, in millionths of those it sees. */
+/** Rates at which triggers are ignored, in millionths. */
 const PATIENCE = [0, 300_000, 800_000];
 
-/** From now on strikes members at such moments of theirs. */
+/** Registers the trigger. */
 export function lieInWait(
   world: World,
   fault: Extract<Fault, { type: "ambush" }>,
   name: string,
 ): void {
   const drawn = pick(drawsOf(world.decisions, `${name}/patience`), PATIENCE);
-  // Where every leader is struck, nobody else gets anything done.
+  // If every leader were hit, the cluster would make no progress.
   const patience = fault.steady === true ? 500_000 : drawn;
   /** By machine, how many such moments it has had. */
   const met = new Map<Machine, number>();
@@ -44,7 +41,7 @@ export function lieInWait(
     const decision = `${name}/${machine.name}/${nth}`;
     const random = drawsOf(world.decisions, decision);
     if (world.phase !== "safety" || chance(random, patience)) return;
-    // Each order of magnitude is as likely as the others: a message's way as well as a heartbeat.
+    // Log-uniform, to cover both message latencies and heartbeat intervals.
     const delayUs = (between(random, fault.every[0], fault.every[1]) * 1000) >> below(random, 12);
     later(world, delayUs, "ambush", () => {
       if (!isAlive(machine)) return;

@@ -1,8 +1,8 @@
 /**
- * A store loses its disk for good: whoever ran it puts an empty one in, and what starts is a new
+ * A store loses its disk permanently: whoever ran it puts an empty one in, and what starts is a new
  * store at a new address. Its replicas are gone; the placement driver has to make others in their
- * place. Within the atlas each region keeps a majority of whole copies without it; beyond, data
- * may be lost, and the run must then be able to say which (`excuses/excuse.ts`).
+ * place. Within the damage budget each region keeps a majority of whole copies without it; beyond,
+ * data may be lost, and the run must then be able to say which (`exemptions/exemption.ts`).
  */
 import { keepsQuorums } from "../liveness/core.ts";
 import { isAlive } from "../machines/inbox.ts";
@@ -15,7 +15,7 @@ import { storeCalled } from "./targets.ts";
 export interface Wipe {
   readonly type: "wipe";
   readonly machine: string;
-  /** Whatever is lost by it; else only where the atlas lets it be. */
+  /** Whatever is lost by it; else only where the damage budget lets it be. */
   readonly regardless: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Strikes in words, for stories and for schedules. */
+/** Fault events in words, for stories and for schedules. */
 import { unreachable } from "../../engine/base/assert.ts";
 import { describeLatency } from "../network/latency.ts";
 import { seconds } from "../trace/trace.ts";

@@ -1,13 +1,10 @@
-/**
- * What follows from a list of actions alone: which faults there were and how long they lasted, and
- * what is broken at a moment.
- */
+/** Derives fault intervals and the active faults from a list of user actions. */
 import type { TimelineFault } from "../timeline/timeline.ts";
 import type { NamedLink } from "../faults/targets.ts";
 import { type UserAction, describeUserAction, isOperation } from "./user-action.ts";
 import type { Action } from "./play.ts";
 
-/** What somebody has done to a machine and not taken back. */
+/** The active faults of one machine. */
 export interface NodeFaults {
   /** 0 where its clocks run right. */
   readonly millionths: number;
@@ -73,7 +70,7 @@ function changeOf(userAction: UserAction): Partial<NodeFaults> | undefined {
   }
 }
 
-/** Which deed of a machine ends what others began. */
+/** Which action ends which faults. */
 const ENDS: Readonly<Partial<Record<UserAction["type"], readonly UserAction["type"][]>>> = {
   start: ["crash"],
   crash: ["pause"],
@@ -84,7 +81,7 @@ const ENDS: Readonly<Partial<Record<UserAction["type"], readonly UserAction["typ
   mend_disk: ["slow_disk", "full_disk"],
 };
 
-/** These begin nothing. */
+/** Actions that start no fault. */
 const MENDING: readonly UserAction["type"][] = [
   "start",
   "resume",
@@ -96,7 +93,7 @@ const MENDING: readonly UserAction["type"][] = [
 
 type FaultSpan = Omit<TimelineFault, "nodes">;
 
-/** The faults that the actions are, for the picture: each lasts until it is taken back. */
+/** Fault intervals for the timeline. */
 export function faultsAfter(actions: readonly Action[]): FaultSpan[] {
   const marks: { mark: FaultSpan; deed: UserAction; cut: Set<string> }[] = [];
   const end = (one: (typeof marks)[number], atUs: number): void => {

@@ -1,6 +1,6 @@
 /**
  * A cluster that somebody drives by hand. It has no end and no injector of faults; the
- * only things that happen to it are the deeds of its play, so a play repeats a course exactly.
+ * only things that happen to it are the actions of its play, so a play repeats a course exactly.
  */
 import { build, DEFAULT_OPTIONS } from "../build.ts";
 import { CALM } from "../network/network.ts";
@@ -44,7 +44,7 @@ export const playOf = ({ cluster, actions }: LiveCluster): Play => ({ cluster, a
 
 /**
  * Does something now. It counts as an event, and shows in the trace. Whoever goes on by it has gone
- * on when this is over, so that deeds of one moment come one after another in every course.
+ * on when this is over, so that actions of one moment come one after another in every course.
  */
 export async function act(live: LiveCluster, userAction: UserAction): Promise<void> {
   const { world, timeline, actions, console } = live;
@@ -63,7 +63,7 @@ export async function act(live: LiveCluster, userAction: UserAction): Promise<vo
   await runUntil(world, world.timeUs, world.events);
 }
 
-/** What a deed is in the trace: not the number of any type of event (`world.ts`). */
+/** What an action is in the trace: not the number of any type of event (`world.ts`). */
 const ACTION = 13;
 
 /**

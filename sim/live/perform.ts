@@ -1,4 +1,4 @@
-/** Does to the world what a deed says, by the same functions as the fault injector's. */
+/** Does to the world what an action says, by the same functions as the fault injector's. */
 import { unreachable } from "../../engine/base/assert.ts";
 import { freezeWall, setDrift, stepWall, thawWall } from "../clock/clock.ts";
 import { HEALTHY_DISK } from "../disk/model.ts";
@@ -11,7 +11,7 @@ import type { Link } from "../network/topology.ts";
 import type { UserAction, Operation } from "./user-action.ts";
 
 /**
- * False where the deed makes no sense at that moment, and nothing was done: a crash of what is
+ * False where the action makes no sense at that moment, and nothing was done: a crash of what is
  * down, a cut of what is cut.
  */
 export function perform(world: World, userAction: Exclude<UserAction, Operation>): boolean {

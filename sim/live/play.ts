@@ -22,7 +22,7 @@ export interface ClusterPlan {
   readonly network: number;
 }
 
-/** A deed with the moment at which it is done. */
+/** An action with the moment at which it is done. */
 export interface Action {
   readonly atUs: number;
   /**

@@ -1,4 +1,4 @@
-/** Reads a deed that comes from outside: a file, an address, another thread. */
+/** Validates a user action from a file, a URL or another thread. */
 import type { UserAction } from "./user-action.ts";
 
 type Check = (value: unknown) => boolean;
@@ -42,7 +42,7 @@ const FIELDS: Readonly<Record<UserAction["type"], Readonly<Record<string, Check>
   scan: { mode, key: text },
 };
 
-/** The deed that a value is; what is wrong with it where it is none. */
+/** Returns the action, or why it is invalid. */
 export function readUserAction(value: unknown): UserAction | string {
   if (!isRecord(value)) return "an action must be an object";
   const { type } = value as { readonly type?: unknown };
@@ -51,7 +51,7 @@ export function readUserAction(value: unknown): UserAction | string {
   const fields = Object.entries(known[1]);
   const bad = fields.find(([field, check]) => !check(value[field]));
   if (bad !== undefined) return `${String(type)}: ${bad[0]} is invalid`;
-  // What else it says is left behind.
+  // Unknown fields are dropped.
   const own = fields.map(([field]) => [field, value[field]]);
   return { type, ...(Object.fromEntries(own) as object) } as UserAction;
 }

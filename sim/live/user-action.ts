@@ -1,4 +1,4 @@
-/** What somebody can do to a cluster that runs, as plain data, and the words for it. */
+/** User actions on a running cluster, as plain data, and their descriptions. */
 import { unreachable } from "../../engine/base/assert.ts";
 import type { NamedLink } from "../faults/targets.ts";
 
@@ -24,7 +24,7 @@ export type UserAction =
   | { readonly type: "failing_sync"; readonly machine: string }
   | { readonly type: "full_disk"; readonly machine: string }
   | { readonly type: "mend_disk"; readonly machine: string }
-  /** Every fault ends, and everybody is started. */
+  /** Ends all faults and starts all servers. */
   | { readonly type: "heal" }
   | Operation;
 
@@ -41,7 +41,7 @@ export const OPERATIONS: readonly Operation["type"][] = ["put", "get", "delete",
 export const isOperation = (userAction: UserAction): userAction is Operation =>
   (OPERATIONS as readonly string[]).includes(userAction.type);
 
-/** A deed in words. */
+/** An action in words. */
 export function describeUserAction(userAction: UserAction): string {
   switch (userAction.type) {
     case "crash":
@@ -88,7 +88,7 @@ export function describeUserAction(userAction: UserAction): string {
 const verb = ({ type, mode }: Operation): string =>
   mode === "raw" ? type : `transaction: ${type}`;
 
-/** Of a clock that is so much too fast. */
+/** Describes a clock drift. */
 export const rateText = (millionths: number): string =>
   millionths === 0
     ? "right"

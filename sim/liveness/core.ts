@@ -1,8 +1,8 @@
 /**
  * Who has to recover when the faults end. In every other seed that is everybody. In the others it
  * is a *core*: of each group, the placement driver's and every region's, a majority whose data is
- * whole. Whoever is left out stays as the faults have left it, or is left worse, for good; the core
- * has to do without it, and it is no excuse for anything.
+ * whole. Whoever is left out stays as the faults have left it, or is left worse, permanently; the
+ * core has to do without it, and it is no excuse for anything.
  */
 import type { Arrangement } from "../../engine/placement/schedule/operator.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
@@ -16,7 +16,7 @@ import { configurationsOf, latestOf } from "./configurations.ts";
 import { wholeMembers } from "./members.ts";
 import { pendingChangesOf } from "./pending-changes.ts";
 
-/** What is wrong for good with a server that is left out. */
+/** What is wrong permanently with a server that is left out. */
 export type PermanentFault =
   /** Whatever the faults have left it with: down, still, cut off, on a slow disk, or nothing. */
   | "as it is"

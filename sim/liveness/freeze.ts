@@ -93,9 +93,9 @@ function leave(world: World, machine: Machine, permanentFault: PermanentFault): 
 }
 
 /**
- * Cut for good: between whoever is left out behind a cut link and all who work together, and among
- * the others what is cut already. A server that is left out with whole links is one of those who
- * work together, and may lead the placement driver: what the core does not hear, it must not
+ * Cut permanently: between whoever is left out behind a cut link and all who work together, and
+ * among the others what is cut already. A server that is left out with whole links is one of those
+ * who work together, and may lead the placement driver: what the core does not hear, it must not
  * either, or it would send new peers there for ever.
  */
 function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {

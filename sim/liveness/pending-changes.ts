@@ -1,8 +1,6 @@
 /**
- * What regions may yet become. An operator may have wished several members of a region to change at
- * once, or the placement driver may have ordered to remove one while fewer replicas were wanted;
- * until that is done, or somebody else's change has made the order void, its group may come to need
- * servers that it does not need now. Nobody who has to be there then may be left out.
+ * Membership changes that are requested or ordered but not finished. A region may come to need the
+ * servers that they involve, so those must be healed.
  */
 import { ConfChangeType } from "../../engine/protocol/gen/eraftpb.ts";
 import { type Peer, PeerRole } from "../../engine/protocol/gen/metapb.ts";
@@ -13,7 +11,7 @@ import { changeOf, type Order } from "../../engine/placement/schedule/order.ts";
 import type { Arrangement } from "../../engine/placement/schedule/operator.ts";
 import type { PlacementMachine, World } from "../model.ts";
 
-/** By region, on which stores its members may be, by their ids: one arrangement for each wish. */
+/** Per region, the store ids of each pending configuration. */
 export type PendingChanges = ReadonlyMap<number, readonly Arrangement[]>;
 
 type Add = (region: number, requested: Arrangement) => void;
@@ -24,7 +22,7 @@ export function pendingChangesOf(world: World): PendingChanges {
     pendingChanges.set(region, [...(pendingChanges.get(region) ?? []), requested]);
   };
   for (const member of world.members) requestedOf(member, add);
-  // Orders on their way to whoever is to carry them out.
+  // Operator steps still in flight.
   for (const event of world.queue.events) {
     if (event.type !== "answer" || event.outcome.type !== "reply") continue;
     const { reply } = event.outcome;
@@ -41,7 +39,7 @@ export function pendingChangesOf(world: World): PendingChanges {
   return pendingChanges;
 }
 
-/** What a member of the placement driver has been told and what it has ordered. */
+/** Changes that a PD member has accepted or ordered. */
 function requestedOf({ state, inbox }: PlacementMachine, add: Add): void {
   for (const input of inbox) {
     if (input.type !== "admin" || input.order.type !== "rearrange_region") continue;

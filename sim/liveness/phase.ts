@@ -1,7 +1,7 @@
 /**
  * The liveness phase: faults end (`freeze.ts`), and whoever has to recover must converge in bounded
  * virtual time. What has not is a violation, unless it is proved by name that it cannot
- * (`excuses/excuse.ts`): then that is told, and the rest must have converged.
+ * (`exemptions/exemption.ts`): then that is told, and the rest must have converged.
  */
 import { aboutLack, type Lack, lacks, missing, noteProgress } from "../checkers/convergence.ts";
 import { passed, violated } from "../checkers/verdict.ts";
@@ -20,7 +20,7 @@ import { type Latecomer, wait } from "./latecomer.ts";
 /** How often convergence is looked for. */
 const POLL_US = 250_000;
 
-/** Until everything has converged and been audited, or is excused, or time is up. */
+/** Until everything has converged and been audited, or is exempt, or time is up. */
 export async function recover(
   world: World,
   audit: Audit,
@@ -66,7 +66,7 @@ export async function heal(
   freeze(world, leftOut);
   if (latecomer !== undefined) await wait(world, latecomer);
   const fromUs = world.timeUs;
-  // A leader may still lead that has just lost its followers for good.
+  // A leader may still lead that has just lost its followers permanently.
   if (leftOut.size > 0) await runUntil(world, world.timeUs + 3000 * world.knobs.electionMs);
   await converge(world, withinMs, "the faults ended", fromUs);
 }
@@ -101,7 +101,7 @@ async function untilNextLook(world: World): Promise<void> {
 }
 
 /**
- * Whether all that has not converged, and there is something, is proved to be lost: for good, so
+ * Whether all that has not converged, and there is something, is proved to be lost: permanently, so
  * that there is nothing to wait for. Keeps the proofs.
  */
 function excused(world: World, left: Iterable<Lack> = lacks(world)): boolean {

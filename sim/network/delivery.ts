@@ -1,4 +1,4 @@
-/** What becomes of one message: lost, late, on time, several times. */
+/** The delivery of one message: dropped, delayed or duplicated. */
 import type { Random } from "../random.ts";
 import type { Network, Packet } from "./network.ts";
 import { chance } from "../random.ts";
@@ -7,7 +7,7 @@ import { draw } from "./latency.ts";
 
 /** Mutable: one is used for all messages. */
 export interface Delivery {
-  /** Whether it was held back: then the order and width of its link do not count. */
+  /** Held messages ignore the link's ordering and bandwidth. */
   held: boolean;
   /** Microseconds on the way, for each copy; none where it is lost. */
   readonly delays: number[];

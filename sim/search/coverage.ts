@@ -1,11 +1,11 @@
 /**
- * Situations that a good batch of runs has met. A check that never looks where it is hard finds
- * nothing: marks say whether anybody has been there. They are read off the engine's states,
- * messages and answers (`sim/search/*-coverage.ts`), so the engine knows nothing of them.
+ * Coverage points: rare states that a batch should reach for its checks to be meaningful. They are
+ * detected from the engine's states, messages and responses (`*-coverage.ts`), without
+ * instrumenting it.
  */
 import type { World } from "../model.ts";
 
-/** Every mark there is, and what has happened where it is reached. */
+/** All coverage points with their descriptions. */
 export const COVERAGE_POINTS = {
   "election won": "a candidate becomes leader",
   "election lost": "a candidate becomes a follower",
@@ -92,7 +92,7 @@ export type CoverageCounts = Map<CoveragePoint, number>;
 export const coveragePointNames = (): readonly CoveragePoint[] =>
   Object.keys(COVERAGE_POINTS) as CoveragePoint[];
 
-/** Notes that the situation has come about. */
+/** Counts a coverage point. */
 export function reached({ coverage }: Pick<World, "coverage">, name: CoveragePoint): void {
   coverage.set(name, (coverage.get(name) ?? 0) + 1);
 }
@@ -105,7 +105,7 @@ export function addCoverage(
   for (const [name, times] of coverage) sum.set(name, (sum.get(name) ?? 0) + times);
 }
 
-/** Those that nobody has reached, in the order of the list. */
+/** The points not reached, in declaration order. */
 export const neverReached = (
   coverage: ReadonlyMap<CoveragePoint, number>,
 ): readonly CoveragePoint[] => coveragePointNames().filter((name) => !coverage.has(name));

@@ -1,4 +1,4 @@
-/** Marks of the placement driver. */
+/** Coverage points of the placement driver. */
 import type { PlacementState } from "../../engine/placement/index.ts";
 import type { World } from "../model.ts";
 import { reached } from "./coverage.ts";

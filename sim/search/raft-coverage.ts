@@ -1,4 +1,4 @@
-/** Marks of Raft: what becomes of a member in a step, and what it says to others. */
+/** Coverage points of Raft state changes and messages. */
 import { inForce, isJoint, isVoter } from "../../engine/raft/configuration.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import { termAt } from "../../engine/raft/log.ts";
@@ -50,7 +50,7 @@ function coverRole(
   if (role === "pre_candidate" || role === "candidate") coverLeases(world, group, member);
 }
 
-/** Somebody campaigns: whoever holds a lease now is why leases must not depend on elections. */
+/** Detects a lease that is held while another peer campaigns. */
 function coverLeases(world: World, group: Group, member: Member): void {
   for (const { machine, raft } of othersLive(group, member)) {
     if (raft?.role !== "leader") continue;
@@ -84,7 +84,7 @@ function coverConfiguration(world: World, before: RaftState, raft: RaftState): v
   if (old.learners.includes(id) && isVoter(now, id)) reached(world, "learner promoted");
 }
 
-/** A leader that leads on. */
+/** A leader that stays leader. */
 function coverLeader(world: World, before: RaftState, raft: RaftState): void {
   const { termStart } = raft;
   if (raft.commit !== before.commit && before.commit < termStart - 1 && raft.commit >= termStart) {

@@ -1,4 +1,4 @@
-/** Marks of what stores answer their clients: transactions above all. */
+/** Coverage points of store responses. */
 import type { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
 import type { PlacementCall } from "../../engine/placement/types.ts";
 import {
@@ -19,7 +19,7 @@ interface Failures {
   readonly errors?: readonly KeyError[];
 }
 
-/** Looks at an answer, and at the call it is for where somebody still waits for it. */
+/** Inspects a response, and its request if the caller still waits. */
 export function coverReply(
   world: World,
   call: TikvCall | PlacementCall | undefined,

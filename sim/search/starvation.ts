@@ -1,8 +1,8 @@
 /**
  * Starvation: messages of one type that one node sends, or is to receive, are held for a time with
  * a heavy tail, and then come up to three times or never. One to three such lanes a run, for a
- * while or for good. Where a fault of a scenario holds a part of many messages, this holds all of a
- * few.
+ * while or permanently. Where a fault of a scenario holds a part of many messages, this holds all
+ * of a few.
  *
  * Only one end of a lane is named. The other is whoever leads, which changes: most links between
  * two given nodes carry nothing of a given type.

@@ -6,7 +6,7 @@ const GRAINS: readonly number[] = [1_000_000, 100_000, 10_000, 1000];
 
 /**
  * Schedules whose number at place `at` is rounder, the roundest first; undefined behind the last
- * place. Places are the times and lengths of strikes, then the times of operations and delays.
+ * place. Places are the times and lengths of fault events, then the times of operations and delays.
  */
 export function roundings(schedule: Schedule, at: number): readonly Schedule[] | undefined {
   const { strikes: faultEvents, operations, fates: deliveries } = schedule;

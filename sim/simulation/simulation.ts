@@ -49,7 +49,7 @@ export interface SimulationRun<T> {
   readonly lines: readonly Line[];
   /** When the code has ended. */
   readonly endUs: number;
-  /** A film (`film/codec.ts`) of what has failed, where somebody wanted one. */
+  /** A timeline (`timeline/codec.ts`) of what has failed, where somebody wanted one. */
   readonly picture: Uint8Array | undefined;
 }
 
@@ -77,7 +77,7 @@ export interface Simulation extends SimulatedProcess {
   /**
    * Ends all faults and waits until the cluster has recovered from them: every store up, every
    * region led, all replicas equal but for what is being written. What is read then is what is left
-   * for good. In `setup`, where there are no faults yet, it only waits.
+   * permanently. In `setup`, where there are no faults yet, it only waits.
    */
   readonly heal: () => Promise<void>;
   /** Begins to record what processes see of a service of the program, to judge it. */
@@ -258,5 +258,5 @@ async function follow<T>(
   return code.end ?? { type: "broken off" };
 }
 
-/** Lines of the story, for people. */
+/** Log lines, for people. */
 export const storyOf = (lines: readonly Line[]): readonly string[] => lines.map(formatLine);

@@ -45,7 +45,7 @@ export class Supervisor {
     this.first = processOf(world, { name: "process 1", place: 0 }, 1, guest);
   }
 
-  /** Gives what `body` returns, or undefined where it has crashed for good. */
+  /** Gives what `body` returns, or undefined where it has crashed permanently. */
   start<T>(body: Body<T>, { restart = false }: ProcessOptions = {}): RunningProcess<T | undefined> {
     const world = this.#world;
     if (this.#started === this.#most) {

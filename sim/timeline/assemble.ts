@@ -1,4 +1,4 @@
-/** Makes the film of a run that is over from what its recorder took down. */
+/** Assembles the timeline of a finished run from its recorder. */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Violation } from "../checkers/verdict.ts";
 import type { World } from "../model.ts";
@@ -21,7 +21,7 @@ import { firstOf, named } from "./table.ts";
 import { transactionsOf } from "./transactions.ts";
 import { displayName } from "../labels.ts";
 
-/** Faults that do their work at one moment, whatever time they were drawn. */
+/** Instantaneous faults, whose duration is ignored. */
 const MOMENTARY = ["clock_drift", "clock_step", "transfer_leader", "damage"];
 
 // In the order in which the recorder writes them.
@@ -140,7 +140,7 @@ export interface Window {
   readonly endUs: number;
 }
 
-/** Who says what it does is in by that, and everybody else by the transactions of its calls. */
+/** Operations that clients recorded; for other clients, transactions inferred from their calls. */
 function notedIn(world: World, { operations, transactions }: Recorder): readonly NotedOperation[] {
   const told = new Set(operations.map(({ client }) => client));
   const others = transactionsOf(world, transactions).filter(({ client }) => !told.has(client));
@@ -149,15 +149,12 @@ function notedIn(world: World, { operations, transactions }: Recorder): readonly
 
 const ALWAYS: Window = { beginUs: 0, endUs: Infinity };
 
-/**
- * How long before a window anything may have begun to be looked for: clients give up earlier
- * (`workloads/session.ts`).
- */
+/** How far before a window to search. Clients time out sooner (`workloads/session.ts`). */
 export const REACH_US = 10_000_000;
 
 /**
- * What clients wanted within `window`, in order of beginning: what was `noted`, and what the
- * histories of raw keys hold. `word` numbers texts.
+ * Operations within `window` by start time, from `noted` and the raw key histories. `word` interns
+ * strings.
  */
 export function operationsOf(
   world: World,
@@ -177,7 +174,7 @@ export function operationsOf(
       if (record.endUs >= window.beginUs) all.push(rawOperation(key, record));
     }
   }
-  // Of one instant: as they were found, which is an order like any other.
+  // Ties keep their order.
   all.sort((a, b) => a.beginUs - b.beginUs);
   return {
     beginUs: all.map(({ beginUs }) => beginUs),
@@ -214,7 +211,7 @@ function describe(key: Key, one: Record): string {
   }
 }
 
-/** `names` are those of the film's nodes. */
+/** `names` are those of the timeline's nodes. */
 export function violationOf(
   { check, text, detail, about, timeUs: foundUs, happenedUs: timeUs }: Violation,
   names: readonly string[],

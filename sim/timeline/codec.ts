@@ -1,6 +1,6 @@
 /**
- * A film as bytes: one msgpack value. Columns of times that only grow are written as differences,
- * which are small numbers and take a third of the bytes.
+ * A timeline as bytes: one msgpack value. Columns of times that only grow are written as
+ * differences, which are small numbers and take a third of the bytes.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { type Timeline, TIMELINE_VERSION } from "./timeline.ts";
@@ -14,7 +14,7 @@ export const encodeTimeline = (timeline: Timeline): Uint8Array =>
     withTimes(timeline, differences),
   );
 
-/** Reads a film of this version. */
+/** Reads a timeline of this version. */
 export function decodeTimeline(bytes: Uint8Array): DecodedTimeline {
   let value: unknown;
   try {
@@ -33,7 +33,7 @@ export function decodeTimeline(bytes: Uint8Array): DecodedTimeline {
   return { ok: true, timeline: withTimes(value as Timeline, sums) };
 }
 
-/** The film with its growing columns rewritten. */
+/** The timeline with its growing columns rewritten. */
 function withTimes(timeline: Timeline, rewrite: (column: readonly number[]) => number[]): Timeline {
   return {
     ...timeline,

@@ -20,9 +20,8 @@ export interface Moment {
 }
 
 /**
- * By node (of `count`): what happened up to here can have had influence on any of `moments`; -1
- * where nothing can. What happens at one instant at one node counts as one event: the past may then
- * be too large by that instant, never too small.
+ * Per node, the latest time that can have influenced any of `moments`, or -1. Events of one instant
+ * on one node count as one, so the result may be too large by that instant, never too small.
  */
 export function coneOf(
   count: number,
@@ -32,7 +31,7 @@ export function coneOf(
   const cutUs = Array.from({ length: count }, () => -1);
   for (const { node, timeUs } of moments) cutUs[node] = Math.max(cutUs[node] as number, timeUs);
   const latestFirst = arrivals.slice().sort((a, b) => b.arrivedUs - a.arrivedUs);
-  // What arrives later has moved all cuts already; only those of one instant can move each other's.
+  // Later arrivals are already processed; only simultaneous ones can affect each other.
   for (let begin = 0; begin < latestFirst.length;) {
     const instant = (latestFirst[begin] as Arrival).arrivedUs;
     let end = begin;

@@ -1,7 +1,4 @@
-/**
- * A cut of a film while its run goes on: everything that a picture of some stretch of time needs,
- * in the shape of a whole film. Rows that began before the stretch and reach into it are in.
- */
+/** A slice of a running simulation's timeline, including rows that start earlier and overlap it. */
 import type { World } from "../model.ts";
 import { traceText } from "../trace/trace.ts";
 import {
@@ -19,7 +16,7 @@ import { type Timeline, TIMELINE_VERSION, type TimelineViolation } from "./timel
 import type { Recorder } from "./recorder.ts";
 import { firstAt, firstOf, named, type Table } from "./table.ts";
 
-/** Lines of the story before the stretch that come with it. */
+/** Log lines before the stretch that come with it. */
 const LINES_BEFORE = 60;
 
 /** `scenario` is the title; `violation` what `violationIn` gave, where there is one. */
@@ -100,10 +97,7 @@ function messagesIn(timeline: Recorder, window: Window): Timeline["messages"] {
   return { ...named(picked(timeline.messages, rows), MESSAGE_NAMES), copyOf, copyDelayUs };
 }
 
-/**
- * Rows that begin within the window, and of those before it the ones that last into it. What lasts
- * -1 is `open`, or over at once.
- */
+/** Rows that overlap the window. A duration of -1 means `open`, or instantaneous. */
 function reaching(
   table: Table,
   begins: number,

@@ -1,7 +1,6 @@
 /**
- * What takes down a run while it goes on, for the picture of it. It only looks: nothing of the
- * world depends on whether somebody films. A world that nobody films has no recorder and pays one
- * comparison for it.
+ * Records a run for its timeline, without affecting it. With recording off, the cost is one
+ * comparison per event.
  */
 import type { RaftState } from "../../engine/raft/state.ts";
 import { leaseValid } from "../../engine/raft/query.ts";
@@ -34,7 +33,7 @@ export const MOST_ROWS = 400_000;
 const CLOCK_EVERY_US = 50_000;
 const CLOCK_STEP_US = 5000;
 
-/** Mutable: one for each run that is filmed. */
+/** Mutable: one for each run that is recorded. */
 export interface Recorder {
   readonly words: Map<string, number>;
   readonly messages: Table;
@@ -62,7 +61,7 @@ export interface Recorder {
   healedUs: number | undefined;
 }
 
-/** Something that a client wanted, as people are told of it. */
+/** A client operation with its description. */
 export interface NotedOperation {
   readonly client: string;
   readonly beginUs: number;
@@ -342,7 +341,7 @@ function partOf(error: object): string {
   return typeof text === "string" ? text.slice(0, 80) : "error";
 }
 
-/** The number of a text among the film's words. */
+/** Interns a string and returns its index. */
 export function wordOf(timeline: Pick<Recorder, "words">, text: string): number {
   const known = timeline.words.get(text);
   if (known !== undefined) return known;

@@ -25,11 +25,11 @@ export function addRow(table: Table, most: number, row: readonly number[]): numb
   return number;
 }
 
-/** The first place in `times`, which grow, that is not before `time`. */
+/** The first index in sorted `times` that is not before `time`. */
 export const firstAt = (times: ArrayLike<number>, time: number): number =>
   firstOf(times.length, (at) => (times[at] as number) >= time);
 
-/** The first of `count` places at which `holds` is true, as it is at all after it. */
+/** Binary search for the first index at which `holds` is true. */
 export function firstOf(count: number, holds: (at: number) => boolean): number {
   let low = 0;
   let high = count;

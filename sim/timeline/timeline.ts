@@ -1,10 +1,9 @@
 /**
- * A film: everything that a picture of a run shows, as one plain value that is written to a file
- * and read by the page. Lists of like things are columns: row `i` is what stands at place `i` of
- * each. All times are true times in microseconds since the beginning of the run.
+ * The data behind the HTML view of a run. Lists are stored as columns. Times are virtual
+ * microseconds since the start.
  */
 
-/** Raised where the shape changes; a page shows films of its own version only. */
+/** Raised where the shape changes; a page shows timelines of its own version only. */
 export const TIMELINE_VERSION = 2;
 
 export interface Timeline {
@@ -43,7 +42,7 @@ export interface MessageColumns {
   readonly sentUs: readonly number[];
   readonly from: readonly number[];
   readonly to: readonly number[];
-  /** A word. */
+  /** Index into `words`. */
   readonly type: readonly number[];
   /** The Raft group it is about: a region, 0 for the placement driver; -1 where it is of none. */
   readonly group: readonly number[];
@@ -78,23 +77,23 @@ export interface CallColumns {
   readonly lastsUs: readonly number[];
   readonly from: readonly number[];
   readonly to: readonly number[];
-  /** A word: the method. */
+  /** Index into `words`. */
   readonly method: readonly number[];
   readonly group: readonly number[];
   /** A place in `CALL_ENDS`. */
   readonly end: readonly number[];
-  /** A word: which error it was answered with; the empty word for none. */
+  /** The error, as an index into `words`; the empty string for none. */
   readonly note: readonly number[];
 }
 
-/** What clients wanted, where a history of it is kept: an operation may take several calls. */
+/** Client operations. One may take several calls. */
 export interface OperationColumns {
   readonly beginUs: readonly number[];
   /** -1 where no answer ever came. */
   readonly lastsUs: readonly number[];
   /** A node. */
   readonly client: readonly number[];
-  /** A word: what was done, to which key, and what was seen. */
+  /** Operation, key and result, as an index into `words`. */
   readonly text: readonly number[];
   /** 0 answered, 1 certainly not carried out, 2 not known. */
   readonly end: readonly number[];
@@ -153,7 +152,7 @@ export interface ClockColumns {
 export interface TimelineFault {
   readonly type: string;
   readonly timeUs: number;
-  /** When it was taken back; its beginning where it is over at once. */
+  /** When it was undone; equal to its start if instantaneous. */
   readonly endUs: number;
   readonly text: string;
   /** Those it names. */
@@ -178,7 +177,7 @@ export interface TimelineViolation {
   readonly nodes: readonly number[];
   /** The Raft group it is about: a region, 0 for the placement driver; -1 where it is of none. */
   readonly group: number;
-  /** What clients did that cannot all have happened so. */
+  /** The client operations that contradict each other. */
   readonly operations: readonly TimelineOperation[];
   /**
    * Its causal past: for each node the latest moment that can have influenced the violation, -1

@@ -1,6 +1,6 @@
 /**
- * What a client did at one timestamp: a transaction, or a snapshot that it read. Taken from its
- * calls, so every user of the client library is in; `authors.ts` knows what became of commits.
+ * Infers transactions and snapshot reads from clients' calls. Commit outcomes come from
+ * `authors.ts`.
  */
 import { escaped, type Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
@@ -9,7 +9,7 @@ import type { Call, Outcome, World } from "../model.ts";
 import { nameOf } from "../names.ts";
 import type { NotedOperation } from "./recorder.ts";
 
-/** Mutable: what is known of one. */
+/** One transaction. Mutable. */
 interface Noted {
   readonly client: number;
   readonly startTs: bigint;
@@ -23,13 +23,13 @@ interface Noted {
   commits: boolean;
 }
 
-/** Mutable: one for each run that is filmed. */
+/** Mutable: one for each run that is recorded. */
 export interface TransactionNotes {
   /** In order of their first calls. */
   readonly all: Noted[];
   /** By client: what it does now. */
   readonly latest: Map<number, Noted>;
-  /** By client: its last questions for a timestamp. Who writes unread keys asks twice. */
+  /** Each client's latest timestamp requests. A blind write makes two. */
   readonly asked: Map<number, readonly Question[]>;
 }
 
@@ -129,7 +129,7 @@ function startOf({ request: call }: Call): bigint | undefined {
   }
 }
 
-/** All of them in words, with their keys and with what their clients were told. */
+/** Describes each transaction with its keys and outcome. */
 export const transactionsOf = (world: World, { all }: TransactionNotes): NotedOperation[] =>
   all.map((noted) => {
     const author = world.checks.authors.get(noted.startTs);
@@ -150,7 +150,7 @@ interface TxnStatus extends Pick<NotedOperation, "end" | "endUs"> {
 
 function txnStatusOf({ commits, locked, endUs }: Noted, author: Author | undefined): TxnStatus {
   if (!commits) {
-    // Who has locked keys and asks for no commit gives up.
+    // Locks without a commit mean that it was aborted.
     if (locked.size > 0 && author === undefined)
       return { end: "refused", endUs, words: ", given up" };
     return { end: endUs === Infinity ? "open" : "answered", endUs, words: "" };
@@ -166,7 +166,7 @@ function txnStatusOf({ commits, locked, endUs }: Noted, author: Author | undefin
   }
 }
 
-/** Each key stands once, beside what matters most of all that was done with it. */
+/** Lists each key once, under its most significant access. */
 function actsOf({ locked, read, scanned }: Noted, author: Author | undefined): string[] {
   const writes = [...(author?.writes ?? [])];
   const written = (type: Intent["type"]): Key[] =>

@@ -1,7 +1,7 @@
 /**
  * The last client of a run: once the cluster has converged it writes a probe into every region and
- * reads the whole key space through the API, but for what is lost for good. What it sees goes into
- * the histories, and every acknowledged insert must be among it.
+ * reads the whole key space through the API, but for what is lost permanently. What it sees goes
+ * into the histories, and every acknowledged insert must be among it.
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
@@ -207,8 +207,8 @@ export function auditOf(world: World, node: number, random: Random): Audit {
 }
 
 /**
- * Durability: every acknowledged insert is there, unless it is lost for good, and nothing is that
- * was not asked for.
+ * Durability: every acknowledged insert is there, unless it is lost permanently, and nothing is
+ * that was not asked for.
  */
 export function checkInserts(world: World, audit: Audit, inserts: Inserts): void {
   for (const [key, value] of inserts.acknowledged) {

@@ -195,7 +195,7 @@ export interface Look {
   readonly whole: boolean;
   /** Who is asked. */
   readonly from: ReplicaOptions;
-  /** The moment that is looked at; now, where there is none. */
+  /** The viewed time; now, where there is none. */
   readonly at: Moment | undefined;
 }
 

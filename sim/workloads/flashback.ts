@@ -1,8 +1,7 @@
 /**
- * A client with keys of its own that it writes, deletes, looks at all at once, and now and then
- * takes back to what they were when it looked: by a flashback of their range, whose regions are
- * closed to everybody else meanwhile. What they are then is what they were, and what they had been
- * in between can still be read.
+ * A client that writes, deletes and reads its own keys, and sometimes flashes their range back to
+ * an earlier read. The keys must then have their earlier values, and the versions in between must
+ * stay readable.
  */
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
@@ -44,7 +43,7 @@ interface FlashbackUser {
   readonly mix: Mix;
   /** Of the operation under way. */
   random: Random;
-  /** The keys in use, and those whose fate nobody has told, which are only read. */
+  /** Keys in use, and keys with an undetermined write, which are only read. */
   readonly keys: string[];
   readonly retired: string[];
   /** Of the keys as they are now. */
@@ -56,7 +55,7 @@ interface FlashbackUser {
 const KEYS = 6;
 const MOST_SPLITS = 2;
 const MOMENTS = 4;
-/** Beyond 255 bytes a value does not lie beside its version. */
+/** Values above 255 bytes are stored outside the write record. */
 const LENGTHS: readonly number[] = [4, 4, 300];
 const REPEATABLE = { timeoutMs: PATIENCE.timeoutMs, repeatable: true } as const;
 const RETRY_MS = 100;
@@ -136,7 +135,7 @@ async function look(flashbackUser: FlashbackUser, timestamp?: bigint): Promise<M
   return moment;
 }
 
-/** Whether it has seen how everything is now. */
+/** Records the current values; false if the read fails. */
 async function remember(flashbackUser: FlashbackUser): Promise<boolean> {
   const moment = await look(flashbackUser);
   if (moment !== undefined)
@@ -147,7 +146,7 @@ async function remember(flashbackUser: FlashbackUser): Promise<boolean> {
 const recall = async (flashbackUser: FlashbackUser): Promise<void> =>
   void (await remember(flashbackUser));
 
-/** Takes the keys back to one of the moments, and looks at all of these again. */
+/** Flashes back to a recorded snapshot, then verifies all snapshots. */
 async function rewind(flashbackUser: FlashbackUser): Promise<void> {
   const { world, name, random } = flashbackUser;
   if (!(await remember(flashbackUser))) return;
@@ -165,14 +164,14 @@ async function rewind(flashbackUser: FlashbackUser): Promise<void> {
   }
 }
 
-/** Again and again, whatever the failure. */
+/** Retries after any failure. */
 async function untilDone({ ports }: FlashbackUser, attempt: () => Promise<void>): Promise<void> {
   while ((await failureOf(attempt())) !== undefined) await ports.clock.sleep(RETRY_MS, undefined);
 }
 
 /**
- * A flashback rolls back all locks, also those that a committed transaction has left: as with TiKV,
- * whoever wants one sees to it that there are none. A reader may have passed them.
+ * As in TiKV, a flashback also rolls back the leftover locks of committed transactions, so resolve
+ * them first. Reads may have bypassed them.
  */
 async function commitRest({ name, ports, cluster, txn }: FlashbackUser): Promise<void> {
   const step = (): Backoff => new Backoff(ports, PATIENCE.timeoutMs, undefined);
@@ -182,8 +181,8 @@ async function commitRest({ name, ports, cluster, txn }: FlashbackUser): Promise
 }
 
 /**
- * Refused where another one has come between in some region, or a split: then it is begun anew, for
- * a region that was closed is opened by nobody else.
+ * Starts over if a split or another flashback interferes, because nothing else reopens a prepared
+ * region.
  */
 async function flashBack(flashbackUser: FlashbackUser, version: bigint): Promise<void> {
   const startTs = await insist(flashbackUser, () => flashbackUser.txn.timestamp(PATIENCE));
@@ -191,7 +190,7 @@ async function flashBack(flashbackUser: FlashbackUser, version: bigint): Promise
   await insist(flashbackUser, () => finish(flashbackUser, startTs, version));
 }
 
-/** Until it works, or is refused. */
+/** Retries until success or rejection. */
 async function insist<T>({ ports }: FlashbackUser, attempt: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -219,7 +218,7 @@ function prepare(flashbackUser: FlashbackUser, startTs: bigint, version: bigint)
   });
 }
 
-/** At a timestamp that is drawn anew each time: a calculated one may have come before the last. */
+/** Uses a new timestamp per attempt, since a calculated commit_ts may have intervened. */
 async function finish(
   flashbackUser: FlashbackUser,
   startTs: bigint,
@@ -244,7 +243,7 @@ async function finish(
 
 type Located = Parameters<Cluster["sendTo"]>[1];
 
-/** Does it in each region of the range; undefined asks for the region anew, a text is a refusal. */
+/** Runs in each region of the range. Undefined means reload the region; a string is a rejection. */
 async function everywhere(
   { name, ports, cluster }: FlashbackUser,
   act: (backoff: Backoff, at: Located, start: Key, end: Key) => Promise<string | undefined>,
@@ -278,7 +277,7 @@ function compare({ world, name, keys }: FlashbackUser, found: Moment, wanted: Mo
   passed(world, "flashbacks");
 }
 
-/** Has the range divided between regions. */
+/** Splits the range. */
 async function divide(flashbackUser: FlashbackUser): Promise<void> {
   const { world, name, ports, cluster, random } = flashbackUser;
   if (flashbackUser.splits >= MOST_SPLITS) return;

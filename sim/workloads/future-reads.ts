@@ -1,7 +1,6 @@
 /**
- * A client that is wrong about the time: it reads as of timestamps that the oracle never gave, as
- * one with a bad clock or an overflow would. It is refused, or answered what there is; nobody else
- * may notice.
+ * A client that reads at timestamps the oracle never issued. It may be rejected or answered, but
+ * must not affect other clients.
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
@@ -12,7 +11,7 @@ import { countOutcome } from "./history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
 
 const MINUTE_MS = 60_000;
-/** Further ahead than stores grant the oracle unasked, and than its clock is ever set. */
+/** Beyond the stores' max_ts allowance and any injected clock step. */
 const AHEAD_MS: readonly number[] = [60 * MINUTE_MS, 24 * 60 * MINUTE_MS, 2 ** 42];
 /** As an unsigned number that was negative, and one that was small. */
 const ABSURD: readonly bigint[] = [1n << 63n, MAX_TIMESTAMP - 1n];

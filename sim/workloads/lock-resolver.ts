@@ -1,6 +1,6 @@
 /**
- * Clears locks away as TiDB's collector does: it scans for them, asks for the fate of each
- * transaction, and has regions resolve the locks of many transactions at once.
+ * Resolves locks like TiDB's GC: scans for them, checks each transaction's status and resolves them
+ * in batches.
  */
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
@@ -22,7 +22,7 @@ import { countOutcome } from "./history.ts";
 import { locksOf } from "./leftovers.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
 
-/** How often, in milliseconds on average. Whoever scans for locks also holds commits back. */
+/** Mean interval. A lock scan also delays commits. */
 const EVERY_MS = [300, 2000, 10_000];
 const REPEATABLE = { timeoutMs: PATIENCE.timeoutMs, repeatable: true } as const;
 
@@ -65,7 +65,7 @@ async function sweepLocks(cluster: Cluster, backoff: Backoff): Promise<void> {
   }
 }
 
-/** When the lock's transaction committed; 0: it is rolled back; undefined: it may live. */
+/** The commit_ts; 0 if rolled back; undefined if it may be alive. */
 async function commitOf(
   cluster: Cluster,
   backoff: Backoff,

@@ -1,6 +1,4 @@
-/**
- * One operation after another, each behind a pause: how clients go on until the world stops them.
- */
+/** Paces a client: a pause before each operation, until clients are stopped. */
 import { nextOperation, type Operation } from "../decisions/operations.ts";
 import { schedule } from "../event-queue.ts";
 import type { Client, World } from "../model.ts";
@@ -11,11 +9,11 @@ const NEXT = -1;
 export interface Pacing {
   /** Begins the pause before the next operation, if there is to be one. */
   readonly rest: () => void;
-  /** To be told of every waking of the client: the one that ends a pause begins the operation. */
+  /** Call on every wake-up. The one that ends the pause starts the operation. */
   readonly wake: (tag: number) => void;
 }
 
-/** `client` is asked for late: it has the rhythm. */
+/** `client` is a function because the client is created after its pacing. */
 export function pacingOf(
   world: World,
   client: () => Client,

@@ -1,6 +1,5 @@
 /**
- * Clients with keys of their own, which they write, delete and look at, again and again, while
- * others collect old versions: nothing comes back from the dead.
+ * Clients that write, delete and read their own keys during GC. A deleted key must stay deleted.
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Transaction } from "../../engine/client/transaction.ts";
@@ -32,7 +31,7 @@ interface Digger {
 
 /** Some keys are deleted long before they are looked at again. */
 const DELETABLE_KEYS = 24;
-/** Beyond 255 bytes a value does not lie beside its version. */
+/** Values above 255 bytes are stored outside the write record. */
 const LENGTHS: readonly number[] = [1, 1, 40, 300];
 
 const deletableKeyName = (client: string, i: number): string =>
@@ -85,7 +84,7 @@ async function change(
   const kind = value === 0 ? "bury" : "write a grave";
   const outcome = failure === undefined ? "ok" : isUnknown ? "unknown" : "refused";
   countOutcome(world, name, kind, outcome);
-  // What was unknown before is over: it happened below this write, or finds it and fails.
+  // An earlier undetermined write has committed below this one, or will conflict with it.
   if (failure === undefined) deletableKey.may = new Set([value]);
   else if (isUnknown) deletableKey.may.add(value);
 }

@@ -81,7 +81,7 @@ export const sessionOf = (world: World, client: () => Client): Session => ({
   attempts: 0,
 });
 
-/** Begins an errand, drawing from `random`; the one before it must be over. */
+/** Begins an operation, drawing from `random`; the one before it must be over. */
 export function begin(session: Session, random: Random, transactionKind: TransactionKind): void {
   session.random = random;
   session.transactionKind = transactionKind;
@@ -115,7 +115,7 @@ export function onPause(session: Session, tag: number): boolean {
   return true;
 }
 
-/** The next thing to do for the errand: learn the cluster, find the region, or call a store. */
+/** The next thing to do for the operation: learn the cluster, find the region, or call a store. */
 function proceed(session: Session): void {
   const { world, transactionKind } = session;
   if (transactionKind === undefined) return;

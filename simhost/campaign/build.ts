@@ -1,4 +1,4 @@
-/** Which code runs, and where it comes from: what a campaign's report says of itself. */
+/** Identifies the running build and its origin for campaign reports. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
@@ -46,7 +46,7 @@ function versionOf(name: string): string {
     .version;
 }
 
-/** Says the same, whatever is built meanwhile: of the code that this process has loaded. */
+/** The build id, cached so that a rebuild does not change it while this process runs. */
 export function build(): string {
   return (own ??= buildName());
 }
@@ -59,7 +59,7 @@ export const origin = (): Origin => ({
   node: process.version,
 });
 
-/** Of the clone that this is, or as an image says that was built without it; empty elsewhere. */
+/** The clone's commit, or `RUTILE_COMMIT` outside a clone; otherwise empty. */
 function commit(): string {
   const clone = join(BUILT, "..");
   if (!existsSync(join(clone, ".git"))) return process.env["RUTILE_COMMIT"] ?? "";

@@ -1,4 +1,4 @@
-/** Directories of campaigns: claimed, read, written on. */
+/** Locks, reads and writes campaign directories. */
 import {
   closeSync,
   existsSync,
@@ -21,7 +21,7 @@ import { withInvocation } from "../cli/invocation.ts";
 import { build, origin } from "./build.ts";
 
 const JOURNAL = "runs.jsonl";
-/** What is read at once. */
+/** Bytes per read. */
 const CHUNK = 1 << 16;
 
 export const CAMPAIGNS: CampaignHost = {
@@ -87,7 +87,7 @@ function openReports(directory: string): CampaignOpened {
   return { ok: true, files: filesOf(directory, undefined, () => undefined) };
 }
 
-/** Node's own recursion never ends where a directory is refused with "no such file": in /proc. */
+/** Node's recursive mkdir loops forever if mkdir fails with ENOENT, as in /proc. */
 function makeDirectory(directory: string): void {
   const path = resolve(directory);
   if (existsSync(path)) return;
@@ -100,7 +100,7 @@ function makeDirectory(directory: string): void {
   }
 }
 
-/** `fd` is of the journal, if there is one. */
+/** `fd` is the open journal, if any. */
 function filesOf(directory: string, fd: number | undefined, release: () => void): CampaignFiles {
   return {
     lines: fd === undefined ? [] : { [Symbol.iterator]: () => linesOf(fd) },
@@ -119,7 +119,7 @@ function filesOf(directory: string, fd: number | undefined, release: () => void)
   };
 }
 
-/** A disk that fills up takes a part of what it is given, and refuses the rest next time. */
+/** Retries short writes: a nearly full disk reports the error only on the next write. */
 function writeWhole(fd: number, bytes: Uint8Array): void {
   for (let at = 0; at < bytes.length;) at += writeSync(fd, bytes, at);
 }
@@ -137,7 +137,7 @@ function wholeLength(fd: number): number {
   }
 }
 
-/** Whole lines without their ends, read bit by bit: a journal may be larger than a string can. */
+/** Streams complete lines. A journal may exceed the maximum string length. */
 function* linesOf(fd: number): Generator<string, void> {
   const chunk = Buffer.alloc(CHUNK);
   let [at, rest] = [0, Buffer.alloc(0)];

@@ -1,7 +1,4 @@
-/**
- * The commands of `sim`, as one types them. What they do stands in `sim/cli` and `sim/campaign`,
- * which know of no command line.
- */
+/** Parses the `sim` command line. The commands are implemented in `sim/cli` and `sim/campaign`. */
 import { type Command, Option } from "commander";
 import { type Host, runMerge, runWeb } from "../../sim/cli.ts";
 import type { Scenario } from "../../sim/scenario.ts";
@@ -10,18 +7,15 @@ import { whole } from "../../runtime/cli/numbers.ts";
 import { addRuns } from "./runs.ts";
 import { addSchedules } from "./schedules.ts";
 
-/** What commands work with. */
+/** Dependencies of the commands. */
 export interface Simulator {
   readonly scenarios: readonly Scenario[];
   readonly host: Host;
-  /** Tells the exit status that a command has come to. */
+  /** Sets the exit status. */
   readonly end: (status: number) => void;
 }
 
-/**
- * Runs the command; gives its exit status: 0 where everything passed, 1 where a check was
- * violated, 2 where the command line is wrong.
- */
+/** Returns the exit status: 0 if all passed, 1 for a violation, 2 for a usage error. */
 export async function main(
   argv: readonly string[],
   scenarios: readonly Scenario[],

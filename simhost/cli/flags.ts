@@ -1,4 +1,4 @@
-/** How the flags of `sim` read what stands behind them. */
+/** Parsers for the flag values of `sim`. */
 import type { BatchStrategy } from "../../sim/cli.ts";
 import { NO_LAST, type Seeds, type Shard } from "../../sim/campaign/plan.ts";
 import { parseStrategy, type Strategy } from "../../sim/search/strategy.ts";

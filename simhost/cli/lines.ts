@@ -1,4 +1,4 @@
-/** A prompt at a terminal, or lines that come from elsewhere. */
+/** Reads commands from a terminal or a pipe. */
 import { createInterface } from "node:readline";
 
 export interface Conversation {

@@ -49,7 +49,7 @@ Strategies:
   guided  in a batch: some runs go back to a rare moment of an earlier one, and
           continue from there with another seed`;
 
-/** Flags of one run; those of many, some of them for a batch only; those that make a campaign. */
+/** The flags of each mode: single run, batch, campaign. */
 const ONE = ["seed", "verbose", "twice", "html", "save"];
 const BATCH = ["json", "novelty"];
 const MANY = ["seeds", "jobs", ...BATCH];
@@ -131,7 +131,7 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
   );
 }
 
-/** Ends with one line that says what is wrong. */
+/** Exits with a one-line usage error. */
 type Refuse = (problem: string) => never;
 
 const oneOf = (scenario: string, flags: Flags, refuse: Refuse): One => ({
@@ -184,6 +184,6 @@ function campaignOf(
   };
 }
 
-/** Only a batch goes in rounds that learn from those before. */
+/** Rejects `guided`, which needs the rounds of a batch. */
 const plain = (strategy: BatchStrategy, refuse: () => never): Strategy =>
   strategy.type === "guided" ? refuse() : strategy;

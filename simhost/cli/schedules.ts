@@ -1,4 +1,4 @@
-/** The commands of `sim` that are about schedules: files that say what was decided in a run. */
+/** The `show`, `replay`, `debug` and `shrink` commands. */
 import { parse } from "node:path";
 import { type Command, Option } from "commander";
 import { replay, runDebug, runShrink, showSchedule, type Subject } from "../../sim/cli.ts";

@@ -1,4 +1,4 @@
-/** Node under the `sim` command: standard output, the clock, files, and worker processes. */
+/** The Node.js host of `sim`: output, clock, files and worker processes. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
@@ -54,9 +54,9 @@ export async function sim(argv: readonly string[]): Promise<void> {
   process.exitCode = await main(argv, SCENARIOS, HOST);
 }
 
-/** The other end: runs what it is given until nobody gives it anything. */
+/** The worker's main loop: runs jobs until the parent disconnects. */
 function work(): void {
-  // Ctrl-C reaches the whole group. Some who give jobs say themselves what becomes of them.
+  // Ctrl-C reaches the whole process group. Ignore it if the parent handles it.
   if (process.argv[3] === PATIENT) process.on("SIGINT", () => undefined);
   process.on("disconnect", () => process.exit());
   process.on("message", (job: Job) => {
@@ -68,12 +68,12 @@ function work(): void {
   });
 }
 
-/** A worker that holds more than this between two runs gives back what it can. */
+/** Above this resident size, a worker forces a garbage collection between runs. */
 const ENOUGH_BYTES = 400 << 20;
 
 /**
- * V8 keeps the memory of a run that needed much for those that need little: several workers would
- * fill a machine. This takes a quarter of a second, every few minutes.
+ * V8 keeps the heap of a large run, so several workers would exhaust memory. This takes 250 ms,
+ * every few minutes.
  */
 function giveMemoryBack(): void {
   if (process.memoryUsage.rss() < ENOUGH_BYTES) return;

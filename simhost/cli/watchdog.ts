@@ -1,19 +1,16 @@
-/**
- * When a run is taken to have no end. Processor time is what counts: on a busy machine any run may
- * take long by the clock.
- */
+/** Detects hung runs by CPU time, since wall time is unreliable on a busy machine. */
 import { statOf } from "../../runtime/files/lock.ts";
 
 export interface Limits {
-  /** How often a process is looked at. */
+  /** Polling interval. */
   readonly lookMs: number;
-  /** Of processor time for one job. The longest runs need half a minute. */
+  /** CPU time allowed per job. The longest runs need half a minute. */
   readonly seconds: number;
-  /** Looks in a row that find nothing done. */
+  /** Consecutive polls without progress that count as a hang. */
   readonly idleLooks: number;
 }
 
-/** A quarter of an hour of work, or ten minutes of waiting for something that does not come. */
+/** 15 minutes of CPU time, or 10 idle minutes. */
 export const LIMITS: Limits = { lookMs: 10_000, seconds: 900, idleLooks: 60 };
 /** An idle process uses less in ten minutes; one that has to share a core with many uses more. */
 const IDLE_SECONDS = 0.1;
@@ -33,11 +30,11 @@ export class Watchdog {
     this.#begunSeconds = processorSeconds(pid) ?? 0;
   }
 
-  /** To be called every `lookMs`. Says why the job has no end; undefined while it may have one. */
+  /** Call every `lookMs`. Returns the reason if the job is hung. */
   look(): string | undefined {
     const { lookMs, seconds: most, idleLooks } = this.#limits;
     this.#looks += 1;
-    // Where the system does not tell, the clock has to do.
+    // Fall back to wall time if CPU time is unavailable.
     const seconds =
       (processorSeconds(this.#pid) ?? this.#looks * lookMs * 0.001) - this.#begunSeconds;
     if (seconds > most) return `the run does not end: it has used ${most} s of processor time`;
@@ -52,7 +49,7 @@ export class Watchdog {
   }
 }
 
-/** What a process has used; undefined where there is no /proc. */
+/** CPU time of a process; undefined without /proc. */
 function processorSeconds(pid: number): number | undefined {
   const stat = statOf(pid);
   // In hundredths of a second on every architecture that Node runs on.

@@ -7,19 +7,16 @@ import { fileURLToPath } from "node:url";
 import { type Job, lostJob, type Summary, type Workers } from "../../sim/cli.ts";
 import { type Limits, LIMITS, Watchdog } from "./watchdog.ts";
 
-/** Told to a worker as its first argument. */
+/** A worker's first argument. */
 export const WORKER = "--sim-worker";
-/** The second, where this process hears Ctrl-C itself: the worker then goes on until it is told. */
+/** Optional second argument: the parent handles Ctrl-C, so the worker ignores it. */
 export const PATIENT = "--patient";
 /**
- * Of a worker: a heap far above what a run needs, and a young generation in which most of what a
- * seed makes can die. With V8's own choice a seed costs about a tenth more; twice as large, it
- * would take another 125 MB for a few percent. Every core has a worker of its own, so threads of
- * the collector would only wait for each other; and most functions run too seldom to be optimised,
- * but too often to be interpreted: together another seventh. V8 would forget what no run has needed
- * for a while, and compile it again: a twentieth. It would also forget the shapes of objects that
- * have died with their run, and all optimised code that knows them: with one thread that compiles
- * in place of four, a twelfth. The worker calls the collector itself (`sim.ts`).
+ * V8 flags of a worker. A young generation that holds most of a seed's garbage saves a tenth;
+ * doubling it costs 125 MB for a few percent. Single-threaded GC (each core has a worker) and
+ * baseline compilation (most functions are too cold to optimise) save a seventh. Keeping bytecode
+ * saves a twentieth. Keeping object shapes, and so optimised code, across runs with one compiler
+ * thread saves a twelfth. `sim.ts` calls the collector itself.
  */
 export const WORKER_FLAGS: readonly string[] = [
   "--max-old-space-size=1024",
@@ -32,9 +29,9 @@ export const WORKER_FLAGS: readonly string[] = [
   "--expose-gc",
 ];
 
-/** Jobs of a worker that are remembered: what came before a run may have changed it. */
+/** Earlier jobs kept per worker, to reproduce state that leaks between runs. */
 const REMEMBERED = 32;
-/** Characters of what a worker says before it dies that are kept. */
+/** Characters of a worker's stderr that are kept. */
 const LAST_WORDS = 8000;
 
 interface Task {
@@ -45,17 +42,17 @@ interface Task {
 /** Mutable. */
 interface Worker {
   readonly child: ChildProcess;
-  /** What it is doing, and how long that may take. */
+  /** The current job. */
   task: Task | undefined;
   patience: Watchdog;
-  /** What it has done before, the latest jobs. */
+  /** The most recent jobs. */
   before: readonly Job[];
   said: string;
 }
 
 /**
- * Starts up to `count` workers, as many as there is work for; each does one job at a time. One that
- * comes to no end within `limits` is killed, which fails its job.
+ * Starts up to `count` workers on demand. A worker that exceeds `limits` is killed and its job
+ * fails.
  */
 export function startWorkers(count: number, limits: Limits = LIMITS): Workers {
   const waiting: Task[] = [];
@@ -97,12 +94,12 @@ export function startWorkers(count: number, limits: Limits = LIMITS): Workers {
       worker.said = (worker.said + chunk.toString()).slice(-LAST_WORDS);
     });
     child.on("message", (summary: Summary) => {
-      // It is being killed: another worker takes what waits.
+      // The worker is being killed; its replacement takes the queued jobs.
       if (end !== undefined) return;
       finish(worker, summary);
       give(worker);
     });
-    // Nothing is closed, for Node, where this process has ended the connection itself.
+    // Node emits no "close" if the parent has disconnected.
     child.on("exit", () => clearInterval(watch));
     child.on("close", (code, signal) => {
       alive.delete(worker);
@@ -140,7 +137,7 @@ export function startWorkers(count: number, limits: Limits = LIMITS): Workers {
   };
 }
 
-/** The error of which a worker has died, behind which stands where that was. */
+/** Extracts the fatal error and its stack from a worker's stderr. */
 function lastWords(said: string, code: number | null, signal: NodeJS.Signals | null): string {
   const end = `the worker ended with ${signal === null ? `status ${code}` : `signal ${signal}`}`;
   const error = /^(?:\w*Error|FATAL ERROR)\b.*/m.exec(said);

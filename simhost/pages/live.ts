@@ -7,7 +7,7 @@ import type { Host } from "../../sim/cli.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { bundled, pageOf } from "./page.ts";
 
-/** Nobody but this machine sees it. */
+/** Loopback only. */
 const ADDRESS = "127.0.0.1";
 
 /** The page: the engine and the simulator are in it, for a worker that it starts. */

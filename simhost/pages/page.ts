@@ -1,7 +1,4 @@
-/**
- * A page as one file: its style, its only script and what that reads are in it. It asks nothing of
- * any network, and its policy says so.
- */
+/** Builds a self-contained HTML page. Its content security policy forbids network access. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -10,9 +7,9 @@ export interface PageContents {
   readonly title: string;
   readonly style: string;
   readonly script: string;
-  /** What stands there without the script, as HTML. */
+  /** Static HTML. */
   readonly body?: string;
-  /** Read where there is no JavaScript, if that matters. */
+  /** Shown if JavaScript is disabled. */
   readonly hint: string;
   /** Texts that the script finds in elements by their ids. */
   readonly held: readonly { readonly id: string; readonly text: string }[];
@@ -20,7 +17,7 @@ export interface PageContents {
   readonly policy: readonly string[];
 }
 
-/** What `tools/web` has bundled of a page of `web`. */
+/** Reads a bundle that `tools/web` has built. */
 export const bundled = (name: string): string =>
   readFileSync(fileURLToPath(new URL(`../../web/${name}`, import.meta.url)), "utf8");
 
@@ -58,7 +55,7 @@ ${texts.join("\n")}
 `;
 }
 
-/** What would end the element early stands in strings only, where this means the same. */
+/** A closing tag can occur only inside a string, where escaping does not change its meaning. */
 const enclosed = (script: string): string =>
   script.replaceAll("</script", "<\\/script").replaceAll("<!--", "<\\!--");
 

@@ -1,7 +1,4 @@
-/**
- * Writes the picture of a run: one page that holds its style, its script (bundled by the build) and
- * the film, compressed. It asks nothing of any network, and its policy says so.
- */
+/** Writes a run's timeline, compressed, as a self-contained HTML page. */
 import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import type { Host } from "../../sim/cli.ts";

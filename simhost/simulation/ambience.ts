@@ -1,21 +1,20 @@
 /**
- * The world around a program, of which a run that is to repeat itself may know nothing: clocks,
- * timers, chance, the network. Globals and the functions of Node's modules are replaced by traps
- * that tell who asks for them.
+ * Intercepts sources of nondeterminism (clocks, timers, randomness, network) by replacing globals
+ * and functions of Node's modules.
  */
 import nodeCrypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers";
 import promised from "node:timers/promises";
 
-/** What a program can ask the world for. */
+/** A kind of nondeterminism. */
 export type Matter = "clock" | "timer" | "clearing" | "chance" | "network";
 
 export type Callable = (...args: never[]) => unknown;
 
 /**
- * Told of a call, as in `Date.now()`. May throw: then it is not made. May give what is called
- * instead; a clock's gives the time as `Date.now()` does where a date is to be made of it.
+ * Called before an intercepted call. It may throw to block the call, or return a replacement. A
+ * replacement for a date returns milliseconds like `Date.now()`.
  */
 export type Asked = (name: string, matter: Matter) => Callable | undefined;
 
@@ -23,7 +22,7 @@ const TIMERS = ["setTimeout", "setInterval", "setImmediate"];
 const CLEARS = ["clearTimeout", "clearInterval", "clearImmediate"];
 const DRAWS = ["randomUUID", "randomBytes", "randomInt", "randomFill", "randomFillSync"];
 
-/** Functions, by where they are and what that is called. */
+/** The intercepted functions, by owner object. */
 const CALLS: readonly (readonly [Matter, prefix: string, owner: object, keys: string[]])[] = [
   ["clock", "performance.", performance, ["now"]],
   ["clock", "process.hrtime.", process.hrtime, ["bigint"]],
@@ -42,10 +41,9 @@ const CALLS: readonly (readonly [Matter, prefix: string, owner: object, keys: st
 ];
 
 /**
- * Sets the traps, which stay until the function that is given back is called. Dates of a given time
- * may be made, and `instanceof Date` be asked (msgpack does); only reading the clock is trapped.
- * Globals of the names in `untouchable` may not even be read. A function that somebody has taken
- * out of its module before is not trapped.
+ * Installs the traps and returns a function that removes them. `new Date(time)` and `instanceof
+ * Date` (used by msgpack) still work. Globals in `untouchable` trap on any read. References taken
+ * earlier are not trapped.
  */
 export function trapAmbience(asked: Asked, untouchable: readonly string[] = []): () => void {
   const undo: (() => void)[] = [];
@@ -86,7 +84,7 @@ export function trapAmbience(asked: Asked, untouchable: readonly string[] = []):
 
 type Replace = (owner: object, key: string, trap: PropertyDescriptor) => void;
 
-/** What `asked` has for a clock, read at once. */
+/** Reads the replacement clock, if there is one. */
 const readingOf = (name: string, asked: Asked): number | undefined =>
   (asked(name, "clock") as (() => number) | undefined)?.();
 
@@ -106,7 +104,7 @@ function clocklessDate(original: DateConstructor, asked: Asked): DateConstructor
   });
 }
 
-/** Formats are of the present where no date is given. */
+/** Formatting without a date reads the clock. */
 function trapFormats(asked: Asked, replace: Replace): void {
   const formats = Intl.DateTimeFormat.prototype;
   const toParts = Reflect.get(formats, "formatToParts") as Callable;

@@ -1,6 +1,6 @@
 /**
- * `rutile/sim/fast-check`: worlds for property tests. Apart from `rutile/sim`, which needs no
- * fast-check.
+ * `rutile/sim/fast-check`: arbitraries for property tests. Separate, so that `rutile/sim` does not
+ * need fast-check.
  */
 import fc from "fast-check";
 import { FAULT_NAMES, type FaultName } from "../../sim/simulation/faults.ts";
@@ -9,17 +9,17 @@ import { SimulationError } from "./index.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 
 export interface ScenarioConstraints {
-  /** Which faults there may be; all where it is not given. */
+  /** Allowed faults. Default: all. */
   readonly faults?: readonly FaultName[];
-  /** Most of them at once; 3 where it is not given, as many at once hide what few would show. */
+  /** Maximum kinds of fault per run. Default: 3, because many faults mask each other. */
   readonly maxFaults?: number;
-  /** Most stores; 5 where it is not given. */
+  /** Maximum number of stores. Default: 5. */
   readonly maxStores?: number;
 }
 
 /**
- * An arbitrary of `simulate`'s options. It shrinks to fewer faults, a smaller cluster and usual
- * settings; the seed stays, since another one would be another story and no smaller.
+ * An arbitrary of `simulate`'s options. It shrinks to fewer faults, a smaller cluster and default
+ * settings. The seed is not shrunk: a smaller seed is not a simpler run.
  */
 export function arbitraryScenario({
   faults = FAULT_NAMES,
@@ -40,8 +40,8 @@ export function arbitraryScenario({
 type Drawn = "seed" | "faults" | "stores" | "members" | "settings";
 
 /**
- * The `asyncReporter` of an `fc.assert`: reports as usual, but of a simulation that has failed with
- * as few faults as will do (`SimulationError.shrink`). fast-check itself can only leave out kinds.
+ * An `asyncReporter` for `fc.assert` that removes single fault events (`SimulationError.shrink`)
+ * before reporting. fast-check can only remove whole kinds.
  */
 export async function shrinkFaults<Ts>(run: fc.RunDetails<Ts>): Promise<void> {
   if (!run.failed) return;

@@ -1,14 +1,14 @@
-/** Finds in a stack the line of the user's that has called. */
+/** Finds the user's call site in a stack trace. */
 import { fileURLToPath } from "node:url";
 
 export interface Caller {
-  /** The function of Node's that was called, as in `readFile()`, where it is on the stack. */
+  /** The Node function that was called, such as `readFile()`. */
   readonly called: string;
-  /** The innermost line of the user's; of a library, where no other is on the stack. */
+  /** The innermost user frame, or a library frame if there is none. */
   readonly line: string | undefined;
-  /** The package that has called for the user. */
+  /** The package that made the call. */
   readonly library: string | undefined;
-  /** Whether this package has: its client for real clusters, which alone asks anything. */
+  /** True if Rutile's client for real clusters made the call. */
   readonly isOurs: boolean;
 }
 
@@ -22,20 +22,20 @@ const FRAME = /^ *at (?:async )?(?:(.*?) \()?((?:file:\/\/|node:|\/|[A-Za-z]:\\)
 
 const LIBRARY = /.*[\\/]node_modules[\\/]((?:@[^\\/]+[\\/])?[^\\/]+)/;
 
-/** Where this package lies, whoever has installed it. */
+/** The root directory of this package. */
 const PACKAGE = fileURLToPath(new URL("../../../", import.meta.url));
 
-/** The path of a file in this package; some test runners tell that of its source. */
+/** A file's path within this package. Some test runners report source paths. */
 const ownPath = (file: string): string =>
   file.startsWith(PACKAGE) ? file.slice(PACKAGE.length).replace(/^dist[\\/]/, "") : "";
 
 const isOurs = (file: string): boolean =>
   /^(?:engine|runtime|sim|simhost|scenarios)\b/.test(ownPath(file));
 
-/** These stand between Node and whoever calls it. */
+/** True for frames of the traps themselves. */
 const isTrap = (file: string): boolean => /^simhost[\\/]simulation\b/.test(ownPath(file));
 
-/** Who has called the function that asks. */
+/** Describes the current call site. */
 export function findCaller(): Caller {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = Number.POSITIVE_INFINITY;

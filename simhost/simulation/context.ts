@@ -1,6 +1,6 @@
 /**
- * Tells code that runs in a simulation from all other code of the same process: test runners, other
- * tests, whoever else is at work meanwhile. What it begins belongs to it, whenever that goes on.
+ * Distinguishes simulated code, including its asynchronous continuations, from other code in the
+ * same process.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { overrideClients } from "../../runtime/client/override.ts";
@@ -8,11 +8,11 @@ import type { SimulatedProcess } from "../../sim/simulation/process.ts";
 import type { Asked } from "./ambience.ts";
 
 export interface Inside {
-  /** Whose code it is. */
+  /** The simulated process that runs the code. */
   readonly process: SimulatedProcess;
-  /** Told of what it asks the real world. */
+  /** Handles intercepted calls. */
   readonly asked: Asked;
-  /** The same for all code of one simulation, and for no other. */
+  /** Identifies the simulation. */
   readonly simulation: object;
 }
 

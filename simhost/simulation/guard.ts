@@ -1,11 +1,7 @@
 /**
- * Catches code under simulation that asks the real world: its clock, its timers, its chance, or
- * anything that takes real time. Such a run could not be repeated. The call is named, with the line
- * that made it.
- *
- * Clocks, timers and chance are replaced while simulations run (`ambience.ts`), and throw, or are
- * simulated if the user wants that. Whatever else is real may be begun, as loggers do; but the code
- * must not go on because of it (`outside.ts`).
+ * Detects simulated code that uses real clocks, timers, randomness or I/O, and names the call site.
+ * The first three throw or are simulated (`ambience.ts`). Real I/O may be started, as loggers do,
+ * but not awaited (`outside.ts`).
  */
 import { type Asked, type Callable, type Matter, trapAmbience } from "./ambience.ts";
 import { type Caller, findCaller } from "./callers.ts";
@@ -15,10 +11,10 @@ import type { SimulatedProcess } from "../../sim/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/simulation/simulation.ts";
 import { simulated } from "./virtual.ts";
 
-/** What code under simulation gets that asks for the time, for a timer or for chance. */
+/** Whether real clocks, timers and randomness throw or are simulated. */
 export type Ambient = "refuse" | "simulate";
 
-/** What a simulation has instead. */
+/** The deterministic alternatives. */
 const HINTS: Readonly<Record<Exclude<Matter, "clearing">, string>> = {
   clock: 'use nowMs() instead, or set the option ambient: "simulate"',
   timer: 'use sleep() instead, or set the option ambient: "simulate"',
@@ -28,12 +24,12 @@ const HINTS: Readonly<Record<Exclude<Matter, "clearing">, string>> = {
 
 const REAL = "the real world is not part of the simulation";
 
-/** What a simulation was found to ask. */
+/** Simulated code used a source of nondeterminism. */
 export class NondeterminismError extends Error {
   override readonly name = "NondeterminismError";
 }
 
-/** All that watch. */
+/** The active guards. */
 const guards = new Set<Guard>();
 let restore: () => void = () => undefined;
 
@@ -45,7 +41,7 @@ export class Guard implements Watch {
 
   constructor(ambient: Ambient) {
     this.#ambient = ambient;
-    // Modules that are loaded during a simulation may keep a trap: later it lets everybody pass.
+    // A module loaded during a simulation may keep a trap, which later passes calls through.
     const asked: Asked = (name, matter) => inside.getStore()?.asked(name, matter);
     if (guards.size === 0) restore = trapAmbience(asked);
     guards.add(this);
@@ -78,7 +74,7 @@ export class Guard implements Watch {
     return `${waits}: a promise that never settles, or a module that was not loaded before`;
   }
 
-  /** `body` for the simulation to run; the processes that it starts are watched, too. */
+  /** Wraps `body` so that it and the processes it starts are guarded. */
   watched<T>(body: (simulation: Simulation) => Promise<T>): (given: Simulation) => Promise<T> {
     return (given) => {
       const process: Simulation["process"] = (next, options) =>
@@ -108,7 +104,7 @@ export class Guard implements Watch {
   }
 }
 
-/** Why a call that takes real time is none for simulated code. */
+/** The error message for awaiting real I/O. */
 function whyNot(call: Caller | undefined): string {
   if (call === undefined) return `the code was resumed by an external event: ${REAL}`;
   if (call.isOurs) return `a client was connected outside of the simulation, and used${at(call)}`;

@@ -45,39 +45,34 @@ export type { Simulation, StartProcess } from "../../sim/simulation/simulation.t
 export type { ProcessOptions, RunningProcess } from "../../sim/simulation/supervisor.ts";
 
 export interface SimulationOptions extends Options {
-  /**
-   * Run before faults begin, by the first process: fills the cluster with what is there at first.
-   */
+  /** Runs in the first process before faults start, to load initial data. */
   readonly setup?: (simulation: Simulation) => Promise<void>;
   /**
-   * What the code gets that asks Node for the time, for timers or for random numbers. `refuse`,
-   * which it is where it is not given: an error that names the line. `simulate`: those of the
-   * simulated process, as `nowMs`, `sleep` and `random` give them.
+   * Handling of Node's clocks, timers and random numbers. `refuse` (default) throws an error that
+   * names the line. `simulate` maps them to `nowMs`, `sleep` and `random`.
    */
   readonly ambient?: Ambient;
-  /** Where to draw the run if it fails: a page for any browser. */
+  /** Path of an HTML timeline, written if the run fails. */
   readonly html?: string;
 }
 
-/** What a simulation has come to. */
+/** The result of a successful simulation. */
 export interface SimulationResult<T> {
   /** What the code returned. */
   readonly value: T;
-  /** Of everything that happened: two runs with the same hash did the same. */
+  /** Hash of all events: equal for identical runs. */
   readonly trace: string;
   readonly events: number;
-  /** How long it took, by the clock of the simulation. */
+  /** Elapsed virtual time. */
   readonly virtualMs: number;
   /** A line for each fault, change of leader and note. */
   readonly story: readonly string[];
 }
 
-/**
- * A simulation that failed: the code under test threw, never ended, or the cluster broke a promise.
- */
+/** The code under test threw or did not return, or the cluster violated an invariant. */
 export class SimulationError extends Error {
   override readonly name = "SimulationError";
-  // Test runners print the properties of an error below its message, which tells enough already.
+  // Private, because test runners print an error's properties below its message.
   readonly #options: SimulationOptions;
   readonly #failed: Failed;
 
@@ -90,7 +85,7 @@ export class SimulationError extends Error {
     this.#failed = failed;
   }
 
-  /** What does it again. */
+  /** The options that reproduce the failure. */
   get options(): SimulationOptions {
     return this.#options;
   }
@@ -100,23 +95,21 @@ export class SimulationError extends Error {
     return this.#failed.story;
   }
 
-  /**
-   * Its faults one by one: the option `schedule` deals them again, or those that are left of it.
-   */
+  /** The run's fault events. Pass all or some as the option `schedule` to replay them. */
   get schedule(): Schedule {
     return this.#failed.schedule;
   }
 
   /**
-   * The same failure with as few faults as are found to do, in a cluster as usual as possible. Runs
-   * the program again and again, at most `runs` times (200 where it is not given).
+   * Reproduces the failure with as few faults and non-default settings as possible, in at most
+   * `runs` runs (default 200).
    */
   shrink({ runs = 200 }: { readonly runs?: number } = {}): Promise<SimulationError> {
     return this.#failed.shrink(this, runs);
   }
 }
 
-/** What is left of a run that has failed. */
+/** Details of a failed run. */
 interface Failed {
   readonly story: readonly string[];
   readonly schedule: Schedule;
@@ -125,14 +118,14 @@ interface Failed {
 
 type Shrink = (error: SimulationError, runs: number) => Promise<SimulationError>;
 
-/** In words what the options lay down, if they do. */
+/** Describes the options' schedule, if any. */
 function decided({ seed, schedule }: Options): readonly string[] {
   if (schedule === undefined) return [];
   const file = { scenario: "simulation", seed: String(seed), check: "", text: "", schedule };
   return [tellSchedule(file).trimEnd()];
 }
 
-/** Lines of the story that a message tells. */
+/** Log lines included in an error message. */
 const TOLD = 40;
 
 function endOf(story: readonly string[]): string {
@@ -142,13 +135,10 @@ function endOf(story: readonly string[]): string {
 }
 
 /**
- * Runs `body` as a program on a simulated cluster, in virtual time, while what `options.faults`
- * names goes wrong. When it has ended its processes stop, faults end, the cluster must recover, and
- * all its own promises are checked.
- *
- * Rejects with `SimulationError` where `body` throws (its error is the `cause`), does not end in
- * `limitMs`, asks the real clock, timers or chance (`NondeterminismError`), or where the cluster
- * itself breaks a promise; with `TypeError` where an option is wrong.
+ * Runs `body` on a simulated cluster in virtual time, with `options.faults` injected. Afterwards
+ * its processes stop, faults end, and the cluster must recover and pass all checks. Rejects with
+ * `SimulationError` if `body` throws (the `cause`), exceeds `limitMs` or is nondeterministic
+ * (`NondeterminismError`), or if a check fails; with `TypeError` if an option is invalid.
  */
 export function simulate<T>(
   body: (simulation: Simulation) => Promise<T>,
@@ -157,7 +147,7 @@ export function simulate<T>(
   return simulateOnce(body, options, createDecisionLog());
 }
 
-/** The same; writes down what is decided. */
+/** Like `simulate`, and records the decisions. */
 async function simulateOnce<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: SimulationOptions,

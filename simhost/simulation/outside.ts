@@ -1,10 +1,8 @@
 /**
- * Finds out when simulated code goes on because something real has come back: a file, a socket, a
- * timer. When that is, no seed decides.
- *
- * The simulation lets its code go on by a turn of the event loop. All that an event has woken runs
- * first. Callbacks of real things follow, each announced by `async_hooks`; if the simulation has
- * then got on, that was their doing. Loggers and the like may come and go.
+ * Detects simulated code that is resumed by real I/O or a real timer, whose timing no seed
+ * controls. In each turn of the event loop, code woken by a simulated event runs first. Real
+ * callbacks follow, announced by `async_hooks`; any further progress of the simulation was caused
+ * by one of them.
  */
 import { AsyncResource, createHook, executionAsyncResource } from "node:async_hooks";
 import { setImmediate } from "node:timers";
@@ -12,24 +10,24 @@ import { types } from "node:util";
 import { type Caller, findCaller } from "./callers.ts";
 import { inside } from "./context.ts";
 
-/** Grows with whatever simulated code does. */
+/** A counter of the simulated code's progress. */
 export type Steps = () => number;
 
-/** Taken out of its module at once: there is a trap in its place while a simulation runs. */
+/** Captured at load time, before a trap replaces it. */
 const afterThisTurn = setImmediate;
 
-/** Something real that simulated code has begun. */
+/** A real asynchronous operation started by simulated code. */
 export interface Begun {
   /** As in `Inside`. */
   readonly simulation: object;
   readonly call: Caller;
-  /** Whether it has called back, be it for the last time or not. */
+  /** True once a callback has run. */
   isBack: boolean;
 }
 
 /** By their ids in `async_hooks`. */
 const begun = new Map<number, Begun>();
-/** Whose callback runs; undefined where no simulated code has begun it. */
+/** The operation whose callback is running, if simulated code started it. */
 let back: Begun | undefined;
 const watching = new Set<Turns>();
 
@@ -60,12 +58,12 @@ const isInner = (resource: object): boolean =>
 /** The turns of the event loop that one simulation takes; its code has this as `simulation`. */
 export class Turns {
   readonly #found: (call: Caller | undefined) => void;
-  /** Those of the present turn; undefined between turns. */
+  /** The progress counter; undefined between turns. */
   #steps: Steps | undefined;
-  /** How many there were when the last callback began. */
+  /** Its value when the last callback started. */
   #seen: number | undefined;
 
-  /** `found` is told of what has made the simulated code go on, where it is known. */
+  /** `found` receives the real call that resumed the code, if known. */
   constructor(found: (call: Caller | undefined) => void) {
     this.#found = found;
     if (watching.size === 0) {
@@ -81,7 +79,7 @@ export class Turns {
     if (watching.size === 0) hook.disable();
   }
 
-  /** The next one. */
+  /** Waits for the next turn. */
   next(steps: Steps): Promise<void> {
     this.#steps = steps;
     this.#seen = undefined;
@@ -94,16 +92,14 @@ export class Turns {
     });
   }
 
-  /** Before a callback begins; `call` is what the last one has answered. */
+  /** Called before each callback; `call` belongs to the previous one. */
   look(call: Caller | undefined): void {
     const steps = this.#steps?.();
     if (this.#seen !== undefined && steps !== this.#seen) this.#found(call);
     this.#seen = steps;
   }
 
-  /**
-   * The last real thing that the simulated code has begun, of those that are not back if any is.
-   */
+  /** The latest pending real operation, or else the latest completed one. */
   lastBegun(): Begun | undefined {
     const own = [...begun.values()].filter(({ simulation }) => simulation === this);
     return own.findLast(({ isBack }) => !isBack) ?? own.at(-1);

@@ -1,11 +1,8 @@
-/**
- * Clocks, timers and chance as a simulated process has them, in the shape of Node's own: for code
- * that asks for these, as loggers and other libraries do.
- */
+/** Virtual clocks, timers and randomness with Node's API, for libraries that call them directly. */
 import type { SimulatedProcess } from "../../sim/simulation/process.ts";
 import type { Callable } from "./ambience.ts";
 
-/** What the process is given for a call of `ambience.ts`, if there is a virtual one. */
+/** The virtual replacement of an intercepted call, if any. */
 export const simulated = (name: string, process: SimulatedProcess): Callable | undefined =>
   VIRTUAL[name]?.(process);
 
@@ -110,7 +107,7 @@ class Timer {
   readonly #act: () => unknown;
   readonly #ms: number;
   readonly #repeats: boolean;
-  /** Counts how often it was set or cleared: earlier sleeps end for nothing. */
+  /** Incremented on set and clear, to invalidate earlier sleeps. */
   #round = 0;
 
   constructor(process: SimulatedProcess, act: () => unknown, ms: number, repeats: boolean) {
@@ -124,7 +121,7 @@ class Timer {
   refresh(): this {
     this.#round += 1;
     const round = this.#round;
-    // What it throws, nobody catches; Node ends the program then, too.
+    // An exception here is uncaught, as in a real timer.
     void this.#process.sleep(this.#ms).then(() => {
       if (round !== this.#round) return;
       if (this.#repeats) this.refresh();
@@ -152,7 +149,7 @@ class Timer {
   }
 }
 
-/** Others were set outside of the simulation. */
+/** Timers set outside the simulation are passed to the real function. */
 const clearing =
   <T>(original: (timer: T) => void): Callable =>
   (timer: T | Timer) => {
@@ -160,7 +157,7 @@ const clearing =
     else original(timer);
   };
 
-// Made at once: there are traps in their places while a simulation runs.
+// Captured at load time, before traps replace them.
 const clearTimer = clearing(clearTimeout);
 const clearTurn = clearing(clearImmediate);
 
@@ -191,7 +188,7 @@ function unlessAborted(signal: AbortSignal, waiting: Promise<void>): Promise<voi
   });
 }
 
-/** Now, or to a callback if there is one. */
+/** Returns the value, or passes it to the callback. */
 function answer<T>(value: T, done: Done<T> | undefined): T | undefined {
   if (done === undefined) return value;
   process.nextTick(done, null, value);

@@ -1,7 +1,7 @@
-/** The page's address behind `#`: a play, and the moment that is looked at. */
+/** The URL fragment: a recording and the viewed time. */
 import { type Play, type ReadPlay, readPlay, writePlay } from "../../sim/live/play.ts";
 
-/** Longer addresses are cut off by some programs; such a play is shared as text. */
+/** Some programs truncate longer URLs, so larger recordings are shared as text. */
 export const MOST_ADDRESS = 60_000;
 
 export const addressOf = (play: Play, atUs: number): string =>
@@ -23,7 +23,7 @@ export function readAddress(address: string): ReadAddress {
   return { type: "play", read, atUs };
 }
 
-/** Text as base64 in the alphabet of addresses. */
+/** Encodes text as base64url. */
 function encode(text: string): string {
   const bytes = new TextEncoder().encode(text);
   const letters = Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");

@@ -1,4 +1,4 @@
-/** The live page as a whole: the parts around the stage, and who tells whom. */
+/** The root of the live page: creates and connects its components. */
 import type { NamedLink } from "../../sim/faults/targets.ts";
 import type { UserAction } from "../../sim/live/user-action.ts";
 import { linkName } from "../../sim/live/active-faults.ts";
@@ -24,7 +24,7 @@ import { proofPart } from "./proof.ts";
 import { messageBeside, type Stage, stageOf } from "./stage.ts";
 import { SPEEDS, timePart } from "./toolbar.ts";
 
-/** Between two changes of the words on the page. */
+/** Minimum interval between text updates. */
 const WORDS_MS = 120;
 const ADDRESS_MS = 600;
 
@@ -33,14 +33,14 @@ export interface App {
   say(text: string): void;
 }
 
-/** `scenarios` are the names of those that can be proved. */
+/** `scenarios` lists those available for the trace comparison. */
 export function appOf(engine: Engine, first: Picture, scenarios: readonly string[]): App {
   let words: ReturnType<typeof setTimeout> | undefined;
   let names: readonly string[] = [];
   let parts: Part[] = [];
   let types = 0;
   let course = 0;
-  /** The moment that the words are about. */
+  /** The time that the panels show. */
   let toldUs = -1;
 
   const notice = element("p", { id: "notice", role: "status", hidden: "" });
@@ -98,7 +98,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     say,
   };
 
-  /** Time passes in what is kept, up to its end; from there on the world goes on. */
+  /** Plays recorded history to its end, then resumes the simulation. */
   const playBack = (): void => {
     let last: number | undefined;
     const frame = (nowMs: number): void => {
@@ -158,7 +158,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
   const menu = element("span", { class: "menus" });
   const figures = element("span", { class: "soft", id: "figures" });
 
-  /** Makes what depends on who is there. */
+  /** Builds the components that depend on the set of nodes. */
   const furnish = ({ timeline, cluster, course: now }: Now): void => {
     const { stores, members, seed } = cluster;
     setText(title, `Rutile, live: ${stores} stores, ${members} pd, seed ${seed}`);
@@ -176,7 +176,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     stage.view.group = ALL;
     stage.view.node = ALL;
   };
-  /** Menus and filters know the groups and the types of messages that there were so far. */
+  /** Updates menus and filters with the groups and message types seen so far. */
   const sift = (): void => {
     const { scene } = stage.controls;
     const count = scene.types.length * 1000 + scene.groups.length;
@@ -208,7 +208,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     if (violation !== undefined) {
       alarm.textContent = `Violated: ${violation.check}. ${violation.text} (v goes there)`;
     }
-    // On the way there it would lead to what is not meant.
+    // During a replay this would refer to an intermediate state.
     if (until === undefined) keepAddress(now);
   };
   const tell = (): void => {
@@ -315,7 +315,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
   };
 }
 
-/** What is done to a server at the moment that is looked at, or taken back. */
+/** The action that toggles a fault of a server at the viewed time. */
 function userActionOf(
   how: "crash" | "power" | "pause" | "isolate",
   { timeline, atUs, activeFaults }: Now,
@@ -340,7 +340,7 @@ function userActionOf(
     : { type: "crash", machine, power: how === "power" };
 }
 
-/** Keeps the page's address such that whoever opens it sees this moment. */
+/** Keeps the URL pointing at the viewed time. */
 function addressKeeper(live: Live): (now: Now) => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let kept = "";

@@ -1,4 +1,4 @@
-/** Builds another cluster: how many of what, which network, which seed. */
+/** The dialog for a new cluster: size, network and seed. */
 import { describeLatency } from "../../sim/network/latency.ts";
 import { CALM } from "../../sim/network/network.ts";
 import { NETWORKS } from "../../sim/knobs.ts";

@@ -81,7 +81,7 @@ function operationOf(what: string, mode: Mode, key: string, value: string): Oper
 
 type Row = readonly [end: string, asked: string, answer: string];
 
-/** As it was known at that moment. */
+/** The row as of the viewed time. */
 function rowOf({ operation, beginUs, endUs, end, text }: Told, atUs: number): Row {
   const asked = `${clockText(beginUs)}  ${describeUserAction(operation)}`;
   if (endUs === undefined || endUs > atUs) return ["open", asked, "…"];

@@ -1,6 +1,4 @@
-/**
- * The course that the worker drives: its cluster, how fast it goes, and what the page looks at.
- */
+/** The branch that the worker runs: its cluster, speed and visible window. */
 import { cutOut, violationIn } from "../../sim/timeline/cut.ts";
 import { MESSAGE_NAMES, type Window } from "../../sim/timeline/assemble.ts";
 import type { TimelineViolation } from "../../sim/timeline/timeline.ts";
@@ -20,13 +18,13 @@ import type { Drain } from "../../sim/model.ts";
 import { traceText } from "../../sim/trace/trace.ts";
 import type { News, Picture, WorkerRequest } from "./messages.ts";
 
-/** Milliseconds of work after which the loop looks for wishes again. */
+/** Milliseconds of work between checks for requests. */
 const SLICE_MS = 12;
-/** Events between two looks at the clock. */
+/** Events between clock reads. */
 const PIECE = 200;
-/** What the world falls behind by more than this is not made up for. */
+/** Lag beyond this is dropped. */
 const MOST_LAG_MS = 100;
-/** Answers of the console that are told. */
+/** Maximum console results per report. */
 const MOST_TOLD = 40;
 
 export class Course {
@@ -38,7 +36,7 @@ export class Course {
   running: boolean;
   perSecond: number;
   stretch: Window | { readonly us: number };
-  /** When the world was last driven on, and the virtual time that it owes since. */
+  /** When the simulation last advanced, and its backlog of virtual time. */
   #lastMs: number | undefined;
   #dueUs = 0;
   #violation: TimelineViolation | undefined;
@@ -57,7 +55,7 @@ export class Course {
     this.stretch = last.stretch;
   }
 
-  /** Whether there is something to do without being asked. */
+  /** True while running or replaying. */
   get goesOn(): boolean {
     return this.#replaying || (this.running && !this.#isOver);
   }
@@ -92,7 +90,7 @@ export class Course {
     this.#dueUs = Math.max(this.#dueUs, world.timeUs) + passedMs * 1000 * this.perSecond;
     const dueUs = Number.isFinite(this.perSecond) ? Math.floor(this.#dueUs) : Infinity;
     while (world.timeUs < dueUs && clock() < now + SLICE_MS && !this.#isOver) {
-      // Where nothing holds it back it still goes in steps, or an idle cluster would never return.
+      // Use bounded steps even at maximum speed, or an idle cluster would never yield.
       const untilUs = Math.min(dueUs, world.timeUs + 1_000_000);
       await goOn(this.#live, untilUs, world.events + PIECE);
     }
@@ -108,7 +106,7 @@ export class Course {
   async act(userAction: UserAction): Promise<void> {
     const { world } = this.#live;
     await act(this.#live, userAction);
-    // What follows at the same moment happens too: it is to be seen though the world stands still.
+    // Run the events of the same instant, so that the effect shows while paused.
     await goOn(this.#live, world.timeUs, Infinity);
     this.#dueUs = Math.max(this.#dueUs, world.timeUs);
   }

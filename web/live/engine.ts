@@ -1,7 +1,4 @@
-/**
- * The page's end of the worker: the play that goes on there, the moment that is looked at, and
- * whether time passes. It draws nothing.
- */
+/** The page's proxy for the worker: the recording, the viewed time and the play state. */
 import { activeFaultsAt } from "../../sim/live/active-faults.ts";
 import type { UserAction } from "../../sim/live/user-action.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/live/play.ts";
@@ -11,37 +8,37 @@ import type { News, Picture, WorkerRequest } from "./messages.ts";
 
 /** When a new cluster is first looked at: its leaders are elected by then. */
 export const WARM_US = 1_500_000;
-/** Courses that are kept: the latest. */
+/** Maximum number of earlier branches. */
 const MOST_KEPT = 20;
 
 export interface Head {
-  /** The latest moment is looked at, whatever it is. */
+  /** True if the view follows the latest time. */
   isFollowing: boolean;
-  /** Else this one. */
+  /** The viewed time otherwise. */
   atUs: number;
-  /** Somebody wants time to pass: of the world, or of what is kept of it. */
+  /** True while simulating or playing back. */
   isPlaying: boolean;
   perSecond: number;
 }
 
-/** Mutable: the one of the page. */
+/** Mutable; one per page. */
 export class Engine {
   readonly head: Head;
   readonly #wish: (workerRequest: WorkerRequest) => void;
-  /** Both of one course: while another is played again, of the one before. */
+  /** During a replay, these still describe the previous branch. */
   #news: News | undefined;
   #picture: Picture | undefined;
-  /** While a course is played again: up to when. */
+  /** The end of the replay in progress. */
   replayUntilUs: number | undefined;
   #courses: readonly Kept[] = [];
   #troubles: Now["activeFaults"] = activeFaultsAt([], 0);
   #troublesOf = "";
-  /** What was last asked for. */
+  /** The last requested window. */
   #asked: Window | { readonly us: number } | undefined;
-  /** The number of the course that was begun last: news of others is old. */
+  /** The current branch number. Updates for other branches are stale. */
   #course = 0;
   #begun: Kept = { play: { cluster: FIRST_PLAN, actions: [] }, untilUs: 0 };
-  /** What is to be looked at once that has been played. */
+  /** The time to show after the replay. */
   #goalUs: number | undefined;
 
   constructor(workerRequest: (workerRequest: WorkerRequest) => void, perSecond: number) {
@@ -49,10 +46,10 @@ export class Engine {
     this.head = { isFollowing: true, atUs: 0, isPlaying: false, perSecond };
   }
 
-  /** Takes in what the worker says. Gives the new picture, where there is one. */
+  /** Handles a worker update. Returns the new timeline, if any. */
   take(news: News): Picture | undefined {
     if (news.course !== this.#course) {
-      // Whoever sent it waits for an answer, or sends no other one.
+      // The worker sends no further timeline until this one is acknowledged.
       if (news.picture !== undefined) this.taken(0);
       return undefined;
     }
@@ -82,13 +79,13 @@ export class Engine {
     return this.head.isFollowing ? this.edgeUs : this.head.atUs;
   }
 
-  /** How things stand; undefined before anything was heard. */
+  /** The current state; undefined before the first update. */
   now(): Now | undefined {
     const [news, picture] = [this.#news, this.#picture];
     if (news === undefined || picture === undefined) return undefined;
     const { head, atUs, edgeUs } = this;
     const done = news.actions.filter((one) => one.atUs <= atUs).length;
-    // The deeds of a course only become more.
+    // A branch's actions are append-only.
     const activeFaultsOf = `${news.course} ${done}`;
     if (activeFaultsOf !== this.#troublesOf) {
       this.#troublesOf = activeFaultsOf;
@@ -116,7 +113,7 @@ export class Engine {
     return this.#kept().play;
   }
 
-  /** The course as it can be gone back to: while it is played again, all that is to be played. */
+  /** The branch to save, including any part not yet replayed. */
   #kept(): Kept {
     const news = this.#news;
     const isThere = news?.course === this.#course && news.replayUntilUs === undefined;
@@ -125,12 +122,12 @@ export class Engine {
   }
 
   /**
-   * Does something at the moment that is looked at: in the past that begins another course. `over`
-   * where nothing can be done, because the run has ended there with a violation.
+   * Applies an action at the viewed time; in the past this starts a branch. Returns `over` if the
+   * run has ended there with a violation.
    */
   deed(userAction: UserAction): "done" | "begun" | "over" {
     const { isFollowing, atUs } = this.head;
-    // While another course is played again, the picture is of the one before.
+    // During a replay the timeline is still that of the previous branch.
     const isThere = this.#news?.course === this.#course;
     const isViolated = isThere && this.#picture?.timeline.violation !== undefined;
     if (isViolated && this.atUs >= this.edgeUs) return "over";
@@ -140,8 +137,7 @@ export class Engine {
   }
 
   /**
-   * Leaves the course for another one; what was left is kept. Where `atUs` is given and past by the
-   * end, it is looked at.
+   * Saves the current branch and starts another. Shows `atUs` afterwards if the replay reaches it.
    */
   begin(play: Play, untilUs: number, isRunning: boolean, atUs?: number): void {
     const left = this.#kept();
@@ -157,7 +153,7 @@ export class Engine {
     this.#wish({ type: "begin", course: this.#course, play, untilUs, running: isRunning });
   }
 
-  /** The same cluster anew, for another worker: the one before has failed. */
+  /** Restarts the cluster after the worker has failed. */
   restart(): void {
     const cluster = this.#news?.cluster ?? FIRST_PLAN;
     this.begin({ cluster, actions: [] }, WARM_US, true);
@@ -166,7 +162,7 @@ export class Engine {
 
   run(isPlaying: boolean): void {
     this.head.isPlaying = isPlaying;
-    // Whoever lets time pass while a course is replayed wants to see what comes, not its goal.
+    // Pressing play during a replay cancels the jump to its target.
     if (isPlaying) this.#goalUs = undefined;
     this.#wish({ type: "run", running: isPlaying && this.head.isFollowing });
   }
@@ -181,7 +177,7 @@ export class Engine {
     this.#wish({ type: "speed", perSecond });
   }
 
-  /** Looks at a moment; the world stands still meanwhile. */
+  /** Pauses and shows the given time. */
   goTo(timeUs: number): void {
     if (this.head.isFollowing) this.run(false);
     this.head.isFollowing = false;
@@ -193,13 +189,13 @@ export class Engine {
     this.#wish({ type: "run", running: this.head.isPlaying });
   }
 
-  /** Sees to it that the film covers what is in sight, with something on both sides. */
+  /** Requests a timeline that covers the visible window with a margin. */
   look(beginUs: number, endUs: number): void {
     const length = endUs - beginUs;
     const asked = this.#asked;
     if (this.head.isFollowing) {
       const us = asked !== undefined && "us" in asked ? asked.us : 0;
-      // While time passes every film costs what it holds; one that stays may hold too much.
+      // Keep timelines small while running, since they are sent repeatedly.
       const most = this.head.isPlaying ? length * 4 : Infinity;
       if (us < length * 1.1 || us > most) this.#ask({ us: length * 1.5 });
       return;

@@ -1,4 +1,4 @@
-/** The keys that only the live page has; the others are the picture's. */
+/** Keyboard shortcuts specific to the live page. */
 import type { Controls } from "../picture/controls.ts";
 import { isTaken, type KeyText, onKey } from "../picture/keys.ts";
 import type { Live } from "./live.ts";
@@ -18,14 +18,14 @@ export const LIVE_KEYS: readonly KeyText[] = [
   ["b", "build another cluster"],
 ];
 
-/** What keys can ask for beside `Live`. */
+/** Shortcut handlers in addition to `Live`. */
 export interface Handles {
   readonly live: Live;
   readonly controls: Controls;
   faster(by: 1 | -1): void;
   /** The next lane, or the n-th one. */
   chooseLane(which: { readonly by: 1 | -1 } | { readonly nth: number }): void;
-  /** What is done to the chosen server. */
+  /** Applies a fault to the selected server. */
   hit(how: "crash" | "power" | "pause" | "isolate"): void;
   toConsole(): void;
   build(): void;

@@ -1,4 +1,4 @@
-/** The links between all nodes, from each row to each column, to be cut and mended. */
+/** The matrix of directed links, for cutting and healing them. */
 import type { NamedLink } from "../../sim/faults/targets.ts";
 import { linkName } from "../../sim/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";

@@ -1,17 +1,17 @@
-/** What the parts of the live page know of it, and may ask of it. */
+/** The interface between the live page and its components. */
 import type { Timeline } from "../../sim/timeline/timeline.ts";
 import type { Told } from "../../sim/live/console.ts";
 import type { UserAction } from "../../sim/live/user-action.ts";
 import type { ActiveFaults } from "../../sim/live/active-faults.ts";
 import type { Action, ClusterPlan, Play } from "../../sim/live/play.ts";
 
-/** How things stand at the moment that is looked at. */
+/** The state at the viewed time. */
 export interface Now {
   readonly timeline: Timeline;
-  /** Its number: another course has other deeds and maybe other nodes. */
+  /** The branch number. Branches differ in actions and possibly in nodes. */
   readonly course: number;
   readonly cluster: ClusterPlan;
-  /** The moment that is looked at, and the latest there is. */
+  /** The viewed time and the latest time. */
   readonly atUs: number;
   readonly edgeUs: number;
   readonly isPast: boolean;
@@ -26,41 +26,39 @@ export interface Now {
   readonly courses: readonly Kept[];
 }
 
-/** A course that was left for another one, and can be gone back to. */
+/** An earlier branch that can be restored. */
 export interface Kept {
   readonly play: Play;
   readonly untilUs: number;
 }
 
 export interface Live {
-  /** Does something at the moment that is looked at; in the past that begins another course. */
+  /** Applies an action at the viewed time; in the past this starts a branch. */
   deed(userAction: UserAction): void;
   toggle(): void;
   /** One event forward; in the past, one message forward or back. */
   step(direction: 1 | -1): void;
   speed(perSecond: number): void;
-  /** Looks at a moment. */
+  /** Shows the given time. */
   goTo(timeUs: number): void;
   /** To the latest moment. */
   toEdge(): void;
-  /** Begins a play, which then stands where it ends or runs. */
+  /** Replays a recording, then pauses or keeps running. */
   begin(play: Play, untilUs: number, running: boolean): void;
-  /** The course up to now. */
+  /** The recording so far. */
   play(): Play;
   prove(scenario: string, seed: string): void;
   /** Shows a line to the user. */
   say(text: string, isBad?: boolean): void;
 }
 
-/**
- * A part of the page. Its elements stay, so that the focus does; `refresh` changes what they say.
- */
+/** A component. `refresh` updates its elements in place, which preserves focus. */
 export interface Part {
   readonly root: HTMLElement;
   refresh(now: Now): void;
 }
 
-/** Sets the text only where it is another one. */
+/** Sets the text if it has changed. */
 export function setText(node: Node, text: string): void {
   if (node.textContent !== text) node.textContent = text;
 }

@@ -1,4 +1,4 @@
-/** What the page and its worker, which runs the world, say to each other. Plain data only. */
+/** Messages between the page and the simulation worker. Plain data only. */
 import type { Window } from "../../sim/timeline/assemble.ts";
 import type { Timeline } from "../../sim/timeline/timeline.ts";
 import type { Overview } from "../../sim/timeline/overview.ts";
@@ -9,24 +9,24 @@ import type { Recording } from "../../sim/trace/trace.ts";
 
 /** From the page. */
 export type WorkerRequest =
-  /** Plays from time 0 up to `untilUs`, and stands still there or runs on. */
+  /** Replays up to `untilUs`, then pauses or keeps running. */
   | {
       readonly type: "begin";
-      /** A number for it, which its news carry. */
+      /** The branch number, echoed in updates. */
       readonly course: number;
       readonly play: Play;
       readonly untilUs: number;
       readonly running: boolean;
     }
   | { readonly type: "run"; readonly running: boolean }
-  /** Virtual seconds in a second; Infinity is as fast as it goes. */
+  /** Virtual seconds per second; Infinity for maximum speed. */
   | { readonly type: "speed"; readonly perSecond: number }
   /** One event. */
   | { readonly type: "step" }
   | { readonly type: "act"; readonly deed: UserAction }
-  /** Which stretch the film is wanted of: a fixed one, or the latest `us`. */
+  /** The timeline window: fixed, or the latest `us`. */
   | { readonly type: "look"; readonly stretch: Window | { readonly us: number } }
-  /** The last film was taken in, which cost the page so many milliseconds. */
+  /** Acknowledges a timeline, with the time that the page spent on it. */
   | { readonly type: "taken"; readonly ms: number }
   | Proving;
 
@@ -35,13 +35,13 @@ export interface Proving {
   readonly type: "prove";
   readonly scenario: string;
   readonly seed: string;
-  /** Instead of the scenario's own: how long faults and clients go on. */
+  /** Overrides the scenario's duration. */
   readonly safetyMs?: number;
-  /** Whether every event is told. */
+  /** Whether to return every event. */
   readonly recorded?: boolean;
 }
 
-/** From the worker: how things stand. */
+/** A state update from the worker. */
 export interface News {
   readonly type: "news";
   readonly course: number;
@@ -50,17 +50,17 @@ export interface News {
   readonly events: number;
   readonly trace: string;
   readonly running: boolean;
-  /** While an earlier course is played again: up to when. */
+  /** The end of the replay in progress. */
   readonly replayUntilUs: number | undefined;
   readonly actions: readonly Action[];
   readonly told: readonly Told[];
-  /** Where there was time for one. */
+  /** Omitted when rate-limited. */
   readonly picture: Picture | undefined;
 }
 
 export interface Picture {
   readonly timeline: Timeline;
-  /** What of the run it shows. */
+  /** The time range covered. */
   readonly window: Window;
   readonly overview: Overview;
 }
@@ -76,5 +76,5 @@ export type Reply =
       readonly verdict: string;
       readonly recording: Recording | undefined;
     }
-  /** The worker cannot go on. */
+  /** The worker has failed. */
   | { readonly type: "failed"; readonly problem: string };

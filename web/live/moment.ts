@@ -1,4 +1,4 @@
-/** The moment that is looked at, as a line through all lanes; and what lies behind it, paler. */
+/** Draws the time cursor and dims everything after it. */
 import { FOOT_HEIGHT, HEAD_HEIGHT, timeX } from "../picture/lanes.ts";
 import type { Painting } from "../picture/paint.ts";
 import type { Engine } from "./engine.ts";

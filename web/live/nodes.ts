@@ -1,4 +1,4 @@
-/** The servers: what each is at the moment, and what can be done to it. */
+/** Status and controls of each server. */
 import type { UserAction } from "../../sim/live/user-action.ts";
 import { NO_NODE_FAULTS, type NodeFaults } from "../../sim/live/active-faults.ts";
 import { button, element } from "../picture/element.ts";
@@ -7,7 +7,7 @@ import { lengthText } from "../picture/scene.ts";
 import { type Member, serverAt, type ServerState } from "../picture/state.ts";
 import { type Live, type Now, type Part, setText } from "./live.ts";
 
-/** A menu that does something: what it says, and the deed. */
+/** Menu entries: label and action. */
 type Choices = readonly (readonly [string, (machine: string) => UserAction])[];
 
 const drift =
@@ -133,7 +133,7 @@ function relabel(one: HTMLButtonElement, text: string, label: string): void {
   one.setAttribute("aria-label", label);
 }
 
-/** Says how it is, and does what is chosen. */
+/** A menu that shows the current state and applies the selected action. */
 function menuOf(
   live: Live,
   name: string,

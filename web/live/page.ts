@@ -1,4 +1,4 @@
-/** The live page: starts the worker from the text that the page holds, and the page around it. */
+/** Entry point of the live page: starts the embedded worker and the UI. */
 import { readAddress } from "./address.ts";
 import { type App, appOf } from "./app.ts";
 import { Engine, WARM_US } from "./engine.ts";
@@ -11,7 +11,7 @@ function textOf(id: string): string {
   return document.getElementById(id)?.textContent ?? "";
 }
 
-/** Says that the worker has failed. Nothing else can be used until somebody goes on from here. */
+/** Shows a modal error after a worker failure. */
 function tellFailure(problem: string, restart: () => void): void {
   const text =
     "This is a defect of Rutile. The cluster can be started again; " +

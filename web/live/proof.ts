@@ -8,7 +8,7 @@ export interface Proof {
   tell(proved: Extract<Reply, { type: "proved" }>): void;
 }
 
-/** `scenarios` are the names there are. */
+/** `scenarios` lists the available names. */
 export function proofPart(live: Live, scenarios: readonly string[]): Proof {
   const which = element(
     "select",

@@ -1,6 +1,4 @@
-/**
- * Finds what was chosen in one scene in another one: places differ, things do not.
- */
+/** Carries the selection over to a new scene, in which row indices differ. */
 import { firstAt } from "../../sim/timeline/table.ts";
 import type { Scene } from "../picture/scene.ts";
 import type { Choice } from "../picture/view.ts";

@@ -1,13 +1,12 @@
-/** Which wish of the page the worker grants next. */
+/** Orders the page's requests to the worker. */
 import type { WorkerRequest } from "./messages.ts";
 
-/** What is done to a course is done where it has come to, not on the way there. */
+/** Requests that change a branch wait until its replay has finished. */
 const mustWait = ({ type }: WorkerRequest): boolean => type === "act" || type === "step";
 
 /**
- * Takes the next wish out of the queue; undefined where there is none that can be granted now.
- * While a course is played again the others overtake those that wait for its end, and whoever
- * begins another course gives these up.
+ * Dequeues the next request that can run now. During a replay, others overtake the waiting ones,
+ * and starting a new branch discards them.
  */
 export function takeWorkerRequest(
   workerRequests: WorkerRequest[],

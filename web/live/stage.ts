@@ -1,4 +1,4 @@
-/** The stage of the live page: the picture's canvas around a film that grows. */
+/** The live page's canvas, over a growing timeline. */
 import { firstAt } from "../../sim/timeline/table.ts";
 import type { KeptLines } from "../picture/bands.ts";
 import type { Controls } from "../picture/controls.ts";
@@ -13,9 +13,9 @@ import type { Picture } from "./messages.ts";
 import { paintMoment } from "./moment.ts";
 import { rechoose } from "./rechoose.ts";
 
-/** How much of time is in sight at first. */
+/** Initial width of the window. */
 const FIRST_LENGTH_US = 1_200_000;
-/** Room right of the latest moment, as a part of what is in sight. */
+/** Room right of the latest moment, as a part of what is visible. */
 const MARGIN = 0.03;
 
 /** The canvas of the page, and what is seen of it. */
@@ -24,18 +24,18 @@ export interface Stage {
   readonly controls: Controls;
   readonly view: View;
   readonly matches: () => readonly Match[];
-  /** Shows another cut of the film. */
+  /** Shows a new slice of the timeline. */
   show(picture: Picture): void;
-  /** Follows the head of the engine, which was moved. */
+  /** Scrolls to the time cursor after it has moved. */
   moved(): void;
-  /** The same while time passes in the past: the moment stays where it is in sight. */
+  /** Scrolls during playback, keeping the cursor fixed on screen. */
   follow(): void;
   seek(text: string): void;
-  /** Chooses a lane at the moment that is looked at. */
+  /** Chooses a lane at the viewed time. */
   chooseLane(node: number): void;
 }
 
-/** What the stage tells: that the choice, or the moment, is another one. */
+/** Callbacks for changes of the selection and the viewed time. */
 export interface Ears {
   chosen(): void;
   moved(): void;
@@ -57,7 +57,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
     (painting: Painting) => paintMoment(painting, engine),
   );
 
-  /** The latest moment at the right, or the moment that is looked at in sight. */
+  /** Keeps the latest time at the right edge, or the viewed time visible. */
   const settle = (): void => {
     if (engine.head.isFollowing) {
       view.endUs = engine.edgeUs + length * MARGIN;
@@ -70,13 +70,13 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
     surface.draw();
   };
 
-  /** Somebody has moved the view by hand. */
+  /** Handles a pan or zoom by the user. */
   const handled = (): void => {
     const { head } = engine;
     const now = view.endUs - view.beginUs;
     const zoomed = Math.abs(now - length) > 1;
     length = now;
-    // Who zooms while time passes goes on seeing it pass.
+    // Zooming does not stop following.
     if (head.isFollowing && !zoomed && view.endUs < engine.edgeUs) {
       engine.goTo((view.beginUs + view.endUs) / 2);
     }
@@ -90,7 +90,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
   const choose = (choice: Choice | undefined, move: boolean): void => {
     view.choice = choice;
     const timeUs = choice === undefined ? undefined : choiceTime(scene, choice);
-    // What is looked at should not run away.
+    // Keep the inspected item in view.
     if (timeUs !== undefined && (move || choice?.type === "moment")) engine.goTo(timeUs);
     else if (choice !== undefined && engine.head.isPlaying) engine.run(false);
     settle();
@@ -174,7 +174,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
   };
 }
 
-/** The moment at which the next message sets out, or the one before. */
+/** The send time of the next or previous message. */
 export function messageBeside({ arrows }: Scene, atUs: number, direction: 1 | -1): number {
   const times = arrows.sentUs;
   const at = direction === 1 ? firstAt(times, atUs + 1) : firstAt(times, atUs) - 1;

@@ -1,4 +1,4 @@
-/** The top of the page: time and how fast it passes. */
+/** The toolbar: time and speed controls. */
 import { button, element } from "../picture/element.ts";
 import { clockText } from "../picture/scene.ts";
 import { type Live, type Part, setText } from "./live.ts";

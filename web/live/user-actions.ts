@@ -1,4 +1,4 @@
-/** What was done: to go to, to share, and the courses that were left. */
+/** The list of user actions and earlier branches, and the share dialog. */
 import { describeUserAction } from "../../sim/live/user-action.ts";
 import { readPlay, writePlay } from "../../sim/live/play.ts";
 import { button, element } from "../picture/element.ts";
@@ -6,7 +6,7 @@ import { clockText } from "../picture/scene.ts";
 import { addressOf } from "./address.ts";
 import type { Live, Now, Part } from "./live.ts";
 
-/** Deeds that are listed: the latest. */
+/** Actions that are listed: the latest. */
 const MOST = 200;
 
 export function userActionsPart(live: Live): Part & { readonly dialog: HTMLElement } {

@@ -1,6 +1,6 @@
 /**
- * The worker of the live page: holds the world and drives it on in slices, so that the page never
- * waits for it. Wishes are granted one after another, between slices.
+ * The live page's worker. Runs the simulation in slices and handles the page's requests between
+ * them.
  */
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
@@ -10,7 +10,7 @@ import { Course } from "./course.ts";
 import type { Proving, Reply, WorkerRequest } from "./messages.ts";
 import { takeWorkerRequest } from "./requests.ts";
 
-/** What a worker has of its own; the library for the DOM describes windows. */
+/** The worker's global scope; the DOM types describe only windows. */
 interface Scope {
   addEventListener(type: "message", heard: (event: MessageEvent<WorkerRequest>) => void): void;
   postMessage(reply: Reply): void;
@@ -23,7 +23,7 @@ const clock = (): number => performance.now();
 const REPORT_MS = 30;
 /** Between two slices, while the world runs. */
 const RUNNING_REST_MS = 2;
-/** Of its time the page spends at most one part in so many on new films. */
+/** The page spends at most 1/SHARE of its time on new timelines. */
 const SHARE = 12;
 
 const { port1, port2 } = new MessageChannel();
@@ -32,7 +32,7 @@ port1.addEventListener("message", () => waiting.shift()?.());
 // Unlike a handler that is set, one that is added does not open the port.
 port1.start();
 
-/** A turn of the loop: all that waits for settled promises goes on before the port is told. */
+/** Resolves after all pending microtasks. */
 const drain = (): Promise<void> =>
   new Promise((resolve) => {
     waiting.push(resolve);
@@ -46,7 +46,7 @@ scope.addEventListener("message", ({ data }) => {
   wake?.();
 });
 
-/** Until something is wished for, or `ms` have passed. */
+/** Waits for a request, at most `ms`. */
 const rest = (ms: number): Promise<void> =>
   new Promise((resolve) => {
     const timer = Number.isFinite(ms) ? setTimeout(resolve, ms) : undefined;
@@ -57,15 +57,15 @@ const rest = (ms: number): Promise<void> =>
     };
   });
 
-/** When the page may be sent what. Mutable. */
+/** Flow control for updates to the page. Mutable. */
 interface Post {
-  /** The page has taken in the last film. */
+  /** The page has acknowledged the last timeline. */
   isTaken: boolean;
-  /** It has one of a course as far as that goes, and keeps it while another is played again. */
+  /** The page has a complete timeline to show during a replay. */
   isFurnished: boolean;
   nextReportMs: number;
   nextPictureMs: number;
-  /** The page has not seen how things stand now. */
+  /** An update is pending. */
   isOwed: boolean;
 }
 
@@ -97,7 +97,7 @@ async function grant(workerRequest: WorkerRequest, course: Course, post: Post): 
     default:
       await prove(workerRequest);
   }
-  // What somebody does is to be seen at once.
+  // Show the effect of a user action immediately.
   post.nextReportMs = 0;
   return course;
 }
@@ -113,9 +113,7 @@ async function prove({ scenario: name, seed, safetyMs, recorded }: Proving): Pro
   scope.postMessage({ type: "proved", scenario: name, seed, trace, events, verdict, recording });
 }
 
-/**
- * Tells the page how things stand, as often as it can take it; gives when there is more to tell.
- */
+/** Sends an update if flow control allows. Returns when the next one is due. */
 function report(course: Course, post: Post): number {
   const now = clock();
   if (!post.isOwed) return Infinity;
@@ -126,7 +124,7 @@ function report(course: Course, post: Post): number {
   post.nextReportMs = now + REPORT_MS;
   if (isPictured) post.isTaken = false;
   if (isPictured && !course.isReplaying) post.isFurnished = true;
-  // A film that is not there yet is owed on.
+  // The update stays pending until it includes a timeline.
   post.isOwed = !isPictured;
   if (!post.isOwed) return Infinity;
   return post.isTaken ? Math.max(REPORT_MS, post.nextPictureMs - now) : Infinity;
@@ -146,7 +144,7 @@ async function main(): Promise<void> {
   };
   const next = (): WorkerRequest | undefined =>
     takeWorkerRequest(workerRequests, course.isReplaying);
-  // The page begins: until then there is nothing to do.
+  // Wait for the page's first request.
   await rest(Infinity);
   for (;;) {
     for (let workerRequest = next(); workerRequest !== undefined; workerRequest = next()) {
@@ -157,7 +155,7 @@ async function main(): Promise<void> {
     await course.drive(clock);
     const restMs = report(course, post);
     if (workerRequests.length === 0) await rest(course.goesOn ? RUNNING_REST_MS : restMs);
-    // Wishes that wait for the end of a replay must not keep others from being heard.
+    // Requests that wait for a replay must not block new ones.
     else await drain();
   }
 }

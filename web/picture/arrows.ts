@@ -1,5 +1,5 @@
 /**
- * Messages: one by one where few are in sight, else as density. Each kind has its own head. A lost
+ * Messages: one by one where few are visible, else as density. Each kind has its own head. A lost
  * one is a short stroke that ends in a cross, a late one is dashed, copies are double lines, what
  * can have led to the violation in its own group is bold; so nothing is told by colour alone.
  */
@@ -9,7 +9,7 @@ import { LABEL_WIDTH, lineY, timeX } from "./lanes.ts";
 import { CAUSE, FAMILIES, type Family, DELIVERIES, type Scene } from "./scene.ts";
 import { ALL, type View } from "./view.ts";
 
-/** So many at most are drawn one by one: more are a carpet that says nothing, and slow. */
+/** Above this count, individual lines are unreadable and slow. */
 export const MOST_LINES = 1000;
 /** Width of a column of the density, in pixels. */
 const BIN = 18;
@@ -18,7 +18,7 @@ const LOST = DELIVERIES.indexOf("lost");
 const DROPPED = DELIVERIES.indexOf("dropped");
 const LATE = DELIVERIES.indexOf("late");
 
-/** By message, 1 where the filters let it be seen: made anew only when they have changed. */
+/** A visibility flag per message, recomputed when the filters change. */
 function sieve(scene: Scene, view: View): Uint8Array {
   const { group, node, pastOnly, hidden } = view;
   const filters = `${group} ${node} ${String(pastOnly)} ${[...hidden].join(",")}`;
@@ -52,7 +52,7 @@ export function inSight(scene: Scene, view: View, most: number): { list: number[
   return { list, count };
 }
 
-/** Draws them; gives how many are in sight. */
+/** Draws the messages and returns how many are visible. */
 export function paintArrows(painting: Painting): number {
   const { list, count } = inSight(painting.scene, painting.view, MOST_LINES);
   if (count > MOST_LINES) paintDensity(painting);
@@ -60,7 +60,7 @@ export function paintArrows(painting: Painting): number {
   return count;
 }
 
-/** What cannot have led to the violation is pale; what its own group said is bold. */
+/** Messages outside the violation's causal past are pale; those of its group are bold. */
 const ALPHAS: readonly number[] = [0.25, 0.75, 1];
 
 function paintLines(painting: Painting, list: readonly number[]): void {
@@ -147,7 +147,7 @@ function trace(painting: Painting, i: number): void {
   }
 }
 
-/** Crosses where messages are lost; framed ones where nobody was there to take them. */
+/** Crosses for dropped messages, framed if the receiver was down. */
 function paintCrosses(painting: Painting, list: readonly number[]): void {
   const { context, pen, scene } = painting;
   context.strokeStyle = pen.bad;

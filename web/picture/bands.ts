@@ -1,7 +1,7 @@
-/** On which line of its lane each leader and candidate stands. */
+/** Assigns leader and candidate bands to rows of their lane. */
 import type { RoleSpan } from "./scene.ts";
 
-/** Lines by span, for cuts of one film: what is in several of them does not move. */
+/** Row assignments shared between slices of a timeline, so that bands do not move. */
 export type KeptLines = Map<string, number>;
 
 /**

@@ -1,4 +1,4 @@
-/** What keys and pointer can do with the page. */
+/** Actions available to the keyboard and pointer. */
 import { find } from "./find.ts";
 import { nodeAt } from "./lanes.ts";
 import type { Painting } from "./paint.ts";

@@ -1,4 +1,4 @@
-/** What is known of what was chosen, and of the state of nodes at that moment. */
+/** Details of the selection, and node states at its time. */
 import { CALL_ENDS, isDown, type Status } from "../../sim/timeline/timeline.ts";
 import { firstAt } from "../../sim/timeline/table.ts";
 import { element, facts } from "./element.ts";

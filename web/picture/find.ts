@@ -1,4 +1,4 @@
-/** What is under the pointer, and what a search finds. */
+/** Hit testing and search. */
 import type { Painting } from "./paint.ts";
 import { barBox, nameOf } from "./paint.ts";
 import { endsOf, inSight, MOST_LINES } from "./arrows.ts";
@@ -91,7 +91,7 @@ function wordsOf(text: string): RegExp[] {
   });
 }
 
-/** All that says every word of `text`; of a message its type, both nodes, group and term. */
+/** Items that match every word of `text`. A message matches by type, nodes, group and term. */
 export function search(scene: Scene, text: string): Match[] {
   const wanted = wordsOf(text);
   if (wanted.length === 0) return [];
@@ -115,7 +115,7 @@ export function search(scene: Scene, text: string): Match[] {
     }
   });
   const { group, term } = timeline.messages;
-  /** Many messages say the same. */
+  /** Cached, since many messages have the same text. */
   const known = new Map<string, boolean>();
   arrows.type.forEach((type, index) => {
     const row = arrows.row[index] as number;
@@ -134,13 +134,11 @@ export function search(scene: Scene, text: string): Match[] {
 const groupText = (group: number): string =>
   group < 0 ? "" : group === 0 ? "placement driver pd" : `region ${group} ${nameOf(group)}`;
 
-/** The faults of the film as something to go to. */
+/** Faults as navigation targets. */
 export const faultsOf = ({ timeline }: Scene): Pick<Match, "timeUs" | "choice">[] =>
   timeline.faults.map(({ timeUs }, index) => ({ timeUs, choice: { type: "fault", index } }));
 
-/**
- * The one after (1) or before (-1) what is chosen, or what is in sight; past the last, the first.
- */
+/** The next (1) or previous (-1) match from the selection or window, wrapping around. */
 export function nextOf<One extends Pick<Match, "timeUs" | "choice">>(
   all: readonly One[],
   view: View,
@@ -161,7 +159,7 @@ export function nextOf<One extends Pick<Match, "timeUs" | "choice">>(
   return all[at < 0 ? near : at + direction] ?? all.at(direction === 1 ? 0 : -1);
 }
 
-/** One line for a tip beside the pointer. */
+/** The tooltip text. */
 export function tipOf({ scene }: Place, choice: Choice): string {
   const { timeline, arrows, bars, roles } = scene;
   switch (choice.type) {

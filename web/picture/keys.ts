@@ -19,7 +19,7 @@ const KEYS: readonly KeyText[] = [
   ["?", "these keys"],
 ];
 
-/** `more` are the keys of the page that only it has. */
+/** `more` lists page-specific shortcuts. */
 export function helpDialog(more: readonly KeyText[] = []): HTMLDialogElement {
   const rows = [...more, ...KEYS].map(([keys, text]) =>
     element(
@@ -56,7 +56,7 @@ export function isTaken({ target, key, ctrlKey, metaKey, altKey }: KeyboardEvent
   return key === " " && target.matches("button,summary,input");
 }
 
-/** Does what the key says; false where it says nothing. */
+/** Runs the key's action; false if it has none. */
 function act(stage: Controls, key: string, shift: boolean): boolean {
   const { view, scene } = stage;
   const { timeline } = scene;
@@ -114,7 +114,7 @@ function act(stage: Controls, key: string, shift: boolean): boolean {
   return true;
 }
 
-/** Around what to zoom: the chosen moment where it is in sight. */
+/** The zoom centre: the selected time if visible. */
 function chosenOr({ view }: Controls, middle: number): number {
   const { choice } = view;
   const inside =

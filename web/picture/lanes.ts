@@ -1,9 +1,9 @@
-/** Where everything stands on the canvas, in its own pixels. */
+/** Canvas layout, in pixels. */
 import type { RoleSpan, Scene } from "./scene.ts";
 import { ALL, type View } from "./view.ts";
 
 export const LABEL_WIDTH = 92;
-/** Above the lanes: the axis and the marks of faults. */
+/** Above the lanes: the axis and the fault markers. */
 export const HEAD_HEIGHT = 54;
 /** Below them: the whole run at a glance. */
 export const FOOT_HEIGHT = 40;
@@ -59,7 +59,7 @@ export function layoutOf(scene: Scene, view: View, width: number, height: number
 export const lineY = (layout: Layout, view: View, node: number): number =>
   topY(layout, view, node) + (layout.middle[node] as number);
 
-/** Where a server's clock is right, and how far its line may go up and down from there. */
+/** The baseline and amplitude of a server's clock offset plot. */
 export function clockBox(layout: Layout, view: View, node: number): readonly [number, number] {
   const below = (layout.high[node] as number) - (layout.middle[node] as number);
   return [lineY(layout, view, node) + below * 0.68, below * 0.28];

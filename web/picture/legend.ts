@@ -1,4 +1,4 @@
-/** What the signs of the picture mean, drawn as they are there. */
+/** The legend. */
 import { element } from "./element.ts";
 
 const SIGNS: readonly (readonly [sign: string, text: string])[] = [

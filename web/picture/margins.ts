@@ -1,4 +1,4 @@
-/** What is drawn around the lanes: their names, the axis with the faults, the whole run below. */
+/** Draws lane names, the time axis with faults, and the overview strip. */
 import type { Timeline } from "../../sim/timeline/timeline.ts";
 import { clockBox, FOOT_HEIGHT, HEAD_HEIGHT, LABEL_WIDTH, lineY, timeX } from "./lanes.ts";
 import type { Painting } from "./paint.ts";
@@ -88,7 +88,7 @@ function paintFaults({ context, pen, scene, view, layout }: Painting): void {
   }
 }
 
-/** As much of a text as there is room for; nothing where that would say nothing. */
+/** Truncates text to fit; empty if too little would remain. */
 function fitting(context: CanvasRenderingContext2D, text: string, room: number): string {
   if (room < 120) return "";
   if (context.measureText(text).width <= room) return text;
@@ -133,7 +133,7 @@ export function paintFoot(painting: Painting): void {
   context.fillText("whole run", 8, y + 24);
 }
 
-/** Which part of the run is in sight, where it is a part. */
+/** Which part of the run is visible, where it is a part. */
 function paintWindow(
   { context, pen, scene, view, layout }: Painting,
   x: (timeUs: number) => number,

@@ -1,7 +1,4 @@
-/**
- * The picture of a run: reads the film that the page holds, draws it, and lets people move about in
- * it by mouse, by touch and by keyboard.
- */
+/** Entry point of the timeline page: decodes the embedded timeline and shows it. */
 import { decodeTimeline } from "../../sim/timeline/codec.ts";
 import { element } from "./element.ts";
 import { startPage } from "./stage.ts";

@@ -26,7 +26,7 @@ export interface Painting {
   readonly layout: Layout;
 }
 
-/** Draws everything anew. Gives how many messages are in sight. */
+/** Redraws everything. Returns the number of visible messages. */
 export function paint(painting: Painting): number {
   const { context, pen, layout } = painting;
   const { width, height } = layout;
@@ -67,7 +67,7 @@ function paintLanes({ context, pen, scene, view, layout }: Painting): void {
   });
 }
 
-/** A process that is down leaves a grey block with strokes; one that stands still, fewer. */
+/** Hatches a lane: densely while the process is down, sparsely while it is paused. */
 function paintStatuses({ context, pen, scene, view, layout }: Painting): void {
   for (const { node, status, beginUs, endUs } of scene.statuses) {
     if (status === "up" || endUs < view.beginUs || beginUs > view.endUs) continue;
@@ -118,7 +118,7 @@ function paintRoles({ context, pen, scene, view, layout }: Painting): void {
     const colour = pen.groups[colourOf(view, group) % pen.groups.length] as string;
     const text = view.group === ALL ? `${nameOf(group)} t${term}` : `${role} t${term}`;
     const letters = Math.max(x, LABEL_WIDTH) - x + context.measureText(text).width + 8;
-    // Who leads when the run ends has the room behind the end for its name.
+    // The last leader's label may extend past the end of the run.
     const isLast =
       role === "leader" && endUs === scene.timeline.endUs && layout.width - x > letters;
     const isTold = width > letters || isLast;
@@ -207,7 +207,7 @@ function paintBars({ context, pen, scene, view, layout }: Painting): void {
     if (isGood || width < 5) {
       context.fillRect(x, y, width, height);
     } else {
-      // What did not succeed is hollow; what never got an answer also has no end.
+      // Failed calls are hollow; unanswered ones are also open-ended.
       context.globalAlpha = 1;
       context.fillRect(x, y, width, 1);
       context.fillRect(x, y + height - 1, width, 1);
@@ -296,7 +296,7 @@ function paintChoice({ context, pen, scene, view, layout }: Painting): void {
   context.strokeRect(x - 4, y + 2, 8, (layout.high[choice.node] as number) - 4);
 }
 
-/** When what is chosen happens. */
+/** The time of the selection. */
 export function choiceTime(scene: Scene, choice: NonNullable<View["choice"]>): number | undefined {
   const { timeline } = scene;
   switch (choice.type) {

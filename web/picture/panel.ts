@@ -1,4 +1,4 @@
-/** The side of the page: the verdict, what is chosen, the story, filters, the legend. */
+/** The side panel: verdict, selection, log, filters and legend. */
 import type { Window } from "../../sim/timeline/assemble.ts";
 import { nameOf } from "./paint.ts";
 import { detailsOf } from "./details.ts";
@@ -13,23 +13,23 @@ export interface Panel {
   /** Shows what is chosen now. */
   choose(): void;
   /**
-   * Shows the story around what is in sight, or what a search has found: in `searched`, where the
-   * film is only a cut of the run.
+   * Shows the log near the window, or search results. `searched` is the range covered if the
+   * timeline is a slice.
    */
   tell(matches: readonly Match[], searched?: Window): void;
 }
 
-/** What the panel asks of the page. */
+/** The panel's callbacks. */
 export interface PanelHandlers {
   choose(choice: Choice): void;
   redraw(): void;
   toViolation(): void;
 }
 
-/** Lines of the story that are listed at a time. */
+/** Log lines that are listed at a time. */
 const MOST_LINES = 200;
 
-/** What is chosen, and the story: for every page that shows a film. */
+/** The selection details and the log, shared by both pages. */
 export interface Words extends Omit<Panel, "root"> {
   readonly details: HTMLElement;
   readonly story: HTMLElement;
@@ -80,7 +80,7 @@ export function wordsOf(
     const whole = searching ? `Found${stretch}: ${all.length.toLocaleString("en")}` : "Log";
     const part = `${first + 1} to ${first + lines.length}`;
     heading.textContent = lines.length < all.length ? `${whole} (here: ${part})` : whole;
-    // Who reads or tabs through the list is not disturbed by what changes nothing in it.
+    // Skip unchanged lists to preserve focus and scroll position.
     const now = JSON.stringify([first, view.choice, lines.map(({ text }) => text)]);
     if (now !== told.lines) {
       const focused = shown[[...list.children].findIndex((one) => one.matches(":focus-within"))];
@@ -98,7 +98,7 @@ export function wordsOf(
 const stretchText = ({ beginUs, endUs }: Window): string =>
   `from ${clockText(Math.max(0, beginUs))} to ${clockText(endUs)}`;
 
-/** Gives the focus back to the line that had it: the chosen one, where several say the same. */
+/** Restores focus, preferring the selected line among equal ones. */
 function focusOn(list: HTMLElement, lines: readonly Match[], { timeUs, text }: Match): void {
   const same = [...list.querySelectorAll("button")].filter(
     (_, i) => lines[i]?.timeUs === timeUs && lines[i].text === text,

@@ -1,4 +1,4 @@
-/** Colours and letters of the theme in force, and what else stays the same between two frames. */
+/** Theme colours, fonts and other drawing state cached between frames. */
 import type { Overview } from "../../sim/timeline/overview.ts";
 import { FAMILIES } from "./scene.ts";
 
@@ -16,11 +16,11 @@ export interface Pen {
   readonly fault: string;
   readonly select: string;
   readonly down: string;
-  /** What is written on bands of leaders. */
+  /** Text colour on leader bands. */
   readonly onBand: string;
   /** By family of message. */
   readonly families: readonly string[];
-  /** By the number of a group's colour, again and again. */
+  /** Group colours, used cyclically. */
   readonly groups: readonly string[];
   readonly normal: string;
   readonly small: string;

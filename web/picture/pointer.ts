@@ -16,7 +16,7 @@ interface Point {
   readonly y: number;
 }
 
-/** `hover` is told where the pointer is, and (-1, -1) where it has left or drags. */
+/** `hover` receives the pointer position, or (-1, -1) when it leaves or drags. */
 export function listen(stage: Controls, hover: (x: number, y: number) => void): void {
   const { canvas, view } = stage;
   /** By pointer: where it holds the picture. */
@@ -49,7 +49,7 @@ export function listen(stage: Controls, hover: (x: number, y: number) => void): 
   canvas.addEventListener("pointermove", ({ pointerId, offsetX: x, offsetY: y }) => {
     const from = held.get(pointerId);
     if (from === undefined) {
-      // One look for what is there in each frame is enough.
+      // At most one hit test per frame.
       if (!waiting) {
         requestAnimationFrame(() => {
           waiting = false;

@@ -1,7 +1,4 @@
-/**
- * What the picture draws, made once from the film: columns in the shape that drawing and finding
- * need, everything in order of time.
- */
+/** Drawing data derived once from a timeline, in time order. */
 import {
   CALL_ENDS,
   type CallEnd,
@@ -14,7 +11,7 @@ import {
 } from "../../sim/timeline/timeline.ts";
 import { type KeptLines, placeBands } from "./bands.ts";
 
-/** How a message fared. */
+/** The delivery outcome of a message. */
 export type Delivery = "arrived" | "late" | "lost" | "dropped" | "underway";
 
 /** A stretch of time of one node. */
@@ -38,7 +35,7 @@ export interface StatusSpan extends Span {
 
 export interface Bar extends Span {
   readonly kind: "call" | "operation";
-  /** In the film's columns. */
+  /** In the timeline's columns. */
   readonly row: number;
   readonly end: CallEnd;
   readonly text: string;
@@ -49,8 +46,8 @@ export interface Bar extends Span {
 }
 
 /**
- * What a message may be to the violation: nothing (0), in its past, or that and also of the group
- * or the operations that it is about.
+ * A message's relation to the violation: none (0), in its causal past, or also part of its group or
+ * operations.
  */
 export const PAST = 1;
 export const CAUSE = 2;
@@ -71,7 +68,7 @@ export interface Arrows {
   readonly doubled: Uint8Array;
   /** 0, `PAST` or `CAUSE`. */
   readonly past: Uint8Array;
-  /** The longest time any takes: no arrow that begins earlier is still in sight. */
+  /** The longest delay, which bounds the search for visible arrows. */
   readonly longestUs: number;
 }
 
@@ -93,14 +90,14 @@ export interface Scene {
   readonly astray: ReadonlySet<number>;
 }
 
-/** A clock that is less far off is about right: so far they lie apart without any fault. */
+/** Offsets below this occur without faults and are not drawn. */
 export const ASTRAY_US = 250_000;
 
 export const DELIVERIES: readonly Delivery[] = ["arrived", "late", "lost", "dropped", "underway"];
 export const FAMILIES = ["raft", "vote", "snapshot", "call", "other"] as const;
 export type Family = (typeof FAMILIES)[number];
 
-/** Scenes of several cuts of a film share `kept`. */
+/** Scenes of several cuts of a timeline share `kept`. */
 export function sceneOf(timeline: Timeline, kept: KeptLines = new Map()): Scene {
   const statuses = statusSpans(timeline);
   const lateUs = lateness(timeline.messages.delayUs);
@@ -130,7 +127,7 @@ export function sceneOf(timeline: Timeline, kept: KeptLines = new Map()): Scene 
   };
 }
 
-/** Clients that did nothing at all: of a run that was cut down to what matters, most of them. */
+/** Clients without operations, as most are in a shrunk run. */
 export function idleClients({ timeline, bars, arrows }: Scene): ReadonlySet<number> {
   const busy = new Set(bars.map(({ node }) => node));
   for (const node of arrows.from) busy.add(node);
@@ -140,7 +137,7 @@ export function idleClients({ timeline, bars, arrows }: Scene): ReadonlySet<numb
   );
 }
 
-/** What takes so long is late: five times as long as most, and longer than any network is. */
+/** The threshold for late messages: five times the typical delay, and above any normal latency. */
 function lateness(delays: readonly number[]): number {
   const sorted = Float64Array.from(delays.filter((delay) => delay >= 0)).sort();
   return Math.max(50_000, 5 * (sorted[sorted.length >> 1] ?? 0));
@@ -292,7 +289,7 @@ function barsOf(timeline: Timeline): Bar[] {
       (["answered", "refused", "lost"] as const)[operations.end[row] as number] ?? "open";
     const node = operations.client[row] as number;
     const text = words[operations.text[row] as number] ?? "";
-    // What a client asks for at once is one bar, for it has one place.
+    // Simultaneous requests of a client share one bar.
     const batch = `${node} ${beginUs} ${outcome}`;
     const known = batches.get(batch);
     batches.set(batch, {
@@ -337,7 +334,7 @@ function barsOf(timeline: Timeline): Bar[] {
   return bars;
 }
 
-/** A client does one thing at a time: what it got no answer to was given up by its next one. */
+/** An unanswered operation ends when its client starts the next one. */
 function operationEnds({ operations, endUs }: Timeline): number[] {
   const next = new Map<number, number>();
   return operations.beginUs

@@ -29,7 +29,7 @@ export function startPage(timeline: Timeline): void {
 
   const redraw = (): void => {
     surface.draw();
-    // The words beside the picture and the address follow when it has come to rest.
+    // Debounce updates of the panel and the URL.
     clearTimeout(telling);
     telling = setTimeout(() => {
       panel.tell(matches);
@@ -127,7 +127,7 @@ export function startPage(timeline: Timeline): void {
   panel.tell(matches);
   listen(stage, surface.hover);
   document.addEventListener("keydown", (event) => onKey(stage, event));
-  // Somebody has typed another address or gone back to one: all of the page is to follow it.
+  // Follow edits of the URL and history navigation.
   addEventListener("hashchange", () => location.reload());
   canvas.focus();
 }

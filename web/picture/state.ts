@@ -1,4 +1,4 @@
-/** What the film says of a server at a moment. */
+/** A server's state at a given time. */
 import {
   type Timeline,
   type MemberRole,

@@ -1,4 +1,4 @@
-/** The canvas with what floats above it: draws the scene when asked to, once a frame at most. */
+/** The canvas and its overlays. Redraws at most once per frame. */
 import type { Overview } from "../../sim/timeline/overview.ts";
 import { element } from "./element.ts";
 import { find, tipOf } from "./find.ts";
@@ -83,7 +83,7 @@ export function surfaceOf(
     tip.style.top = `${Math.max(0, Math.min(y + 14, canvas.clientHeight - tip.offsetHeight))}px`;
   };
   new ResizeObserver(draw).observe(root);
-  // The page begins with the focus here: it is shown from when somebody moves it.
+  // Hide the initial focus ring until the user moves the focus.
   addEventListener("keydown", ({ key }) => {
     if (key === "Tab") page.dataset["tabbed"] = "";
   });

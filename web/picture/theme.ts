@@ -1,4 +1,4 @@
-/** Light or dark: as the system has it, until somebody turns it over. */
+/** The theme follows the system until the user toggles it. */
 import { button } from "./element.ts";
 
 /** The button for it. `recolour` is called now and whenever colours have changed. */

@@ -1,4 +1,4 @@
-/** What the page shows at the moment: the window of time, filters, the choice; and its address. */
+/** View state (window, filters, selection) and its URL encoding. */
 import type { Timeline, TimelineViolation } from "../../sim/timeline/timeline.ts";
 
 export type Choice =
@@ -18,7 +18,7 @@ export interface View {
   readonly idle: ReadonlySet<number>;
   /** By group, the number of its colour: in the order in which they were met. */
   readonly colours: Map<number, number>;
-  /** Types of messages that are not shown, by name: each film has its own numbers for them. */
+  /** Types of messages that are not shown, by name: each timeline has its own numbers for them. */
   readonly hidden: Set<string>;
   pastOnly: boolean;
   search: string;
@@ -28,7 +28,7 @@ export interface View {
 }
 
 export const ALL = -2;
-/** Closer than this nothing more is to be seen. */
+/** The narrowest window. */
 const LEAST_US = 200;
 
 export const viewOf = (timeline: Timeline, idle: ReadonlySet<number> = new Set()): View => ({
@@ -46,7 +46,7 @@ export const viewOf = (timeline: Timeline, idle: ReadonlySet<number> = new Set()
   sieve: undefined,
 });
 
-/** The end of the run with some room behind it, where what happens last is told. */
+/** The run's length plus room for the last labels. */
 export const wholeUs = ({ endUs }: Timeline): number => Math.max(endUs * 1.05, LEAST_US);
 
 /** The number of a group's colour. Groups that come later take the next ones. */
@@ -57,7 +57,7 @@ export function colourOf({ colours }: View, group: number): number {
   return colours.size - 1;
 }
 
-/** Shows `[beginUs, endUs]`, moved to where the film is and to a length that makes sense. */
+/** Shows `[beginUs, endUs]`, clamped to the timeline and the zoom limits. */
 export function show(view: View, timeline: Timeline, beginUs: number, endUs: number): void {
   const whole = wholeUs(timeline);
   const length = Math.min(Math.max(endUs - beginUs, LEAST_US), whole);
@@ -83,8 +83,8 @@ export function goTo(
 }
 
 /**
- * How much of time shows the operations that a violation is about: the latest, and what overlaps
- * it. Undefined where it is about none.
+ * The window length that shows the violation's latest operation and those overlapping it; undefined
+ * if it has none.
  */
 export function lengthBefore({ timeUs, operations }: TimelineViolation): number | undefined {
   if (operations.length === 0) return undefined;
@@ -93,7 +93,7 @@ export function lengthBefore({ timeUs, operations }: TimelineViolation): number 
   return Math.max(20_000, (timeUs - Math.min(...last.map(({ beginUs }) => beginUs))) * 1.5);
 }
 
-/** The page's address behind `#`. */
+/** The URL fragment. */
 export function addressOf(view: View): string {
   const fields = new URLSearchParams();
   fields.set("t", `${Math.round(view.beginUs)}-${Math.round(view.endUs)}`);
@@ -107,7 +107,7 @@ export function addressOf(view: View): string {
   return fields.toString();
 }
 
-/** Takes from an address what it says; what makes no sense is passed over. */
+/** Applies a URL fragment, ignoring invalid parts. */
 export function takeAddress(view: View, timeline: Timeline, address: string): void {
   const fields = new URLSearchParams(address);
   const window = /^(-?\d+)-(\d+)$/.exec(fields.get("t") ?? "");

@@ -1,6 +1,6 @@
 /** The script of a report's page: a button beside every command copies it. */
 
-/** For so long a button says what it has done. */
+/** How long a button shows its confirmation. */
 const SAID_MS = 1500;
 
 for (const command of document.querySelectorAll<HTMLElement>("code.command")) {
@@ -17,7 +17,7 @@ async function copy(command: HTMLElement, button: HTMLButtonElement): Promise<vo
     await navigator.clipboard.writeText(command.textContent ?? "");
     button.textContent = "Copied";
   } catch {
-    // Where the browser lends no clipboard, the text is selected: the usual key copies it.
+    // Without clipboard access, select the text for manual copying.
     getSelection()?.selectAllChildren(command);
     button.textContent = "Selected";
   }

@@ -1,4 +1,4 @@
-/** A client whose transactions are recorded: one errand after another. */
+/** A client whose transactions are recorded: one operation after another. */
 import { pickNamed } from "../../decisions/choices.ts";
 import type { Client } from "../../model.ts";
 import { MEDIAN } from "../../random.ts";

@@ -1,4 +1,4 @@
-/** Runs a transaction of the client library and writes down what it was asked and told. */
+/** Runs a transaction and records its requests and results. */
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
@@ -11,7 +11,7 @@ import { failureOf, type Mode, PATIENCE } from "../library.ts";
 import { cellOf, numbersIn } from "./cell.ts";
 import { type WorkloadState, type TransactionKind, freshNumber } from "./state.ts";
 
-/** Beyond this, values do not lie beside their versions. */
+/** Longer values are stored outside the write record. */
 const LONG_VALUE = 300;
 
 /** One client of recorded transactions. */
@@ -32,7 +32,7 @@ export interface HistoryRecorder {
   readonly mode: Mode;
   readonly transaction: Transaction;
   readonly accesses: Access[];
-  /** Reads that nobody was told: they follow from the success of the transaction. */
+  /** Reads implied by a successful commit. */
   readonly implied: Set<Access>;
   /** The key of its insert. */
   inserted: string | undefined;
@@ -162,12 +162,12 @@ export async function read(
   return numbers;
 }
 
-/** Some wait for a lock for less than a message may take. */
+/** Some lock waits are shorter than a message delay. */
 const SHORT_WAITS_MS: readonly number[] = [1, 1, 2, 20];
 
 /**
- * Locks a key if that can be had soon, and goes on without it if not: the call for it may reach its
- * store at any time, also when the transaction is over.
+ * Tries a lock with a short timeout and continues without it. The request may arrive after the
+ * transaction has ended.
  */
 export async function tryLock(historyRecorder: HistoryRecorder, key: string): Promise<void> {
   const timeoutMs = pick(historyRecorder.writer.random, SHORT_WAITS_MS);
@@ -216,7 +216,7 @@ export function readsOf(
   });
 }
 
-/** Appends a number to a list. What it continues is what it has locked, if it locks. */
+/** Appends to a list, using the locking read if there is one. */
 export async function append(historyRecorder: HistoryRecorder, key: string): Promise<void> {
   const { pessimistic } = historyRecorder.mode.options;
   const before = chance(historyRecorder.writer.random, 400_000)
@@ -254,7 +254,7 @@ export async function increment(
   await put(historyRecorder, key, [value, stands + 1]);
 }
 
-/** Writes a register that must not be there. That it was not is known once this has happened. */
+/** Inserts a register. A commit implies that it did not exist. */
 export async function insert(historyRecorder: HistoryRecorder, key: string): Promise<void> {
   const value = freshNumber(historyRecorder.writer.workloadState, key);
   const absent: Read = { type: "read", key, seen: [], locking: true };

@@ -1,17 +1,17 @@
-/** An errand that lasts many times as long as its locks would live by themselves. */
+/** A transaction that lasts many times its lock TTL. */
 import type { Mode } from "../library.ts";
 import { between, chance, pick } from "../../random.ts";
 import { nameIn, noteUse } from "./state.ts";
 import { read, record, write, type Writer } from "./history-recorder.ts";
 
-/** Locks live so long unless somebody prolongs them. */
+/** Lock TTLs without heartbeats. */
 const SHORT_TTLS_MS: readonly number[] = [300, 1000];
-/** Between two accesses, which may be as far apart as a user's clicks. */
+/** Think time between accesses. */
 const THOUGHT_MS = { least: 200, most: 4000 };
 
 /**
- * A pessimistic transaction that locks a few keys, one after another, and thinks long in between.
- * Others want the same keys, and would clear its locks away if they ran out.
+ * A pessimistic transaction with long pauses between its locks. Contending transactions would
+ * resolve the locks if they expired.
  */
 export function runLongTransaction(writer: Writer, { options }: Mode): Promise<void> {
   const { workloadState, random, ports } = writer;

@@ -1,4 +1,4 @@
-/** What clients do in one transaction each: the workloads by which anomalies are known to show. */
+/** The transaction types that expose known isolation anomalies. */
 import { unreachable } from "../../../engine/base/assert.ts";
 import type { Mode } from "../library.ts";
 import type { Access } from "../../checkers/transactions/history.ts";
@@ -81,7 +81,7 @@ function bodyOf(
   }
 }
 
-/** Some accesses, with a long thought between them at times. */
+/** Several accesses, sometimes with a long pause. */
 async function someSteps(
   historyRecorder: HistoryRecorder,
   random: Random,
@@ -100,7 +100,7 @@ async function someSteps(
   }
 }
 
-/** Tries for a lock that it can do without, once it has one. */
+/** Tries an optional second lock. */
 async function tryAnother(historyRecorder: HistoryRecorder, random: Random): Promise<void> {
   const { mode, accesses, writer } = historyRecorder;
   if (!mode.options.pessimistic || !accesses.some(holdsKey)) return;
@@ -183,7 +183,7 @@ async function useFork(historyRecorder: HistoryRecorder): Promise<void> {
   else for (const key of keys) await read(historyRecorder, key, false);
 }
 
-/** Reads both keys of a pair and writes one, as two doctors do who both go off duty. */
+/** Reads both keys of a pair and writes one: the write skew pattern. */
 async function useSkew(historyRecorder: HistoryRecorder, locking: boolean): Promise<void> {
   const { workloadState, random } = historyRecorder.writer;
   const pool = locking ? workloadState.lockingSkews : workloadState.skews;

@@ -1,4 +1,4 @@
-/** Errands of several transactions each, by whose rollbacks some record could be lost. */
+/** Operations of several transactions each, by whose rollbacks some record could be lost. */
 import type { Mode } from "../library.ts";
 import { chance, pick } from "../../random.ts";
 import { type TransactionKind, nameIn, noteUse, type Pool } from "./state.ts";

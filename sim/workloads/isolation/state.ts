@@ -1,6 +1,6 @@
 /**
- * What all clients of recorded transactions share: what they have done, the keys that they meet at,
- * and what the seed lets them do. A key is in use for some writes only, so that lists stay short.
+ * State shared by the isolation workload's clients: history, contended keys and operation mix. Keys
+ * are retired after some writes to keep lists short.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { CommittedLook } from "../../checkers/transactions/committed-reads.ts";
@@ -37,14 +37,14 @@ export interface WorkloadState {
     weight: number,
     transactionKind: TransactionKind,
   ])[];
-  /** Everything that has ended, and how it was told. */
+  /** Finished transactions and their outcomes. */
   readonly history: Recorded[];
-  /** Reads that were promised to be of what is committed, and no more. */
+  /** Reads at the read-committed level. */
   readonly looks: CommittedLook[];
   readonly refusals: Refusal[];
   /** What a counter stood at, by the value that it was recorded under. */
   readonly counts: Map<number, number>;
-  /** Timestamps that were told to somebody, for reading the past. */
+  /** Issued timestamps, for historical reads. */
   readonly instants: bigint[];
   /** Every key that anybody has tried to write. */
   readonly keys: Set<string>;
@@ -104,7 +104,7 @@ export function workloadStateOf(world: World): WorkloadState {
     weighted("many", 1),
     weighted("snapshot", 2),
     weighted("instants", 1),
-    // Drawn by themselves: they came after the others.
+    // Separate random streams, so that adding these did not change existing seeds.
     [pick(seededDraws(world.decisions, "desk/twins"), [0, 0, 1, 6]), "twins"],
     [pick(seededDraws(world.decisions, "desk/relapse"), [0, 0, 1, 6]), "relapse"],
     [pick(seededDraws(world.decisions, "desk/vigil"), [0, 0, 0, 2]), "vigil"],
