@@ -154,12 +154,22 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
     ],
     [
       "tikv_store_writes_waiting",
-      "Writes that wait to be let in because compaction is behind",
+      "Writes queued by flow control",
       () => driver.state.flow.queue.length,
     ],
     [
+      "tikv_store_reads_suspended",
+      "Reads that continue in a later step",
+      () => driver.state.readPool.tasks.length,
+    ],
+    [
+      "tikv_store_regions_hibernated",
+      "Replicas that hibernate",
+      () => driver.state.replicas.activity.hibernating.size,
+    ],
+    [
       "tikv_store_disk_trouble",
-      "1 where the disk has refused and the store takes no writes",
+      "1 after a fatal disk error",
       () => (engine.diskFailure(driver.state) === undefined ? 0 : 1),
     ],
   ] as const) {

@@ -148,7 +148,8 @@ test("a full line, and one that is too slow, end in ServerIsBusy with a time to 
   assert.ok(outcomes.includes("ok"));
   assert.ok(
     outcomes.some(
-      (one) => typeof one !== "string" && /slowed/.test(one.serverIsBusy?.reason ?? ""),
+      (one) =>
+        typeof one !== "string" && /timed out in flow control/.test(one.serverIsBusy?.reason ?? ""),
     ),
   );
 });
