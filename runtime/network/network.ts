@@ -204,7 +204,7 @@ class Peer {
   expectPulse(): void {
     if (!this.#connected) return;
     this.#missing += 1;
-    if (this.#missing > MISSING_PULSES) this.#socket?.destroy(new Error("the peer is silent"));
+    if (this.#missing > MISSING_PULSES) this.#socket?.destroy(new Error("keepalive timed out"));
   }
 
   close(): void {
@@ -218,7 +218,7 @@ class Peer {
     this.dropped += 1;
     if (this.#saturated) return;
     this.#saturated = true;
-    this.#options.logger.log("warn", "a peer takes messages too slowly", {
+    this.#options.logger.log("warn", "the send queue to a peer is full; dropping messages", {
       peer: this.#id,
       queued_bytes: this.queuedBytes,
     });

@@ -79,12 +79,12 @@ function placementMetrics({ driver, grpc, transport, calls }: Observed): Metrics
   });
   metrics.add({
     name: "pd_server_is_leader",
-    help: "1 where this member leads",
+    help: "1 if this member is the leader",
     type: "gauge",
     read: () => [{ value: engine.isLeader(state()) ? 1 : 0 }],
   });
   for (const [name, help, read] of [
-    ["pd_server_step_total", "Steps of the member's machine", () => driver.counts.steps],
+    ["pd_server_step_total", "Steps of the placement state machine", () => driver.counts.steps],
     ["pd_server_input_total", "Inputs of those steps", () => driver.counts.inputs],
     ["pd_server_dropped_total", "Messages to members dropped", () => transport.load().dropped],
   ] as const) {

@@ -34,7 +34,7 @@ const script = (store: number, region: number): readonly (readonly [string, stri
   ["label", "key:zone,value:east"],
   ["label store zone east", "count:1"],
   ["config set location-labels zone", "Success"],
-  ["label isolation", "zone"],
+  ["label isolation", `region-map:map[${region}:none]`],
   [`store label ${store} zone --delete`, "updated"],
   ["config set leader-schedule-limit 8", "Success"],
   ["config set low-space-ratio 7", "[400]low-space-ratiomustbe"],

@@ -20,6 +20,7 @@ import { createGrpcServer } from "../../runtime/grpc/server.ts";
 import { CONNECTION_UNSENT_BYTES } from "../../runtime/http2/outbox.ts";
 import { formatAddress } from "../../runtime/network/address.ts";
 import { listen } from "../../runtime/network/demux.ts";
+import { MAX_WAITING } from "../../runtime/service/admission.ts";
 import { createBatchHandler } from "../../runtime/service/batch-commands.ts";
 import { createServiceHandler } from "../../runtime/service/handler.ts";
 import { Requests } from "../../runtime/service/requests.ts";
@@ -145,6 +146,24 @@ test("a write with a large reply waits for room, and never runs twice", () =>
     read();
     await Promise.all(streams.map((stream) => once(stream.resume(), "end")));
     assert.is(seen.asked, 40);
+  }));
+
+test("requests beyond the queue's bound get ServerIsBusy", () =>
+  withStore(async ({ address }) => {
+    const client = createGrpcClient(address);
+    const isBusy = await new Promise<boolean>((resolve) => {
+      const stream = client.stream(BatchCommands, {
+        message: ({ responses: [first] }) =>
+          resolve(
+            first?.cmd?.case === "rawGet" &&
+              first.cmd.value.regionError?.serverIsBusy !== undefined,
+          ),
+        ended: () => resolve(false),
+      });
+      stream.send(batchOf(MAX_WAITING + 100));
+    });
+    client.close();
+    assert.ok(isBusy);
   }));
 
 test.run();

@@ -189,4 +189,19 @@ test("an address with its scheme's default port keeps that port", () => {
   );
 });
 
+test("partly received messages are bounded over all calls", async () => {
+  const server = await startEchoServer(1 << 20);
+  const session = connectHttp2(`http://${server.address}`, { maxSessionMemory: 256 });
+  const partial = Buffer.alloc(1 << 20);
+  partial.writeUInt32BE(1 << 20, 1);
+  const streams = Array.from({ length: 35 }, () => session.request(REQUEST).on("error", () => {}));
+  for (const stream of streams) stream.write(partial);
+  const headers: unknown = await Promise.race(streams.map((stream) => once(stream, "response")));
+  const held = server.grpc.memory()["incomplete-requests"];
+  session.destroy();
+  await server.close();
+  assert.match(JSON.stringify(headers), "incomplete requests exceed");
+  assert.ok(held <= 33 << 20);
+});
+
 test.run();
