@@ -68,7 +68,8 @@ function tellFailures(ledger: Ledger, plan: Plan): string {
     if (shortest === undefined) return "";
     const commands = Object.values(commandsOf(runNameIn(plan, shortest), check)).slice(0, 2);
     const [first = ""] = shortest.text.split("\n");
-    return `\n${[`${displayName(signature)}, in ${runsText(runs)}: ${first}`, ...commands].join("\n     ")}\n`;
+    const heading = `${displayName(signature)}, in ${runsText(runs)}: ${first}`;
+    return `\n${[heading, ...commands].join("\n     ")}\n`;
   });
   return parts.length === 0 ? "" : `${parts.join("")}\n`;
 }

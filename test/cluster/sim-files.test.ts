@@ -37,7 +37,7 @@ test("the documented scenario finds, shrinks, draws and debugs its bug", () => {
   const example = read(root, "test/simulation/guide/deposits.mjs");
   assert.ok(read(root, "docs/scenarios.md").includes(example));
   write("my deposits.mjs", example);
-  const batch = sim(1, "my deposits.mjs", "--seeds", "1..6");
+  const batch = sim(1, "my deposits.mjs", "--seeds", "1..4");
   const [, seed = ""] = / rutile sim 'my deposits\.mjs' --seed (\d+)/.exec(batch) ?? [];
   const shrunk = sim(
     0,

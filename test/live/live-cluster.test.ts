@@ -180,7 +180,7 @@ test("each deed does what it says, and healing takes all of it back", async () =
 
   await act(one, { type: "failing_sync", machine });
   await run(one, 2_000_000);
-  assert.ok(world.trace.lines.some(({ text }) => text.startsWith(`${machine} is in trouble`)));
+  assert.ok(world.trace.lines.some(({ text }) => text.startsWith(`${machine} has a disk failure`)));
   await act(one, { type: "cut", links: [[machine, "store 2"]] });
   await act(one, { type: "crash", machine: "store 3", power: true });
   await act(one, { type: "clock_freeze", machine });

@@ -48,7 +48,7 @@ test("where a campaign hears Ctrl-C itself, its workers wait for what it says", 
 test("a run that ends its worker fails by its error, and the next worker goes on", async () => {
   const workers = startWorkers(1);
   const lost = await run(workers, { ...JOB, scenario: "nonsense" });
-  assert.match(signatureOf(lost), /^worker: AssertionError: .*nonsense/);
+  assert.match(signatureOf(lost), /^worker: Error: nonsense: no such scenario/);
   assert.match(lost.text, /\n {4}at /);
   const next = await run(workers, JOB);
   assert.ok(next.passed);

@@ -152,7 +152,7 @@ test("two votes in one term are told, before and after a restart", async () => {
   crash(back, follower.machine, "process");
   startLater(back, follower.machine, 1000);
   await runUntil(back, back.timeUs + 100_000);
-  assert.match(violation(back), /^kept promises: .*is back in term \d+, but had sent promises/);
+  assert.match(violation(back), /^kept promises: .*restarted in term \d+, but had voted/);
 });
 
 test("an acknowledged entry that a restart has lost is told", async () => {
@@ -231,7 +231,7 @@ test("timestamps that go back, or are granted twice, are told", () => {
     { floor: old, grant: { physical: 100, logical: 10, count: 1 }, text: /had been answered/ },
     { floor: old, grant: { physical: 99, logical: 900, count: 1 }, text: /had been answered/ },
     { floor: undefined, grant: { physical: 100, logical: 12, count: 4 }, text: /overlaps/ },
-    { floor: undefined, grant: { physical: 100, logical: 2, count: 9 }, text: /not so many/ },
+    { floor: undefined, grant: { physical: 100, logical: 2, count: 9 }, text: /out of range/ },
   ];
   for (const { floor, grant, text } of cases) {
     const { world } = build(calm, "1", drain, DEFAULT_OPTIONS);

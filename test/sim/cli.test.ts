@@ -99,7 +99,7 @@ test("every scenario is listed with its one line", async () => {
 
 test("what is wrong with the command line is named in one line, and the status is 2", async () => {
   const wrong: readonly (readonly [string, string])[] = [
-    ["", "which scenario?"],
+    ["", "missing scenario"],
     ["nonsense --seed 1", "'nonsense' is invalid for argument 'scenario'"],
     ["calm --sed 1", "unknown option '--sed' (did you mean --seed?)"],
     ["calm -x", "unknown option '-x'"],
@@ -113,7 +113,7 @@ test("what is wrong with the command line is named in one line, and the status i
     ["all --seeds 5..1", "'5..1' is invalid. It must be a range like 1..500"],
     ["all --seeds 1..2..3", "'1..2..3' is invalid"],
     ["all --seeds x", "'x' is invalid"],
-    ["all --seeds 1..", "how long?"],
+    ["all --seeds 1..", "missing limit"],
     ["all --seeds 1..2 --jobs 0", "'0' is invalid. It must be a whole number from 1 to 256"],
     ["all --seed 3", "--seed needs a single scenario"],
     ["calm --strategy luck", "'luck' is invalid. It must be random, pct, hold or guided"],
@@ -353,9 +353,9 @@ test("what is wrong with a schedule is told with its file, and the status is 2",
   const files = new Map([["bad", Uint8Array.of(1, 2, 3)]]);
   const cases: readonly (readonly [string, RegExp])[] = [
     ["show missing", /^sim: missing: no such file\n$/],
-    ["show bad", /^sim: bad: no schedule/],
-    ["replay bad", /^sim: bad: no schedule/],
-    ["shrink bad", /^sim: bad: no schedule/],
+    ["show bad", /^sim: bad: not a schedule file/],
+    ["replay bad", /^sim: bad: not a schedule file/],
+    ["shrink bad", /^sim: bad: not a schedule file/],
     ["show", /^error: missing required argument 'file'\n$/],
     ["show a b", /too many arguments/],
     ["show a --jobs 2", /unknown option '--jobs'/],

@@ -74,7 +74,7 @@ test("a configuration in the log that a member does not go by is told", async ()
   const member = await found("follower");
   const { raft } = member;
   const log = append(raft.log, [entryOf(raft, fewer(inForce(raft)))]);
-  assert.match(seen(member, { log }), /^one configuration: .* does not go by .* entry \d+/);
+  assert.match(seen(member, { log }), /^one configuration: .* does not use .* entry \d+/);
 });
 
 test("a configuration that a member goes by, and that is not in its log, is told", async () => {
@@ -82,7 +82,7 @@ test("a configuration that a member goes by, and that is not in its log, is told
   const { raft } = member;
   const index = (raft.log.last + 1) as LogIndex;
   const history = [...raft.history, { index, configuration: fewer(inForce(raft)) }];
-  assert.match(seen(member, { history }), /^one configuration: .* which is none of its log/);
+  assert.match(seen(member, { history }), /^one configuration: .* which is not in its log/);
 });
 
 test("a member that begins with other members than were committed is told", async () => {
@@ -108,7 +108,7 @@ test("a candidate that is no voter is told", async () => {
   assert.is(seen(member, removed), "none", "its removal may never be committed");
   const again = await found("follower");
   const known = { ...removed, commit: index, durable: index };
-  assert.match(seen(again, known), /^candidates: .* stands for election .* and is no voter/);
+  assert.match(seen(again, known), /^candidates: .* campaigns .* but is not a voter/);
 });
 
 test("a leader that changes members before an entry of its term is committed is told", async () => {

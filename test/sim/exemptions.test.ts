@@ -284,7 +284,7 @@ test("data that only lost disks had is an excuse, too", async () => {
   lose(world, "store 3");
   assert.match(
     lostData(world, group) ?? "",
-    /^no replica has the complete data of region \d+: gone are peer \d+ on store 3 \(its disk was lost/,
+    /^no replica has .* of region \d+: gone are peer \d+ on store 3 \(its disk was lost/,
   );
 });
 

@@ -141,20 +141,20 @@ test("what is no schedule is refused with the reason", () => {
   const damaged = (change: object): Uint8Array =>
     encodeSchedule({ ...FILE, schedule: { ...FILE.schedule, ...change } });
   const wrong: readonly (readonly [Uint8Array, RegExp])[] = [
-    [Uint8Array.of(0xc1), /^no schedule$/],
-    [encode([1]), /^no schedule$/],
+    [Uint8Array.of(0xc1), /^not a schedule file$/],
+    [encode([1]), /^not a schedule file$/],
     [encode({ type: "rutile schedule", version: 99 }), /of version 99, not 1/],
     [encode({ type: "rutile schedule", version: 1 }), /field scenario is not a string/],
-    [damaged({ drawn: [7] }), /drawn names/],
+    [damaged({ drawn: [7] }), /field drawn/],
     [damaged({ settings: { stores: [3] } }), /settings/],
     [damaged({ strikes: [{ name: "x", atUs: "soon", lastsUs: 1, strike: {} }] }), /strikes/],
     [damaged({ operations: [{ client: "a", number: -1, atUs: 0 }] }), /operations/],
     [damaged({ operations: [{ client: "a", number: 1, atUs: 0, choices: 7 }] }), /operations/],
     [
       damaged({ fates: [{ lane: "net/a>b/c", number: 1, held: false, delays: ["x"] }] }),
-      /messages/,
+      /message delivery/,
     ],
-    [damaged({ safetyUs: "soon" }), /end of the faults/],
+    [damaged({ safetyUs: "soon" }), /safetyUs/],
   ];
   for (const [bytes, reason] of wrong) {
     const decoded = decodeSchedule(bytes);

@@ -48,7 +48,7 @@ test("what has called back is no more than a hint for code that waits in vain", 
   });
   assert.match(
     failure.message,
-    /^the code waits for what .*; it began (?:Object\.)?readFile\(\) at /,
+    /^the code waits for something outside .*; it began (?:Object\.)?readFile\(\) at /,
   );
 });
 

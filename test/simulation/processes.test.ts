@@ -38,7 +38,7 @@ test("a process crashes between two steps, and the first one finds what is left"
   for (let seed = 1; seed <= 100 && lost === 0; seed++) {
     const failed = await simulate(shop, { ...CALM, seed, faults: CRASHES, setup }).catch(String);
     if (typeof failed !== "string") continue;
-    assert.match(failed, /process [23] crashes for good/);
+    assert.match(failed, /process [23] crashes permanently/);
     lost += 1;
   }
   assert.is(lost, 1);

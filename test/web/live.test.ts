@@ -147,7 +147,7 @@ played("a link is cut in one direction or both, shows it, and is mended", async 
   const back = page.locator("[title$='store 2 → store 1']");
   await cell.click();
   await until(page, `document.querySelectorAll(".links .cut").length === 2`);
-  assert.is(await cell.getAttribute("aria-label"), "Mend store 1 → store 2");
+  assert.is(await cell.getAttribute("aria-label"), "Heal store 1 → store 2");
   await page.getByLabel("both directions at once").uncheck();
   await back.click();
   await until(page, `document.querySelectorAll(".links .cut").length === 1`);
@@ -313,7 +313,7 @@ played("a simulation that has stopped says so, and another one is begun", async 
   const before = await seconds(page);
   await page.waitForTimeout(600);
   assert.ok((await seconds(page)) > before + 0.1);
-  assert.match((await page.getByLabel("Earlier branches").textContent()) ?? "", "deeds: 1");
+  assert.match((await page.getByLabel("Earlier branches").textContent()) ?? "", "actions: 1");
 });
 
 played("a moment far into a run is shown while it is played up to there", async (stage) => {

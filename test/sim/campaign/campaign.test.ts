@@ -14,7 +14,7 @@ test("a campaign goes on until its time is up, and goes on from there in more ti
   assert.is(first.ran.length, 20, "half a second each");
   const none = await onMachine(m, "calm --seconds 10");
   assert.is(none.ran.length, 0);
-  assert.match(none.out, "it has had its 10s");
+  assert.match(none.out, "its time limit of 10s is reached");
   const second = await onMachine(m, "calm --seconds 0.5 --minutes 0.25");
   assert.ok(second.ran.length >= 9, "what repeating took counts as well");
   assert.is(new Set([...first.ran, ...second.ran]).size, first.ran.length + second.ran.length);
@@ -123,7 +123,7 @@ test("so are runs that come to no end when they are repeated", async () => {
   const m = machine((job) => (job.twice === true ? lostJob(job, died) : good(job)));
   const { status, out } = await onMachine(m, "calm --seeds 1..30 --dir campaign");
   assert.is(status, 1);
-  assert.match(out, "came to no end when it was repeated: TypeError: x is not a function\n");
+  assert.match(out, "the repeated run did not finish: TypeError: x is not a function\n");
 });
 
 /** Whatever a process has done before shows in the last event of a run. */
@@ -168,7 +168,7 @@ test("a build that takes the place of another ends the campaign, and counts noth
   assert.is(status, 2);
   assert.match(
     err,
-    /^sim: the code was built anew .* build fedcba9876543210 now, not 0123456789ab/,
+    /^sim: the code changed .* build fedcba9876543210 now, not 0123456789ab/,
   );
   assert.is(err.trim().split("\n").length, 1);
   assert.is(reportIn(m, "campaign")["runs"], 3);
@@ -225,8 +225,8 @@ test("what is wrong with a command line is said in one line, and the status is 2
     ["all --hours 0", "'0' is invalid. It must be a number above 0"],
     ["all --hours 2h", "'2h' is invalid"],
     ["all --minutes -3", "'-3' is invalid"],
-    ["all --dir d", "how long?"],
-    ["all --dir d --seeds 7..", "how long?"],
+    ["all --dir d", "missing limit"],
+    ["all --dir d --seeds 7..", "missing limit"],
     ["all --hours 1 --seeds 7..3", "'7..3' is invalid"],
     ["all --hours 1 --shard 3/3", "'3/3' is invalid. It must be like 0/16"],
     ["all --hours 1 --shard 1", "'1' is invalid"],

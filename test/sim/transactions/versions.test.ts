@@ -51,7 +51,7 @@ test("every write that was acknowledged is there, once and as it was told", () =
 });
 
 test("nothing is there that nobody wrote, or that was told to have failed", () => {
-  assert.match(problem([both], put("x", 2n, 5n, 1)), "has no author");
+  assert.match(problem([both], put("x", 2n, 5n, 1)), "by no known transaction");
   const failed: Transaction = { ...both, outcome: "fail", commitTs: undefined };
   assert.match(problem([failed], put("x", 1n, 5n, 1)), "which was told that it failed");
 });
