@@ -16,7 +16,7 @@ import { checkTables } from "./checkers/tables.ts";
 import { checkRecords } from "./checkers/record-audit.ts";
 import { drawsOf } from "./decisions/decisions.ts";
 import { unleash } from "./faults/nemesis.ts";
-import { drawLeftOut } from "./liveness/core.ts";
+import { drawLeftOut, EVERYBODY } from "./liveness/core.ts";
 import { drawLatecomer } from "./liveness/latecomer.ts";
 import { recover } from "./liveness/phase.ts";
 import { startLater } from "./machines/process.ts";
@@ -108,8 +108,10 @@ async function runPhases(
     world.phase = "over";
   }
   if (!over(world)) {
-    const leftOut = drawLeftOut(world);
-    const latecomer = drawLatecomer(world, leftOut);
+    // A scripted scenario gets only the faults that it lists.
+    const isScripted = scenario.faultRules !== undefined;
+    const leftOut = isScripted ? EVERYBODY : drawLeftOut(world);
+    const latecomer = isScripted ? undefined : drawLatecomer(world, leftOut);
     await recover(world, built.audit, scenario.livenessMs, leftOut, latecomer);
   }
   if (!over(world) && world.knobs.balances && allows(world.knobs.featureLevel, "scheduling")) {

@@ -58,7 +58,9 @@ for (const after of ["send", "write", "reply"] as const) {
     assert.is(world.checks.violation, undefined);
     assert.is(store.starts, starts + 1);
     assert.is(store.trap, undefined);
-    const told = world.trace.lines.filter(({ text }) => text.includes(`during a step, after a ${after}`));
+    const told = world.trace.lines.filter(({ text }) =>
+      text.includes(`during a step, after a ${after}`),
+    );
     assert.is(told.length, 1, "the fall is told");
   });
 }

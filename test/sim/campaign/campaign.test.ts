@@ -166,10 +166,7 @@ test("a build that takes the place of another ends the campaign, and counts noth
   );
   const { status, err } = await onMachine(m, "calm --seeds 1..9 --dir campaign");
   assert.is(status, 2);
-  assert.match(
-    err,
-    /^sim: the code changed .* build fedcba9876543210 now, not 0123456789ab/,
-  );
+  assert.match(err, /^sim: the code changed .* build fedcba9876543210 now, not 0123456789ab/);
   assert.is(err.trim().split("\n").length, 1);
   assert.is(reportIn(m, "campaign")["runs"], 3);
 });
