@@ -80,6 +80,8 @@ export class ScriptedPlacement {
       case "PutStore":
         this.stores.add(request.store?.id ?? 0);
         return { method, response: pdpb.PutStoreResponse.make({ header }) };
+      case "StoreHeartbeat":
+        return { method, response: pdpb.StoreHeartbeatResponse.make({ header }) };
       case "RegionHeartbeat":
         return { method, response: this.heartbeat(request, header) };
       case "AskBatchSplit":
