@@ -1,6 +1,6 @@
 /** Regions in the shape of PD's `RegionInfo`, and scans that yield to the event loop. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { EMPTY_KEY, hex } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, hex, inRange } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { idKey } from "../../engine/base/big-endian.ts";
 import * as tree from "../../engine/base/tree.ts";
@@ -86,7 +86,7 @@ export async function* scanRegions(
   end: Key = EMPTY_KEY,
 ): AsyncGenerator<RegionInfo> {
   let from = start;
-  while (end === EMPTY_KEY || from < end) {
+  while (inRange(from, start, end)) {
     const batch = registry.scan(registryOf(state), from, end, BATCH);
     yield* batch;
     from = batch.at(-1)?.region.endKey ?? EMPTY_KEY;

@@ -111,7 +111,7 @@ class Queue implements Backlog {
   #running = 0;
   #period = 0;
   #progressed = false;
-  #timer: NodeJS.Timeout | undefined;
+  #isRecheckDue = false;
 
   constructor(connection: Connection, requests: Requests) {
     this.#connection = connection;
@@ -173,8 +173,10 @@ class Queue implements Backlog {
 
   /** Also notices room that other connections have made in the server's budget. */
   #recheckLater(): void {
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
+    if (this.#isRecheckDue) return;
+    this.#isRecheckDue = true;
+    setTimeout(() => {
+      this.#isRecheckDue = false;
       if (!this.#progressed) [this.#period, this.#running] = [this.#period + 1, 0];
       this.#progressed = false;
       this.#connection.resume();

@@ -21,7 +21,7 @@ import { suite } from "../harness.ts";
 import { makeCertificates } from "./certificates.ts";
 import { startEchoServer } from "./echo-service.ts";
 import { eventually } from "./eventually.ts";
-import { headersFrame, REQUEST, SETTINGS } from "./raw-http2.ts";
+import { headersFrame, RawConnection, REQUEST, SETTINGS } from "./raw-http2.ts";
 
 const test = suite("runtime/connections");
 const LOOPBACK = { host: "127.0.0.1", port: 0 };
@@ -191,17 +191,20 @@ test("an address with its scheme's default port keeps that port", () => {
 
 test("partly received messages are bounded over all calls", async () => {
   const server = await startEchoServer(1 << 20);
-  const session = connectHttp2(`http://${server.address}`, { maxSessionMemory: 256 });
-  const partial = Buffer.alloc(1 << 20);
-  partial.writeUInt32BE(1 << 20, 1);
-  const streams = Array.from({ length: 35 }, () => session.request(REQUEST).on("error", () => {}));
-  for (const stream of streams) stream.write(partial);
-  const headers: unknown = await Promise.race(streams.map((stream) => once(stream, "response")));
+  const connection = new RawConnection(server.address);
+  const part = Buffer.alloc(frames.DEFAULT_MAX_PAYLOAD);
+  part.writeUInt32BE(1 << 20, 1);
+  connection.open();
+  // Each stream lacks 5 bytes of its message; the limit is 33 MiB.
+  for (let id = 1; id <= 67; id += 2) {
+    const data = frames.frameOf(frames.DATA, 0, id, part);
+    connection.send(headersFrame(id), ...Array.from({ length: 64 }, () => data));
+  }
+  const { status } = await connection.answer(67);
   const held = server.grpc.memory()["incomplete-requests"];
-  session.destroy();
+  connection.close();
   await server.close();
-  assert.match(JSON.stringify(headers), "incomplete requests exceed");
-  assert.ok(held <= 33 << 20);
+  assert.equal([status, held], ["14", 33 << 20]);
 });
 
 test.run();
