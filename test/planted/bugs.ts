@@ -7,11 +7,13 @@ import { MEMBERSHIP_BUGS } from "./membership.ts";
 import { PLACEMENT_BUGS } from "./placement.ts";
 import { RAFT_BUGS } from "./raft.ts";
 import { STORAGE_BUGS } from "./storage.ts";
+import { STORE_BUGS } from "./store.ts";
 import { TRANSACTION_BUGS } from "./transactions.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
   ...MEMBERSHIP_BUGS,
+  ...STORE_BUGS,
   {
     id: "C01",
     name: "the lease is measured by the wall clock",
