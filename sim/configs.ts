@@ -183,7 +183,8 @@ const storageConfig = (knobs: Knobs): StorageConfig => ({
     compactions: knobs.compactions,
     bytesPerSecond: knobs.compactionBytesPerSecond,
     debtBytes: knobs.debtBytes,
-    compressFrom: 2,
+    // Simulated values compress so well that leaked space would not show.
+    compressFrom: knobs.spaceCheckMs === 0 ? 2 : 7,
     manifestBytes: knobs.manifestBytes,
   },
 });

@@ -8,7 +8,8 @@ import { asyncClient } from "../workloads/async-client.ts";
 import { failureOf, libraryOf } from "../workloads/library.ts";
 import { runUntil } from "../world.ts";
 
-const WITHIN_S = 120;
+/** At least 32 space checks. GC, which TTL excludes, may scan only a few records per tick. */
+const WITHIN_S = { raw: 32, transactional: 120 };
 /** Long enough for the last TTLs to expire, and for stores to learn the safe point. */
 const POLL_S = 4;
 
@@ -23,14 +24,15 @@ export async function awaitReclamation(world: World, auditor: Client): Promise<v
       await ports.clock.sleep(1000, undefined);
     }
   }).start();
+  const withinS = world.knobs.ttlEnabled ? WITHIN_S.raw : WITHIN_S.transactional;
   const stores = world.stores.filter((store) => !world.leftOut.has(store));
   for (let idleS = POLL_S; world.checks.violation === undefined; idleS += POLL_S) {
     await runUntil(world, world.timeUs + POLL_S * 1_000_000);
     if (world.phase === "over") return;
     const store = stores.find((one) => excessSpace(world, one) !== undefined);
     if (store === undefined) return passed(world, "disk space");
-    if (idleS < WITHIN_S) continue;
-    const text = `after ${WITHIN_S} idle seconds ${excessSpace(world, store)}`;
+    if (idleS < withinS) continue;
+    const text = `after ${withinS} idle seconds ${excessSpace(world, store)}`;
     violated(world, "disk space", text, { nodes: [store.name] });
   }
 }
