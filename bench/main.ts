@@ -11,6 +11,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   tree: () => import("./tree.ts"),
   protobuf: () => import("./protobuf.ts"),
   raft: () => import("./raft.ts"),
+  catalog: () => import("./catalog.ts"),
   sim: () => import("./sim.ts"),
   network: () => import("./network.ts"),
   debug: () => import("./debug.ts"),

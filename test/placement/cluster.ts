@@ -150,7 +150,7 @@ export class Cluster {
 
   crash(id: number, kind: Crash = "power"): void {
     const node = this.node(id);
-    if (!node.disk.busy) node.disk.start(this.#random);
+    for (const track of node.disk.tracks.waiting) node.disk.start(this.#random, track);
     node.disk.crash(kind, this.#random);
     node.state = undefined;
     node.inputs = [];
@@ -256,7 +256,7 @@ export class Cluster {
 
   #turn(node: Node): void {
     if (node.state === undefined || this.nowMs < node.pausedUntilMs) return;
-    if (node.disk.busy) node.inputs.push(node.disk.finish(this.#random));
+    for (const track of node.disk.tracks.running) node.inputs.push(node.disk.finish(this.#random, track));
     if (this.nowMs % TICK_MS === 0) node.inputs.push({ type: "tick" });
     if (node.inputs.length > 0) {
       const { inputs } = node;
@@ -266,7 +266,7 @@ export class Cluster {
       node.state = state;
       this.#take(node, effects);
     }
-    if (!node.disk.busy) node.disk.start(this.#random);
+    for (const track of node.disk.tracks.waiting) node.disk.start(this.#random, track);
   }
 
   #take(node: Node, effects: readonly PlacementEffect[]): void {

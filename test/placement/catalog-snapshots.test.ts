@@ -1,0 +1,75 @@
+/** Checkpoints and snapshots of a catalog of many chunks. */
+import * as assert from "uvu/assert";
+import { all } from "../../engine/placement/catalog/registry.ts";
+import { open } from "../../engine/placement/index.ts";
+import type { DiskReader } from "../../engine/storage/disk.ts";
+import { suite } from "../harness.ts";
+import { bootstrapped, type Cluster, heartbeat } from "./cluster.ts";
+import { regionOf } from "./region-kit.ts";
+
+const test = suite("placement/catalog snapshots");
+
+const REGIONS = Array.from({ length: 40 }, (_, i) => regionOf({ id: 100 + i, start: `k${100 + i}`, end: `k${101 + i}`, version: 2 }));
+
+const regionsAt = (cluster: Cluster, id: number): unknown[] => Array.from(all(cluster.stateOf(id).catalog.regions), ({ region }) => region);
+
+const filesAt = (cluster: Cluster, id: number): string[] => cluster.node(id).disk.list().filter((file) => file.startsWith("catalog-"));
+
+function writeEntries(cluster: Cluster): void {
+  for (let i = 0; i < 30; i++) cluster.call("PutStore", { store: cluster.stateOf(cluster.leader()).catalog.stores[0] });
+  cluster.run(500);
+}
+
+/** A follower has received the first chunks of a snapshot. */
+function midTransfer(): { cluster: Cluster; leader: number; follower: number } {
+  const cluster = bootstrapped(3, 1, { checkpointEntries: 10, chunkBytes: 100 });
+  const leader = cluster.leader();
+  const follower = (leader % 3) + 1;
+  cluster.crash(follower);
+  for (const region of REGIONS) heartbeat(cluster, { region });
+  writeEntries(cluster);
+  cluster.start(follower);
+  cluster.until(() => cluster.stateOf(follower).snapshots.incoming?.file.chunks === 3);
+  return { cluster, leader, follower };
+}
+
+for (const fault of ["a lost chunk", "a crash of the follower", "a crash of the leader"]) {
+  test(`a snapshot completes after ${fault}, is durable, and leaves no file behind`, () => {
+    const { cluster, leader, follower } = midTransfer();
+    if (fault === "a lost chunk") {
+      cluster.isolated.add(follower);
+      cluster.run(100);
+      cluster.isolated.clear();
+    } else {
+      const id = fault.endsWith("leader") ? leader : follower;
+      cluster.crash(id);
+      cluster.start(id);
+    }
+    cluster.until(() => regionsAt(cluster, follower).length > 1);
+    for (const id of [1, 2, 3]) {
+      cluster.crash(id);
+      cluster.start(id);
+      assert.equal(regionsAt(cluster, id), REGIONS);
+    }
+    writeEntries(cluster);
+    cluster.until(() => [1, 2, 3].every((id) => filesAt(cluster, id).length === 1));
+  });
+}
+
+test("a damaged catalog file is refused by name", () => {
+  const { cluster, leader } = midTransfer();
+  const node = cluster.node(leader);
+  const disk = node.disk.observer();
+  const damaged: DiskReader = {
+    ...disk,
+    read(file, offset, length) {
+      const read = disk.read(file, offset, length);
+      if (!read.ok || !file.startsWith("catalog-")) return read;
+      return { ok: true, bytes: read.bytes.map((byte, i) => (i === 700 ? byte ^ 1 : byte)) };
+    },
+  };
+  const opened = open(damaged, cluster.config(leader), cluster.clock(node));
+  assert.match(opened.ok ? "" : `${opened.reason} ${opened.file}`, "corrupt catalog-");
+});
+
+test.run();
