@@ -45,8 +45,16 @@ function regionsOf(count: number): registry.Registry {
   const border = (i: number): Key => Key(`table/${String(i).padStart(21, "0")}`);
   let regions = registry.emptyRegistry();
   for (let i = 1; i <= count; i++) {
-    const peers = [1, 2, 3].map((n) => Peer.make({ id: 4 * i + n, storeId: 1 + ((i + 333 * n) % 1000) }));
-    const region = Region.make({ id: 4 * i, startKey: border(i), endKey: border(i + 1), regionEpoch: { confVer: 1, version: 1 }, peers });
+    const peers = [1, 2, 3].map((n) =>
+      Peer.make({ id: 4 * i + n, storeId: 1 + ((i + 333 * n) % 1000) }),
+    );
+    const region = Region.make({
+      id: 4 * i,
+      startKey: border(i),
+      endKey: border(i + 1),
+      regionEpoch: { confVer: 1, version: 1 },
+      peers,
+    });
     regions = registry.put(regions, registry.unreported(region)) ?? regions;
   }
   return regions;
@@ -55,7 +63,15 @@ function regionsOf(count: number): registry.Registry {
 function nodeOf(number: number): Node {
   const id = PeerId(number);
   const members = [{ id, name: `pd${id}`, peerUrls: [], clientUrls: [] }];
-  const config = { ...engine.DEFAULT_CONFIG, id, members, seed: id, clusterIdSeed: 1n, joins: id > 1, checkpointEntries: 20 };
+  const config = {
+    ...engine.DEFAULT_CONFIG,
+    id,
+    members,
+    seed: id,
+    clusterIdSeed: 1n,
+    joins: id > 1,
+    checkpointEntries: 20,
+  };
   const opened = engine.open(new SimulatedDisk(), config, { monotonicMs: 0, wallMs: 0 });
   assert(opened.ok, "an empty directory opens");
   return { state: opened.state, inputs: [], stepsMs: [] };
@@ -66,12 +82,21 @@ function run(count: number): void {
   const [leader, follower] = nodes;
   let nowMs = 0;
   const step = (node: Node): void => {
-    const { state, effects } = engine.step(node.state, { monotonicMs: nowMs, wallMs: nowMs }, node.inputs.splice(0));
+    const { state, effects } = engine.step(
+      node.state,
+      { monotonicMs: nowMs, wallMs: nowMs },
+      node.inputs.splice(0),
+    );
     node.state = state;
     for (const effect of effects) {
       if (effect.type === "write") node.inputs.push({ type: "written", ticket: effect.ticket });
       if (effect.type !== "send") continue;
-      nodes[effect.to - 1]?.inputs.push({ type: "received", from: state.config.id, message: effect.message, levels: engine.levelsOf(state) });
+      nodes[effect.to - 1]?.inputs.push({
+        type: "received",
+        from: state.config.id,
+        message: effect.message,
+        levels: engine.levelsOf(state),
+      });
     }
   };
   const until = (done: () => boolean): void => {
@@ -85,18 +110,28 @@ function run(count: number): void {
   };
   const report = (name: string, { stepsMs }: Node): void => {
     const sorted = stepsMs.splice(0).sort((a, b) => b - a);
-    const at = (share: number): string => (sorted[Math.floor(share * sorted.length)] ?? 0).toFixed(1);
-    console.log(`${name}: ${sorted.length} steps, p99 ${at(0.01)} ms, longest ${at(0)} ms, ${sorted.filter((ms) => ms > 20).length} over 20 ms`);
+    const at = (share: number): string =>
+      (sorted[Math.floor(share * sorted.length)] ?? 0).toFixed(1);
+    console.log(
+      `${name}: ${sorted.length} steps, p99 ${at(0.01)} ms, longest ${at(0)} ms, ${sorted.filter((ms) => ms > 20).length} over 20 ms`,
+    );
   };
   until(() => leader.state.raft.log.base > 0);
-  leader.state = { ...leader.state, catalog: { ...leader.state.catalog, regions: regionsOf(count) } };
+  leader.state = {
+    ...leader.state,
+    catalog: { ...leader.state.catalog, regions: regionsOf(count) },
+  };
   const { kept } = leader.state;
   until(() => leader.state.checkpointing);
   leader.stepsMs.splice(0, leader.stepsMs.length - 1);
   until(() => leader.state.kept !== kept);
   report("checkpoint", leader);
   follower.stepsMs.length = 0;
-  follower.inputs.push({ type: "discovered", level: LATEST_LEVEL, members: engine.membersOf(leader.state) });
+  follower.inputs.push({
+    type: "discovered",
+    level: LATEST_LEVEL,
+    members: engine.membersOf(leader.state),
+  });
   until(() => registry.size(follower.state.catalog.regions) === count);
   report("send", leader);
   report("receive", follower);

@@ -40,6 +40,8 @@ import { swarm, swarmTransactions } from "./swarm.ts";
 import { merges, mergesTransactions } from "./merges.ts";
 import { emptiedQueue } from "./emptied-queue.ts";
 import { hibernation } from "./hibernation.ts";
+import { joiningMembers } from "./joining-members.ts";
+import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -63,6 +65,9 @@ export const SCENARIOS: readonly Scenario[] = [
   rottingDisks,
   lostDisks,
   lostMembers,
+  joiningMembers,
+  rollingUpgrade,
+  mixedLevels,
   lostQuorums,
   laggingFollowers,
   struckSnapshots,

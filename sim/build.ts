@@ -55,6 +55,7 @@ import { timestampClient } from "./workloads/timestamps.ts";
 import { transactionalSplitter } from "./workloads/transactional-splitter.ts";
 import { churnClient } from "./workloads/churn.ts";
 import { queueClient } from "./workloads/queue.ts";
+import { deployMember, firstLevel } from "./machines/first-start.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -327,7 +328,7 @@ function storeMachine(world: World, i: number): StoreMachine {
     id: 0 as StoreId,
     config: {
       ...storeConfig(world.knobs, i, seedOf(world, name)),
-      maxLevel: world.knobs.featureLevel,
+      maxLevel: firstLevel(world.knobs),
     },
     state: undefined,
     inbox: [],
@@ -362,10 +363,10 @@ function placementMachine(
     nextTicket: 1,
     serving: new Map(),
     id: (i + 1) as PeerId,
-    config: {
-      ...placementConfig(world.knobs, members, i, seedOf(world, name)),
-      maxLevel: world.knobs.featureLevel,
-    },
+    config: deployMember(
+      world.knobs,
+      placementConfig(world.knobs, members, i, seedOf(world, name)),
+    ),
     state: undefined,
     inbox: [],
   };

@@ -23,6 +23,11 @@ export interface Knobs {
   readonly byReference: boolean;
   /** The highest feature level of the nodes. Lower only in a schedule that an older build saved. */
   readonly featureLevel: number;
+  /** Whether the nodes start with the old build. */
+  readonly upgrades: boolean;
+  /** See `ClusterShape`; 0 if no member uses `--join`. */
+  readonly founders: number;
+  readonly catalogChunkBytes: number;
   readonly tickMs: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
@@ -132,6 +137,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     turnDelayUs: setting("turnDelayUs", 20, [1, 500, 3000]),
     turnUs: setting("turnUs", 20, [1, 400, 2000]),
     byReference,
+    upgrades: scenario.faults.some(({ type }) => type === "upgrade"),
+    founders: pick(seededDraws(decisions, "knob/founders"), scenario.cluster.founders ?? [0]),
     featureLevel: settle(decisions, "featureLevel", LATEST_LEVEL, LATEST_LEVEL),
     tickMs: setting("tickMs", 50, [20, 100]),
     heartbeatMs: setting("heartbeatMs", 150, [50, 300]),
@@ -167,6 +174,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     chunkBytes: setting("chunkBytes", 1 << 16, [1000, 4000]),
     batchBytes: setting("batchBytes", 1 << 16, [1, 500]),
     placementCheckpointEntries: setting("placementCheckpointEntries", 500, [5, 50]),
+    catalogChunkBytes: setting("catalogChunkBytes", 16 << 10, [60, 300]),
     windowMs: setting("windowMs", 3000, [20, 300]),
     valueBytes: setting("valueBytes", 32, [4, 300, 2000]),
     slots: setting("slots", 12, [3, 40]),

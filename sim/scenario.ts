@@ -63,6 +63,8 @@ export interface ClusterShape {
   readonly stores: readonly number[];
   readonly members: readonly number[];
   readonly replicas: readonly number[];
+  /** How many members found the cluster. The others, and all that lose a disk, use `--join`. */
+  readonly founders?: readonly number[];
 }
 
 export interface Workload {
@@ -169,6 +171,8 @@ export type Fault = FaultTiming &
      * long as a majority keeps its disks.
      */
     | { readonly type: "wipe_member" }
+    /** All nodes start with the old build. One is upgraded or rolled back. */
+    | { readonly type: "upgrade" }
     /**
      * A store's log or manifest rots, so that it refuses to start, and comes back as another one,
      * where the atlas lets it.

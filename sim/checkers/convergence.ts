@@ -26,6 +26,7 @@ import { misplaced } from "./placement.ts";
 import { epochText, membersText, rangeText } from "../trace/region-text.ts";
 import { type Applied, compareReplicas } from "./replicas.ts";
 import type { Subject } from "./verdict.ts";
+import { lacksLevel } from "./feature-level.ts";
 
 /** Something that has not converged. */
 export interface Lack {
@@ -124,6 +125,8 @@ function* missingDrivers(world: World, leader: RaftState | undefined): Generator
     yield "the placement driver has no leader";
     return;
   }
+  const behind = lacksLevel(world);
+  if (behind !== undefined) yield `${behind.name} has not reached the new feature level`;
   // A driver is never at rest (it keeps storing windows of timestamps): its members must only have
   // what was committed a moment ago.
   const expected = world.checks.placementCommit;

@@ -12,6 +12,8 @@ export type CheckName =
   | "refused damage"
   /** Clients get answers to what they asked, with values that were written. */
   | "answers"
+  /** Nothing new is written or sent while a node runs the old build. */
+  | "feature level"
   | "election safety"
   | "log matching"
   | "state machine safety"

@@ -65,6 +65,7 @@ import { drawLogRot, type LogRot, rotLog } from "./log-rot.ts";
 import { drawWipe, type Wipe, wipe } from "./wipes.ts";
 import { wordsOf } from "./words.ts";
 import { drawMerge, type MergeOrder, orderMerge } from "./merges.ts";
+import { drawUpgrade, type Upgrade, upgrade } from "./upgrade.ts";
 
 export type FaultEvent =
   | CutFaultEvent
@@ -79,6 +80,7 @@ export type FaultEvent =
   | DamageFaultEvent
   | Wipe
   | MemberWipe
+  | Upgrade
   | LogRot
   | Flapping
   | Swizzle
@@ -125,6 +127,8 @@ export function drawFaultEvent(
       return drawWipe(world, fault.regardless, random);
     case "wipe_member":
       return drawMemberWipe(world, random);
+    case "upgrade":
+      return drawUpgrade(world, random);
     case "log_rot":
       return drawLogRot(world, random);
     case "blackout":
@@ -205,6 +209,8 @@ function affectedBy(
       return wipe(world, faultEvent, lastsUs);
     case "wipe_member":
       return wipeMember(world, faultEvent, lastsUs);
+    case "upgrade":
+      return upgrade(world, faultEvent, lastsUs);
     case "log_rot":
       return rotLog(world, faultEvent, lastsUs);
     case "blackout":

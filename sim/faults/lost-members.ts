@@ -15,6 +15,9 @@ import { between, pick, type Random } from "../random.ts";
 import { later } from "./later.ts";
 import { leaderOf, order } from "./orders.ts";
 import type { InjectedFault } from "./fault-event.ts";
+import { schedule } from "../event-queue.ts";
+import { withJoin } from "../machines/first-start.ts";
+import { allows } from "../../engine/base/features.ts";
 
 export interface MemberWipe {
   readonly type: "wipe_member";
@@ -41,6 +44,34 @@ export function wipeMember(
 ): InjectedFault | undefined {
   const machine = wipeable(world).find(({ name }) => name === faultEvent.machine);
   if (machine === undefined) return undefined;
+  const leader = leaderOf(world);
+  if (world.knobs.founders === 0 || leader === undefined) {
+    erase(world, machine, faultEvent, lastsUs);
+    return { end: undefined };
+  }
+  // The operator removes the member while it runs. From now on no quorum may count on it.
+  order(world, leader, { type: "remove_member", member: machine.id, running: true });
+  machine.losses.push({
+    timeUs: world.timeUs,
+    store: 0 as StoreId,
+    incarnation: Infinity,
+    why: "it was removed",
+  });
+  const run = (): void => {
+    machine.losses.pop();
+    erase(world, machine, faultEvent, lastsUs);
+  };
+  schedule(world.queue, world.timeUs + lastsUs, { type: "action", name: "operator", run });
+  return { end: undefined };
+}
+
+function erase(
+  world: World,
+  machine: PlacementMachine,
+  faultEvent: MemberWipe,
+  lastsUs: number,
+): void {
+  if (world.knobs.founders > 0) machine.config = withJoin(machine.config);
   crash(world, machine, "power");
   machine.disk.erase();
   const { incarnation } = machine;
@@ -51,7 +82,6 @@ export function wipeMember(
     if (!isReplaced(world, machine)) later(world, AGAIN_US, "operator", tell);
   };
   later(world, faultEvent.toldUs, "operator", tell);
-  return { end: undefined };
 }
 
 /** How long the operator waits before an order is repeated. */
@@ -61,6 +91,10 @@ const wipeable = (world: World): readonly PlacementMachine[] =>
   world.members.filter(
     (machine) =>
       isAlive(machine) &&
+      machine.losses.at(-1)?.incarnation !== Infinity &&
+      // Nobody can join before the level has risen, which takes all founders.
+      (world.knobs.founders === 0 ||
+        allows(machine.state?.catalog.level ?? 0, "placement_membership")) &&
       machine.state?.joining === undefined &&
       keepsQuorums(world, new Set([machine])),
   );

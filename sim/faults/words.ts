@@ -41,6 +41,8 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
       return `${faultEvent.machine} ${faultEvent.power ? "loses power" : "crashes"} ${lasts}`;
     case "wipe":
       return `${faultEvent.machine} loses its disk and comes back empty in ${seconds(lastsUs)}`;
+    case "upgrade":
+      return `${faultEvent.machine} is ${faultEvent.rollback ? "rolled back" : "upgraded"} and starts in ${seconds(lastsUs)}`;
     case "wipe_member":
       return (
         `${faultEvent.machine} loses its disk and is started with an empty one in ${seconds(lastsUs)}; ` +

@@ -23,6 +23,7 @@ import { givePlacement, takeInputs } from "./inbox.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
 import { checkOperators } from "../checkers/scheduling.ts";
+import { checkFormat, isUpgrading } from "../checkers/feature-level.ts";
 
 export function open(world: World, machine: PlacementMachine): void {
   const now = readClock(machine.clock, world.timeUs);
@@ -41,6 +42,7 @@ export function open(world: World, machine: PlacementMachine): void {
 export function turn(world: World, machine: PlacementMachine): void {
   const { state } = machine;
   if (state === undefined) return;
+  if (engine.needsDiscovery(state)) discover(world, machine);
   const inbox = takeInputs(world, machine);
   const result = engine.step(state, readClock(machine.clock, world.timeUs), inbox);
   machine.state = result.state;
@@ -48,6 +50,17 @@ export function turn(world: World, machine: PlacementMachine): void {
   if (world.knobs.balances) checkOperators(world, machine, state, result.state);
   coverPlacement(world, state, result.state);
   perform(world, machine, result.effects);
+}
+
+/** Stands for the HTTP request of `--join`. */
+function discover(world: World, machine: PlacementMachine): void {
+  const leader = world.members.find(({ state }) => state && engine.isLeader(state))?.state;
+  if (leader === undefined) return;
+  machine.inbox.push({
+    type: "discovered",
+    level: leader.catalog.level,
+    members: engine.membersOf(leader),
+  });
 }
 
 export function receive(
@@ -115,7 +128,11 @@ function send(
 ): void {
   const target = world.members.find((member) => member.id === to);
   if (target === undefined) return;
+  // The transport needs the address from the engine.
+  if (machine.state && engine.findMember(machine.state, to) === undefined) return;
   const payload = world.knobs.byReference ? message : codec.encodeMessage(message, world.wire);
+  if (isUpgrading(world))
+    checkFormat(world, machine, "message", codec.encodeMessage(message, world.wire));
   const levels = machine.state && engine.levelsOf(machine.state);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {

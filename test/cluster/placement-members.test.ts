@@ -6,7 +6,8 @@ import { type Node, until, withNodes } from "../upgrade/nodes.ts";
 
 const test = suite("cluster/placement members");
 
-const leaderAt = async (member: Node): Promise<string | undefined> => (await member.api<{ name?: string }>("leader")).name;
+const leaderAt = async (member: Node): Promise<string | undefined> =>
+  (await member.api<{ name?: string }>("leader")).name;
 
 const transfer = (from: Node, to: Node): Promise<void> =>
   until(`${to.name} leads`, async () => {
@@ -45,7 +46,10 @@ test("members join, take over, and go on without the founder", () =>
       await Promise.all([pd2.start(), pd3.start()]);
       await audit();
       const { members } = await pd3.api<{ members: { name: string }[] }>("members");
-      assert.equal(members.map(({ name }) => name).sort((a, b) => a.localeCompare(b)), ["pd2", "pd3"]);
+      assert.equal(
+        members.map(({ name }) => name).sort((a, b) => a.localeCompare(b)),
+        ["pd2", "pd3"],
+      );
     });
   }));
 

@@ -9,14 +9,22 @@ import { regionOf } from "./region-kit.ts";
 
 const test = suite("placement/catalog snapshots");
 
-const REGIONS = Array.from({ length: 40 }, (_, i) => regionOf({ id: 100 + i, start: `k${100 + i}`, end: `k${101 + i}`, version: 2 }));
+const REGIONS = Array.from({ length: 40 }, (_, i) =>
+  regionOf({ id: 100 + i, start: `k${100 + i}`, end: `k${101 + i}`, version: 2 }),
+);
 
-const regionsAt = (cluster: Cluster, id: number): unknown[] => Array.from(all(cluster.stateOf(id).catalog.regions), ({ region }) => region);
+const regionsAt = (cluster: Cluster, id: number): unknown[] =>
+  Array.from(all(cluster.stateOf(id).catalog.regions), ({ region }) => region);
 
-const filesAt = (cluster: Cluster, id: number): string[] => cluster.node(id).disk.list().filter((file) => file.startsWith("catalog-"));
+const filesAt = (cluster: Cluster, id: number): string[] =>
+  cluster
+    .node(id)
+    .disk.list()
+    .filter((file) => file.startsWith("catalog-"));
 
 function writeEntries(cluster: Cluster): void {
-  for (let i = 0; i < 30; i++) cluster.call("PutStore", { store: cluster.stateOf(cluster.leader()).catalog.stores[0] });
+  for (let i = 0; i < 30; i++)
+    cluster.call("PutStore", { store: cluster.stateOf(cluster.leader()).catalog.stores[0] });
   cluster.run(500);
 }
 

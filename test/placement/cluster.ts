@@ -256,7 +256,8 @@ export class Cluster {
 
   #turn(node: Node): void {
     if (node.state === undefined || this.nowMs < node.pausedUntilMs) return;
-    for (const track of node.disk.tracks.running) node.inputs.push(node.disk.finish(this.#random, track));
+    for (const track of node.disk.tracks.running)
+      node.inputs.push(node.disk.finish(this.#random, track));
     if (this.nowMs % TICK_MS === 0) node.inputs.push({ type: "tick" });
     if (node.inputs.length > 0) {
       const { inputs } = node;

@@ -15,7 +15,10 @@ const accountsOf = (id: number): readonly (readonly [string, number])[] => [
 ];
 
 /** Runs the load during `body`. Its argument waits for more transfers and audits a snapshot. */
-export async function withBank(endpoints: readonly string[], body: (audit: () => Promise<void>) => Promise<void>): Promise<void> {
+export async function withBank(
+  endpoints: readonly string[],
+  body: (audit: () => Promise<void>) => Promise<void>,
+): Promise<void> {
   const { client, close } = connectTxn(endpoints);
   const acknowledged: number[] = [];
   const stop = new AbortController();
@@ -24,12 +27,21 @@ export async function withBank(endpoints: readonly string[], body: (audit: () =>
     while (!stop.signal.aborted) {
       const id = ++next;
       try {
-        await client.transaction(async (txn) => {
-          for (const [key, change] of accountsOf(id)) {
-            await txn.put(key, String(Number(text(await (id % 2 === 0 ? txn.getForUpdate(key) : txn.get(key)))) + change));
-          }
-          await txn.put(`receipt/${id}`, String(id));
-        }, { pessimistic: id % 2 === 0, asyncCommit: id % 3 === 0, lockTtlMs: 1000 });
+        await client.transaction(
+          async (txn) => {
+            for (const [key, change] of accountsOf(id)) {
+              await txn.put(
+                key,
+                String(
+                  Number(text(await (id % 2 === 0 ? txn.getForUpdate(key) : txn.get(key)))) +
+                    change,
+                ),
+              );
+            }
+            await txn.put(`receipt/${id}`, String(id));
+          },
+          { pessimistic: id % 2 === 0, asyncCommit: id % 3 === 0, lockTtlMs: 1000 },
+        );
         acknowledged.push(id);
       } catch (error) {
         if (!(error instanceof ClientError) || error.reason === "misuse") throw error;
@@ -43,12 +55,22 @@ export async function withBank(endpoints: readonly string[], body: (audit: () =>
     const expected = [...acknowledged];
     const rows = new Map<string, number>();
     const snapshot = await client.snapshot(undefined, PATIENCE);
-    for await (const { key, value } of snapshot.scan(PATIENCE)) rows.set(text(key), Number(text(value)));
-    assert.equal(expected.filter((id) => !rows.has(`receipt/${id}`)), [], "acknowledged transfers are lost");
-    const changes = [...rows].flatMap(([key, id]) => (key.startsWith("receipt") ? accountsOf(id) : []));
+    for await (const { key, value } of snapshot.scan(PATIENCE))
+      rows.set(text(key), Number(text(value)));
+    assert.equal(
+      expected.filter((id) => !rows.has(`receipt/${id}`)),
+      [],
+      "acknowledged transfers are lost",
+    );
+    const changes = [...rows].flatMap(([key, id]) =>
+      key.startsWith("receipt") ? accountsOf(id) : [],
+    );
     for (let i = 0; i < ACCOUNTS; i++) {
       const own = changes.filter(([key]) => key === `account/${i}`);
-      assert.is(rows.get(`account/${i}`) ?? 0, own.reduce((sum, [, change]) => sum + change, 0));
+      assert.is(
+        rows.get(`account/${i}`) ?? 0,
+        own.reduce((sum, [, change]) => sum + change, 0),
+      );
     }
   };
   const workers = Promise.all([work(), work()]);

@@ -6,18 +6,32 @@ import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
-import { DELETED, type Facts, FIXTURES, MEMBER_TOML, PAIRS, storeToml, TTL_SECONDS } from "./fixture.ts";
+import {
+  DELETED,
+  type Facts,
+  FIXTURES,
+  MEMBER_TOML,
+  PAIRS,
+  storeToml,
+  TTL_SECONDS,
+} from "./fixture.ts";
 import { type Node, until, withNodes } from "./nodes.ts";
 
 const test = suite("upgrade/directories");
 
-async function pairsOf(scan: AsyncIterable<{ key: Uint8Array; value: Uint8Array }>): Promise<string[][]> {
+async function pairsOf(
+  scan: AsyncIterable<{ key: Uint8Array; value: Uint8Array }>,
+): Promise<string[][]> {
   const pairs: string[][] = [];
-  for await (const { key, value } of scan) pairs.push([key, value].map((bytes) => Buffer.from(bytes).toString()));
+  for await (const { key, value } of scan)
+    pairs.push([key, value].map((bytes) => Buffer.from(bytes).toString()));
   return pairs;
 }
 
-const withFixture = (kind: string, body: (member: Node, store: Node, facts: Facts) => Promise<void>): Promise<void> =>
+const withFixture = (
+  kind: string,
+  body: (member: Node, store: Node, facts: Facts) => Promise<void>,
+): Promise<void> =>
   withNodes(async (nodes) => {
     cpSync(join(FIXTURES, kind), nodes.directory, { recursive: true });
     const facts = JSON.parse(readFileSync(join(nodes.directory, "facts.json"), "utf8")) as Facts;
@@ -33,12 +47,21 @@ test("tables, the log tail, old versions, locks and the catalog are kept", () =>
   withFixture("txn", async (member, _, facts) => {
     const { client, close } = connectTxn([member.address]);
     try {
-      const committed = [["lock/primary", "1"], ["lock/secondary", "1"]];
-      assert.equal(await pairsOf((await client.snapshot()).scan()), [...PAIRS.slice(DELETED), ...committed]);
+      const committed = [
+        ["lock/primary", "1"],
+        ["lock/secondary", "1"],
+      ];
+      assert.equal(await pairsOf((await client.snapshot()).scan()), [
+        ...PAIRS.slice(DELETED),
+        ...committed,
+      ]);
       const old = await client.snapshot(Timestamp(BigInt(facts.beforeDeletes)));
       assert.equal(await pairsOf(old.scan()), PAIRS);
       assert.is((await member.api<{ count: number }>("regions")).count, 2);
-      assert.is((await member.api<{ gc_safe_point: number }>("gc/safepoint")).gc_safe_point, Number(facts.safePoint));
+      assert.is(
+        (await member.api<{ gc_safe_point: number }>("gc/safepoint")).gc_safe_point,
+        Number(facts.safePoint),
+      );
     } finally {
       close();
     }
@@ -48,7 +71,9 @@ test("raw values keep their expiry, and the store remembers the new level", () =
   withFixture("ttl", async (member, store, facts) => {
     const { client, close } = connectRaw([member.address]);
     try {
-      await until("the store knows the level", () => store.log.includes("the feature level has risen"));
+      await until("the store knows the level", () =>
+        store.log.includes("the feature level has risen"),
+      );
       await client.put("new", "1");
       await store.stop("SIGKILL");
       await store.start();

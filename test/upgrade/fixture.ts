@@ -1,7 +1,9 @@
 /** What the directories in `0.1.0/` hold. `make-fixtures.ts` wrote them with that release. */
 import { fileURLToPath } from "node:url";
 
-export const FIXTURES: string = fileURLToPath(new URL("../../../test/upgrade/0.1.0/", import.meta.url));
+export const FIXTURES: string = fileURLToPath(
+  new URL("../../../test/upgrade/0.1.0/", import.meta.url),
+);
 
 export const MEMBER_TOML = "[gc]\nenable = false\n";
 export const storeToml = (ttl: boolean): string =>

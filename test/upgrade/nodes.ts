@@ -38,7 +38,9 @@ export class Node {
   /** Resolves when the node listens or has exited. */
   async start(cli: string = CURRENT_CLI): Promise<void> {
     this.log = "";
-    const child = spawn(process.execPath, [cli, ...this.args], { stdio: ["ignore", "ignore", "pipe", "ipc"] });
+    const child = spawn(process.execPath, [cli, ...this.args], {
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    });
     this.#child = child;
     child.stderr?.on("data", (data: Buffer) => (this.log += data.toString()));
     child.once("close", () => (this.#child = undefined));
@@ -51,7 +53,10 @@ export class Node {
 
   /** A page of PD's HTTP API, whatever its status. */
   async api<T>(path: string, method = "GET"): Promise<T> {
-    const response = await fetch(`http://${this.address}/pd/api/v1/${path}`, { method, headers: { connection: "close" } });
+    const response = await fetch(`http://${this.address}/pd/api/v1/${path}`, {
+      method,
+      headers: { connection: "close" },
+    });
     return (await response.json()) as T;
   }
 
@@ -69,7 +74,10 @@ export class Nodes {
 
   async member(name: string, toml = "", peer?: string): Promise<Node> {
     const client = await freeAddress();
-    const urls = [`--client-urls=http://${client}`, `--peer-urls=http://${peer ?? (await freeAddress())}`];
+    const urls = [
+      `--client-urls=http://${client}`,
+      `--peer-urls=http://${peer ?? (await freeAddress())}`,
+    ];
     return this.#add(name, client, toml, ["pd-server", `--name=${name}`, ...urls]);
   }
 
@@ -84,7 +92,12 @@ export class Nodes {
   async store(name: string, members: readonly Node[], toml = ""): Promise<Node> {
     const own = await freeAddress();
     const pd = members.map(({ address }) => address).join(",");
-    return this.#add(name, own, toml, ["tikv-server", `--pd=${pd}`, `--addr=${own}`, `--status-addr=${await freeAddress()}`]);
+    return this.#add(name, own, toml, [
+      "tikv-server",
+      `--pd=${pd}`,
+      `--addr=${own}`,
+      `--status-addr=${await freeAddress()}`,
+    ]);
   }
 
   #add(name: string, address: string, toml: string, args: readonly string[]): Node {
