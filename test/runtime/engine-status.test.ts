@@ -69,7 +69,11 @@ test("a status says how much room there is, and that below the reserve the disk 
   const statusWith = async (freeBytes: number): Promise<Record<string, unknown>> => {
     let disk: Record<string, unknown> = {};
     await withStore(
-      (state) => ({ ...state, config: { ...config, throttle }, freeBytes }),
+      (state) => ({
+        ...state,
+        config: { ...config, throttle },
+        disk: { ...state.disk, freeBytes },
+      }),
       (observed) => {
         ({ disk } = engineStatus(observed) as { disk: Record<string, unknown> });
       },
