@@ -1,5 +1,6 @@
 /** Planted bugs of leases and of stored data that meet when regions and leaders move. */
 import type { PlantedBug } from "./bug.ts";
+import { SPACE_BUGS } from "./space.ts";
 
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
@@ -55,4 +56,5 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["bank", "isolation", "swarm-transactions"],
   },
+  ...SPACE_BUGS,
 ];
