@@ -4,6 +4,7 @@ import { type Declare, listOption } from "./options.ts";
 import { growAndShrink } from "./scale/grow-shrink.ts";
 import { largeCluster } from "./scale/large-cluster.ts";
 import { idleRegions } from "./scale/idle-regions.ts";
+import { mergeRegions } from "./scale/merge-regions.ts";
 
 interface Options {
   readonly parts: readonly string[];
@@ -13,6 +14,7 @@ interface Options {
 const PARTS: Readonly<Record<string, (options: Options) => Promise<void> | void>> = {
   balance: () => growAndShrink(),
   hibernation: () => idleRegions(),
+  merge: () => mergeRegions(),
   placement: ({ stores }) => largeCluster(stores),
 };
 

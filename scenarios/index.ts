@@ -37,7 +37,7 @@ import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
 import { swarm, swarmTransactions } from "./swarm.ts";
-import { merges, mergesTransactions } from "./merges.ts";
+import { merges, mergesTransactions, missedMerges } from "./merges.ts";
 import { emptiedQueue } from "./emptied-queue.ts";
 import { hibernation } from "./hibernation.ts";
 import { joiningMembers } from "./joining-members.ts";
@@ -77,6 +77,7 @@ export const SCENARIOS: readonly Scenario[] = [
   splits,
   merges,
   mergesTransactions,
+  missedMerges,
   bank,
   flashbacks,
   isolation,

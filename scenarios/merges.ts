@@ -59,10 +59,36 @@ export const mergesTransactions: Scenario = {
   ...merges,
   name: "merges-transactions",
   summary: "the same under recorded transactions, checked for isolation",
-  workload: { ...isolation.workload, splits: 20 },
+  workload: { ...isolation.workload, recorded: 4, splits: 20 },
   faults: [
     ...FAULTS,
     { type: "hold_transactions", chance: 400_000, every: [500, 4000], lasts: [500, 4000] },
   ],
-  extreme: [],
+  extreme: ["resolveMs"],
+};
+
+/** A store misses the commit, and needs a snapshot of the target by the time it is back. */
+export const missedMerges: Scenario = {
+  ...merges,
+  name: "missed-merges",
+  summary: "stores are cut off between the seal and the commit of a merge; regions have learners",
+  cluster: { stores: [4], members: [1], replicas: [3] },
+  workload: { ...merges.workload, inserts: 0, timestamps: 0, thinkMs: 80 },
+  hasLearners: true,
+  faults: [
+    { type: "merge_region", chance: CHANCE, every: [200, 1000], lasts: [1, 1], steady: true },
+    {
+      type: "ambush",
+      at: "sealed_merges",
+      triggerEffects: ["isolate", "isolate", "deaf", "power"],
+      chance: CHANCE,
+      every: [0, 200],
+      lasts: [500, 6000],
+      steady: true,
+    },
+    { type: "transfer_leader", chance: 700_000, every: [200, 1000], lasts: [1, 1], steady: true },
+  ],
+  network: "calm",
+  safetyMs: 18_000,
+  settings: "usual",
 };

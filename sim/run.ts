@@ -32,6 +32,7 @@ import { allows } from "../engine/base/features.ts";
 import { awaitBalance } from "./liveness/balance.ts";
 import { startAdministrator } from "./workloads/administrator.ts";
 import { startDataCentres } from "./workloads/data-centres.ts";
+import { setLearnerRule } from "./workloads/learner-rule.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -94,6 +95,7 @@ async function runPhases(
   const faults = unleash(world, scenario);
   applyStrategy(world, scenario);
   if (scenario.scheduling === "administrator") startAdministrator(world);
+  if (scenario.hasLearners === true) setLearnerRule(world);
   if (scenario.scheduling === "data-centres") startDataCentres(world);
   if (driver === undefined) for (const client of world.clients) client.start();
   const safetyUs = Math.min(

@@ -30,6 +30,8 @@ export interface Scenario {
   readonly extreme: readonly (keyof Knobs)[];
   /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
   readonly buggify?: boolean;
+  /** Whether a placement rule gives every region a learner. It needs a store of its own. */
+  readonly hasLearners?: boolean;
   /**
    * Runs PD's schedulers under tight limits: alone, beside random commands of an administrator, or
    * in three data centres of which one fails.

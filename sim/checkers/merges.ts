@@ -4,16 +4,22 @@
  * - A source is merged only when each of its peers has stopped at the same version.
  * - A merged source never reaches a later version: commit and rollback exclude each other.
  * - The replicas of a store do not overlap after a merge.
+ * - A target that may calculate commit timestamps has `max_ts` at or above the source's reads.
  * - A peer that a running store has destroyed is not created again.
  */
 import { idKey } from "../../engine/base/big-endian.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import type { StoreMachine, World } from "../model.ts";
+import type { Outcome, StoreMachine, World } from "../model.ts";
 import { reached } from "../search/coverage.ts";
 import { narrate } from "../trace/trace.ts";
 import { passed, violated } from "./verdict.ts";
+import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
+import { maxTsOf } from "../../engine/mvcc/calls.ts";
+import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import { isSynced } from "../../engine/store/scheduler/sync.ts";
+import { isLeader } from "../../engine/raft/query.ts";
 
 /** Mutable: one for each run. */
 export interface MergeChecker {
@@ -21,9 +27,15 @@ export interface MergeChecker {
   readonly merged: Map<number, { readonly target: number; readonly version: number }>;
   /** By peer: the incarnation of the store that destroyed it. A crash may undo that. */
   readonly destroyed: Map<number, number>;
+  /** By region: the latest timestamp of a read that its leader has answered. */
+  readonly reads: Map<number, bigint>;
 }
 
-export const mergeChecker = (): MergeChecker => ({ merged: new Map(), destroyed: new Map() });
+export const mergeChecker = (): MergeChecker => ({
+  merged: new Map(),
+  destroyed: new Map(),
+  reads: new Map(),
+});
 
 /** A replica has appeared on `machine`, or has changed. */
 export function checkMergeState(
@@ -35,8 +47,12 @@ export function checkMergeState(
   if (before?.peer.id !== replica.peer.id) checkNotDestroyed(world, machine, replica);
   if (before?.merge?.phase !== replica.merge?.phase) {
     for (const watcher of world.watchers) watcher(machine, "merges");
+    if (replica.merge?.phase === "sealed") {
+      for (const watcher of world.watchers) watcher(machine, "sealed_merges");
+    }
     if (before !== undefined) cover(world, before, replica);
   }
+  if (replica.mergedAt > 0 && isLeader(replica.raft)) checkMaxTs(world, machine, replica);
   if (before?.region === replica.region || world.checks.merges.merged.size === 0) return;
   checkNotRolledBack(world, machine, replica.region.id);
   if (isInitialized(replica.region)) checkDisjoint(world, machine, replica);
@@ -68,12 +84,44 @@ export function checkRemoval(world: World, machine: StoreMachine, replica: Repli
     `region ${region.id} is merged into region ${target}`,
   );
   checkNotRolledBack(world, machine, region.id);
+  const survivor = machine.seen.get(target);
+  if (survivor !== undefined && isLeader(survivor.raft)) checkMaxTs(world, machine, survivor);
   for (const store of world.stores) {
     if (store === machine || !region.peers.some(({ storeId }) => storeId === store.id)) continue;
     const other = store.seen.get(region.id);
     if (other === undefined || epochOf(other.region).version >= version) continue;
     const text = `region ${region.id} is merged on ${machine.name} before its peer on ${store.name} is prepared`;
     violated(world, "merges", text, { nodes: [machine.name, store.name], group: region.id });
+  }
+}
+
+export function noteRead({ checks }: World, call: TikvCall, outcome: Outcome): void {
+  if (call.method !== "KvGet" && call.method !== "KvBatchGet" && call.method !== "KvScan") return;
+  const { context } = call.request;
+  if (outcome.type !== "reply" || context === undefined || context.staleRead || context.replicaRead)
+    return;
+  const { response } = outcome.reply as Extract<TikvReply, { method: typeof call.method }>;
+  const ts = maxTsOf(call);
+  const { reads } = checks.merges;
+  if (response.regionError !== undefined || ts === MAX_TIMESTAMP) return;
+  if (ts > (reads.get(context.regionId) ?? 0n)) reads.set(context.regionId, ts);
+}
+
+function checkMaxTs(world: World, { state, name }: StoreMachine, replica: Replica): void {
+  if (state === undefined || !isSynced(state, replica)) return;
+  const { merged, reads } = world.checks.merges;
+  const { maxTs } = state.transactions.concurrency;
+  for (const [source, { target }] of merged) {
+    const readTs = reads.get(source);
+    if (readTs === undefined || target !== replica.region.id) continue;
+    if (readTs <= maxTs) {
+      passed(world, "merges");
+      continue;
+    }
+    // A deposed leader may not have applied this merge.
+    if (tree.get(state.replicas.tombstones, idKey(source))?.mergedInto !== target) continue;
+    const text = `${name} leads region ${target} with max_ts ${maxTs}; its source ${source} was read at ${readTs}`;
+    violated(world, "merges", text, { nodes: [name], group: target });
   }
 }
 

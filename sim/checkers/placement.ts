@@ -9,6 +9,7 @@ import { type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { RACK } from "../configs.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { GEO_GROUP, geoProblem } from "../workloads/data-centres.ts";
+import { hasLearnerRule } from "../workloads/learner-rule.ts";
 
 /**
  * What is wrong, in words. Nothing is demanded while servers are left out: the placement driver may
@@ -27,7 +28,10 @@ export function misplaced(
     catalog.stores.some(({ id, state }) => id === machine.id && state === StoreState.Up),
   );
   const voters = peers.filter((peer) => !isLearner(peer));
-  if (voters.length < peers.length) return "it has a learner that does not become a voter";
+  const learners = hasLearnerRule(catalog) ? 1 : 0;
+  if (voters.length + learners > peers.length) return "it lacks the learner of its rule";
+  if (voters.length + learners < peers.length)
+    return "it has a learner that does not become a voter";
   if (voters.length > wanted) return `it has ${voters.length} voters, and should have ${wanted}`;
   const hosts = staying.filter(({ id }) => voters.some(({ storeId }) => storeId === id));
   const most = Math.min(wanted, staying.length);

@@ -13,7 +13,7 @@ import { deal, type FaultEvent } from "./fault-event.ts";
 import { namedLinks } from "./targets.ts";
 
 /** The triggers. */
-export const MOMENTS = ["elections", "changes", "snapshots", "merges"] as const;
+export const MOMENTS = ["elections", "changes", "snapshots", "merges", "sealed_merges"] as const;
 
 export type Moment = (typeof MOMENTS)[number];
 

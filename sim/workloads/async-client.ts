@@ -20,6 +20,7 @@ import type { Random } from "../random.ts";
 import { beginCall } from "../transport.ts";
 import { replaysFirstRelease } from "../knobs.ts";
 import { batchingTimestamps } from "./timestamp-batching.ts";
+import { noteRead } from "../checkers/merges.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */
 const SILENCE_MS = 1500;
@@ -92,7 +93,10 @@ export function asyncClient(
         noteCall(world.checks.authors, name, request);
         for (const key of rawKeysOf(request)) world.checks.rawKeys.add(key);
         noteAsked(world, name, request);
-        const heard = (outcome: Outcome): void => noteAnswered(world, name, request, outcome);
+        const heard = (outcome: Outcome): void => {
+          noteAnswered(world, name, request, outcome);
+          noteRead(world, request, outcome);
+        };
         return call<TikvReply>(storeAt(world, address), request, options, heard);
       },
       pd: (endpoint, request, options) =>

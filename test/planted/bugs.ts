@@ -9,6 +9,7 @@ import { RAFT_BUGS } from "./raft.ts";
 import { STORAGE_BUGS } from "./storage.ts";
 import { STORE_BUGS } from "./store.ts";
 import { TRANSACTION_BUGS } from "./transactions.ts";
+import { MERGE_BUGS } from "./merges.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
@@ -215,4 +216,5 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...STORAGE_BUGS,
   ...TRANSACTION_BUGS,
   ...PLACEMENT_BUGS,
+  ...MERGE_BUGS,
 ];

@@ -24,7 +24,7 @@ export interface SyncPoint {
 const isCurrent = (point: SyncPoint | undefined, replica: Replica): boolean =>
   point?.term === term(replica.raft) && point.mergedAt === replica.mergedAt;
 
-export const isSynced = (turn: StoreTurn, replica: Replica): boolean =>
+export const isSynced = (turn: Pick<StoreTurn, "transactions">, replica: Replica): boolean =>
   isCurrent(tree.get(turn.transactions.synced, idKey(regionId(replica))), replica);
 
 /** The region has left this store. */
