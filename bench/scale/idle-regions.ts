@@ -10,8 +10,11 @@ import { cpuSeconds } from "../cluster/cpu.ts";
 import { regionOf } from "../cluster/region.ts";
 import { type Cluster, startCluster } from "../cluster/rutile.ts";
 import { splitBatch } from "../cluster/split.ts";
+import { waitFor } from "../cluster/processes.ts";
 
 const SPLITS_AT_ONCE = 100;
+/** Splitting pauses above this, so that a slow machine is not overloaded by the setup. */
+const MAX_AWAKE = 800;
 const SETTLE_MS = 25_000;
 /** Covers one heartbeat of every hibernating region, and three rounds of resolved timestamps. */
 const MEASURE_MS = 60_000;
@@ -25,6 +28,7 @@ export async function idleRegions(regions: number = 10_000): Promise<void> {
     cluster = await startCluster({ directory, pds: 1, stores: 3 });
     const borders = Array.from({ length: regions - 1 }, (_, i) => encodeKey(keyAt(i)));
     for (let i = 0; i < borders.length; i += SPLITS_AT_ONCE) {
+      await untilHibernated(cluster, i - MAX_AWAKE);
       await splitBatch(cluster, borders.slice(i, i + SPLITS_AT_ONCE));
     }
     await sleep(SETTLE_MS);
@@ -35,6 +39,13 @@ export async function idleRegions(regions: number = 10_000): Promise<void> {
     await cluster?.stop();
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+function untilHibernated({ stores }: Cluster, count: number): Promise<void> {
+  return waitFor(`${count} regions hibernate`, 120_000, async () => {
+    const metrics = await (await fetch(new URL("/metrics", stores[0]!.statusUrl))).text();
+    return Number(/^tikv_store_regions_hibernated\S* (\d+)/m.exec(metrics)?.[1]) >= count;
+  });
 }
 
 async function printUsage({ stores, pds }: Cluster): Promise<void> {
@@ -59,6 +70,6 @@ async function printFailover(cluster: Cluster, key: Key): Promise<void> {
     const seconds = (performance.now() - killedAt) / 1000;
     console.log(`  first write after kill -9 of the leader's store: ${seconds.toFixed(1)} s`);
   } finally {
-    await connection.close();
+    connection.close();
   }
 }

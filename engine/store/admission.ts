@@ -97,10 +97,7 @@ export function checkContext(
 export function diskFailureError(turn: StoreTurn): RegionError {
   return turn.disk.failure?.reason === "no_space"
     ? diskFull(turn.store, `no space for ${turn.disk.failure.file}`)
-    : serverIsBusy(
-        `the disk has failed at ${turn.disk.failure?.file ?? "start"}: restart the store`,
-        1000,
-      );
+    : serverIsBusy(`the disk has failed at ${turn.disk.failure?.file ?? "start"}`, 1000);
 }
 
 function leaderOf(replica: Replica): ReturnType<typeof peerById> {

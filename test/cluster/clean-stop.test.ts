@@ -32,7 +32,7 @@ test("a pessimistic lock survives SIGTERM of its leader", async () => {
     await holder.put("balance", "101");
     await holder.commit();
   } finally {
-    await connection.close();
+    connection.close();
     await cluster.stop();
     rmSync(directory, { recursive: true });
   }

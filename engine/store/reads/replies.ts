@@ -93,7 +93,7 @@ export function joinParts(parts: ReplyParts, hasMore: boolean): TikvReply {
 
 const withFields = <Reply extends TikvReply>(
   reply: Reply,
-  fields: Partial<Reply["response"]>,
+  fields: { readonly [Field in keyof Reply["response"]]?: Reply["response"][Field] },
 ): Reply => ({
   ...reply,
   response: { ...reply.response, ...fields },
