@@ -196,7 +196,13 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     ttlEnabled: scenario.workload.churn === "raw",
     readSliceWork: setting("readSliceWork", 256 << 10, [1500, 6000]),
     hibernateMs: setting("hibernateMs", 3000, [0, 100, 500]),
-    balances: settle(decisions, "balances", scenario.scheduling !== undefined, false),
+    balances: settle(
+      decisions,
+      "balances",
+      scenario.scheduling !== undefined &&
+        decisions.schedule.settings?.["featureLevel"] !== BASE_LEVEL,
+      false,
+    ),
     spreadsReplicas: setting("spreadsReplicas", false, [true]),
     mergeIntervalMs: scenario.faults.some(({ type }) => type === "merge_region")
       ? setting("mergeIntervalMs", 4000, [500, 10_000])

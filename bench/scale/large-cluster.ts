@@ -14,6 +14,16 @@ const QUIET_MS = 20_000;
 const PATIENCE_MS = 3_600_000;
 
 export function largeCluster(stores: number): void {
+  // The model never yields to the event loop, so a handler would make the process ignore a signal.
+  const handlers = (["SIGINT", "SIGTERM"] as const).flatMap((signal) =>
+    process.listeners(signal).map((handler) => ({ signal, handler })),
+  );
+  for (const { signal, handler } of handlers) process.off(signal, handler);
+  runPhases(stores);
+  for (const { signal, handler } of handlers) process.on(signal, handler);
+}
+
+function runPhases(stores: number): void {
   const perZone = Math.ceil(stores / ZONES);
   const model = createModel(perZone);
   const terabytes = (model.regions.reduce((sum, { size }) => sum + size, 0) * 2 ** 20) / 1e12;

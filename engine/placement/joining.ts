@@ -171,7 +171,7 @@ function onPromise(turn: Turn, from: PeerId, { directory, founder }: Hello): voi
   if (founder === 0) return greet(turn, from);
   if (founder !== draft.directory) {
     // Nothing has been lost: no member ever got beyond its promise.
-    const remedy = "begin anew, with empty directories for all members";
+    const remedy = "start again with empty directories for all members";
     return complain(turn, "the cluster was to be founded with another directory", { remedy });
   }
   const promises = new Map(joining.promises).set(from, directory);
@@ -249,6 +249,6 @@ function tellMissing(turn: Turn, { complaint, promises }: Joining): void {
 function complain(turn: Turn, reason: string, fields: { readonly remedy?: string }): void {
   if (turn.draft.joining?.complaint === reason) return;
   amend(turn, { complaint: reason });
-  const message = "this member takes no part in the cluster";
+  const message = "this member cannot join the cluster";
   turn.effects.push({ type: "log", level: "error", message, fields: { reason, ...fields } });
 }

@@ -37,11 +37,11 @@ export function onStatus(turn: Turn, role: Role, term: Term, leader: PeerId | un
   if (leadership !== undefined && (role !== "leader" || leadership.term !== term)) {
     lose(turn, leadership);
     const fields = { term: leadership.term, leader: memberOf(leader ?? NOBODY) };
-    turn.effects.push({ type: "log", level: "info", message: "leadership is lost", fields });
+    turn.effects.push({ type: "log", level: "info", message: "lost PD leadership", fields });
   }
   if (role !== "leader" || draft.leadership !== undefined) return;
   draft.leadership = win(term, draft.catalog, turn.now);
-  turn.effects.push({ type: "log", level: "info", message: "leadership is won", fields: { term } });
+  turn.effects.push({ type: "log", level: "info", message: "became PD leader", fields: { term } });
 }
 
 /** The member takes no further part: nobody is left waiting for it. */
@@ -89,11 +89,11 @@ type DropReason = Extract<RaftEffect, { readonly type: "proposal_dropped" }>["re
 const WHY_DROPPED: Readonly<Record<DropReason, string>> = {
   not_leader: NOT_LEADER,
   transferring: NOT_LEADER,
-  too_many_pending: "too many changes are under way",
-  change_in_progress: "another change of the members is under way",
-  invalid_change: "no other member votes",
-  quorum_behind: "the other members lack too much of the log",
-  quorum_silent: "no majority of the other members was heard",
+  too_many_pending: "too many proposals are pending",
+  change_in_progress: "another membership change is in progress",
+  invalid_change: "no other voter would remain",
+  quorum_behind: "the other members lag too far behind",
+  quorum_silent: "no quorum of the other members is reachable",
   voters_lacking: "the other members have lost their data",
 };
 

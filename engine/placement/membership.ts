@@ -44,7 +44,7 @@ export function removeMember(
   // This one leads, or has just heard the other: what is there is not lost.
   const isRunning = heardMs === undefined || now.monotonicMs - heardMs < config.raft.electionMs;
   if (isRunning && !(running && allows(draft.catalog.level, "placement_membership"))) {
-    return `member ${member} was heard a moment ago: only a lost one can be removed`;
+    return `member ${member} is still reachable: only a lost member can be removed`;
   }
   const changes = [{ type: "remove", peer: peer.id }] as const;
   propose(turn, { changes, context: EMPTY_BYTES }, { type: "admin", ticket });

@@ -15,7 +15,7 @@ import { storeOf } from "./region-kit.ts";
 
 const test = suite("placement/membership");
 
-const NO_PART = "this member takes no part in the cluster";
+const NO_PART = "this member cannot join the cluster";
 
 const leads = (cluster: Cluster, id: number): boolean => {
   const { state } = cluster.node(id);
@@ -192,8 +192,8 @@ test("only a member that is lost can be removed, and only once", () => {
     const answer = cluster.order(leader, { type: "remove_member", member: PeerId(member) });
     return answer.type === "admin_done" ? answer.message : answer.type;
   };
-  assert.match(remove(other), "was heard a moment ago");
-  assert.match(remove(leader), "was heard a moment ago");
+  assert.match(remove(other), "is still reachable");
+  assert.match(remove(leader), "is still reachable");
   assert.match(remove(9), "there is no member 9");
   cluster.wipe(lost);
   cluster.run(3_000);

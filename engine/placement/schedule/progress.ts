@@ -71,6 +71,7 @@ export function advance(context: CallContext, info: RegionInfo): Order | "later"
       sinceMs: hasProgressed ? context.now.monotonicMs : operator.sinceMs,
       influence: influenceOf(plan, current, info),
     });
+    if (next === "move_leader") return transferAway(context, info, step) ?? end("cancel");
     return next === "later" ? next : order;
   }
   return end("success");
@@ -90,12 +91,29 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
   );
 }
 
-/** Why a step is not safe now. */
-function obstacle(
+/** An election has made a leader of the peer that `step` demotes or removes. */
+function transferAway(
   context: CallContext,
   info: RegionInfo,
   step: OperatorStep,
-): "wait" | "cancel" | undefined {
+): Order | undefined {
+  const { stores } = viewOf(context);
+  const staying = info.region.peers.filter(
+    (peer) =>
+      isVoter(peer) &&
+      peer.id !== info.leader?.id &&
+      stores.get(peer.storeId)?.health === "up" &&
+      !isDown(info, peer) &&
+      (step.type !== "change_roles" || step.voters.includes(peer.storeId)),
+  );
+  const peer = staying.find((one) => !isPending(info, one)) ?? staying[0];
+  return peer && { type: "transfer_leader", peer };
+}
+
+type Obstacle = "wait" | "cancel" | "move_leader" | undefined;
+
+/** Why a step is not safe now. */
+function obstacle(context: CallContext, info: RegionInfo, step: OperatorStep): Obstacle {
   const { stores } = viewOf(context);
   const isLost = (store: number): boolean => {
     const peer = peerOn(info, store);
@@ -103,8 +121,8 @@ function obstacle(
   };
   const lags = (store: number): boolean =>
     info.pendingPeers.some(({ storeId }) => storeId === store);
-  const checkQuorum = (voters: readonly number[]): "wait" | "cancel" | undefined => {
-    if (!voters.includes(info.leader?.storeId ?? 0)) return "cancel";
+  const checkQuorum = (voters: readonly number[]): Obstacle => {
+    if (!voters.includes(info.leader?.storeId ?? 0)) return "move_leader";
     const live = voters.filter(
       (store) => !isLost(store) || stores.get(store)?.health === "offline",
     );

@@ -16,11 +16,15 @@ const MAX_SCORE = 100;
 export function inspectDisk(turn: StoreTurn): void {
   const { events, window, health } = turn.load;
   const inspectedAt = turn.now.monotonicMs;
-  if (inspectedAt - health.inspectedAt < (turn.before.config.load ?? DEFAULT_LOAD).inspectMs)
-    return;
+  const { load = DEFAULT_LOAD, tickMs } = turn.before.config;
+  const elapsedMs = inspectedAt - health.inspectedAt;
+  if (elapsedMs < load.inspectMs) return;
+  // A process that did not run could not see its write complete.
+  const isOnTime = elapsedMs <= load.inspectMs + 2 * tickMs;
   const { unsynced } = turn.disk;
   const inspections = health.inspections + 1;
-  let timeouts = health.timeouts + Number(unsynced.some(({ ticket }) => ticket === health.awaited));
+  let timeouts =
+    health.timeouts + Number(isOnTime && unsynced.some(({ ticket }) => ticket === health.awaited));
   let { slowScore } = health;
   if (inspections % INSPECTIONS_PER_ROUND === 0) {
     const factor = 1 + Math.min(timeouts / DOUBLING_TIMEOUTS, 1);

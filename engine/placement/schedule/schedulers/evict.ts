@@ -11,6 +11,7 @@ import { sample } from "../store-pool.ts";
 const STORES = 4;
 const REGIONS_PER_STORE = 128;
 const SLOW_SCORE = 100;
+const STRAINED_SCORE = 10;
 const RECOVERED_SCORE = 1;
 
 /** Returns whether it should run again soon. */
@@ -33,18 +34,35 @@ export function evictSlowStore(context: CallContext): boolean {
     const [slow, another] = [...stores.values()].filter(
       (store) => store.health === "up" && (statsOf(context, store)?.slowScore ?? 0) >= SLOW_SCORE,
     );
-    if (slow === undefined || another !== undefined) return false;
+    if (slow === undefined || another !== undefined || isOverloaded(context, slow.id)) return false;
     updateScheduling(context, { slowStore: slow.id });
     log(context, "warn", "evicting leaders from a slow store", { store: slow.id });
     return true;
   }
-  if (evicted.health !== "up" || (statsOf(context, evicted)?.slowScore ?? 0) <= RECOVERED_SCORE) {
+  if (
+    evicted.health !== "up" ||
+    (statsOf(context, evicted)?.slowScore ?? 0) <= RECOVERED_SCORE ||
+    isOverloaded(context, evicted.id)
+  ) {
     releaseSlowStore(context);
     return false;
   }
   if (!hasLeaders(context, evicted.id)) return false;
   evict(context, evicted.id, "evict-slow-store");
   return true;
+}
+
+/** Whether half of the other stores are getting slow too. More leaders would make that worse. */
+function isOverloaded(context: CallContext, slow: number): boolean {
+  const others = [...viewOf(context).stores.values()].filter(
+    ({ id, health }) => id !== slow && health === "up",
+  );
+  return (
+    2 *
+      others.filter((store) => (statsOf(context, store)?.slowScore ?? 0) >= STRAINED_SCORE)
+        .length >=
+    others.length
+  );
 }
 
 export function releaseSlowStore(context: CallContext): void {
