@@ -2,6 +2,7 @@
  * Invariants of region merge, and of the removal of replicas:
  *
  * - A source is merged only when each of its peers has stopped at the same version.
+ * - A prepared source answers no read, and is sealed only after each of its peers has flushed.
  * - A merged source never reaches a later version: commit and rollback exclude each other.
  * - The replicas of a store do not overlap after a merge.
  * - A target that may calculate commit timestamps has `max_ts` at or above the source's reads.
@@ -20,6 +21,7 @@ import { maxTsOf } from "../../engine/mvcc/calls.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { isSynced } from "../../engine/store/scheduler/sync.ts";
 import { isLeader } from "../../engine/raft/query.ts";
+import { isMergeFlushed, isMergeSource } from "../../engine/region/merge/state.ts";
 
 /** Mutable: one for each run. */
 export interface MergeChecker {
@@ -29,12 +31,15 @@ export interface MergeChecker {
   readonly destroyed: Map<number, number>;
   /** By region: the latest timestamp of a read that its leader has answered. */
   readonly reads: Map<number, bigint>;
+  /** By `region/version` of a prepared source: the peers that have flushed it. */
+  readonly prepared: Map<string, Set<number>>;
 }
 
 export const mergeChecker = (): MergeChecker => ({
   merged: new Map(),
   destroyed: new Map(),
   reads: new Map(),
+  prepared: new Map(),
 });
 
 /** A replica has appeared on `machine`, or has changed. */
@@ -51,6 +56,15 @@ export function checkMergeState(
       for (const watcher of world.watchers) watcher(machine, "sealed_merges");
     }
     if (before !== undefined) cover(world, before, replica);
+  }
+  if (isMergeSource(replica)) checkSource(world, replica);
+  if (
+    replica.mergedAt > (before?.mergedAt ?? 0) &&
+    isLeader(replica.raft) &&
+    isSynced(machine.state!, replica)
+  ) {
+    const text = `${machine.name} trusts a max_ts from before the merge into region ${replica.region.id}`;
+    violated(world, "merges", text, { nodes: [machine.name], group: replica.region.id });
   }
   if (replica.mergedAt > 0 && isLeader(replica.raft)) checkMaxTs(world, machine, replica);
   if (before?.region === replica.region || world.checks.merges.merged.size === 0) return;
@@ -95,16 +109,37 @@ export function checkRemoval(world: World, machine: StoreMachine, replica: Repli
   }
 }
 
-export function noteRead({ checks }: World, call: TikvCall, outcome: Outcome): void {
+export function noteRead(world: World, call: TikvCall, outcome: Outcome): void {
   if (call.method !== "KvGet" && call.method !== "KvBatchGet" && call.method !== "KvScan") return;
   const { context } = call.request;
   if (outcome.type !== "reply" || context === undefined || context.staleRead || context.replicaRead)
     return;
   const { response } = outcome.reply as Extract<TikvReply, { method: typeof call.method }>;
   const ts = maxTsOf(call);
-  const { reads } = checks.merges;
+  const { reads, prepared } = world.checks.merges;
   if (response.regionError !== undefined || ts === MAX_TIMESTAMP) return;
+  if (prepared.has(`${context.regionId}/${context.regionEpoch?.version}`)) {
+    const text = `region ${context.regionId} answers ${call.method} while it is prepared for a merge`;
+    violated(world, "merges", text, { group: context.regionId });
+  }
   if (ts > (reads.get(context.regionId) ?? 0n)) reads.set(context.regionId, ts);
+}
+
+function checkSource(world: World, replica: Replica): void {
+  const { region, peer, merge } = replica;
+  const { prepared } = world.checks.merges;
+  const attempt = `${region.id}/${epochOf(region).version}`;
+  const flushed = prepared.get(attempt) ?? new Set<number>();
+  prepared.set(attempt, flushed);
+  if (isMergeFlushed(replica)) flushed.add(peer.id);
+  if (merge?.phase !== "sealed") return;
+  for (const { id, storeId } of region.peers) {
+    // A store that has crashed within a step may have flushed unobserved.
+    const store = world.stores.find((one) => one.id === storeId && one.state !== undefined);
+    if (store === undefined || flushed.has(id)) continue;
+    const text = `the merge of region ${region.id} is sealed before ${store.name} has flushed it`;
+    violated(world, "merges", text, { nodes: [store.name], group: region.id });
+  }
 }
 
 function checkMaxTs(world: World, { state, name }: StoreMachine, replica: Replica): void {

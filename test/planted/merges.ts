@@ -33,7 +33,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         replace: "  if (replica.merge === undefined || /Get|Scan/.test(method)) return undefined;",
       },
     ],
-    scenarios: ["missed-merges"],
+    scenarios: ["merges-transactions"],
   },
   {
     // Rutile's commit carries no entries. The edits add TiKV's catch-up, with its mistake.
@@ -65,7 +65,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
       {
         file: "engine/region/merge/apply.ts",
         find: "import { destroy }",
-        replace: 'import { append } from "../../raft/log.ts";\nimport { destroy }',
+        replace: "import { append } from '../../raft/log.ts';\nimport { destroy }",
       },
     ],
     scenarios: ["missed-merges"],

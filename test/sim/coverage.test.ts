@@ -31,10 +31,14 @@ const BATCH: readonly (readonly [scenario: string, seed: string])[] = [
   ["isolation", "2"],
   ["late-calls", "12"],
   ["full-disks", "3"],
+  ["missed-merges", "1"],
 ];
 
 /** What this batch does not meet, and what would. */
 const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
+  "merge rolled back": "a batch of merges",
+  "merge by snapshot": "test/store/merge.test.ts",
+  "stale source removed": "a batch of swarm or missed-merges",
   "writes slowed down": "power-loss --seed 4, which takes seconds",
 };
 

@@ -173,7 +173,7 @@ test("the target commits above every read of the source, and has its in-memory l
   const context = contextOf(cluster.replicaAt(other, "b"));
   assert.is(said(cluster.call(other, prewriteCall(context, "c", "v", 30n))), "locked by 10");
   const prewrite = prewriteCall(context, "b", "v", 20n, { useAsyncCommit: true });
-  assert.match(said(cluster.call(other, prewrite)), "is not known yet");
+  assert.match(said(cluster.call(other, prewrite)), "max timestamp is not synced");
   cluster.placement.oracleMs = 5000;
   cluster.run(200);
   const reply = cluster.call(other, prewrite);

@@ -89,5 +89,5 @@ export function readMergeState(value: unknown): MergeState | undefined {
   if (!other.ok || other.value.regionEpoch === undefined) {
     return malformed("merge state: not a region");
   }
-  return { phase: PHASES[expectChoice(phase, [0, 1, 2], "merge phase")]!, other: other.value };
+  return { phase: PHASES[expectChoice(phase, [0, 1, 2], "merge phase")], other: other.value };
 }
