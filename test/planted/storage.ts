@@ -49,7 +49,9 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         find: "  let rangeTombstones = NO_RANGE_TOMBSTONES;\n  const look",
         replace: `  let rangeTombstones = NO_RANGE_TOMBSTONES;
   if (cf === "lock") {
-    for (const table of version.levels[cf].flat()) rangeTombstones = unite(rangeTombstones, table.rangeTombstones);
+    for (const table of version.levels[cf].flat()) {
+      rangeTombstones = unite(rangeTombstones, table.rangeTombstones);
+    }
   }
   const look`,
       },

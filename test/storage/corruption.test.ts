@@ -95,7 +95,7 @@ test("a hole in the last segment is refused where a batch stands behind it", () 
   const { file, offset, detail } = refusal(withFile(image, last, bytes));
   assert.is(file, last);
   assert.is(offset, HEADER_BYTES);
-  assert.match(detail, `behind it at ${lastBatch}`);
+  assert.match(detail, `follows at byte ${lastBatch}`);
 });
 
 test("a missing segment is named, at the start, in the middle, and at the end", () => {
