@@ -100,6 +100,7 @@ export const swarm: Scenario = {
   settings: "drawn",
   extreme: ["hibernateMs"],
   buggify: true,
+  scheduling: "balance",
 };
 
 /** The same around transactions, whose isolation is judged. */

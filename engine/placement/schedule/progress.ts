@@ -43,8 +43,10 @@ export function advance(context: CallContext, info: RegionInfo): Order | "later"
   const operator = runningOperator(context.leadership, info.region.id);
   if (operator === undefined) return undefined;
   const { region, plan, order: sent } = operator;
-  const end = (status: "success" | "cancel" | "timeout"): undefined =>
-    void finishOperator(context, region, status);
+  const end = (status: "success" | "cancel" | "timeout"): undefined => {
+    finishOperator(context, region, status);
+    return undefined;
+  };
   let { current } = operator;
   if (sent !== undefined && isDone(sent, info)) current += 1;
   else if (isStale(operator, info)) return end("cancel");
