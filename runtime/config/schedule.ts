@@ -42,9 +42,10 @@ type ScheduleFile = Values<typeof SCHEDULE_SCHEMA>;
 
 export const scheduleSettings = (file: ScheduleFile): Partial<Settings> =>
   Object.fromEntries(
-    Object.entries(file)
-      .filter(([key]) => key in SCHEDULE_SCHEMA)
-      .map(([key, value]) => [key.slice(key.indexOf(".") + 1), value]),
+    (Object.keys(SCHEDULE_SCHEMA) as (keyof ScheduleFile)[]).map((key) => {
+      const name = key.slice(key.indexOf(".") + 1) as keyof Settings;
+      return [name, file[key] ?? DEFAULT_SETTINGS[name]];
+    }),
   );
 
 export const scheduleProblem = (
