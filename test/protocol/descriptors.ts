@@ -20,6 +20,7 @@ import * as mvccpb from "../../engine/protocol/gen/mvccpb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import * as replication from "../../engine/protocol/gen/replication_modepb.ts";
 import * as tikvpb from "../../engine/protocol/gen/tikvpb.ts";
+import * as tipb from "../../engine/protocol/gen/tipb.ts";
 
 /** The generator's folder, seen from `dist/test/protocol/`. */
 export const GENERATOR: URL = new URL("../../../tools/protoc/", import.meta.url);
@@ -72,6 +73,7 @@ const codecs = new Map(
     pdpb,
     replication,
     tikvpb,
+    tipb,
   ]
     .flatMap((module) => Object.values(module) as unknown[])
     .filter((x): x is MessageCodec<Value> => typeof x === "object" && x !== null && "decode" in x)
