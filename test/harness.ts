@@ -62,3 +62,15 @@ export function suite(name: string): Suite {
 
 /** Suites that were declared and never run. */
 export const forgottenSuites = (): number => declared;
+
+const cleanups: (() => void | Promise<void>)[] = [];
+
+/** Registers the cleanup of something that several test files share. */
+export function afterRun(cleanup: () => void | Promise<void>): void {
+  cleanups.push(cleanup);
+}
+
+/** Runs the registered cleanups, the newest first. */
+export async function cleanUp(): Promise<void> {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+}

@@ -1,7 +1,8 @@
 /**
  * Runs every `*.test.js` below this folder, or those whose path contains one of the arguments, and
- * ends with the line `N passed, N failed, N skipped`. The slow tests in `cluster/` run only with
- * `--cluster` or when an argument selects them. An argument that selects nothing is an error.
+ * ends with the line `N passed, N failed, N skipped`. The slow tests in `cluster/` and `tidb/` run
+ * only with `--cluster` or `--tidb`, or when an argument selects them.
+ * An argument that selects nothing is an error.
  */
 import { readdirSync } from "node:fs";
 import { join, relative, sep } from "node:path";
@@ -10,25 +11,26 @@ import { run } from "uvu/run";
 
 // Tells uvu, which the harness loads, that a runner will start the suites.
 Object.assign(globalThis, { UVU_DEFER: 1 });
-const { counts, forgottenSuites } = await import("./harness.ts");
+const { cleanUp, counts, forgottenSuites } = await import("./harness.ts");
 
 const root = fileURLToPath(new URL(".", import.meta.url));
-const clusterOnly = process.argv.includes("--cluster");
-const wanted = process.argv.slice(2).filter((argument) => argument !== "--cluster");
+const SLOW_FOLDERS = ["cluster", "tidb"];
+const only = SLOW_FOLDERS.find((folder) => process.argv.includes(`--${folder}`));
+const wanted = process.argv.slice(2).filter((argument) => argument !== `--${only}`);
 const files = readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(".test.js") && isSelected(file))
   .sort();
 
 function isSelected(file: string): boolean {
-  const inCluster = file.startsWith(`cluster${sep}`);
-  if (wanted.length === 0) return inCluster === clusterOnly;
-  return (inCluster || !clusterOnly) && wanted.some((part) => file.includes(part));
+  const slow = SLOW_FOLDERS.find((folder) => file.startsWith(folder + sep));
+  if (wanted.length === 0) return slow === only;
+  return (only === undefined || slow === only) && wanted.some((part) => file.includes(part));
 }
 
 const unmatched = wanted.filter((part) => !files.some((file) => file.includes(part)));
 if (unmatched.length > 0 || files.length === 0) {
   console.error(
-    `no test file matches ${unmatched.join(", ") || (clusterOnly ? "cluster/" : root)}`,
+    `no test file matches ${unmatched.join(", ") || (only === undefined ? root : `${only}/`)}`,
   );
   console.log("0 passed, 1 failed, 0 skipped");
   process.exit(1);
@@ -49,4 +51,5 @@ process.on("exit", () => {
 await run(
   files.map((file) => ({ name: relative(root, join(root, file)), file: join(root, file) })),
 );
+await cleanUp();
 done = true;
