@@ -62,7 +62,7 @@ class Fixture extends Member {
       leader: region.peers[0],
       term: 6,
       approximateSize: size * MIB,
-      approximateKeys: size,
+      approximateKeys: Math.floor(size),
     });
     this.send("RegionHeartbeat", request, ({ merge }) => (target = merge?.target?.id));
     this.flush();
@@ -154,6 +154,11 @@ test("an administrator merges adjacent regions of any size; the source moves fir
     source?.plan.steps.map(({ type }) => type),
     ["add_learner", "change_roles", "remove", "merge"],
   );
+});
+
+test("a region that reports no keys does not merge into one at the split threshold", () => {
+  assert.is(new Fixture([383, 0.5, 383]).run(4500), "");
+  assert.is(new Fixture([380, 0.5, 383]).run(4500), "10+20 20+10");
 });
 
 test.run();

@@ -291,7 +291,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
       {
         file: "engine/store/scheduler/oracle.ts",
         find: "  return physicalOf(ts) <= limitMs(turn);\n",
-        replace: "  return physicalOf(ts) <= limitMs(turn) || ts < ABSURD;\n",
+        replace: "  return physicalOf(ts) <= limitMs(turn) || ts < IMPOSSIBLE_TS;\n",
       },
     ],
     scenarios: ["isolation", "late-calls"],

@@ -156,8 +156,12 @@ function spreadsRawBorder(context: CallContext, a: RegionInfo, b: RegionInfo): b
   return isDecodable(left.endKey) && !(isDecodable(left.startKey) && isDecodable(right.endKey));
 }
 
+const isEmpty = (info: RegionInfo): boolean =>
+  info.approximateKeys === 0 && info.approximateSize === 1;
+
 function wouldBeSplit(context: CallContext, source: RegionInfo, target: RegionInfo): boolean {
-  if (source.approximateKeys === 0 && source.approximateSize === 1) return false;
+  // One empty region is not enough: the target's store may estimate the same range differently.
+  if (isEmpty(source) && isEmpty(target)) return false;
   const store = viewOf(context).stores.get(target.leader?.storeId ?? 0);
   const stats = store === undefined ? undefined : statsOf(context, store);
   // Each size is rounded down to whole MiB.
