@@ -27,6 +27,8 @@ const FEATURES = {
   hibernation: 2,
   space_reclamation: 2,
   clean_stop: 2,
+  ingestion: 2,
+  shared_locks: 2,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -115,7 +115,10 @@ export class LockResolver {
     callerTs: Timestamp,
   ): Promise<Iterable<Met>> {
     const found = new Map<string, Met>();
-    for (const lock of locks) {
+    const holders = locks.flatMap((lock) =>
+      lock.lockType === Op.SharedLock ? lock.sharedLockInfos : [lock],
+    );
+    for (const lock of holders) {
       const { lockVersion, primaryLock, lockType, lockForUpdateTs } = lock;
       // A pessimistic lock is given up only as it was met.
       const isWritten = lockType !== Op.PessimisticLock;

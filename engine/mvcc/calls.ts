@@ -52,6 +52,7 @@ import { rangeOfScan, scanData, scanLock } from "./command/scan.ts";
 import type { Evaluation } from "./evaluation.ts";
 import { encodeKey, rangeOf } from "./keys.ts";
 import { type Refusal, keyErrorOf } from "./refusal.ts";
+import { importVersions } from "./command/import.ts";
 
 export type MvccRead = Extract<TikvCall, { method: MvccReadMethod }>;
 export type MvccWrite = Extract<TikvCall, { method: MvccWriteMethod }>;
@@ -68,6 +69,8 @@ export interface Surroundings {
   readonly bounds: KeyRange;
   /** The store's `max_ts`, after it was raised to `maxTsOf` the call. */
   readonly maxTs: Timestamp;
+  /** True if a request waits for an exclusive lock on the encoded key. */
+  readonly isAwaited?: (key: Key) => boolean;
 }
 
 const keys = (list: readonly Key[]): Footprint => ({ type: "keys", keys: list });
@@ -112,6 +115,8 @@ export function footprintOf(call: MvccCall): Footprint {
     case "KvPrepareFlashbackToVersion":
     case "KvFlashbackToVersion":
       return range(rangeOf(call.request));
+    case "KvImport":
+      return keys(call.request.mutations.map(({ key }) => encodeKey(key)));
     case "KvFlush":
       return keys(keysOfFlush(call.request));
     default:
@@ -159,6 +164,8 @@ export function maxTsOf(call: MvccCall): Timestamp {
       return greatest([call.request.startTs]);
     case "KvFlashbackToVersion":
       return greatest([call.request.commitTs]);
+    case "KvImport":
+      return greatest([call.request.commitVersion]);
     default:
       return ZERO_TIMESTAMP;
   }
@@ -227,7 +234,7 @@ export function evaluateWrite(
   view: KvView,
   call: MvccWrite,
   part: Part,
-  { bounds, maxTs }: Surroundings,
+  { bounds, maxTs, isAwaited }: Surroundings,
 ): Evaluation<TikvReply> {
   const { method } = call;
   switch (method) {
@@ -240,7 +247,10 @@ export function evaluateWrite(
     case "KvCleanup":
       return reply(cleanup(view, call.request), (response) => ({ method, response }));
     case "KvPessimisticLock":
-      return reply(pessimisticLock(view, call.request), (response) => ({ method, response }));
+      return reply(pessimisticLock(view, call.request, isAwaited), (response) => ({
+        method,
+        response,
+      }));
     case "KVPessimisticRollback": {
       const evaluation = pessimisticRollback(view, call.request, part.keys);
       return reply(evaluation, (response) => ({ method, response }));
@@ -263,6 +273,10 @@ export function evaluateWrite(
     }
     case "KvFlashbackToVersion": {
       const evaluation = flashback(view, call.request, part, bounds);
+      return reply(evaluation, (response) => ({ method, response }));
+    }
+    case "KvImport": {
+      const evaluation = importVersions(view, call.request, part.keys);
       return reply(evaluation, (response) => ({ method, response }));
     }
     case "KvFlush":

@@ -7,7 +7,7 @@ import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { MemoryLock, ReleasedLock } from "./evaluation.ts";
 import { versionKey } from "./keys.ts";
-import { type Lock, encodeLock, isPessimisticTransaction } from "./record/lock.ts";
+import { type Lock, encodeLock, holdersOf, isPessimisticTransaction } from "./record/lock.ts";
 import { type Write, encodeWrite } from "./record/write.ts";
 
 /** All keys are encoded ones. */
@@ -16,6 +16,9 @@ export class Draft {
   readonly released: ReleasedLock[] = [];
   readonly memoryLocks: MemoryLock[] = [];
   blockedBy: LockInfo | undefined;
+  /** For shared locks that have lost holders: those that remain, and the index of the operation. */
+  private shrunk:
+    Map<Key, { readonly remaining: readonly Lock[]; readonly at: number }> | undefined;
 
   putLock(key: Key, lock: Lock): void {
     this.operations.push({ type: "put", cf: "lock", key, value: encodeLock(lock) });
@@ -23,9 +26,27 @@ export class Draft {
 
   /** Takes `lock` away, which committed at `commitTs`, or rolled back where that is 0. */
   unlock(key: Key, lock: Lock, commitTs: Timestamp): void {
+    if (lock.sharedWith !== undefined) return this.removeHolder(key, lock, commitTs);
     this.operations.push({ type: "delete", cf: "lock", key });
     const isPessimistic = isPessimisticTransaction(lock);
     this.released.push({ key, startTs: lock.startTs, commitTs, isPessimistic });
+  }
+
+  private removeHolder(key: Key, lock: Lock, commitTs: Timestamp): void {
+    const { startTs } = lock;
+    this.shrunk ??= new Map();
+    const earlier = this.shrunk.get(key);
+    const holders: readonly Lock[] = earlier?.remaining ?? holdersOf(lock);
+    const remaining = holders.filter((holder) => holder.startTs !== startTs);
+    const at: number = earlier?.at ?? this.operations.length;
+    this.shrunk.set(key, { remaining, at });
+    const [first, ...sharedWith] = remaining;
+    this.operations[at] =
+      first === undefined
+        ? { type: "delete", cf: "lock", key }
+        : { type: "put", cf: "lock", key, value: encodeLock({ ...first, sharedWith }) };
+    const isPessimistic = isPessimisticTransaction(lock);
+    this.released.push({ key, startTs, commitTs, isPessimistic, remaining });
   }
 
   putWrite(key: Key, commitTs: Timestamp, write: Write): void {
@@ -59,5 +80,6 @@ export class Draft {
     this.released.length = 0;
     this.memoryLocks.length = 0;
     this.blockedBy = undefined;
+    this.shrunk = undefined;
   }
 }

@@ -37,6 +37,8 @@ export interface ReleasedLock {
   readonly commitTs: Timestamp;
   /** Whether somebody may wait for it: it belonged to a pessimistic transaction. */
   readonly isPessimistic: boolean;
+  /** Of a shared lock: the transactions that still hold it. */
+  readonly remaining?: readonly Lock[];
 }
 
 export interface MemoryLock {

@@ -21,7 +21,7 @@ import {
   WriteConflict_ReasonName,
 } from "../protocol/gen/kvrpcpb.ts";
 import type { RecordDamage } from "./read/reader.ts";
-import type { Lock, LockType } from "./record/lock.ts";
+import { holdersOf, type Lock, type LockType } from "./record/lock.ts";
 
 /** All keys are users' keys. */
 export type Refusal =
@@ -115,6 +115,8 @@ export const conflictWithVersion = (
 export type LockLoss =
   /** Another transaction's lock stands in its place. */
   | "LockTsMismatch"
+  /** It needs an exclusive lock and holds a shared one. */
+  | "LockIsShared"
   /** The key has changed since, or may have. */
   | "LockMissingAmendFail"
   /** The lock was taken again at another timestamp than the client knows of. */
@@ -258,3 +260,14 @@ export const lockInfoOf = (lock: Lock, key: Key): LockInfo =>
     minCommitTs: lock.minCommitTs,
     ...(lock.secondaries === undefined ? {} : { secondaries: lock.secondaries }),
   });
+
+/**
+ * As `lockInfoOf`, but a shared lock lists its `wanted` holders. Its other fields describe the
+ * first of them, so that a client without shared locks resolves them one after another.
+ */
+export function holdersInfoOf(lock: Lock, key: Key, wanted: (holder: Lock) => boolean): LockInfo {
+  if (lock.sharedWith === undefined) return lockInfoOf(lock, key);
+  const holders = holdersOf(lock).filter(wanted);
+  const sharedLockInfos = holders.map((holder) => lockInfoOf(holder, key));
+  return LockInfo.make({ ...sharedLockInfos[0], lockType: Op.SharedLock, sharedLockInfos });
+}

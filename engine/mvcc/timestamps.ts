@@ -23,6 +23,8 @@ function timestampsOf({ method, request }: MvccCall): readonly bigint[] {
     case "KvPrewrite":
     case "KvPessimisticLock":
       return [request.startVersion, request.forUpdateTs, request.minCommitTs];
+    case "KvImport":
+      return [request.commitVersion];
     case "KvFlush":
       return [request.startTs, request.minCommitTs];
     case "KvCommit":

@@ -30,7 +30,6 @@ type Rows = Readonly<Record<string, MethodRow<unknown, unknown>>>;
 /** Methods of kvproto that the project's own `.proto` files leave out, as nobody serves them. */
 const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   [TIKV_SERVICE.name]: [
-    "KvImport",
     "RegisterLockObserver",
     "CheckLockObserver",
     "RemoveLockObserver",

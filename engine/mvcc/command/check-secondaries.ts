@@ -51,7 +51,7 @@ export const checkSecondaries = (
 function statusOf(work: Work, user: Key, startTs: Timestamp): SecondaryStatus {
   const { reader } = work;
   const key = encodeKey(user);
-  const lock = reader.lock(key);
+  const lock = reader.lockFor(key, startTs);
   const isOwn = lock !== undefined && lock.startTs === startTs;
   if (isOwn && lock.type !== "pessimistic") {
     return { type: "locked", info: lockInfoOf(lock, user) };

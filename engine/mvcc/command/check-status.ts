@@ -50,7 +50,7 @@ export const checkStatus = (
   evaluate(view, REFUSE.KvCheckTxnStatus, (work) => {
     const bad = checkTimestamps({ lock_ts: request.lockTs });
     if (bad !== undefined) return refused(bad);
-    const lock = work.reader.lock(encodeKey(request.primaryKey));
+    const lock = work.reader.lockFor(encodeKey(request.primaryKey), request.lockTs);
     const status =
       lock !== undefined && lock.startTs === request.lockTs
         ? ofLock(work, request, lock)

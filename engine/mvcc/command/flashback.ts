@@ -28,7 +28,7 @@ import { MvccReader } from "../read/reader.ts";
 import type { Version } from "../read/versions.ts";
 import { hasLongValue } from "../record/fields.ts";
 import { UNKNOWN_CHANGE } from "../record/last-change.ts";
-import type { Lock } from "../record/lock.ts";
+import { holdersOf, type Lock, lockFor } from "../record/lock.ts";
 import { type Write, isChange } from "../record/write.ts";
 import type { Refusal } from "../refusal.ts";
 import { LOCKS_AT_ONCE, type Part, lockedPart } from "./part.ts";
@@ -79,7 +79,9 @@ export const prepareFlashback = (
     for (const key of keys) {
       const lock = work.reader.lock(key);
       const user = work.reader.userKey("lock", key);
-      if (lock !== undefined && user !== undefined) rollbackLock(work, user, lock, true);
+      if (lock === undefined || user === undefined) continue;
+      for (const { startTs } of holdersOf(lock))
+        rollbackLock(work, user, lockFor(lock, startTs), true);
     }
     if (next === undefined) {
       const range = within(rangeOf(request), bounds);

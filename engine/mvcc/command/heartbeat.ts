@@ -24,7 +24,7 @@ export const heartbeat = (
     const bad = checkOptionalTimestamps({ min_commit_ts: minCommitTs });
     if (bad !== undefined) return refused(bad);
     const key = encodeKey(primaryLock);
-    const lock = reader.lock(key);
+    const lock = reader.lockFor(key, startVersion);
     if (lock === undefined || lock.startTs !== startVersion) {
       const startTs = Timestamp(startVersion);
       return refused({ type: "txn_not_found", startTs, key: primaryLock });

@@ -16,6 +16,7 @@ const TYPES: ReadonlyMap<Op, MutationType> = new Map([
   [Op.Put, "put"],
   [Op.Del, "delete"],
   [Op.Lock, "lock"],
+  [Op.SharedLock, "lock"],
   [Op.Insert, "insert"],
   [Op.CheckNotExists, "check_not_exists"],
 ]);
@@ -52,6 +53,7 @@ export function mutationsOf(
     }
     translated.push({
       type,
+      isShared: op === Op.SharedLock,
       user,
       key: encodeKey(user),
       value,

@@ -28,12 +28,14 @@ export function lockedPart(view: KvView, range: KeyRange, wanted: (lock: Lock) =
   const reader = new MvccReader(view);
   const keys: Key[] = [];
   let next: Key | undefined;
-  for (const { key } of scanLocks(reader, range, wanted)) {
-    if (keys.length === LOCKS_AT_ONCE) {
+  let locks = 0;
+  for (const { key, lock } of scanLocks(reader, range, wanted)) {
+    if (locks >= LOCKS_AT_ONCE) {
       next = keyAfter(keys.at(-1)!);
       break;
     }
     keys.push(key);
+    locks += 1 + (lock.sharedWith?.length ?? 0);
   }
   return { keys, next, damage: reader.damage };
 }

@@ -35,16 +35,25 @@ export const readsWhatItLocks = (request: PessimisticLockRequest): boolean =>
   request.checkExistence ||
   request.mutations.some(({ assertion }) => assertion === Assertion.NotExist);
 
+/** The locks of a request are all shared or all exclusive. */
+export const locksShared = ({ mutations }: PessimisticLockRequest): boolean =>
+  mutations[0]?.op === Op.SharedPessimisticLock;
+
 export const pessimisticLock = (
   view: KvView,
   request: PessimisticLockRequest,
+  isAwaited?: Locking["isAwaited"],
 ): Evaluation<PessimisticLockResponse> =>
-  evaluate(view, REFUSE.KvPessimisticLock, (work) => lockAll(work, request));
+  evaluate(view, REFUSE.KvPessimisticLock, (work) => lockAll(work, request, isAwaited));
 
-function lockAll(work: Work, request: PessimisticLockRequest): Outcome<PessimisticLockResponse> {
+function lockAll(
+  work: Work,
+  request: PessimisticLockRequest,
+  isAwaited: Locking["isAwaited"],
+): Outcome<PessimisticLockResponse> {
   const bad = check(request);
   if (bad !== undefined) return refused(bad);
-  const txn = lockingOf(request);
+  const txn = lockingOf(request, isAwaited);
   const results: KeyLocked[] = [];
   for (const { key, assertion } of request.mutations) {
     const outcome = lockKey(work, txn, key, assertion === Assertion.NotExist);
@@ -58,9 +67,15 @@ function lockAll(work: Work, request: PessimisticLockRequest): Outcome<Pessimist
 
 function check(request: PessimisticLockRequest): Refusal | undefined {
   const { startVersion, forUpdateTs, minCommitTs, mutations } = request;
-  const strange = mutations.find(({ op }) => op !== Op.PessimisticLock);
+  const isShared = locksShared(request);
+  const expected = isShared ? Op.SharedPessimisticLock : Op.PessimisticLock;
+  const strange = mutations.find(({ op }) => op !== expected);
   if (strange !== undefined) {
-    const detail = `${OpName(strange.op)} is not supported in a pessimistic lock request`;
+    const detail = `${OpName(strange.op)} is not supported in a ${isShared ? "shared" : "pessimistic"} lock request`;
+    return { type: "invalid_request", detail };
+  }
+  if (isShared && (isForced(request) || mutations.some(({ key }) => key === request.primaryLock))) {
+    const detail = "a shared lock cannot be on the primary key or use WakeUpModeForceLock";
     return { type: "invalid_request", detail };
   }
   if (isForced(request) && mutations.length > 1) {
@@ -80,7 +95,7 @@ function check(request: PessimisticLockRequest): Refusal | undefined {
 const isForced = (request: PessimisticLockRequest): boolean =>
   request.wakeUpMode === PessimisticLockWakeUpMode.WakeUpModeForceLock;
 
-const lockingOf = (request: PessimisticLockRequest): Locking => ({
+const lockingOf = (request: PessimisticLockRequest, isAwaited: Locking["isAwaited"]): Locking => ({
   startTs: Timestamp(request.startVersion),
   primary: request.primaryLock,
   ttlMs: request.lockTtl,
@@ -90,6 +105,8 @@ const lockingOf = (request: PessimisticLockRequest): Locking => ({
   checksExistence: request.checkExistence,
   onlyIfExists: request.lockOnlyIfExists,
   allowsConflict: isForced(request),
+  isShared: locksShared(request),
+  isAwaited,
 });
 
 /** The keys that could be locked are not: the request waits for all, or fails. */

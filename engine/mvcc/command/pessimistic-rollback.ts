@@ -44,7 +44,7 @@ export const pessimisticRollback = (
     const bad = checkTimestamps({ start_version: request.startVersion });
     if (bad !== undefined) return refused(bad);
     for (const key of keys) {
-      const lock = reader.lock(key);
+      const lock = reader.lockFor(key, request.startVersion);
       if (lock !== undefined && isMeant(request, lock)) draft.unlock(key, lock, Timestamp(0n));
     }
     return done(PessimisticRollbackResponse.make());

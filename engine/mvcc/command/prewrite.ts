@@ -133,7 +133,10 @@ function prewritingOf(
 }
 
 /** Whether nothing was ever written from the first to the last of many keys. */
-function hasNoVersions(reader: MvccReader, mutations: readonly KeyMutation[]): boolean {
+export function hasNoVersions(
+  reader: MvccReader,
+  mutations: readonly Pick<KeyMutation, "key">[],
+): boolean {
   if (mutations.length <= MANY_MUTATIONS) return false;
   let first = mutations[0]!.key;
   let last = first;
@@ -161,6 +164,10 @@ export function prewriteKeys(
   let minCommitTs = ZERO_TIMESTAMP;
   let failedAssertion: Refusal | undefined;
   for (const mutation of mutations) {
+    if (mutation.isShared && !allowsShared(txn, mutation)) {
+      const detail = "a shared lock must be a secondary key of a plain two-phase commit";
+      return refused({ type: "invalid_request", detail });
+    }
     const outcome = prewriteKey(reader, current, mutation);
     if (outcome.ok && outcome.value.type === "stale") continue;
     if (!outcome.ok) {
@@ -185,6 +192,10 @@ export function prewriteKeys(
   }
   return done({ type: "prewritten", keys, minCommitTs });
 }
+
+/** Calculated commit timestamps of two holders could be equal, and their records would collide. */
+const allowsShared = (txn: Prewriting, { user }: KeyMutation): boolean =>
+  txn.commitKind === "two_phase" && txn.generation === 0 && user !== txn.primary;
 
 /** When the transaction committed, where that is what `refusal` is really about. */
 function commitBehind(

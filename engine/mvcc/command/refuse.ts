@@ -13,6 +13,7 @@ import {
   FlashbackToVersionResponse,
   FlushResponse,
   GetResponse,
+  ImportResponse,
   type KeyError,
   KvPair,
   MvccGetByKeyResponse,
@@ -53,6 +54,7 @@ export type MvccWriteMethod =
   | "KvDeleteRange"
   | "KvPrepareFlashbackToVersion"
   | "KvFlashbackToVersion"
+  | "KvImport"
   | "KvFlush";
 
 export type MvccMethod = MvccReadMethod | MvccWriteMethod;
@@ -87,6 +89,7 @@ const REFUSE_WRITE: Refusals<MvccWriteMethod> = {
   KvPrepareFlashbackToVersion: (error) =>
     PrepareFlashbackToVersionResponse.make({ error: textOf(error) }),
   KvFlashbackToVersion: (error) => FlashbackToVersionResponse.make({ error: textOf(error) }),
+  KvImport: (error) => ImportResponse.make({ error: textOf(error) }),
   KvFlush: (error) => FlushResponse.make({ errors: [error] }),
 };
 

@@ -15,6 +15,7 @@ import { type Outcome, done, refused } from "../outcome.ts";
 import { type Part, lockedPart, wholePart } from "./part.ts";
 import { checkCommitTs, checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
+import { holdersOf } from "../record/lock.ts";
 
 /** The locks to be resolved within `range`, where the request names no keys. */
 export function partOfResolveLock(
@@ -71,12 +72,15 @@ function resolveFound(
 ): Outcome<ResolveLockResponse> {
   for (const key of keys) {
     const lock = work.reader.lock(key);
-    const commitTs = lock === undefined ? undefined : statuses.get(lock.startTs);
-    if (lock === undefined || commitTs === undefined) continue;
+    if (lock === undefined) continue;
     const user = work.reader.userKey("lock", key);
     if (user === undefined) break;
-    const outcome = resolveKey(work, user, lock.startTs, Timestamp(commitTs));
-    if (!outcome.ok) return outcome;
+    for (const { startTs } of holdersOf(lock)) {
+      const commitTs = statuses.get(startTs);
+      if (commitTs === undefined) continue;
+      const outcome = resolveKey(work, user, startTs, Timestamp(commitTs));
+      if (!outcome.ok) return outcome;
+    }
   }
   return done(ResolveLockResponse.make());
 }

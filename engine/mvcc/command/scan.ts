@@ -18,7 +18,7 @@ import { done } from "../outcome.ts";
 import { scan, type ScanProgress } from "../read/scan.ts";
 import { scanLocks } from "../read/locks.ts";
 import { snapshotOf } from "../read/snapshot.ts";
-import { keyErrorOf, lockInfoOf } from "../refusal.ts";
+import { holdersInfoOf, keyErrorOf } from "../refusal.ts";
 import { REFUSE } from "./refuse.ts";
 
 /** The range of encoded keys that `request` asks for. */
@@ -62,7 +62,7 @@ export const scanLock = (
     for (const { key, lock } of scanLocks(reader, range, (lock) => lock.startTs <= maxTs)) {
       const user = reader.userKey("lock", key);
       if (user === undefined) break;
-      locks.push(lockInfoOf(lock, user));
+      locks.push(holdersInfoOf(lock, user, ({ startTs }) => startTs <= maxTs));
       if (locks.length === request.limit) break;
     }
     return done(ScanLockResponse.make({ locks }));

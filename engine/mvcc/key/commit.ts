@@ -21,7 +21,7 @@ export function commitKey(
   commitTs: Timestamp,
 ): Outcome<Timestamp> {
   const key = encodeKey(user);
-  const lock = reader.lock(key);
+  const lock = reader.lockFor(key, startTs);
   if (lock === undefined || lock.startTs !== startTs) {
     const txnStatus = txnStatusOf(reader, key, startTs);
     if (txnStatus.type === "committed") return done(txnStatus.commitTs);

@@ -9,8 +9,8 @@ import { encodeKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
 import type { MvccReader } from "../read/reader.ts";
 import type { Version, Versions } from "../read/versions.ts";
-import type { Lock } from "../record/lock.ts";
-import { conflictWithVersion, type Refusal, lockInfoOf } from "../refusal.ts";
+import { canShare, holdersOf, type Lock } from "../record/lock.ts";
+import { conflictWithVersion, type Refusal, holdersInfoOf } from "../refusal.ts";
 import { lastChangeOf } from "./change.ts";
 import { existing } from "./constraint.ts";
 import { recordsRollback } from "./txn-status.ts";
@@ -28,6 +28,9 @@ export interface Locking {
   readonly onlyIfExists: boolean;
   /** A newer version is no obstacle: it is locked instead, and its timestamp told. */
   readonly allowsConflict: boolean;
+  readonly isShared: boolean;
+  /** True if a request waits for an exclusive lock on the encoded key. It must not starve. */
+  readonly isAwaited: ((key: Key) => boolean) | undefined;
 }
 
 export interface KeyLocked {
@@ -46,12 +49,26 @@ export function lockKey(
   mustNotExist: boolean,
 ): Outcome<KeyLocked> {
   const key = encodeKey(user);
-  const lock = work.reader.lock(key);
+  const lock = work.reader.lockFor(key, txn.startTs);
   if (lock === undefined) return lockFree(work, txn, user, mustNotExist);
   const { startTs } = txn;
-  if (lock.startTs !== startTs) return refused({ type: "locked", info: lockInfoOf(lock, user) });
+  if (lock.startTs !== startTs) {
+    const joins = txn.isShared && canShare(lock) && txn.isAwaited?.(key) !== true;
+    if (joins) return lockFree(work, txn, user, mustNotExist, holdersOf(lock));
+    return lockedByOthers(txn, user, lock);
+  }
+  if (lock.type === "pessimistic" && lock.sharedWith !== undefined && !txn.isShared) {
+    // An upgrade conflicts with the commits of former holders, as a new lock does.
+    if (lock.sharedWith.length === 0) return lockFree(work, txn, user, mustNotExist);
+    return lockedByOthers(txn, user, lock);
+  }
   if (lock.type === "pessimistic") return lockAgain(work, txn, user, mustNotExist, lock);
   return refused({ type: "lock_type_not_match", startTs, key: user, pessimistic: false });
+}
+
+function lockedByOthers({ startTs }: Locking, user: Key, lock: Lock): Outcome<never> {
+  const info = holdersInfoOf(lock, user, (holder) => holder.startTs !== startTs);
+  return refused({ type: "locked", info });
 }
 
 function lockFree(
@@ -59,6 +76,7 @@ function lockFree(
   txn: Locking,
   user: Key,
   mustNotExist: boolean,
+  others: readonly Lock[] = [],
 ): Outcome<KeyLocked> {
   const key = encodeKey(user);
   const versions = reader.versions(key);
@@ -85,6 +103,7 @@ function lockFree(
     forUpdateTs: conflictTs ?? txn.forUpdateTs,
     lastChange: lastChangeOf(versions, newest),
     lockedWithConflict: isNewer,
+    sharedWith: txn.isShared ? others : undefined,
   });
   return done(keyLocked(reader, key, data, isRead, conflictTs));
 }

@@ -14,6 +14,8 @@ export type MutationType = "put" | "delete" | "lock" | "insert" | "check_not_exi
 
 export interface KeyMutation {
   readonly type: MutationType;
+  /** Of a `lock`: other transactions may hold it too. */
+  readonly isShared: boolean;
   /** The user's key. */
   readonly user: Key;
   /** Encoded. */

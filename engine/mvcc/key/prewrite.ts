@@ -14,8 +14,8 @@ import type { MvccReader } from "../read/reader.ts";
 import type { Version, Versions } from "../read/versions.ts";
 import { hasLongValue, SHORT_VALUE_BYTES } from "../record/fields.ts";
 import { type LastChange, UNKNOWN_CHANGE } from "../record/last-change.ts";
-import type { Lock, LockType } from "../record/lock.ts";
-import { type LockLoss, type Refusal, lockInfoOf } from "../refusal.ts";
+import { canShare, holdersOf, type Lock, type LockType } from "../record/lock.ts";
+import { type LockLoss, type Refusal, holdersInfoOf } from "../refusal.ts";
 import { lastChangeOf } from "./change.ts";
 import { checkAbsence, checkAssertion, checkNewer } from "./constraint.ts";
 import { type KeyMutation, type Prewriting, isPessimistic, mustNotExist } from "./mutation.ts";
@@ -43,7 +43,8 @@ export type Prewritten =
 
 /** The transaction's own lock on the key, as it is met. */
 type Held =
-  | { readonly type: "none" }
+  /** `others` hold a shared lock that the transaction joins. */
+  | { readonly type: "none"; readonly others?: readonly Lock[] }
   | { readonly type: "pessimistic"; readonly lock: Lock }
   | { readonly type: "prewritten"; readonly lock: Lock };
 
@@ -81,6 +82,10 @@ export function prewriteKey(
     ...newLock(txn, mutation, held),
     lastChange: lastChange(versions, mutation, held, checked.value),
   };
+  if (mutation.isShared) {
+    const sharedWith = (held.type === "none" ? held.others : held.lock.sharedWith) ?? [];
+    return done(withCommitTs(txn, { ...lock, sharedWith }, mutation, held));
+  }
   return done(withCommitTs(txn, lock, mutation, held));
 }
 
@@ -92,8 +97,14 @@ function ownLock(
 ): Outcome<Held | "stale"> {
   const { startTs } = txn;
   const { user: key } = mutation;
-  const lock = reader.lock(mutation.key);
+  const lock = reader.lockFor(mutation.key, startTs);
   if (lock === undefined) return done(NOT_HELD);
+  if (lock.startTs !== startTs && mutation.isShared && canShare(lock)) {
+    return done({ type: "none", others: holdersOf(lock) });
+  }
+  if (lock.startTs === startTs && lock.sharedWith !== undefined && !mutation.isShared) {
+    return refused(lockLost(txn, mutation, "LockIsShared"));
+  }
   if (lock.startTs !== startTs) return refused(othersLock(txn, mutation, lock));
   if (lock.type === "pessimistic") {
     if (!isPessimistic(txn)) {
@@ -116,7 +127,7 @@ function ownLock(
 
 function othersLock(txn: Prewriting, mutation: KeyMutation, lock: Lock): Refusal {
   if (mutation.action === DO_PESSIMISTIC_CHECK) return lockLost(txn, mutation, "LockTsMismatch");
-  const info = lockInfoOf(lock, mutation.user);
+  const info = holdersInfoOf(lock, mutation.user, () => true);
   // The lock on its row protects a pessimistic transaction already, so there is nothing to wait
   // for: the client may resolve this one at once.
   return { type: "locked", info: isPessimistic(txn) ? { ...info, lockTtl: 0 } : info };

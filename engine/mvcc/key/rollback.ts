@@ -45,7 +45,7 @@ export function rollbackKey(
   isProtected: boolean,
 ): Outcome<void> {
   const key = encodeKey(user);
-  const lock = work.reader.lock(key);
+  const lock = work.reader.lockFor(key, startTs);
   if (lock !== undefined && lock.startTs === startTs) {
     if (currentTs !== ZERO_TIMESTAMP && !isExpired(lock, currentTs)) {
       return refused({ type: "locked", info: lockInfoOf(lock, user) });

@@ -12,7 +12,7 @@ export interface LockedKey {
   readonly lock: Lock;
 }
 
-/** Those in [start, end) of encoded keys that are `wanted`; an empty end is no bound. */
+/** Those in [start, end) of encoded keys with a `wanted` holder; an empty end is no bound. */
 export function* scanLocks(
   reader: MvccReader,
   { start, end }: KeyRange,
@@ -22,6 +22,6 @@ export function* scanLocks(
   for (cursor.seek(start); cursor.valid; cursor.next()) {
     const lock = reader.lockOf(cursor.key, cursor.value);
     if (lock === undefined) return;
-    if (wanted(lock)) yield { key: cursor.key, lock };
+    if (wanted(lock) || lock.sharedWith?.some(wanted) === true) yield { key: cursor.key, lock };
   }
 }

@@ -10,7 +10,7 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import type { ColumnFamily } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
 import { decodeKey, versionKey } from "../keys.ts";
-import { type Lock, decodeLock } from "../record/lock.ts";
+import { type Lock, decodeLock, lockFor } from "../record/lock.ts";
 import { type Write, decodeWrite } from "../record/write.ts";
 import { Versions } from "./versions.ts";
 
@@ -46,6 +46,12 @@ export class MvccReader {
   lock(key: Key): Lock | undefined {
     const record = this.view.get("lock", key);
     return record === undefined ? undefined : this.lockOf(key, record);
+  }
+
+  /** The lock on an encoded key. Of a shared lock that `startTs` holds, it is that holder's. */
+  lockFor(key: Key, startTs: bigint): Lock | undefined {
+    const lock = this.lock(key);
+    return lock === undefined ? undefined : lockFor(lock, startTs);
   }
 
   /** The lock that `record` at `key` is. */

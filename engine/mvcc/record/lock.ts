@@ -18,8 +18,11 @@
  *
  * The form is TiKV's. Fields come in this order, each at most once, and only where they say
  * something. One with another tag is of a later version and is refused by name.
+ *
+ * A shared lock is `H`, the number of holders (varint), and the record of each as bytes, by
+ * ascending start timestamp. Holders have type L or S.
  */
-import type { Key } from "../../base/bytes.ts";
+import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { FieldReader, FieldWriter, MAX_VARINT64_BYTES } from "./fields.ts";
 import {
@@ -59,6 +62,8 @@ export interface Lock {
   readonly lockedWithConflict: boolean;
   /** Of pipelined transactions: the flush that wrote it; 0 otherwise. */
   readonly generation: number;
+  /** Set in a shared lock: the other transactions that hold it. Ignored in those. */
+  readonly sharedWith?: readonly Lock[] | undefined;
 }
 
 export type DecodedLock =
@@ -71,6 +76,7 @@ export type DecodedLock =
 
 const TYPES: readonly LockType[] = ["put", "delete", "lock", "pessimistic"];
 const TYPE_TAGS = "PDLS";
+const SHARED_TAG = "H";
 /** In the order in which fields stand in a record. */
 const FIELDS = `vftcar${LAST_CHANGE_TAG}sFg`;
 /** Of type, two varints, and the fields of fixed size with their tags. */
@@ -79,7 +85,36 @@ const FIXED_BYTES = 1 + 2 * MAX_VARINT64_BYTES + 5 * 9 + 6 * (1 + MAX_VARINT64_B
 /** Whether its transaction takes pessimistic locks. */
 export const isPessimisticTransaction = (lock: Lock): boolean => lock.forUpdateTs !== 0n;
 
+export const MAX_HOLDERS = 256;
+
+/** True if `lock` is shared and has room for another holder. */
+export const canShare = ({ sharedWith }: Lock): boolean =>
+  sharedWith !== undefined && sharedWith.length + 1 < MAX_HOLDERS;
+
+/** All transactions that hold `lock`. */
+export const holdersOf = (lock: Lock): readonly Lock[] => [lock, ...(lock.sharedWith ?? [])];
+
+/** `lock` as the transaction `startTs` holds it; unchanged if that is not among its holders. */
+export function lockFor(lock: Lock, startTs: bigint): Lock {
+  const own = lock.sharedWith?.find((holder) => holder.startTs === startTs);
+  if (own === undefined) return lock;
+  return { ...own, sharedWith: holdersOf(lock).filter((holder) => holder !== own) };
+}
+
 export function encodeLock(lock: Lock): Uint8Array {
+  if (lock.sharedWith === undefined) return encodeHolder(lock);
+  const records = holdersOf(lock)
+    .toSorted((a, b) => (a.startTs < b.startTs ? -1 : 1))
+    .map(encodeHolder);
+  const bytes = records.reduce((sum, { length }) => sum + MAX_VARINT64_BYTES + length, 0);
+  const to = new FieldWriter(1 + MAX_VARINT64_BYTES + bytes);
+  to.tag(SHARED_TAG);
+  to.count(records.length);
+  for (const record of records) to.key(keyFromBytes(record));
+  return to.done();
+}
+
+function encodeHolder(lock: Lock): Uint8Array {
   const to = new FieldWriter(capacity(lock));
   to.tag(TYPE_TAGS.charAt(TYPES.indexOf(lock.type)));
   to.key(lock.primary);
@@ -125,8 +160,29 @@ function capacity(lock: Lock): number {
   return bytes;
 }
 
-/** The lock of a record. Its short value is a view of `bytes`. */
+/** The lock of a record, as its oldest holder has it. Its short value is a view of `bytes`. */
 export function decodeLock(bytes: Uint8Array): DecodedLock {
+  if (bytes[0] !== SHARED_TAG.charCodeAt(0)) return decodeHolder(bytes);
+  const from = new FieldReader(bytes);
+  from.tag();
+  const holders: Lock[] = [];
+  for (let rest = from.count(); rest > 0; rest--) {
+    const { offset } = from;
+    const decoded = decodeHolder(keyToBytes(from.key()));
+    if (!decoded.ok) return { ...decoded, offset };
+    const { type, startTs } = decoded.lock;
+    if (type === "put" || type === "delete" || startTs <= (holders.at(-1)?.startTs ?? -1n)) {
+      return { ok: false, reason: "corrupt", offset };
+    }
+    holders.push(decoded.lock);
+  }
+  const [first, ...sharedWith] = holders;
+  if (first === undefined || from.more)
+    return { ok: false, reason: "corrupt", offset: from.offset };
+  return { ok: true, lock: { ...first, sharedWith } };
+}
+
+function decodeHolder(bytes: Uint8Array): DecodedLock {
   const from = new FieldReader(bytes);
   const type = TYPES[TYPE_TAGS.indexOf(from.tag() || "?")];
   if (type === undefined) return { ok: false, reason: "corrupt", offset: 0 };

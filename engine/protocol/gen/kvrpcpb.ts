@@ -10322,3 +10322,124 @@ export function readBroadcastTxnStatusResponse(r: Reader, end: number): Broadcas
 }
 
 export function writeBroadcastTxnStatusResponse(_w: Writer, _m: BroadcastTxnStatusResponse): void {}
+
+/** One batch of an ingestion, which a store submits to itself. Clients cannot call it. */
+export interface ImportRequest {
+  readonly mutations: readonly Mutation[];
+  readonly commitVersion: bigint;
+  /** Not in TiKV. */
+  readonly context: Context | undefined;
+}
+
+export const ImportRequest: MessageCodec<ImportRequest> = messageCodec(
+  "kvrpcpb.ImportRequest",
+  makeImportRequest,
+  readImportRequest,
+  writeImportRequest,
+);
+
+function makeImportRequest(partial: Partial<ImportRequest> = {}): ImportRequest {
+  return {
+    mutations: partial.mutations ?? NO_ITEMS,
+    commitVersion: partial.commitVersion ?? 0n,
+    context: partial.context,
+  };
+}
+
+export function readImportRequest(r: Reader, end: number): ImportRequest {
+  let mutations: Mutation[] | undefined;
+  let commitVersion: bigint = 0n;
+  let context: Context | undefined;
+  while (r.at < end) {
+    const tag = reader.uint32(r);
+    switch (tag) {
+      case 10:
+        (mutations ??= []).push(readMutation(r, reader.nestedEnd(r)));
+        break;
+      case 16:
+        commitVersion = reader.uint64(r);
+        break;
+      case 8002:
+        context = readContext(r, reader.nestedEnd(r));
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    mutations: mutations ?? NO_ITEMS,
+    commitVersion,
+    context,
+  };
+}
+
+export function writeImportRequest(w: Writer, m: ImportRequest): void {
+  if (m.context !== undefined) {
+    const before = w.size;
+    writeContext(w, m.context);
+    writer.lengthPrefix(w, 8002, before);
+  }
+  if (m.commitVersion !== 0n) {
+    writer.big64Field(w, 16, m.commitVersion);
+  }
+  for (let i = m.mutations.length - 1; i >= 0; i--) {
+    const before = w.size;
+    writeMutation(w, m.mutations[i]!);
+    writer.lengthPrefix(w, 10, before);
+  }
+}
+
+/** The answer to `ImportRequest`. */
+export interface ImportResponse {
+  readonly regionError: errorpb.Error | undefined;
+  readonly error: string;
+}
+
+export const ImportResponse: MessageCodec<ImportResponse> = messageCodec(
+  "kvrpcpb.ImportResponse",
+  makeImportResponse,
+  readImportResponse,
+  writeImportResponse,
+);
+
+function makeImportResponse(partial: Partial<ImportResponse> = {}): ImportResponse {
+  return {
+    regionError: partial.regionError,
+    error: partial.error ?? "",
+  };
+}
+
+export function readImportResponse(r: Reader, end: number): ImportResponse {
+  let regionError: errorpb.Error | undefined;
+  let error: string = "";
+  while (r.at < end) {
+    const tag = reader.uint32(r);
+    switch (tag) {
+      case 10:
+        regionError = errorpb.readError(r, reader.nestedEnd(r));
+        break;
+      case 18:
+        error = reader.string(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    regionError,
+    error,
+  };
+}
+
+export function writeImportResponse(w: Writer, m: ImportResponse): void {
+  if (m.error.length !== 0) {
+    writer.stringField(w, 18, m.error);
+  }
+  if (m.regionError !== undefined) {
+    const before = w.size;
+    errorpb.writeError(w, m.regionError);
+    writer.lengthPrefix(w, 10, before);
+  }
+}

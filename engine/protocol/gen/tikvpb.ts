@@ -1295,6 +1295,10 @@ export interface TikvMethods {
     readonly request: kvrpcpb.CommitRequest;
     readonly response: kvrpcpb.CommitResponse;
   };
+  readonly KvImport: {
+    readonly request: kvrpcpb.ImportRequest;
+    readonly response: kvrpcpb.ImportResponse;
+  };
   readonly KvCleanup: {
     readonly request: kvrpcpb.CleanupRequest;
     readonly response: kvrpcpb.CleanupResponse;
@@ -1502,6 +1506,13 @@ export const TIKV_SERVICE: ServiceTable<TikvMethods> = {
       path: "/tikvpb.Tikv/KvCommit",
       request: kvrpcpb.CommitRequest,
       response: kvrpcpb.CommitResponse,
+      clientStreaming: false,
+      serverStreaming: false,
+    },
+    KvImport: {
+      path: "/tikvpb.Tikv/KvImport",
+      request: kvrpcpb.ImportRequest,
+      response: kvrpcpb.ImportResponse,
       clientStreaming: false,
       serverStreaming: false,
     },

@@ -43,7 +43,8 @@ export function replyBytes(part: TikvReply): number {
   return bytes;
 }
 
-const lockBytes = ({ key, primaryLock, secondaries }: LockInfo): number =>
+const lockBytes = ({ key, primaryLock, secondaries, sharedLockInfos }: LockInfo): number =>
+  sharedLockInfos.reduce((sum, holder) => sum + lockBytes(holder), 0) +
   secondaries.reduce(
     (sum, { length }) => sum + length,
     ITEM_BYTES + key.length + primaryLock.length,

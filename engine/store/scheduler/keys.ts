@@ -14,6 +14,8 @@ import type { Replica } from "../../region/replica.ts";
 import { answerError } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
 import { strayRange } from "../../raw/request.ts";
+import { allows } from "../../base/features.ts";
+import { Op } from "../../protocol/gen/kvrpcpb.ts";
 
 /** True if the keys lie in the region. Otherwise answers `KeyNotInRegion`. */
 export function isInside(
@@ -50,6 +52,13 @@ export function refuseInvalid(
   }
   const locks = method === "KvPrewrite" || method === "KvPessimisticLock" || method === "KvFlush";
   if (!locks || footprint.type !== "keys") return undefined;
+  if (
+    !allows(turn.level, "shared_locks") &&
+    call.request.mutations.some(({ op }) => op === Op.SharedLock || op === Op.SharedPessimisticLock)
+  ) {
+    const detail = "shared locks need feature level 2: upgrade all nodes";
+    return refuseCall(method, { type: "invalid_request", detail });
+  }
   const { maxKeyBytes } = turn.config;
   const key = footprint.keys.find(({ length }) => length > maxKeyBytes);
   if (key === undefined) return undefined;

@@ -6,7 +6,7 @@ import { assert } from "../../base/assert.ts";
 import { encodeKey } from "../../mvcc/keys.ts";
 import { idKey } from "../../base/big-endian.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
-import { EMPTY_BYTES, keyToBytes } from "../../base/bytes.ts";
+import { EMPTY_BYTES, type Key, keyToBytes } from "../../base/bytes.ts";
 import { fingerprint64 } from "../../base/farmhash.ts";
 import { Timestamp } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
@@ -39,6 +39,8 @@ import { reply } from "../../region/turn.ts";
 import type { StoreTurn } from "../turn.ts";
 import { setParts } from "./parts.ts";
 import { type Running, runningOf } from "./state.ts";
+import { locksShared } from "../../mvcc/command/pessimistic-lock.ts";
+import { lockInfoOf } from "../../mvcc/refusal.ts";
 
 type LockCall = Extract<Running["call"], { readonly method: "KvPessimisticLock" }>;
 
@@ -118,8 +120,13 @@ export function wakeWaiters(
   retry: (running: Running) => void,
 ): void {
   const { wakeDelayMs } = turn.before.config.pessimistic;
-  for (const { key, startTs, commitTs } of released) {
+  for (const release of released) {
     if (turn.transactions.waitQueues.size === 0) return;
+    const { key, startTs, commitTs, remaining } = release;
+    if (remaining !== undefined && remaining.length > 0) {
+      awaitNextHolder(turn, release, retry);
+      continue;
+    }
     const { monotonicMs } = turn.now;
     const lock = { startTs, commitTs };
     // The edges of delayed waiters end now too.
@@ -130,6 +137,41 @@ export function wakeWaiters(
     setParts(turn, { waitQueues: woken.queues });
     for (const waiter of woken.waiters) resume(turn, waiter, retry);
   }
+}
+
+/**
+ * A request waits for the holders of a shared lock one at a time. When that one has left, it waits
+ * for the next, or upgrades if only its own transaction remains.
+ */
+function awaitNextHolder(
+  turn: StoreTurn,
+  { key, startTs, remaining }: ReleasedLock,
+  retry: (running: Running) => void,
+): void {
+  const isAffected = (waiter: Waiter): boolean =>
+    waiter.key === key && waiter.released === undefined && waiter.lock.lockVersion === startTs;
+  if (!waitersAt(turn.transactions.waitQueues, key).some(isAffected)) return;
+  const removed = remove(turn.transactions.waitQueues, isAffected);
+  setParts(turn, { waitQueues: removed.queues });
+  for (const waiter of removed.waiters) {
+    turn.staged.waitsEnded.push(waitOf(turn, waiter));
+    const holder = remaining?.find((other) => other.startTs !== waiter.startTs);
+    if (holder === undefined) {
+      const running = runningOf(turn.transactions, waiter.ticket);
+      if (running !== undefined) retry(running);
+      continue;
+    }
+    const next: Waiter = { ...waiter, lock: lockInfoOf(holder, waiter.lock.key) };
+    setParts(turn, { waitQueues: add(turn.transactions.waitQueues, next) });
+    turn.staged.waitsBegun.push(waitOf(turn, next));
+  }
+}
+
+export function hasExclusiveWaiter({ transactions }: StoreTurn, key: Key): boolean {
+  return waitersAt(transactions.waitQueues, key).some(({ ticket }) => {
+    const call = runningOf(transactions, ticket)?.call;
+    return call?.method === "KvPessimisticLock" && !locksShared(call.request);
+  });
 }
 
 export function tickWaiters(turn: StoreTurn, retry: (running: Running) => void): void {

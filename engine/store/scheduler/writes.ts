@@ -4,7 +4,7 @@
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
-import { EMPTY_KEY } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import {
@@ -52,7 +52,7 @@ import { onWritten, takeInMemory } from "./memory.ts";
 import { checkTimestamp } from "./oracle.ts";
 import { setParts, setRunning } from "./parts.ts";
 import { type Running, runningOf } from "./state.ts";
-import { park, wakeWaiters } from "./lock-manager.ts";
+import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
 import { isSynced } from "./sync.ts";
 import { findPart, readForWrite } from "./budget.ts";
 import { submitBatches } from "./proposals.ts";
@@ -240,10 +240,11 @@ function onGatePassed(turn: StoreTurn, running: Running, call: FlashbackCall): v
 function evaluatePart(turn: StoreTurn, running: Running, part: Part, replica: Replica): void {
   const bounds = { start: replica.region.startKey, end: replica.region.endKey };
   const { maxTs } = turn.transactions.concurrency;
+  const isAwaited = (key: Key): boolean => hasExclusiveWaiter(turn, key);
   // A prewrite scans only to save lookups, and may give that up.
   const family = isFlashback(running.call) ? undefined : "write";
   const evaluation = readForWrite(turn, running, replica, family, (view) =>
-    evaluateWrite(view, running.call, part, { bounds, maxTs }),
+    evaluateWrite(view, running.call, part, { bounds, maxTs, isAwaited }),
   );
   if (evaluation === undefined) return;
   if (!isSound(turn)) {

@@ -1,0 +1,103 @@
+/**
+ * Writes committed versions without a transaction: one batch of an ingestion. As in TiKV, their
+ * start and commit timestamps are equal. Repeating a batch changes nothing.
+ */
+import { equalBytes, hex, type Key } from "../../base/bytes.ts";
+import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import { type ImportRequest, ImportResponse, Op } from "../../protocol/gen/kvrpcpb.ts";
+import type { KvView } from "../../storage/view.ts";
+import { type Evaluation, evaluate, type Work } from "../evaluation.ts";
+import { done, refused } from "../outcome.ts";
+import type { Version } from "../read/versions.ts";
+import { hasLongValue, SHORT_VALUE_BYTES } from "../record/fields.ts";
+import { type LastChange, UNKNOWN_CHANGE } from "../record/last-change.ts";
+import { holdersOf, type Lock } from "../record/lock.ts";
+import type { Write } from "../record/write.ts";
+import { hasNoVersions } from "./prewrite.ts";
+import { REFUSE } from "./refuse.ts";
+
+interface ImportedVersion {
+  /** Encoded. */
+  readonly key: Key;
+  readonly commitTs: Timestamp;
+  /** Undefined for a delete. */
+  readonly value: Uint8Array | undefined;
+}
+
+/** `keys` are the encoded keys of the mutations. */
+export const importVersions = (
+  view: KvView,
+  request: ImportRequest,
+  keys: readonly Key[],
+): Evaluation<ImportResponse> =>
+  evaluate(view, REFUSE.KvImport, (work) => {
+    const commitTs = Timestamp(request.commitVersion);
+    const versions = request.mutations.map(({ op, value }, i): ImportedVersion => {
+      return { key: keys[i]!, commitTs, value: op === Op.Del ? undefined : value };
+    });
+    const isEmpty = hasNoVersions(work.reader, versions);
+    for (const version of versions) {
+      const problem = checkLock(work, version) ?? importVersion(work, version, isEmpty);
+      if (problem === undefined) continue;
+      return refused({ type: "invalid_request", detail: `key ${hex(version.key)} ${problem}` });
+    }
+    return done(ImportResponse.make());
+  });
+
+/** A prewritten change could commit below the new version, which point reads do not expect. */
+function checkLock(
+  { reader, draft }: Work,
+  { key, commitTs }: ImportedVersion,
+): string | undefined {
+  const lock = reader.lock(key);
+  if (lock === undefined) return undefined;
+  if ((lock.type === "put" || lock.type === "delete") && lock.startTs <= commitTs) {
+    return `is locked by transaction ${lock.startTs}`;
+  }
+  if (holdersOf(lock).some(({ lastChange }) => skips(lastChange, commitTs))) {
+    const reset = (holder: Lock): Lock => ({ ...holder, lastChange: UNKNOWN_CHANGE });
+    draft.putLock(key, { ...reset(lock), sharedWith: lock.sharedWith?.map(reset) });
+  }
+  return undefined;
+}
+
+function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): string | undefined {
+  const { reader, draft } = work;
+  const { key, commitTs, value } = version;
+  const versions = reader.versions(key);
+  const newest = isEmpty ? undefined : versions.newest();
+  let at: Version | undefined = newest;
+  for (; at !== undefined && at.commitTs > commitTs; at = versions.older()) {
+    if (!skips(at.write.lastChange, commitTs)) continue;
+    draft.putWrite(key, at.commitTs, { ...at.write, lastChange: UNKNOWN_CHANGE });
+  }
+  const replaced = at?.commitTs === commitTs ? at.write : undefined;
+  if (replaced !== undefined) {
+    if (replaced.startTs !== commitTs) return `has a transaction's commit at ${commitTs}`;
+    if (isSame(work, version, replaced)) return undefined;
+    if (hasLongValue(replaced)) draft.deleteValue(key, commitTs);
+  }
+  const isLong = value !== undefined && value.length > SHORT_VALUE_BYTES;
+  if (isLong) draft.putValue(key, commitTs, value);
+  draft.putWrite(key, commitTs, {
+    type: value === undefined ? "delete" : "put",
+    startTs: commitTs,
+    shortValue: isLong ? undefined : value,
+    overlappedRollback: replaced?.type === "rollback" || replaced?.overlappedRollback === true,
+    // A fence of 0 hides nothing, but makes point reads look for newer versions in older tables.
+    gcFence: at === newest ? undefined : ZERO_TIMESTAMP,
+    lastChange: UNKNOWN_CHANGE,
+    txnSource: 0n,
+  });
+  return undefined;
+}
+
+function isSame({ reader }: Work, { key, value }: ImportedVersion, write: Write): boolean {
+  if (value === undefined) return write.type === "delete";
+  const stored = write.type === "put" ? reader.value(key, write) : undefined;
+  return stored !== undefined && equalBytes(stored, value);
+}
+
+/** True if a reader that follows `change` would miss a version at `commitTs`. */
+const skips = (change: LastChange, commitTs: Timestamp): boolean =>
+  change.type === "none" || (change.type === "at" && change.commitTs < commitTs);
