@@ -1,0 +1,40 @@
+/** What evaluation takes from the platform. The simulator supplies deterministic ones. */
+import type { ZoneSource } from "../time/zone.ts";
+import type { Bytes } from "../types/value.ts";
+
+export type HashName = "md5" | "sha1" | "sha224" | "sha256" | "sha384" | "sha512";
+export type ChineseCharset = "gbk" | "gb18030";
+export type WeightTable = "general_ci" | "unicode_ci" | "0900_ai_ci" | "gbk_chinese_ci" | "gb18030_chinese_ci";
+
+export interface Charset {
+  /** Undefined if the character set lacks the character. */
+  readonly encode: (codePoint: number) => Bytes | undefined;
+  /** The code point of one encoded character, if it is valid. */
+  readonly decode: (character: Bytes) => number | undefined;
+}
+
+export interface RegexpMatch {
+  /** Offsets in UTF-16 units. */
+  readonly start: number;
+  readonly end: number;
+  /** Group 0 is the whole match. */
+  readonly groups: readonly (string | undefined)[];
+}
+
+/** Works on text, not on byte strings. One search takes time linear in the length of the text. */
+export interface Regexp {
+  readonly test: (text: string) => boolean;
+  readonly matches: (text: string) => Iterable<RegexpMatch>;
+}
+
+export interface EvalPorts {
+  readonly zones: ZoneSource;
+  readonly randomBytes: (count: number) => Uint8Array;
+  /** The digest in lower-case hexadecimal. */
+  readonly hash: (name: HashName, data: Bytes) => string;
+  readonly charset: (name: ChineseCharset) => Charset;
+  /** Maps a character to its part of a sort key. */
+  readonly weights: (table: WeightTable) => (codePoint: number) => Bytes;
+  /** Compiles RE2 syntax, or says why it is invalid. */
+  readonly regexp: (pattern: string) => Regexp | { readonly error: string };
+}
