@@ -6,15 +6,27 @@ import type { EvalPorts } from "./ports.ts";
 
 /** The bits of `DAGRequest.flags`. */
 export const EvalFlag = {
-  IgnoreTruncate: 0x1, TruncateAsWarning: 0x2, PadCharToFullLength: 0x4, InInsert: 0x8,
-  InUpdateOrDelete: 0x10, InSelect: 0x20, OverflowAsWarning: 0x40, IgnoreZeroInDate: 0x80,
-  DivisionByZeroAsWarning: 0x100, InSetOperation: 0x200, InLoadData: 0x400,
+  IgnoreTruncate: 0x1,
+  TruncateAsWarning: 0x2,
+  PadCharToFullLength: 0x4,
+  InInsert: 0x8,
+  InUpdateOrDelete: 0x10,
+  InSelect: 0x20,
+  OverflowAsWarning: 0x40,
+  IgnoreZeroInDate: 0x80,
+  DivisionByZeroAsWarning: 0x100,
+  InSetOperation: 0x200,
+  InLoadData: 0x400,
 } as const;
 
 /** The bits of `DAGRequest.sql_mode` that affect evaluation. */
 export const SqlMode = {
-  NoUnsignedSubtraction: 0x40, StrictTransTables: 0x20_0000, StrictAllTables: 0x40_0000,
-  NoZeroInDate: 0x80_0000, NoZeroDate: 0x100_0000, ErrorForDivisionByZero: 0x400_0000,
+  NoUnsignedSubtraction: 0x40,
+  StrictTransTables: 0x20_0000,
+  StrictAllTables: 0x40_0000,
+  NoZeroInDate: 0x80_0000,
+  NoZeroDate: 0x100_0000,
+  ErrorForDivisionByZero: 0x400_0000,
   AllowInvalidDates: 0x1_0000_0000,
 } as const;
 
@@ -59,10 +71,12 @@ export function evalContext(ports: EvalPorts, settings: Partial<EvalSettings> = 
   };
 }
 
-export const hasEvalFlag = (context: EvalContext, flag: number): boolean => (context.flags & flag) !== 0;
+export const hasEvalFlag = (context: EvalContext, flag: number): boolean =>
+  (context.flags & flag) !== 0;
 
 /** `mode` is a single bit, possibly above bit 31. */
-export const hasSqlMode = (context: EvalContext, mode: number): boolean => Math.floor(context.sqlMode / mode) % 2 === 1;
+export const hasSqlMode = (context: EvalContext, mode: number): boolean =>
+  Math.floor(context.sqlMode / mode) % 2 === 1;
 
 export function warn(context: EvalContext, code: number, message: string): void {
   context.warningCount += 1;

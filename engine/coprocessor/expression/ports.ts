@@ -4,7 +4,8 @@ import type { Bytes } from "../types/value.ts";
 
 export type HashName = "md5" | "sha1" | "sha224" | "sha256" | "sha384" | "sha512";
 export type ChineseCharset = "gbk" | "gb18030";
-export type WeightTable = "general_ci" | "unicode_ci" | "0900_ai_ci" | "gbk_chinese_ci" | "gb18030_chinese_ci";
+export type WeightTable =
+  "general_ci" | "unicode_ci" | "0900_ai_ci" | "gbk_chinese_ci" | "gb18030_chinese_ci";
 
 export interface Charset {
   /** Undefined if the character set lacks the character. */
@@ -35,6 +36,8 @@ export interface EvalPorts {
   readonly charset: (name: ChineseCharset) => Charset;
   /** Maps a character to its part of a sort key. */
   readonly weights: (table: WeightTable) => (codePoint: number) => Bytes;
+  /** Maps a character to the UTF-8 of its other case, by the rules of MySQL for GB18030. */
+  readonly gb18030Case: (to: "upper" | "lower") => (codePoint: number) => Bytes;
   /** Compiles RE2 syntax, or says why it is invalid. */
   readonly regexp: (pattern: string) => Regexp | { readonly error: string };
 }

@@ -28,7 +28,11 @@ export function operand(call: Call, index: number): Expression {
 }
 
 /** Returns NULL if an argument is NULL, as do `binary` and `ternary`. */
-export function unary<A extends Kind, R extends Kind>(a: A, result: R, apply: (a: ValueOf[A], call: Call) => Value<R>): Signature {
+export function unary<A extends Kind, R extends Kind>(
+  a: A,
+  result: R,
+  apply: (a: ValueOf[A], call: Call) => Value<R>,
+): Signature {
   return signature(result, (call) => {
     const first = argument(call, 0, a);
     return (columns, row) => {
@@ -38,7 +42,12 @@ export function unary<A extends Kind, R extends Kind>(a: A, result: R, apply: (a
   });
 }
 
-export function binary<A extends Kind, B extends Kind, R extends Kind>(a: A, b: B, result: R, apply: (a: ValueOf[A], b: ValueOf[B], call: Call) => Value<R>): Signature {
+export function binary<A extends Kind, B extends Kind, R extends Kind>(
+  a: A,
+  b: B,
+  result: R,
+  apply: (a: ValueOf[A], b: ValueOf[B], call: Call) => Value<R>,
+): Signature {
   return signature(result, (call) => {
     const first = argument(call, 0, a);
     const second = argument(call, 1, b);
@@ -50,7 +59,13 @@ export function binary<A extends Kind, B extends Kind, R extends Kind>(a: A, b: 
   });
 }
 
-export function ternary<A extends Kind, B extends Kind, C extends Kind, R extends Kind>(a: A, b: B, c: C, result: R, apply: (a: ValueOf[A], b: ValueOf[B], c: ValueOf[C], call: Call) => Value<R>): Signature {
+export function ternary<A extends Kind, B extends Kind, C extends Kind, R extends Kind>(
+  a: A,
+  b: B,
+  c: C,
+  result: R,
+  apply: (a: ValueOf[A], b: ValueOf[B], c: ValueOf[C], call: Call) => Value<R>,
+): Signature {
   return signature(result, (call) => {
     const first = argument(call, 0, a);
     const second = argument(call, 1, b);

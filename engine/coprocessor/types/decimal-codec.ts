@@ -8,16 +8,34 @@
  * In chunks (40 bytes): integer digits, scale, result scale and sign (1 byte each), then nine
  * little-endian 32-bit words of nine digits, aligned at the point.
  */
-import { MAX_DIGITS, MAX_SCALE, MAX_WORDS, WORD_DIGITS, decimal, integerDigits, powerOfTen, unitsAt, wordsFor } from "./decimal.ts";
+import {
+  MAX_DIGITS,
+  MAX_SCALE,
+  MAX_WORDS,
+  WORD_DIGITS,
+  decimal,
+  integerDigits,
+  powerOfTen,
+  unitsAt,
+  wordsFor,
+} from "./decimal.ts";
 import type { Decimal } from "./decimal.ts";
 import { invalid, outOfRange } from "./errors.ts";
-import { absInt, addInts, divideInts, multiplyInts, negateInt, remainderOfInts } from "./integer.ts";
+import {
+  absInt,
+  addInts,
+  divideInts,
+  multiplyInts,
+  negateInt,
+  remainderOfInts,
+} from "./integer.ts";
 import type { Int } from "./integer.ts";
 
 export const CHUNK_DECIMAL_SIZE = 40;
 const GROUP_BYTES: readonly number[] = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4];
 
-const bytesFor = (digits: number): number => Math.floor(digits / WORD_DIGITS) * 4 + GROUP_BYTES[digits % WORD_DIGITS]!;
+const bytesFor = (digits: number): number =>
+  Math.floor(digits / WORD_DIGITS) * 4 + GROUP_BYTES[digits % WORD_DIGITS]!;
 
 /** The digits in the next group, when `left` digits of the number remain. */
 const groupDigits = (left: number, scale: number): number =>
@@ -41,7 +59,7 @@ export function decodeDecimal(bytes: Uint8Array, offset: number): Decimal {
   const start = offset + 2;
   const mask = bytes[start]! < 0x80 ? 0xff : 0;
   let units: Int = 0;
-  for (let at = start, left = bytes[offset]!; at < end; ) {
+  for (let at = start, left = bytes[offset]!; at < end;) {
     const digits = groupDigits(left, scale);
     let group = 0;
     for (const stop = at + GROUP_BYTES[digits]!; at < stop; at++) {
@@ -64,7 +82,7 @@ export function encodeDecimal(
   const text = String(absInt(units)).padStart(precision, "0");
   if (text.length > precision) throw outOfRange("DECIMAL", `(${precision}, ${scale})`);
   const bytes = [precision, scale];
-  for (let at = 0; at < precision; ) {
+  for (let at = 0; at < precision;) {
     const digits = groupDigits(precision - at, scale);
     const group = Number(text.slice(at, at + digits)) ^ (units < 0 ? -1 : 0);
     for (let i = GROUP_BYTES[digits]! - 1; i >= 0; i--) bytes.push((group >> (8 * i)) & 0xff);

@@ -1,5 +1,18 @@
 /** Decimals to and from text and doubles. */
-import { DECIMAL_ZERO, MAX_DIGITS, MAX_WORDS, WORD_DIGITS, availableScale, decimal, decimalLimit, powerOfTen, roundDecimal, trimDecimal, unitsAt, wordsFor } from "./decimal.ts";
+import {
+  DECIMAL_ZERO,
+  MAX_DIGITS,
+  MAX_WORDS,
+  WORD_DIGITS,
+  availableScale,
+  decimal,
+  decimalLimit,
+  powerOfTen,
+  roundDecimal,
+  trimDecimal,
+  unitsAt,
+  wordsFor,
+} from "./decimal.ts";
 import type { Decimal } from "./decimal.ts";
 import { absInt, intOf } from "./integer.ts";
 
@@ -29,7 +42,8 @@ export const decimalFromReal = (value: number): ParsedDecimal => parseDecimal(St
 
 /** Reads the longest prefix that is a number. */
 export function parseDecimal(text: string): ParsedDecimal {
-  const [head = "", sign = "", whole = "", fraction = ""] = /^[ \t]*([+-]?)(\d*)(?:\.(\d*))?/.exec(text) ?? [];
+  const [head = "", sign = "", whole = "", fraction = ""] =
+    /^[ \t]*([+-]?)(\d*)(?:\.(\d*))?/.exec(text) ?? [];
   if (whole === "" && fraction === "") return { value: DECIMAL_ZERO, status: "invalid" };
   const kept = fraction.slice(0, Math.max(0, MAX_WORDS - wordsFor(whole.length)) * WORD_DIGITS);
   const value = decimal(intOf(BigInt(sign + whole.slice(-MAX_DIGITS) + kept)), kept.length);
@@ -54,5 +68,8 @@ function shift(d: Decimal, exponent: number): ParsedDecimal {
   const scale = availableScale(value);
   if (scale < 0) return { value: decimalLimit(d.units < 0, MAX_DIGITS, 0), status: "overflow" };
   if (value.scale <= scale) return { value, status: "ok" };
-  return { value: unitsAt(value, scale) === 0 ? DECIMAL_ZERO : roundDecimal(value, scale), status: "truncated" };
+  return {
+    value: unitsAt(value, scale) === 0 ? DECIMAL_ZERO : roundDecimal(value, scale),
+    status: "truncated",
+  };
 }

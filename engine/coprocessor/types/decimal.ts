@@ -2,7 +2,15 @@
  * MySQL's DECIMAL as a scaled integer. MySQL computes in nine words of nine digits, shared between
  * the integer part and the fraction; the precision and overflow of results follow from that.
  */
-import { absInt, addInts, divideInts, intOf, multiplyInts, negateInt, remainderOfInts } from "./integer.ts";
+import {
+  absInt,
+  addInts,
+  divideInts,
+  intOf,
+  multiplyInts,
+  negateInt,
+  remainderOfInts,
+} from "./integer.ts";
 import type { Int } from "./integer.ts";
 
 export interface Decimal {
@@ -24,7 +32,11 @@ const POWERS: readonly Int[] = Array.from({ length: 100 }, (_, n) => intOf(10n *
 export const powerOfTen = (n: number): Int => POWERS[n] ?? 10n ** BigInt(n);
 export const wordsFor = (digits: number): number => Math.ceil(digits / WORD_DIGITS);
 
-export const decimal = (units: Int, scale: number = 0, resultScale: number = scale): Decimal => ({ units, scale, resultScale });
+export const decimal = (units: Int, scale: number = 0, resultScale: number = scale): Decimal => ({
+  units,
+  scale,
+  resultScale,
+});
 
 export const DECIMAL_ZERO: Decimal = decimal(0);
 
@@ -68,7 +80,8 @@ export function roundDecimal(d: Decimal, scale: number, mode: Rounding = "half_u
   return decimal(addInts(divideInts(d.units, divisor), away ? (rest < 0 ? -1 : 1) : 0), scale);
 }
 
-export const negateDecimal = (d: Decimal): Decimal => decimal(negateInt(d.units), d.scale, d.resultScale);
+export const negateDecimal = (d: Decimal): Decimal =>
+  decimal(negateInt(d.units), d.scale, d.resultScale);
 
 /** Undefined on overflow, like the other operations. */
 export function addDecimals(a: Decimal, b: Decimal): Decimal | undefined {
@@ -79,7 +92,8 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal | undefined {
   return limited(decimal(units, scale, resultScale));
 }
 
-export const subtractDecimals = (a: Decimal, b: Decimal): Decimal | undefined => addDecimals(a, negateDecimal(b));
+export const subtractDecimals = (a: Decimal, b: Decimal): Decimal | undefined =>
+  addDecimals(a, negateDecimal(b));
 
 export function multiplyDecimals(a: Decimal, b: Decimal): Decimal | undefined {
   const resultScale = Math.min(a.resultScale + b.resultScale, MAX_SCALE);
@@ -102,7 +116,10 @@ export function multiplyDecimals(a: Decimal, b: Decimal): Decimal | undefined {
 export function divideDecimals(a: Decimal, b: Decimal, increment: number): Decimal | undefined {
   const resultScale = Math.min(a.resultScale + increment, MAX_SCALE);
   if (a.units === 0) return decimal(0, resultScale);
-  const words = Math.max(wordsFor(a.scale) + wordsFor(b.scale), wordsFor(a.scale + b.scale + increment));
+  const words = Math.max(
+    wordsFor(a.scale) + wordsFor(b.scale),
+    wordsFor(a.scale + b.scale + increment),
+  );
   const scale = words * WORD_DIGITS;
   return limited(decimal(divideInts(unitsAt(a, scale + b.scale), b.units), scale, resultScale));
 }
@@ -111,7 +128,11 @@ export function divideDecimals(a: Decimal, b: Decimal, increment: number): Decim
 export function remainderOfDecimals(a: Decimal, b: Decimal): Decimal {
   const resultScale = Math.max(a.resultScale, b.resultScale);
   const scale = a.units === 0 ? resultScale : Math.max(a.scale, b.scale);
-  const rest = decimal(a.units === 0 ? 0 : remainderOfInts(unitsAt(a, scale), unitsAt(b, scale)), scale, resultScale);
+  const rest = decimal(
+    a.units === 0 ? 0 : remainderOfInts(unitsAt(a, scale), unitsAt(b, scale)),
+    scale,
+    resultScale,
+  );
   return limited(rest) ?? rest;
 }
 
@@ -123,7 +144,8 @@ export function trimDecimal(d: Decimal): Decimal {
 }
 
 /** The fraction digits that fit beside the integer part; negative if that overflows. */
-export const availableScale = (d: Decimal): number => (MAX_WORDS - wordsFor(integerDigits(d))) * WORD_DIGITS;
+export const availableScale = (d: Decimal): number =>
+  (MAX_WORDS - wordsFor(integerDigits(d))) * WORD_DIGITS;
 
 function limited(d: Decimal): Decimal | undefined {
   if (typeof d.units === "number" && d.scale <= MAX_DIGITS) return d;

@@ -1,11 +1,25 @@
 /** Errors and warnings of SQL evaluation, with MySQL's codes. */
 
 export const ErrorCode = {
-  Unknown: 1105, Regexp: 1139, IncorrectArguments: 1210, WarnDataOutOfRange: 1264,
-  ZlibData: 1259, DataTruncated: 1265, TruncatedWrongValue: 1292, InvalidCharacterString: 1300,
-  AllowedPacketOverflowed: 1301, DivisionByZero: 1365, DataTooLong: 1406, WrongValueForType: 1411,
-  ScaleAbovePrecision: 1427, DataOutOfRange: 1690, InvalidLogarithm: 3020, CannotConvertString: 3854,
-  BadNumber: 8029, CastAsSignedOverflow: 8030, CastNegativeAsUnsigned: 8031,
+  Unknown: 1105,
+  Regexp: 1139,
+  IncorrectArguments: 1210,
+  WarnDataOutOfRange: 1264,
+  ZlibData: 1259,
+  DataTruncated: 1265,
+  TruncatedWrongValue: 1292,
+  InvalidCharacterString: 1300,
+  AllowedPacketOverflowed: 1301,
+  DivisionByZero: 1365,
+  DataTooLong: 1406,
+  WrongValueForType: 1411,
+  ScaleAbovePrecision: 1427,
+  DataOutOfRange: 1690,
+  InvalidLogarithm: 3020,
+  CannotConvertString: 3854,
+  BadNumber: 8029,
+  CastAsSignedOverflow: 8030,
+  CastNegativeAsUnsigned: 8031,
 } as const;
 
 /**

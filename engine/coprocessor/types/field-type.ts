@@ -1,15 +1,46 @@
 /** MySQL's column types, and the kind of value that represents each in memory. */
 
 export const MysqlType = {
-  Unspecified: 0, Tiny: 1, Short: 2, Long: 3, Float: 4, Double: 5, Null: 6, Timestamp: 7,
-  LongLong: 8, Int24: 9, Date: 10, Duration: 11, Datetime: 12, Year: 13, NewDate: 14, Varchar: 15,
-  Bit: 16, VectorFloat32: 225, Json: 245, NewDecimal: 246, Enum: 247, Set: 248, TinyBlob: 249,
-  MediumBlob: 250, LongBlob: 251, Blob: 252, VarString: 253, String: 254, Geometry: 255,
+  Unspecified: 0,
+  Tiny: 1,
+  Short: 2,
+  Long: 3,
+  Float: 4,
+  Double: 5,
+  Null: 6,
+  Timestamp: 7,
+  LongLong: 8,
+  Int24: 9,
+  Date: 10,
+  Duration: 11,
+  Datetime: 12,
+  Year: 13,
+  NewDate: 14,
+  Varchar: 15,
+  Bit: 16,
+  VectorFloat32: 225,
+  Json: 245,
+  NewDecimal: 246,
+  Enum: 247,
+  Set: 248,
+  TinyBlob: 249,
+  MediumBlob: 250,
+  LongBlob: 251,
+  Blob: 252,
+  VarString: 253,
+  String: 254,
+  Geometry: 255,
 } as const;
 
 export const FieldFlag = {
-  NotNull: 0x1, PrimaryKey: 0x2, Unsigned: 0x20, Zerofill: 0x40, Binary: 0x80,
-  ParseToJson: 0x4_0000, IsBoolean: 0x8_0000, EnumSetAsInt: 0x20_0000,
+  NotNull: 0x1,
+  PrimaryKey: 0x2,
+  Unsigned: 0x20,
+  Zerofill: 0x40,
+  Binary: 0x80,
+  ParseToJson: 0x4_0000,
+  IsBoolean: 0x8_0000,
+  EnumSetAsInt: 0x20_0000,
 } as const;
 
 /** The value of `flen` and `decimal` in a type that does not state them. */
@@ -45,15 +76,24 @@ export function fieldType(tp: number, fields: Partial<FieldType> = {}): FieldTyp
 /** ENUM, SET and BIT are held as integers: the position from 1, the mask and the bits. */
 export function kindOf(type: FieldType): Kind {
   switch (type.tp) {
-    case MysqlType.Tiny: case MysqlType.Short: case MysqlType.Int24: case MysqlType.Long:
-    case MysqlType.LongLong: case MysqlType.Year: case MysqlType.Bit: case MysqlType.Enum:
+    case MysqlType.Tiny:
+    case MysqlType.Short:
+    case MysqlType.Int24:
+    case MysqlType.Long:
+    case MysqlType.LongLong:
+    case MysqlType.Year:
+    case MysqlType.Bit:
+    case MysqlType.Enum:
     case MysqlType.Set:
       return "int";
-    case MysqlType.Float: case MysqlType.Double:
+    case MysqlType.Float:
+    case MysqlType.Double:
       return "real";
     case MysqlType.NewDecimal:
       return "decimal";
-    case MysqlType.Date: case MysqlType.Datetime: case MysqlType.Timestamp:
+    case MysqlType.Date:
+    case MysqlType.Datetime:
+    case MysqlType.Timestamp:
       return "time";
     case MysqlType.Duration:
       return "duration";

@@ -14,7 +14,8 @@ export function hybridBytes(value: Int, type: FieldType): string {
   }
   const size = Math.min(8, Math.max(1, Math.ceil(type.flen / 8)));
   let bytes = "";
-  for (; bytes.length < size || bits > 0n; bits >>= 8n) bytes = String.fromCharCode(Number(bits & 0xffn)) + bytes;
+  for (; bytes.length < size || bits > 0n; bits >>= 8n)
+    bytes = String.fromCharCode(Number(bits & 0xffn)) + bytes;
   return bytes;
 }
 
@@ -23,7 +24,10 @@ export function hybridValue(bytes: string, type: FieldType): Int {
   if (type.tp === MysqlType.Enum) return type.elems.indexOf(bytes) + 1;
   if (type.tp !== MysqlType.Set) return bitsOf(bytes);
   const names = new Set(bytes.split(","));
-  return type.elems.reduceRight<Int>((mask, name) => addInts(multiplyInts(mask, 2), names.has(name) ? 1 : 0), 0);
+  return type.elems.reduceRight<Int>(
+    (mask, name) => addInts(multiplyInts(mask, 2), names.has(name) ? 1 : 0),
+    0,
+  );
 }
 
 /** Reads big-endian bytes as an unsigned integer. */

@@ -15,7 +15,8 @@ export const intOf = (value: bigint): Int =>
   value >= -9007199254740991n && value <= 9007199254740991n ? Number(value) : value;
 
 /** `value` must be finite and have no fraction. */
-export const intOfReal = (value: number): Int => (Math.abs(value) <= SAFE ? value + 0 : BigInt(value));
+export const intOfReal = (value: number): Int =>
+  Math.abs(value) <= SAFE ? value + 0 : BigInt(value);
 
 export function addInts(a: Int, b: Int): Int {
   if (typeof a === "number" && typeof b === "number" && Math.abs(a + b) <= SAFE) return a + b;

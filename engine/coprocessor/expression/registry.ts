@@ -1,0 +1,43 @@
+/** All scalar functions, by the number of their signature. */
+import { assert } from "../../base/assert.ts";
+import { ScalarFuncSig } from "../../protocol/gen/tipb.ts";
+import { ARITHMETIC } from "../functions/arithmetic.ts";
+import { CASTS } from "../functions/casts.ts";
+import { COMPARISON } from "../functions/comparison.ts";
+import { CONTROL } from "../functions/control.ts";
+import { HASHES } from "../functions/hashes.ts";
+import { LOGIC } from "../functions/logic.ts";
+import { MATHEMATICS } from "../functions/mathematics.ts";
+import { PATTERNS } from "../functions/patterns.ts";
+import { STRINGS } from "../functions/strings.ts";
+import { UUIDS } from "../functions/uuid.ts";
+import type { Signature, Signatures } from "./expression.ts";
+
+export interface NamedSignature extends Signature {
+  readonly name: string;
+}
+
+const GROUPS: readonly Signatures[] = [
+  ARITHMETIC,
+  CASTS,
+  COMPARISON,
+  CONTROL,
+  HASHES,
+  LOGIC,
+  MATHEMATICS,
+  PATTERNS,
+  STRINGS,
+  UUIDS,
+];
+
+const NUMBERS: Readonly<Record<string, number>> = ScalarFuncSig;
+
+const REGISTRY: ReadonlyMap<number, NamedSignature> = new Map(
+  GROUPS.flatMap((group) => Object.entries(group)).map(([name, signature]) => {
+    const number = NUMBERS[name];
+    assert(number !== undefined, `${name} is a signature of tipb`);
+    return [number, { name, ...signature }];
+  }),
+);
+
+export const findSignature = (number: number): NamedSignature | undefined => REGISTRY.get(number);

@@ -1,0 +1,31 @@
+/** The coprocessor's ports on Node. Tables are built on first use. */
+import { createHash, randomBytes } from "node:crypto";
+import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
+import { encodeCodePoint } from "../../engine/coprocessor/text/utf8.ts";
+import { bitsOf } from "../../engine/coprocessor/types/hybrid.ts";
+import { loadCharacterTable } from "./character-table.ts";
+import { loadCharset } from "./charsets.ts";
+import { compileRegexp } from "./regexp.ts";
+import { platformZones } from "./zones.ts";
+
+export const platformPorts: EvalPorts = {
+  zones: platformZones,
+  randomBytes: (count) => Uint8Array.from(randomBytes(count)),
+  hash: (name, data) => createHash(name).update(data, "latin1").digest("hex"),
+  charset: memoized(loadCharset),
+  weights: memoized(loadCharacterTable),
+  gb18030Case: memoized((to) => {
+    const table = loadCharacterTable(`gb18030_${to}`);
+    return (point) => encodeCodePoint(Number(bitsOf(table(point))));
+  }),
+  regexp: compileRegexp,
+};
+
+function memoized<Name, Result>(load: (name: Name) => Result): (name: Name) => Result {
+  const loaded = new Map<Name, Result>();
+  return (name) => {
+    const result = loaded.get(name) ?? load(name);
+    loaded.set(name, result);
+    return result;
+  };
+}
