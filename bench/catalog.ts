@@ -14,6 +14,7 @@ import * as engine from "../engine/placement/index.ts";
 import { Peer, Region } from "../engine/protocol/gen/metapb.ts";
 import { SimulatedDisk } from "../sim/disk/disk.ts";
 import type { Declare } from "./options.ts";
+import { StepTimes } from "./step-times.ts";
 
 export const declare: Declare = (program) => {
   return program
@@ -29,16 +30,7 @@ export const declare: Declare = (program) => {
 interface Node {
   state: engine.PlacementState;
   readonly inputs: engine.PlacementInput[];
-  readonly stepsMs: number[];
-}
-
-/** Elapsed time counts other processes, CPU time counts other threads: the smaller is closer. */
-function timeMs(body: () => void): number {
-  const cpu = process.cpuUsage();
-  const start = performance.now();
-  body();
-  const { user, system } = process.cpuUsage(cpu);
-  return Math.min(performance.now() - start, (user + system) / 1000);
+  readonly times: StepTimes;
 }
 
 function regionsOf(count: number): registry.Registry {
@@ -70,11 +62,11 @@ function nodeOf(number: number): Node {
     seed: id,
     clusterIdSeed: 1n,
     joins: id > 1,
-    checkpointEntries: 20,
+    checkpointEntries: 2,
   };
   const opened = engine.open(new SimulatedDisk(), config, { monotonicMs: 0, wallMs: 0 });
   assert(opened.ok, "an empty directory opens");
-  return { state: opened.state, inputs: [], stepsMs: [] };
+  return { state: opened.state, inputs: [], times: new StepTimes() };
 }
 
 function run(count: number): void {
@@ -104,29 +96,27 @@ function run(count: number): void {
       assert(nowMs < 3_600_000, "the members make progress");
       for (const node of nodes) {
         if (nowMs % engine.TICK_MS === 0) node.inputs.push({ type: "tick" });
-        if (node.inputs.length > 0) node.stepsMs.push(timeMs(() => step(node)));
+        if (node.inputs.length > 0) node.times.time(() => step(node));
       }
     }
   };
-  const report = (name: string, { stepsMs }: Node): void => {
-    const sorted = stepsMs.splice(0).sort((a, b) => b - a);
-    const at = (share: number): string =>
-      (sorted[Math.floor(share * sorted.length)] ?? 0).toFixed(1);
-    console.log(
-      `${name}: ${sorted.length} steps, p99 ${at(0.01)} ms, longest ${at(0)} ms, ${sorted.filter((ms) => ms > 20).length} over 20 ms`,
-    );
+  const report = (name: string, { times }: Node): void => {
+    console.log(`${name}: ${times.describe()}`);
+    times.reset();
   };
-  until(() => leader.state.raft.log.base > 0);
+  until(() => leader.state.raft.log.base > 0 && !leader.state.checkpointing);
   leader.state = {
     ...leader.state,
     catalog: { ...leader.state.catalog, regions: regionsOf(count) },
   };
+  until(() => {
+    if (!leader.state.checkpointing) leader.times.reset();
+    return leader.state.checkpointing;
+  });
   const { kept } = leader.state;
-  until(() => leader.state.checkpointing);
-  leader.stepsMs.splice(0, leader.stepsMs.length - 1);
   until(() => leader.state.kept !== kept);
   report("checkpoint", leader);
-  follower.stepsMs.length = 0;
+  follower.times.reset();
   follower.inputs.push({
     type: "discovered",
     level: LATEST_LEVEL,
@@ -135,6 +125,6 @@ function run(count: number): void {
   until(() => registry.size(follower.state.catalog.regions) === count);
   report("send", leader);
   report("receive", follower);
-  const wholeMs = timeMs(() => void encodeCatalog(leader.state.catalog, createWire()));
-  console.log(`${count} regions encoded in one piece: ${wholeMs.toFixed(0)} ms`);
+  leader.times.time(() => encodeCatalog(leader.state.catalog, createWire()));
+  console.log(`${count} regions encoded in one piece: ${leader.times.lastMs.toFixed(0)} ms`);
 }

@@ -3,13 +3,13 @@
  * have joined. Times to converge are virtual; the cost of steps is real, without gRPC, logging and
  * disk.
  */
-import { existsSync, openSync, readSync } from "node:fs";
 import { assert } from "../../engine/base/assert.ts";
 import { Model } from "./model.ts";
+import { largeRequests } from "./large-requests.ts";
+import { StepTimes } from "../step-times.ts";
 
 const ZONES = 10;
 const REGIONS_PER_STORE = 500;
-const SLOW_STEP_MS = 20;
 const QUIET_MS = 20_000;
 const PATIENCE_MS = 3_600_000;
 
@@ -48,6 +48,7 @@ function runPhases(stores: number): void {
     for (let i = 0; i < perZone; i++) model.addStore({ zone: `z${1 + (i % (ZONES - 1))}` });
     return model.settle(QUIET_MS, PATIENCE_MS);
   });
+  largeRequests(model);
   console.log(
     `peak memory, with the model: ${(process.resourceUsage().maxRSS / 1024).toFixed(0)} MiB`,
   );
@@ -83,14 +84,11 @@ function createModel(perZone: number): Model {
 
 function measure(model: Model, title: string, fewestMoves: number, phase: () => number): void {
   const before = { ...model.counts, ms: model.member.nowMs };
-  const steps: number[] = [];
+  const steps = new StepTimes();
   const spent = { ticks: 0, heartbeats: 0 };
   model.member.around = (take, isTick) => {
-    const start = runningMs();
-    const result = take();
-    const ms = runningMs() - start;
-    steps.push(ms);
-    spent[isTick ? "ticks" : "heartbeats"] += ms;
+    const result = steps.time(take);
+    spent[isTick ? "ticks" : "heartbeats"] += steps.lastMs;
     return result;
   };
   const convergedMs = phase();
@@ -110,13 +108,12 @@ function measure(model: Model, title: string, fewestMoves: number, phase: () => 
   const spread = (values: readonly number[]): string =>
     deviation(values.filter((_, i) => model.stores[i]!.alive));
   const cores = (ms: number): string => (ms / elapsedMs).toFixed(3);
-  steps.sort((a, b) => a - b);
   console.log(
     [
       `${title}: at rest after ${convergedMs / 1000} virtual s; sizes within ${spread(sizes)}, leaders within ${spread(leaders)} of even`,
       `${moves} peer moves (${fewestMoves} for an even result), ${model.counts.transfers - before.transfers} leader transfers`,
       `${Math.round((1000 * (model.counts.heartbeats - before.heartbeats)) / elapsedMs)} region heartbeats/s: ${cores(spent.heartbeats)} cores; ticks: ${cores(spent.ticks)} cores`,
-      `steps: p99.9 ${steps[Math.floor(steps.length * 0.999)]!.toFixed(1)} ms, longest ${steps.at(-1)!.toFixed(1)} ms, ${steps.filter((ms) => ms > SLOW_STEP_MS).length} of ${steps.length} over ${SLOW_STEP_MS} ms`,
+      steps.describe(),
     ].join("\n  "),
   );
 }
@@ -124,23 +121,4 @@ function measure(model: Model, title: string, fewestMoves: number, phase: () => 
 function deviation(values: readonly number[]): string {
   const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
   return `${((100 * Math.max(...values.map((value) => Math.abs(value - mean)))) / mean).toFixed(1)} %`;
-}
-
-const SCHEDSTAT = "/proc/thread-self/schedstat";
-const schedstat = existsSync(SCHEDSTAT) ? openSync(SCHEDSTAT, "r") : undefined;
-const buffer = Buffer.alloc(128);
-
-/**
- * The thread's CPU time where Linux tells it, so that other processes do not count; else real time.
- */
-function runningMs(): number {
-  if (schedstat === undefined) return performance.now();
-  // Brings the kernel's account up to date.
-  process.cpuUsage();
-  return (
-    Number.parseInt(
-      buffer.toString("latin1", 0, readSync(schedstat, buffer, 0, buffer.length, 0)),
-      10,
-    ) / 1e6
-  );
 }

@@ -23,6 +23,7 @@ import { follow, nextWindow, withLimit, withoutProposal } from "./oracle.ts";
 import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
 import { amend, withContext, deliver, keepHeld } from "./turn.ts";
 import type { Proposal, Turn } from "./turn.ts";
+import { refusalOf } from "./schedule/bulk-jobs.ts";
 
 /** What clients look for to know that they should ask another member. */
 export const NOT_LEADER = "not leader";
@@ -60,6 +61,8 @@ function lose(turn: Turn, leadership: Leadership): void {
     if (caller === "admin") turnAway(turn, { type: "admin", ticket }, NOT_LEADER);
     else turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message: NOT_LEADER });
   }
+  for (const job of leadership.scheduling.bulkJobs)
+    turn.effects.push(refusalOf(job, UNAVAILABLE, NOT_LEADER));
   for (const { ticket } of leadership.held) {
     turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message: NOT_LEADER });
   }

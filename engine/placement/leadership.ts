@@ -3,10 +3,11 @@
  * regions have reported, who waits for an answer. It is one value that is made when leadership is
  * won and dropped whole when it is lost, so that nothing of an old leadership can outlive it.
  */
-import { idKey } from "../base/big-endian.ts";
 import { assert } from "../base/assert.ts";
 import type { LogIndex, Term, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
+import * as idMap from "../base/id-map.ts";
+import type { IdMap } from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
 import { Peer, PeerRole, StoreState } from "../protocol/gen/metapb.ts";
@@ -79,7 +80,7 @@ export interface Leadership {
   readonly registry: Registry;
   readonly scheduling: Scheduling;
   /** By store. */
-  readonly lastContact: Tree<LastContact>;
+  readonly lastContact: IdMap<LastContact>;
   /** By store: the timestamp up to which it has told that its data are settled. */
   readonly resolved: Tree<bigint>;
   /** Whether a cluster id is on its way through the log. */
@@ -104,7 +105,7 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     ids: { next: 0, end: 0, wanted: 0, asked: false },
     registry: catalog.regions,
     scheduling: initialScheduling(),
-    lastContact: tree.empty(),
+    lastContact: idMap.empty(),
     resolved: tree.empty(),
     drawing: false,
     unrecorded: tree.empty(),
@@ -177,7 +178,7 @@ export function healthOf(
 ): StoreHealth {
   if (store.state === StoreState.Tombstone) return "gone";
   if (store.state === StoreState.Offline) return "offline";
-  const contact = tree.get(leadership.lastContact, idKey(store.id))?.atMs ?? leadership.sinceMs;
+  const contact = idMap.get(leadership.lastContact, store.id)?.atMs ?? leadership.sinceMs;
   const silentMs = nowMs - contact;
   if (silentMs >= config.storeDownMs) return "down";
   return silentMs >= config.storeDisconnectedMs ? "disconnected" : "up";

@@ -33,6 +33,7 @@ import { considerCheckpoint } from "./snapshot/checkpoint.ts";
 import { handleSnapshotEvents } from "./snapshot/events.ts";
 import { tickReceiving } from "./snapshot/receive.ts";
 import { tickSending } from "./snapshot/send.ts";
+import { cancelBulkJob } from "./schedule/bulk-jobs.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -154,6 +155,7 @@ function onCancelled(turn: Turn, ticket: Ticket): void {
   const { leadership } = turn.draft;
   if (leadership === undefined) return;
   withContext(turn, (context) => cancelSplitJob(context, ticket));
+  withContext(turn, (context) => cancelBulkJob(context, ticket));
   const waits = (other: { readonly ticket?: Ticket }): boolean => other.ticket !== ticket;
   amend(turn, {
     held: leadership.held.filter(waits),

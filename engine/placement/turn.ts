@@ -12,6 +12,7 @@ import type { PlacementState } from "./state.ts";
 import type { PlacementCall, PlacementEffect } from "./types.ts";
 import type { SnapshotEvent } from "./snapshot/state.ts";
 import { startSplitJob } from "./schedule/split-jobs.ts";
+import { startBulkJob } from "./schedule/bulk-jobs.ts";
 
 /** The state while a step is writing it. Nothing that it refers to is written. */
 export type Draft = { -readonly [K in keyof PlacementState]: PlacementState[K] };
@@ -105,6 +106,9 @@ export function deliver(turn: Turn, ticket: Ticket, call: PlacementCall, answer:
       return true;
     case "split":
       withContext(turn, (context) => startSplitJob(context, ticket, answer.request));
+      return true;
+    case "bulk":
+      withContext(turn, (context) => startBulkJob(context, ticket, answer.request));
       return true;
     case "later":
       return false;

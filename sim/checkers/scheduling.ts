@@ -1,5 +1,5 @@
 /** After each step of the placement leader: its operators stay within the limits. */
-import * as tree from "../../engine/base/tree.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { runningOperators } from "../../engine/placement/admin/queries.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { settingsOf } from "../../engine/placement/schedule/cluster-view.ts";
@@ -30,9 +30,9 @@ export function checkOperators(
     if (count > settings[`${kind}-schedule-limit`])
       report(`${count} ${kind} operators are running`);
   }
-  const hasInfluence = [...tree.entries(leadership.scheduling.activity)].some(
-    ([, one]) => one.size !== 0 || one.leaders !== 0 || one.snapshots !== 0,
-  );
+  const hasInfluence = idMap
+    .values(leadership.scheduling.activity)
+    .some((one) => one.size !== 0 || one.leaders !== 0 || one.snapshots !== 0);
   if (running.length === 0 && hasInfluence)
     report("a store has pending influence without an operator");
   const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;

@@ -14,6 +14,8 @@ import { isDue, setTimer } from "../schedule/state.ts";
 import { type Turn, withContext } from "../turn.ts";
 import { addAdminOperator, cancelOperator } from "./operators.ts";
 import type { ScheduleOrder } from "./types.ts";
+import { runningOperators } from "./queries.ts";
+import { startBulkJob } from "../schedule/bulk-jobs.ts";
 
 const MAX_CHANGES = 1024;
 const MAX_COMMAND_BYTES = 4 << 20;
@@ -44,8 +46,11 @@ export function onScheduleOrder(turn: Turn, ticket: Ticket, order: ScheduleOrder
       }
       case "add_operator":
         return done(addAdminOperator(context, order.region, order.request));
-      case "cancel_operator":
-        return done(cancelOperator(context, order.region));
+      case "cancel_operator": {
+        if (order.region !== 0) return done(cancelOperator(context, order.region));
+        const regions = runningOperators(context).map(({ region }) => region);
+        return startBulkJob(context, ticket, { type: "cancel", regions });
+      }
       case "split_regions": {
         const problem = splitJobProblem(context, order.keys);
         return problem === undefined

@@ -1,7 +1,6 @@
 /** Operators that an administrator asks for. Each function returns why it refuses, if it does. */
 import { unreachable } from "../../base/assert.ts";
 import { hex, inRange } from "../../base/bytes.ts";
-import * as tree from "../../base/tree.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { isJoint, isVoter } from "../catalog/peer.ts";
 import { byId, type RegionInfo } from "../catalog/registry.ts";
@@ -217,10 +216,7 @@ function startNow(
 }
 
 export function cancelOperator(context: CallContext, region: number): string | undefined {
-  if (region === 0) {
-    for (const [, operator] of tree.entries(context.leadership.scheduling.running))
-      finishOperator(context, operator.region, "cancel");
-  } else if (runningOperator(context.leadership, region) === undefined) {
+  if (runningOperator(context.leadership, region) === undefined) {
     return "operator not found";
   }
   finishOperator(context, region, "cancel");

@@ -1,5 +1,6 @@
 /** What an administrator can ask the leader about stores, schedulers, operators and rules. */
 import type { Now } from "../../base/time.ts";
+import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { Store } from "../../protocol/gen/metapb.ts";
 import type { StoreStats } from "../../protocol/gen/pdpb.ts";
@@ -51,7 +52,7 @@ export interface StoreStatus {
 export function storeStatuses(context: CallContext): readonly StoreStatus[] {
   const { leadership, now } = context;
   return Array.from(viewOf(context).stores.values(), (store) => {
-    const contact = tree.get(leadership.lastContact, store.key);
+    const contact = idMap.get(leadership.lastContact, store.id);
     const flow = tree.get(leadership.scheduling.hot.stores, store.key);
     return {
       store: store.meta,
@@ -106,7 +107,8 @@ const valuesOf = <V>(source: tree.Tree<V>): V[] =>
 
 export const runningOperators = ({
   leadership,
-}: Pick<CallContext, "leadership">): readonly Operator[] => valuesOf(leadership.scheduling.running);
+}: Pick<CallContext, "leadership">): readonly Operator[] =>
+  idMap.values(leadership.scheduling.running);
 
 /** The last operators of recently scheduled regions, oldest first. */
 export const finishedOperators = ({

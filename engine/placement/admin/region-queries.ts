@@ -3,6 +3,7 @@
  * caller can scan a large registry in slices between steps.
  */
 import { unreachable } from "../../base/assert.ts";
+import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { isLearner } from "../catalog/peer.ts";
@@ -65,7 +66,7 @@ export function* regionsOfStore(
   { leadership: { registry } }: CallContext,
   store: number,
 ): Generator<RegionInfo, void> {
-  for (const [, id] of tree.entries(regionsOn(registry, store))) yield byId(registry, id)!;
+  for (const id of idMap.values(regionsOn(registry, store))) yield byId(registry, id)!;
 }
 
 export interface HotRegion {

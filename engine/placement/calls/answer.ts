@@ -10,6 +10,7 @@ import type { Leadership } from "../leadership.ts";
 import type { PlacementEffect, PlacementReply } from "../types.ts";
 import { BASE_LEVEL } from "../../base/features.ts";
 import type { SplitRequest } from "../schedule/split-jobs.ts";
+import type { BulkRequest } from "../schedule/bulk-jobs.ts";
 
 export type Answer =
   | { readonly type: "reply"; readonly reply: PlacementReply }
@@ -19,6 +20,8 @@ export type Answer =
   | { readonly type: "propose"; readonly command: Command }
   /** The reply comes when the regions are split. */
   | { readonly type: "split"; readonly request: SplitRequest }
+  /** The reply comes when every region has been handled. */
+  | { readonly type: "bulk"; readonly request: BulkRequest }
   /** The leader lacks something that is under way (ids, a window): ask again in this same order. */
   | { readonly type: "later" };
 

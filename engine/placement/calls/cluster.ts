@@ -1,5 +1,6 @@
 /** Calls about the cluster as a whole: who its members and stores are, ids, configuration. */
 import { idKey } from "../../base/big-endian.ts";
+import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import { Cluster, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Region, Store } from "../../protocol/gen/metapb.ts";
@@ -126,7 +127,7 @@ export function getStore(context: CallContext, request: GetStoreRequest): Answer
     const message = `invalid store ID ${request.storeId}, not found`;
     return failure(context.catalog, "GetStore", "unknown", message);
   }
-  const stats = tree.get(context.leadership.lastContact, idKey(store.id))?.stats;
+  const stats = idMap.get(context.leadership.lastContact, store.id)?.stats;
   return reply("GetStore", {
     header: header(context.catalog),
     store: withHeartbeat(context, store),
@@ -145,7 +146,7 @@ export function getAllStores(context: CallContext, request: GetAllStoresRequest)
  * `store` with the wall-clock time of its last heartbeat, reckoned back from how long ago it was.
  */
 function withHeartbeat(context: CallContext, store: Store): Store {
-  const contact = tree.get(context.leadership.lastContact, idKey(store.id));
+  const contact = idMap.get(context.leadership.lastContact, store.id);
   if (contact === undefined) return store;
   const agoMs = Math.max(context.now.monotonicMs - contact.atMs, 0);
   const atMs = BigInt(Math.max(Math.floor(context.now.wallMs - agoMs), 0));
@@ -167,7 +168,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
   const contact = { atMs: context.now.monotonicMs, stats };
   context.leadership = {
     ...leadership,
-    lastContact: tree.set(leadership.lastContact, idKey(store.id), contact),
+    lastContact: idMap.set(leadership.lastContact, store.id, contact),
   };
   return reply(
     "StoreHeartbeat",
@@ -176,7 +177,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
       clusterVersion: catalog.clusterVersion,
       featureLevel: levelField(catalog),
       state: store.nodeState,
-      ...onStoreHeartbeat(context, stats, tree.get(leadership.lastContact, idKey(store.id))),
+      ...onStoreHeartbeat(context, stats, idMap.get(leadership.lastContact, store.id)),
     }),
   );
 }

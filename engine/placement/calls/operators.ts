@@ -8,8 +8,7 @@ import {
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { byId } from "../catalog/registry.ts";
 import { lastOperator, MAX_OPERATORS } from "../schedule/controller.ts";
-import { requestScatter } from "../schedule/scatter.ts";
-import { percentage, splitJobProblem } from "../schedule/split-jobs.ts";
+import { splitJobProblem } from "../schedule/split-jobs.ts";
 import { type Answer, type CallContext, failure, header, refuse, reply } from "./answer.ts";
 
 export function scatterRegion(context: CallContext, request: ScatterRegionRequest): Answer {
@@ -24,16 +23,8 @@ export function scatterRegion(context: CallContext, request: ScatterRegionReques
       `region ${regionId} not found`,
     );
   }
-  const ids = regionsId.length > 0 ? regionsId : [regionId];
-  const failedRegionsId = ids.filter(
-    (id) => requestScatter(context, id, group, skipStoreLimit) !== undefined,
-  );
-  const finishedPercentage = percentage(ids.length - failedRegionsId.length, ids.length);
-  return reply("ScatterRegion", {
-    header: header(context.catalog),
-    finishedPercentage,
-    failedRegionsId,
-  });
+  const regions = regionsId.length > 0 ? regionsId : [regionId];
+  return { type: "bulk", request: { type: "scatter", regions, group, skipStoreLimit } };
 }
 
 export function splitRegions(

@@ -5,9 +5,10 @@
  *
  * The rule it upholds: what is older never replaces what is newer, whatever order facts come in.
  */
-import { idKey } from "../../base/big-endian.ts";
 import type { Key } from "../../base/bytes.ts";
 import { EMPTY_KEY, inRange } from "../../base/bytes.ts";
+import * as idMap from "../../base/id-map.ts";
+import type { IdMap } from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { Peer, Region } from "../../protocol/gen/metapb.ts";
@@ -42,30 +43,32 @@ export interface StoreLoad {
 export interface Registry {
   /** By start key. Ranges do not overlap; there may be holes. */
   readonly byStart: Tree<RegionInfo>;
-  /** The start key of each region, by id. */
-  readonly starts: Tree<Key>;
+  /** The same regions by id. */
+  readonly ids: IdMap<RegionInfo>;
   /** By store id. */
-  readonly loads: Tree<StoreLoad>;
+  readonly loads: IdMap<StoreLoad>;
   /** By store id: the ids of the regions that have a peer there. */
-  readonly byStore: Tree<Tree<number>>;
+  readonly byStore: IdMap<IdMap<number>>;
 }
 
 export const NO_LOAD: StoreLoad = { peers: 0, leaders: 0, size: 0, leaderSize: 0, pendingPeers: 0 };
 
 export const emptyRegistry = (): Registry => ({
   byStart: tree.empty(),
-  starts: tree.empty(),
-  loads: tree.empty(),
-  byStore: tree.empty(),
+  ids: idMap.empty(),
+  loads: idMap.empty(),
+  byStore: idMap.empty(),
 });
+
+const NONE: readonly never[] = [];
 
 /** A region of which only the metadata is known. */
 export const unreported = (region: Region): RegionInfo => ({
   region,
   leader: undefined,
   term: 0,
-  pendingPeers: [],
-  downPeers: [],
+  pendingPeers: NONE,
+  downPeers: NONE,
   approximateSize: 0,
   approximateKeys: 0,
 });
@@ -88,39 +91,30 @@ export function put(registry: Registry, info: RegionInfo): Registry | undefined 
     if (other.region.id !== info.region.id && versionOf(other.region) > version) return undefined;
   }
   const byStart = tree.edit(registry.byStart);
-  const starts = tree.edit(registry.starts);
-  const loads = tree.edit(registry.loads);
-  const byStore = tree.edit(registry.byStore);
-  const drop = (old: RegionInfo): void => {
+  let { ids, loads, byStore } = registry;
+  const isElsewhere = origin !== undefined && !overlapping.includes(origin);
+  for (const old of isElsewhere ? [...overlapping, origin] : overlapping) {
     byStart.remove(old.region.startKey);
-    starts.remove(idKey(old.region.id));
-    count(loads, old, -1);
-    reindex(byStore, old.region.id, old.region.peers, []);
-  };
-  for (const other of overlapping) drop(other);
-  if (origin !== undefined && !overlapping.includes(origin)) drop(origin);
-  byStart.set(info.region.startKey, info);
-  starts.set(idKey(info.region.id), info.region.startKey);
-  count(loads, info, 1);
-  reindex(byStore, info.region.id, [], info.region.peers);
+    ids = idMap.remove(ids, old.region.id);
+    loads = recount(loads, old, undefined);
+    byStore = reindex(byStore, old.region.id, old.region.peers, NONE);
+  }
+  byStart.set(startKey, info);
   return {
     byStart: byStart.done(),
-    starts: starts.done(),
-    loads: loads.done(),
-    byStore: byStore.done(),
+    ids: idMap.set(ids, info.region.id, info),
+    loads: recount(loads, undefined, info),
+    byStore: reindex(byStore, info.region.id, NONE, info.region.peers),
   };
 }
 
 /** `info` in place of an older report of the same region and range. */
-function replace(registry: Registry, old: RegionInfo, info: RegionInfo): Registry {
-  const loads = tree.edit(registry.loads);
-  const byStore = tree.edit(registry.byStore);
-  count(loads, old, -1);
-  count(loads, info, 1);
-  reindex(byStore, info.region.id, old.region.peers, info.region.peers);
-  const byStart = tree.set(registry.byStart, info.region.startKey, info);
-  return { byStart, starts: registry.starts, loads: loads.done(), byStore: byStore.done() };
-}
+const replace = (registry: Registry, old: RegionInfo, info: RegionInfo): Registry => ({
+  byStart: tree.set(registry.byStart, info.region.startKey, info),
+  ids: idMap.set(registry.ids, info.region.id, info),
+  loads: recount(registry.loads, old, info),
+  byStore: reindex(registry.byStore, info.region.id, old.region.peers, info.region.peers),
+});
 
 /** Most heartbeats repeat the last one, and change nothing. */
 const isSameReport = (a: RegionInfo, b: RegionInfo): boolean =>
@@ -139,23 +133,27 @@ const isSameReport = (a: RegionInfo, b: RegionInfo): boolean =>
   });
 
 function reindex(
-  byStore: tree.Edit<Tree<number>>,
+  index: Registry["byStore"],
   region: number,
   before: readonly Peer[],
   after: readonly Peer[],
-): void {
-  const key = idKey(region);
+): Registry["byStore"] {
+  let byStore = index;
   for (const { storeId } of [...before, ...after]) {
     const isThere = after.some((peer) => peer.storeId === storeId);
     if (isThere === before.some((peer) => peer.storeId === storeId)) continue;
-    const store = idKey(storeId);
-    const regions = byStore.get(store) ?? tree.empty<number>();
-    byStore.set(store, isThere ? tree.set(regions, key, region) : tree.remove(regions, key));
+    const regions = idMap.get(byStore, storeId) ?? idMap.empty<number>();
+    byStore = idMap.set(
+      byStore,
+      storeId,
+      isThere ? idMap.set(regions, region, region) : idMap.remove(regions, region),
+    );
   }
+  return byStore;
 }
 
-export const regionsOn = (registry: Registry, store: number): Tree<number> =>
-  tree.get(registry.byStore, idKey(store)) ?? tree.empty();
+export const regionsOn = (registry: Registry, store: number): IdMap<number> =>
+  idMap.get(registry.byStore, store) ?? idMap.empty();
 
 /** In MiB. As in PD, an empty region counts as one. */
 export const sizeOf = (info: RegionInfo): number => Math.max(info.approximateSize, 1);
@@ -180,8 +178,7 @@ export function beforeKey(registry: Registry, key: Key): RegionInfo | undefined 
 }
 
 export function byId(registry: Registry, id: number): RegionInfo | undefined {
-  const start = tree.get(registry.starts, idKey(id));
-  return start === undefined ? undefined : tree.get(registry.byStart, start);
+  return idMap.get(registry.ids, id);
 }
 
 /** Regions that touch [start, end) in ascending order, at most `limit`; 0 is no limit. */
@@ -208,14 +205,14 @@ export function* all(registry: Registry): IterableIterator<RegionInfo> {
 export const size = (registry: Registry): number => registry.byStart.size;
 
 /** Whether the leader of every region has been heard of. */
-export function allReported({ byStart, loads }: Registry): boolean {
-  let leaders = 0;
-  for (const [, load] of tree.entries(loads)) leaders += load.leaders;
-  return leaders === byStart.size;
-}
+export const allReported = (registry: Registry): boolean =>
+  reportedCount(registry) === size(registry);
+
+export const reportedCount = ({ loads }: Registry): number =>
+  idMap.values(loads).reduce((sum, { leaders }) => sum + leaders, 0);
 
 export const loadOf = (registry: Registry, store: number): StoreLoad =>
-  tree.get(registry.loads, idKey(store)) ?? NO_LOAD;
+  idMap.get(registry.loads, store) ?? NO_LOAD;
 
 export const versionOf = (region: Region): number => region.regionEpoch?.version ?? 0;
 export const confVerOf = (region: Region): number => region.regionEpoch?.confVer ?? 0;
@@ -240,17 +237,57 @@ function overlaps(registry: Registry, region: Region): readonly RegionInfo[] {
   return scan(registry, region.startKey, region.endKey, 0);
 }
 
-function count(loads: tree.Edit<StoreLoad>, info: RegionInfo, by: number): void {
-  for (const peer of info.region.peers) {
-    const load = loads.get(idKey(peer.storeId)) ?? NO_LOAD;
-    const leads = info.leader !== undefined && info.leader.id === peer.id;
-    loads.set(idKey(peer.storeId), {
-      peers: load.peers + by,
-      leaders: load.leaders + (leads ? by : 0),
-      size: load.size + by * sizeOf(info),
-      leaderSize: load.leaderSize + (leads ? by * sizeOf(info) : 0),
-      pendingPeers:
-        load.pendingPeers + (info.pendingPeers.some(({ id }) => id === peer.id) ? by : 0),
-    });
+/** The loads with `before` replaced by `after`. Peers that count the same in both are skipped. */
+function recount(
+  start: IdMap<StoreLoad>,
+  before: RegionInfo | undefined,
+  after: RegionInfo | undefined,
+): IdMap<StoreLoad> {
+  let loads = start;
+  const count = Math.max(before?.region.peers.length ?? 0, after?.region.peers.length ?? 0);
+  for (let i = 0; i < count; i++) {
+    const old = before?.region.peers[i];
+    const peer = after?.region.peers[i];
+    const removed = before && old ? loadOfPeer(before, old) : NO_LOAD;
+    const added = after && peer ? loadOfPeer(after, peer) : NO_LOAD;
+    const isSameStore = old?.storeId === peer?.storeId;
+    if (old !== undefined)
+      loads = adjust(loads, old.storeId, removed, isSameStore ? added : NO_LOAD);
+    if (peer !== undefined && !isSameStore) loads = adjust(loads, peer.storeId, NO_LOAD, added);
   }
+  return loads;
+}
+
+function loadOfPeer(info: RegionInfo, peer: Peer): StoreLoad {
+  const leaders = info.leader?.id === peer.id ? 1 : 0;
+  const pendingPeers = info.pendingPeers.some(({ id }) => id === peer.id) ? 1 : 0;
+  return {
+    peers: 1,
+    leaders,
+    size: sizeOf(info),
+    leaderSize: leaders * sizeOf(info),
+    pendingPeers,
+  };
+}
+
+function adjust(
+  loads: IdMap<StoreLoad>,
+  store: number,
+  removed: StoreLoad,
+  added: StoreLoad,
+): IdMap<StoreLoad> {
+  if (
+    removed.size === added.size &&
+    removed.leaders === added.leaders &&
+    removed.pendingPeers === added.pendingPeers
+  )
+    return loads;
+  const load = idMap.get(loads, store) ?? NO_LOAD;
+  return idMap.set(loads, store, {
+    peers: load.peers - removed.peers + added.peers,
+    leaders: load.leaders - removed.leaders + added.leaders,
+    size: load.size - removed.size + added.size,
+    leaderSize: load.leaderSize - removed.leaderSize + added.leaderSize,
+    pendingPeers: load.pendingPeers - removed.pendingPeers + added.pendingPeers,
+  });
 }

@@ -11,8 +11,17 @@ import { compareVersions, formatVersion, isCompatible, parseVersion } from "./ve
 import type { Version } from "./version.ts";
 import { type FeatureLevel, levelOfTag } from "../../base/features.ts";
 
-export const storeById = (stores: readonly Store[], id: number): Store | undefined =>
-  stores.find((store) => store.id === id);
+/** `stores` are in ascending order of id. */
+export function storeById(stores: readonly Store[], id: number): Store | undefined {
+  let low = 0;
+  let high = stores.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (stores[middle]!.id < id) low = middle + 1;
+    else high = middle;
+  }
+  return stores[low]?.id === id ? stores[low] : undefined;
+}
 
 /**
  * `stores`, in ascending order of id, once `store` has described itself anew. Its state is not its

@@ -75,10 +75,10 @@ function applyChange(catalog: Catalog, change: PolicyChange): Catalog | string {
     case "edit_rules":
       return withRules(catalog, change.edits);
     case "edit_label_rules": {
-      const rules = new Map(policy.labels.rules.map((rule) => [rule.id, rule]));
-      for (const id of change.remove) rules.delete(id);
-      for (const rule of change.set) rules.set(rule.id, rule);
-      return withLabelRules(catalog, [...rules.values()]);
+      const added = new Map(change.set.map((rule) => [rule.id, rule]));
+      const removed = new Set([...change.remove, ...added.keys()]);
+      const kept = policy.labels.rules.filter(({ id }) => !removed.has(id));
+      return withLabelRules(catalog, [...kept, ...added.values()]);
     }
     case "expire_labels":
       return withLabelRules(catalog, liveRules(policy.labels, change.wallMs));
@@ -157,6 +157,6 @@ function withRules(catalog: Catalog, edits: readonly RuleEdit[]): Catalog | stri
 }
 
 function withLabelRules(catalog: Catalog, rules: readonly LabelRule[]): Catalog | string {
-  const labels = labelRulesOf(rules);
+  const labels = labelRulesOf(rules, catalog.policy.labels);
   return typeof labels === "string" ? labels : withPolicy(catalog, { labels });
 }

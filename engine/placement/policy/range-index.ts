@@ -19,7 +19,7 @@ export const MAX_OVERLAP = 64;
 export const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /** `select` orders and filters the items of a segment. Undefined if too many ranges overlap. */
-export function indexRanges<T extends KeySpan>(
+function indexRanges<T extends KeySpan>(
   items: readonly T[],
   select: (overlapping: readonly T[]) => readonly T[],
 ): RangeIndex<T> | undefined {
@@ -36,6 +36,63 @@ export function indexRanges<T extends KeySpan>(
     index.set(key, select(open));
   }
   return index.done();
+}
+
+/**
+ * The index of `items`, given the index from before the `changed` ranges were added or removed.
+ * Only the segments that those touch are rebuilt; `onSegment` is called for each, in key order.
+ */
+export function reindexRanges<T extends KeySpan>(
+  before: RangeIndex<T>,
+  items: readonly T[],
+  changed: readonly KeySpan[],
+  select: (overlapping: readonly T[]) => readonly T[],
+  onSegment?: (key: Key, selected: readonly T[]) => void,
+): RangeIndex<T> | undefined {
+  const dirty = before.size === 0 ? [{ startKey: EMPTY_KEY, endKey: EMPTY_KEY }] : union(changed);
+  const part = indexRanges(
+    items.filter((item) => touchesAny(dirty, item)),
+    select,
+  );
+  if (part === undefined) return undefined;
+  const index = tree.edit(before);
+  for (const { startKey, endKey } of dirty) {
+    // The border at the end may appear or disappear too.
+    const after = endKey === EMPTY_KEY ? endKey : (`${endKey}\0` as Key);
+    index.removeRange(startKey, after);
+    for (const [key, selected] of tree.entries(part, startKey, after)) {
+      index.set(key, selected);
+      onSegment?.(key, selected);
+    }
+  }
+  return index.done();
+}
+
+const endsBefore = ({ endKey }: KeySpan, key: Key): boolean => endKey !== EMPTY_KEY && endKey < key;
+
+/** In ascending order, with gaps between them. */
+function union(spans: readonly KeySpan[]): readonly KeySpan[] {
+  const merged: { startKey: Key; endKey: Key }[] = [];
+  for (const { startKey, endKey } of spans.toSorted((a, b) =>
+    compareText(a.startKey, b.startKey),
+  )) {
+    const last = merged.at(-1);
+    if (last === undefined || endsBefore(last, startKey)) merged.push({ startKey, endKey });
+    else if (endKey === EMPTY_KEY || endsBefore(last, endKey)) last.endKey = endKey;
+  }
+  return merged;
+}
+
+/** Whether `span` overlaps or borders on one of a `union`. */
+function touchesAny(spans: readonly KeySpan[], span: KeySpan): boolean {
+  let low = 0;
+  let high = spans.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (endsBefore(spans[middle]!, span.startKey)) low = middle + 1;
+    else high = middle;
+  }
+  return low < spans.length && !endsBefore(span, spans[low]!.startKey);
 }
 
 export const itemsAt = <T>(index: RangeIndex<T>, key: Key): readonly T[] =>

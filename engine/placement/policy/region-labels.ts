@@ -3,7 +3,7 @@ import * as tree from "../../base/tree.ts";
 import {
   bordersWithin,
   compareText,
-  indexRanges,
+  reindexRanges,
   itemsAt,
   type KeySpan,
   MAX_OVERLAP,
@@ -37,16 +37,39 @@ export const MAX_LABEL_RANGES = 16_384;
 
 export const noLabelRules = (): LabelRules => ({ rules: [], index: tree.empty() });
 
-export function labelRulesOf(unsorted: readonly LabelRule[]): LabelRules | string {
+/** Rules that are shared with `before` are not indexed again. */
+export function labelRulesOf(
+  unsorted: readonly LabelRule[],
+  before: LabelRules = noLabelRules(),
+): LabelRules | string {
   if (unsorted.length === 0) return noLabelRules();
   const rules = unsorted.toSorted((a, b) => compareText(a.id, b.id));
-  const spans = rules.flatMap((rule) =>
-    rule.ranges.map(({ startKey, endKey }) => ({ startKey, endKey, rule })),
-  );
+  const spans: (KeySpan & { readonly rule: LabelRule })[] = [];
+  for (const rule of rules)
+    for (const { startKey, endKey } of rule.ranges) spans.push({ startKey, endKey, rule });
   if (spans.length > MAX_LABEL_RANGES)
     return `at most ${MAX_LABEL_RANGES} labelled ranges are allowed`;
-  const index = indexRanges(spans, (some) => some.toSorted((a, b) => a.rule.index - b.rule.index));
+  const changed = difference(before.rules, rules).flatMap(({ ranges }) => ranges);
+  const index = reindexRanges(before.index, spans, changed, (some) =>
+    some.toSorted((a, b) => a.rule.index - b.rule.index),
+  );
   return index === undefined ? `more than ${MAX_OVERLAP} label rules overlap` : { rules, index };
+}
+
+/** The rules that only one of the lists has. Both are in order of id. */
+function difference(
+  before: readonly LabelRule[],
+  after: readonly LabelRule[],
+): readonly LabelRule[] {
+  const changed: LabelRule[] = [];
+  let i = 0;
+  for (const rule of after) {
+    while (i < before.length && before[i] !== rule && before[i]!.id <= rule.id)
+      changed.push(before[i++]!);
+    if (before[i] === rule) i += 1;
+    else changed.push(rule);
+  }
+  return changed.concat(before.slice(i));
 }
 
 export const isLive = ({ ttlMs, startMs }: RegionLabel, wallMs: number): boolean =>
@@ -55,7 +78,10 @@ export const isLive = ({ ttlMs, startMs }: RegionLabel, wallMs: number): boolean
 /** The rules without their expired labels. */
 export const liveRules = ({ rules }: LabelRules, wallMs: number): readonly LabelRule[] =>
   rules
-    .map((rule) => ({ ...rule, labels: rule.labels.filter((label) => isLive(label, wallMs)) }))
+    .map((rule) => {
+      const labels = rule.labels.filter((label) => isLive(label, wallMs));
+      return labels.length === rule.labels.length ? rule : { ...rule, labels };
+    })
     .filter(({ labels }) => labels.length > 0);
 
 /** The labels of all ranges that overlap `span`, so they hold before a region is split for them. */

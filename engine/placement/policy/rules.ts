@@ -8,7 +8,7 @@ import * as tree from "../../base/tree.ts";
 import type { StoreLabel } from "../../protocol/gen/metapb.ts";
 import {
   compareText,
-  indexRanges,
+  reindexRanges,
   type KeySpan,
   MAX_OVERLAP,
   type RangeIndex,
@@ -78,6 +78,8 @@ export interface RuleSet {
 
 export const MAX_RULES = 16_384;
 
+const NO_RULES: RuleSet = { rules: [], groups: new Map(), index: tree.empty() };
+
 /** The count, location labels and isolation level of `pd/default` are the replication settings. */
 export const DEFAULT_RULE: Rule = {
   group: "pd",
@@ -110,60 +112,88 @@ export const bundleEdits = ({ id, index, override, rules }: Bundle): readonly Ru
 
 /** The rule set after all edits, or why it would be invalid. */
 export function editRules(before: RuleSet, edits: readonly RuleEdit[]): RuleSet | string {
-  const groups = new Map(before.groups);
-  const byGroup = new Map<string, Map<string, Rule>>();
-  const put = (rule: Rule): void => {
-    byGroup.set(
-      rule.group,
-      (byGroup.get(rule.group) ?? new Map<string, Rule>()).set(rule.id, rule),
-    );
-  };
-  before.rules.forEach(put);
-  for (const edit of edits) {
+  const cleared = edits.findLastIndex(({ type }) => type === "delete_all");
+  const base = cleared < 0 ? before : NO_RULES;
+  const later = edits.slice(cleared + 1).filter((edit) => edit.type !== "delete_all");
+  const groups = new Map(base.groups);
+  // Only the groups that an edit names.
+  const byGroup = new Map(later.map((edit) => [groupOf(edit), new Map<string, Rule>()]));
+  const rules: Rule[] = [];
+  for (const rule of base.rules) {
+    const own = byGroup.get(rule.group);
+    if (own === undefined) rules.push(rule);
+    else own.set(rule.id, rule);
+  }
+  const changed: Rule[] = [];
+  for (const edit of later) {
+    const own = byGroup.get(groupOf(edit))!;
+    const remove = (id: string): void => {
+      const old = own.get(id);
+      if (old !== undefined) changed.push(old);
+      own.delete(id);
+    };
     switch (edit.type) {
       case "set_rule":
-        put(edit.rule);
+        remove(edit.rule.id);
+        own.set(edit.rule.id, edit.rule);
+        changed.push(edit.rule);
         break;
-      case "delete_rule": {
-        const rules = byGroup.get(edit.group);
-        for (const id of edit.prefix ? (rules?.keys() ?? []) : [edit.id]) {
-          if (id.startsWith(edit.id)) rules?.delete(id);
-        }
+      case "delete_rule":
+        for (const id of edit.prefix ? own.keys() : [edit.id])
+          if (id.startsWith(edit.id)) remove(id);
         break;
-      }
       case "set_group":
         if (edit.group.index === 0 && !edit.group.override) groups.delete(edit.group.id);
         else groups.set(edit.group.id, edit.group);
-        break;
-      case "delete_all":
-        groups.clear();
-        byGroup.clear();
         break;
       default:
         unreachable(edit);
     }
   }
-  return ruleSetOf(
-    [...byGroup.values()].flatMap((rules) => [...rules.values()]),
-    groups,
-  );
+  for (const [id, own] of byGroup) {
+    const isReconfigured = groups.get(id) !== base.groups.get(id);
+    for (const rule of own.values()) {
+      rules.push(rule);
+      if (isReconfigured) changed.push(rule);
+    }
+  }
+  return reindex(base, rules, groups, changed);
 }
 
-export function ruleSetOf(rules: readonly Rule[], groups: RuleSet["groups"]): RuleSet | string {
+function groupOf(edit: Exclude<RuleEdit, { type: "delete_all" }>): string {
+  if (edit.type === "set_rule") return edit.rule.group;
+  return edit.type === "set_group" ? edit.group.id : edit.group;
+}
+
+export const ruleSetOf = (rules: readonly Rule[], groups: RuleSet["groups"]): RuleSet | string =>
+  reindex(NO_RULES, rules, groups, rules);
+
+function reindex(
+  before: RuleSet,
+  rules: readonly Rule[],
+  groups: RuleSet["groups"],
+  changed: readonly Rule[],
+): RuleSet | string {
   if (Math.max(rules.length, groups.size) > MAX_RULES)
     return `at most ${MAX_RULES} rules and groups are allowed`;
   const compare = (a: Rule, b: Rule): number =>
-    (groups.get(a.group)?.index ?? 0) - (groups.get(b.group)?.index ?? 0) ||
-    compareText(a.group, b.group) ||
-    a.index - b.index ||
-    compareText(a.id, b.id);
-  const index = indexRanges(rules, (some) => afterOverrides(some.toSorted(compare), groups));
+    a.group === b.group
+      ? a.index - b.index || compareText(a.id, b.id)
+      : (groups.get(a.group)?.index ?? 0) - (groups.get(b.group)?.index ?? 0) ||
+        compareText(a.group, b.group);
+  let refusal: string | undefined;
+  const index = reindexRanges(
+    before.index,
+    rules,
+    changed,
+    (some) => afterOverrides(some.toSorted(compare), groups),
+    (key, applied) => {
+      const problem = rolesProblem(applied);
+      if (problem !== undefined) refusal ??= `${problem} for the range from "${hex(key)}"`;
+    },
+  );
   if (index === undefined) return `more than ${MAX_OVERLAP} rules overlap`;
-  for (const [key, applied] of tree.entries(index)) {
-    const problem = rolesProblem(applied);
-    if (problem !== undefined) return `${problem} for the range from "${hex(key)}"`;
-  }
-  return { rules: rules.toSorted(compare), groups, index };
+  return refusal ?? { rules: rules.toSorted(compare), groups, index };
 }
 
 function afterOverrides(sorted: readonly Rule[], groups: RuleSet["groups"]): readonly Rule[] {

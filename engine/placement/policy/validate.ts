@@ -25,6 +25,9 @@ import {
 const MAX_WEIGHT = 1_000_000;
 /** Of a rule, a group or a label rule without its ranges, as JSON. */
 const MAX_RULE_LENGTH = 16_384;
+/** In one change: each of these takes a pass over a group's rules, or over the stores. */
+const MAX_PREFIX_DELETIONS = 64;
+const MAX_CONSTRAINT_SETS = 1024;
 
 export function changeProblem(
   change: PolicyChange,
@@ -58,7 +61,7 @@ export function changeProblem(
         : undefined;
     case "edit_rules":
       if (!settings["enable-placement-rules"]) return "placement rules feature is disabled";
-      return firstProblem(change.edits, (edit) => editProblem(edit, settings, stores));
+      return editsProblem(change.edits, settings, stores);
     case "edit_label_rules":
       return firstProblem(change.set, labelRuleProblem);
     case "remove_tombstones":
@@ -74,10 +77,27 @@ export function changeProblem(
 export const isValidBorder = (settings: Settings, key: Key): boolean =>
   key === EMPTY_KEY || settings["key-type"] === "raw" || ceilMemcomparable(key) === key;
 
+function editsProblem(
+  edits: readonly RuleEdit[],
+  settings: Settings,
+  stores: readonly Store[],
+): string | undefined {
+  const prefixes = edits.filter(
+    (edit) => edit.type === "delete_rule" && edit.prefix && edit.id !== "",
+  );
+  if (prefixes.length > MAX_PREFIX_DELETIONS)
+    return `at most ${MAX_PREFIX_DELETIONS} deletions by prefix are allowed at once`;
+  const present = stores.filter(({ state }) => state !== StoreState.Tombstone);
+  const checked = new Set<string>();
+  return firstProblem(edits, (edit) => editProblem(edit, settings, present, checked));
+}
+
+/** `checked` collects the constraints that have been compared with the stores. */
 function editProblem(
   edit: RuleEdit,
   settings: Settings,
-  stores: readonly Store[],
+  present: readonly Store[],
+  checked: Set<string>,
 ): string | undefined {
   if (JSON.stringify(edit).length > MAX_RULE_LENGTH)
     return `a rule is longer than ${MAX_RULE_LENGTH} characters`;
@@ -86,7 +106,10 @@ function editProblem(
   const { rule } = edit;
   const problem = ruleProblem(rule, settings);
   if (problem !== undefined) return `invalid rule content, ${problem}`;
-  const present = stores.filter(({ state }) => state !== StoreState.Tombstone);
+  const constraints = JSON.stringify(rule.constraints);
+  if (checked.has(constraints)) return undefined;
+  if (checked.add(constraints).size > MAX_CONSTRAINT_SETS)
+    return `at most ${MAX_CONSTRAINT_SETS} different sets of label constraints are allowed at once`;
   if (
     present.length === 0 ||
     present.some(({ labels }) => matchesConstraints(labels, rule.constraints))

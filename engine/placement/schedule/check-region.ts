@@ -1,17 +1,19 @@
 /** Runs the checkers on one region, for its heartbeat or for the patrol. */
+import { PeerRole } from "../../protocol/gen/metapb.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { isJoint, isVoter } from "../catalog/peer.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 import { bordersWithin } from "../policy/range-index.ts";
 import { isValidBorder } from "../policy/validate.ts";
 import { nextStep, stays, type StoreView } from "./checker.ts";
-import { type ClusterView, viewOf } from "./cluster-view.ts";
+import { type ClusterView, rulesAt, viewOf } from "./cluster-view.ts";
 import { addOperator, hasRoom, runningOperator, startOperator } from "./controller.ts";
 import { betterLocation, checkerScore, selectStore } from "./filters.ts";
 import { fitRegion, isSatisfied, type RegionFit } from "./fit.ts";
 import type { OperatorPlan } from "./operator.ts";
 import { checkRules, repairPlan, replacementCause } from "./rule-checker.ts";
 import { takeTokens } from "./store-limit.ts";
+import { poolOf } from "./store-pool.ts";
 
 /** Of one split operator. */
 export const MAX_SPLIT_KEYS = 128;
@@ -25,6 +27,7 @@ export function checkRegion(context: CallContext, info: RegionInfo, isFresh: boo
   if (
     view.settings["halt-scheduling"] ||
     info.leader === undefined ||
+    isWellPlaced(view, info) ||
     info.region.peers.some(isJoint)
   )
     return false;
@@ -44,12 +47,32 @@ export function checkRegion(context: CallContext, info: RegionInfo, isFresh: boo
   return true;
 }
 
+/**
+ * A quick test that most regions pass: one rule, no border inside, and all voters in different
+ * outermost locations. The checkers would find nothing to do.
+ */
+export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
+  const { peers, startKey } = info.region;
+  const rules = rulesAt(view, startKey);
+  if (rules.length !== 1 || peers.length !== rules[0]!.count) return false;
+  const { zones } = poolOf(view, rules[0]!);
+  // Zones that share a bit only send the region to the checkers.
+  let taken = 0;
+  for (const { storeId, role } of peers) {
+    const zone = zones.get(storeId);
+    if (zone === undefined || role !== PeerRole.Voter || (taken & (1 << zone)) !== 0) return false;
+    taken |= 1 << zone;
+  }
+  return checkBorders(view, info) === undefined;
+}
+
 /** The split checker: a region must not span the border of a placement rule or a label rule. */
 export function checkBorders(
   { source: { policy }, settings }: ClusterView,
   { region }: RegionInfo,
 ): OperatorPlan | undefined {
-  if (region.isInFlashback) return undefined;
+  if (region.isInFlashback || policy.rules.index.size + policy.labels.index.size <= 1)
+    return undefined;
   const ofRules = settings["enable-placement-rules"]
     ? bordersWithin(policy.rules.index, region, MAX_SPLIT_KEYS)
     : [];

@@ -5,7 +5,7 @@
 import { idKey } from "../../base/big-endian.ts";
 import type { Key } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { Store } from "../../protocol/gen/metapb.ts";
 import type { CallContext } from "../calls/answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -101,7 +101,7 @@ function buildView(context: CallContext, old: ClusterView | undefined): ClusterV
   for (const meta of catalog.stores) {
     const { id } = meta;
     const key = idKey(id);
-    const contact = tree.get(leadership.lastContact, key);
+    const contact = idMap.get(leadership.lastContact, id);
     const contactMs = contact?.atMs ?? leadership.sinceMs;
     const downMs = settings["max-store-down-time"];
     const health = healthOf(

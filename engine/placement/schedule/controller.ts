@@ -4,6 +4,7 @@
  */
 import { idKey } from "../../base/big-endian.ts";
 import type { Key } from "../../base/bytes.ts";
+import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../catalog/registry.ts";
@@ -37,11 +38,8 @@ const LIMITS = {
   merge: "merge-schedule-limit",
 } as const;
 
-export const runningOperator = (
-  { scheduling }: Leadership,
-  region: number,
-): Operator | undefined =>
-  scheduling.running.size === 0 ? undefined : tree.get(scheduling.running, idKey(region));
+export const runningOperator = ({ scheduling }: Leadership, region: number): Operator | undefined =>
+  idMap.get(scheduling.running, region);
 
 /** The running operator of a region, or else the last one that is remembered. */
 export function lastOperator(
@@ -49,7 +47,7 @@ export function lastOperator(
   region: number,
 ): Operator | undefined {
   const key = idKey(region);
-  return tree.get(running, key) ?? tree.get(finished[0], key) ?? tree.get(finished[1], key);
+  return idMap.get(running, region) ?? tree.get(finished[0], key) ?? tree.get(finished[1], key);
 }
 
 /** Whether the schedule limit of `kind` allows another operator. */
@@ -103,7 +101,7 @@ export function startOperator(context: CallContext, info: RegionInfo, plan: Oper
 export function putOperator(context: CallContext, operator: Operator): void {
   const before = runningOperator(context.leadership, operator.region)?.influence ?? [];
   replaceInfluence(context, before, operator.influence);
-  const running = tree.set(context.leadership.scheduling.running, idKey(operator.region), operator);
+  const running = idMap.set(context.leadership.scheduling.running, operator.region, operator);
   updateScheduling(context, { running });
 }
 
@@ -125,7 +123,7 @@ export function finishOperator(
   const newer = tree.set(finished[0], key, { ...operator, status, current, sinceMs });
   const total = `${plan.description}/${status}` as Key;
   updateScheduling(context, {
-    running: tree.remove(running, key),
+    running: idMap.remove(running, region),
     finished: newer.size < MAX_FINISHED ? [newer, finished[1]] : [tree.empty(), newer],
     totals: tree.set(totals, total, (tree.get(totals, total) ?? 0) + 1),
   });

@@ -2,12 +2,14 @@
  * The periodic work of scheduling. Timestamps are served by the same thread, so a tick does a
  * bounded amount: a batch of operators, a batch of the patrol, and at most one busy scheduler.
  */
+import { EMPTY_KEY } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import type { CallContext } from "../calls/answer.ts";
-import { byId, size } from "../catalog/registry.ts";
+import { byId, reportedCount, size } from "../catalog/registry.ts";
 import { TICK_MS } from "../config.ts";
 import type { SchedulerName } from "../policy/policy.ts";
-import { checkRegion } from "./check-region.ts";
+import { continueBulkJobs } from "./bulk-jobs.ts";
+import { checkRegion, isWellPlaced } from "./check-region.ts";
 import { canSchedule, isSchedulerEnabled, viewOf } from "./cluster-view.ts";
 import { finishOperator, requestHeartbeat, runningOperator } from "./controller.ts";
 import { refreshLoads } from "./hot-cache.ts";
@@ -17,7 +19,7 @@ import { balanceRegions } from "./schedulers/balance-region.ts";
 import { evictLeaders, evictSlowStore, releaseSlowStore } from "./schedulers/evict.ts";
 import { balanceHotRegions } from "./schedulers/hot-region.ts";
 import { continueSplitJobs } from "./split-jobs.ts";
-import { continueScan, isDue, setTimer } from "./state.ts";
+import { continueScan, isDue, setTimer, updateScheduling } from "./state.ts";
 import { checkMerge, pruneSplits } from "./merge-checker.ts";
 
 /** How long periodic work pauses after a round that found nothing to do. */
@@ -26,6 +28,8 @@ const OPERATORS_PER_TICK = 128;
 /** Regions for each `patrol-region-interval`, as in PD. */
 const PATROL_BATCH = 128;
 const MAX_PATROL_PER_TICK = 640;
+/** Regions that need the checkers, which may compare many stores for each. */
+const MAX_PATROL_CHECKS = 128;
 const MAX_PATROL_OPERATORS = 32;
 /** A new leader balances once all regions have reported, or this part of them after a minute. */
 const PREPARED_SHARE = 0.9;
@@ -59,6 +63,7 @@ const SCHEDULERS: readonly Scheduler[] = [
 export function tickScheduling(context: CallContext): void {
   const { settings } = viewOf(context);
   if (isDue(context, "operators")) reviewOperators(context);
+  continueBulkJobs(context);
   if (!canSchedule(context)) return;
   continueSplitJobs(context);
   if (context.leadership.scheduling.hot.regions.size > 0 && isDue(context, "hot")) {
@@ -105,37 +110,37 @@ function reviewOperators(context: CallContext): void {
 
 /** Checks the next regions in key order. This finds the repairs that hibernating regions need. */
 function patrol(context: CallContext): void {
-  const { settings, stores } = viewOf(context);
+  const view = viewOf(context);
+  const { settings, stores } = view;
   const intervalMs = settings["patrol-region-interval"];
   const count = Math.min(PATROL_BATCH * Math.ceil(TICK_MS / intervalMs), MAX_PATROL_PER_TICK);
+  const { registry, scheduling } = context.leadership;
+  const cursor = tree.seek(registry.byStart, scheduling.patrolKey);
   let started = 0;
-  const isComplete = continueScan(
-    context,
-    "patrol",
-    context.leadership.registry.byStart,
-    count,
-    (info) => {
-      const health = stores.get(info.leader?.storeId ?? 0)?.health;
-      // An operator for a leader that cannot be reached would only use up the limits.
-      if (health !== "up" && health !== "offline") return false;
-      if (
-        runningOperator(context.leadership, info.region.id) === undefined &&
-        (checkRegion(context, info, false) || checkMerge(context, info))
-      )
-        started += 1;
-      return started === MAX_PATROL_OPERATORS;
-    },
-  );
+  let checked = 0;
+  for (let left = count; cursor.valid && left > 0; cursor.next(), left--) {
+    if (started === MAX_PATROL_OPERATORS || checked === MAX_PATROL_CHECKS) break;
+    const info = cursor.value;
+    const health = stores.get(info.leader?.storeId ?? 0)?.health;
+    // An operator for a leader that cannot be reached would only use up the limits.
+    if (health !== "up" && health !== "offline") continue;
+    if (runningOperator(context.leadership, info.region.id) !== undefined) continue;
+    const needsCheck = !isWellPlaced(view, info);
+    if (needsCheck) checked += 1;
+    if ((needsCheck && checkRegion(context, info, false)) || checkMerge(context, info))
+      started += 1;
+  }
+  updateScheduling(context, { patrolKey: cursor.valid ? cursor.key : EMPTY_KEY });
   pruneSplits(context);
-  setTimer(context, "patrol", Math.max(intervalMs, isComplete ? IDLE_MS : 0));
+  setTimer(context, "patrol", Math.max(intervalMs, cursor.valid ? 0 : IDLE_MS));
 }
 
 /** Until regions have reported, their leaders and sizes are unknown and the scores are wrong. */
 function isPrepared({ leadership: { registry, sinceMs }, now }: CallContext): boolean {
   const elapsedMs = now.monotonicMs - sinceMs;
   if (elapsedMs >= PREPARE_TIMEOUT_MS) return true;
-  let reported = 0;
-  for (const cursor = tree.first(registry.loads); cursor.valid; cursor.next())
-    reported += cursor.value.leaders;
-  return reported >= size(registry) * (elapsedMs < PREPARE_TIMEOUT_MS / 5 ? 1 : PREPARED_SHARE);
+  return (
+    reportedCount(registry) >=
+    size(registry) * (elapsedMs < PREPARE_TIMEOUT_MS / 5 ? 1 : PREPARED_SHARE)
+  );
 }

@@ -1,5 +1,5 @@
 /** Store scores, and the filters that say which stores and regions may take part in a move. */
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import type { Peer } from "../../protocol/gen/metapb.ts";
 import type { StoreStats } from "../../protocol/gen/pdpb.ts";
 import type { CallContext } from "../calls/answer.ts";
@@ -17,7 +17,7 @@ import { candidatesOf, isolationOf, meetsIsolationLevel, poolOf } from "./store-
 const MIN_WEIGHT = 1e-6;
 
 export const statsOf = (context: CallContext, store: StoreInfo): StoreStats | undefined =>
-  tree.get(context.leadership.lastContact, store.key)?.stats;
+  idMap.get(context.leadership.lastContact, store.id)?.stats;
 
 /** The store's region weight times its capacity relative to the mean. */
 export function regionShare(context: CallContext, store: StoreInfo): number {

@@ -2,10 +2,9 @@
  * The merge checker: merges a small region into its smaller neighbour, by a pair of operators.
  * It starts no merge that a split checker or a store would undo. The stores judge what is safe.
  */
-import { idKey } from "../../base/big-endian.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { isDecodable } from "../../region/borders.ts";
 import { overlaps } from "../../region/descriptor.ts";
 import { endsAtStartOf } from "../../region/merge/state.ts";
@@ -119,7 +118,7 @@ function isCandidate(context: CallContext, info: RegionInfo): boolean {
   const { leadership, now } = context;
   const { id } = info.region;
   // A new leader of PD does not know when regions were split, so it waits a whole interval.
-  const splitMs = tree.get(leadership.scheduling.splits, idKey(id))?.atMs ?? leadership.sinceMs;
+  const splitMs = idMap.get(leadership.scheduling.splits, id)?.atMs ?? leadership.sinceMs;
   return (
     info.approximateSize > 0 &&
     now.monotonicMs - splitMs >= viewOf(context).settings["split-merge-interval"] &&
@@ -188,7 +187,7 @@ export function noteVersion(
   }
   const split = { region: region.id, atMs: context.now.monotonicMs };
   updateScheduling(context, {
-    splits: tree.set(context.leadership.scheduling.splits, idKey(region.id), split),
+    splits: idMap.set(context.leadership.scheduling.splits, region.id, split),
   });
 }
 
@@ -197,7 +196,7 @@ export function pruneSplits(context: CallContext): void {
   const { registry, scheduling } = context.leadership;
   let { splits } = scheduling;
   continueScan(context, "splits", splits, PRUNED_PER_PATROL, ({ region }) => {
-    if (byId(registry, region) === undefined) splits = tree.remove(splits, idKey(region));
+    if (byId(registry, region) === undefined) splits = idMap.remove(splits, region);
     return false;
   });
   updateScheduling(context, { splits });

@@ -1,7 +1,8 @@
 /** The leader's scheduling state. It is soft: a new leader rebuilds it from heartbeats. */
-import { idKey } from "../../base/big-endian.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { LogEffect } from "../../base/log.ts";
+import * as idMap from "../../base/id-map.ts";
+import type { IdMap } from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { CallContext } from "../calls/answer.ts";
@@ -9,29 +10,34 @@ import type { ClusterView } from "./cluster-view.ts";
 import type { HotState } from "./hot-cache.ts";
 import type { Influence, Operator, OperatorKind } from "./operator.ts";
 import type { SplitJob } from "./split-jobs.ts";
+import type { Leadership } from "../leadership.ts";
+import type { BulkJob } from "./bulk-jobs.ts";
 
 export interface Scheduling {
   /** Derived from the catalog and the stores' heartbeats; read it with `viewOf`. */
   readonly view: ClusterView | undefined;
   /** By region. */
-  readonly running: Tree<Operator>;
+  readonly running: IdMap<Operator>;
   /** Finished operators by region, in two generations. The older one is dropped whole. */
   readonly finished: readonly [newer: Tree<Operator>, older: Tree<Operator>];
   readonly runningCounts: Readonly<Record<OperatorKind, number>>;
   /** Finished operators by `description/status`. */
   readonly totals: Tree<number>;
   /** By store. */
-  readonly activity: Tree<StoreActivity>;
+  readonly activity: IdMap<StoreActivity>;
   readonly hot: HotState;
   /** The store whose leaders `evict-slow-store-scheduler` moves away; 0 for none. */
   readonly slowStore: number;
   /** By group, least recently used first: what scattering has placed on each store. */
   readonly scattered: ReadonlyMap<string, Tree<ScatterCount>>;
   readonly splitJobs: readonly SplitJob[];
+  readonly bulkJobs: readonly BulkJob[];
   /** By region: the monotonic time from which `split-merge-interval` counts. */
-  readonly splits: Tree<{ readonly region: number; readonly atMs: number }>;
+  readonly splits: IdMap<{ readonly region: number; readonly atMs: number }>;
   /** Where bounded scans continue, by the name of the scan. */
-  readonly cursors: Tree<Key>;
+  readonly cursors: Tree<number>;
+  /** The start key at which the patrol continues. */
+  readonly patrolKey: Key;
   /** Monotonic deadlines of periodic work, by name. */
   readonly timers: Tree<number>;
 }
@@ -62,7 +68,7 @@ const IDLE: StoreActivity = {
 
 export const initialScheduling = (): Scheduling => ({
   view: undefined,
-  running: tree.empty(),
+  running: idMap.empty(),
   finished: [tree.empty(), tree.empty()],
   runningCounts: {
     admin: 0,
@@ -74,13 +80,15 @@ export const initialScheduling = (): Scheduling => ({
     split: 0,
   },
   totals: tree.empty(),
-  activity: tree.empty(),
+  activity: idMap.empty(),
   hot: { regions: tree.empty(), stores: tree.empty(), loads: new Map(), minLoad: 0 },
   slowStore: 0,
   scattered: new Map(),
   splitJobs: [],
-  splits: tree.empty(),
+  bulkJobs: [],
+  splits: idMap.empty(),
   cursors: tree.empty(),
+  patrolKey: EMPTY_KEY,
   timers: tree.empty(),
 });
 
@@ -98,15 +106,36 @@ export function updateScheduling(context: CallContext, changes: Partial<Scheduli
     slowStore: changes.slowStore ?? old.slowStore,
     scattered: changes.scattered ?? old.scattered,
     splitJobs: changes.splitJobs ?? old.splitJobs,
+    bulkJobs: changes.bulkJobs ?? old.bulkJobs,
     splits: changes.splits ?? old.splits,
     cursors: changes.cursors ?? old.cursors,
+    patrolKey: changes.patrolKey ?? old.patrolKey,
     timers: changes.timers ?? old.timers,
   };
-  context.leadership = { ...context.leadership, scheduling };
+  context.leadership = withScheduling(context.leadership, scheduling);
+}
+
+function withScheduling(leadership: Leadership, scheduling: Scheduling): Leadership {
+  return {
+    term: leadership.term,
+    sinceMs: leadership.sinceMs,
+    ready: leadership.ready,
+    oracle: leadership.oracle,
+    ids: leadership.ids,
+    registry: leadership.registry,
+    scheduling,
+    lastContact: leadership.lastContact,
+    resolved: leadership.resolved,
+    drawing: leadership.drawing,
+    unrecorded: leadership.unrecorded,
+    recording: leadership.recording,
+    waiters: leadership.waiters,
+    held: leadership.held,
+  };
 }
 
 export const activityOf = (context: CallContext, store: number): StoreActivity =>
-  tree.get(context.leadership.scheduling.activity, idKey(store)) ?? IDLE;
+  idMap.get(context.leadership.scheduling.activity, store) ?? IDLE;
 
 export function updateActivity(
   context: CallContext,
@@ -114,7 +143,7 @@ export function updateActivity(
   changes: Partial<StoreActivity>,
 ): void {
   const old = activityOf(context, store);
-  const activity = tree.set(context.leadership.scheduling.activity, idKey(store), {
+  const activity = idMap.set(context.leadership.scheduling.activity, store, {
     size: changes.size ?? old.size,
     leaders: changes.leaders ?? old.leaders,
     leaderSize: changes.leaderSize ?? old.leaderSize,
@@ -145,24 +174,23 @@ export function setTimer(context: CallContext, timer: string, afterMs: number): 
 export function continueScan<V>(
   context: CallContext,
   name: string,
-  source: Tree<V>,
+  source: IdMap<V>,
   limit: number,
   visit: (value: V) => boolean,
 ): boolean {
-  const cursor = tree.seek(
-    source,
-    tree.get(context.leadership.scheduling.cursors, name as Key) ?? EMPTY_KEY,
-  );
-  for (let left = limit; cursor.valid && left > 0; cursor.next()) {
-    left = visit(cursor.value) ? 0 : left - 1;
-  }
+  let left = limit;
+  const from = tree.get(context.leadership.scheduling.cursors, name as Key) ?? 0;
+  const next = idMap.findId(source, from, (value) => {
+    if (left === 0) return true;
+    left = visit(value) ? 0 : left - 1;
+    return false;
+  });
   const { cursors } = context.leadership.scheduling;
   updateScheduling(context, {
-    cursors: cursor.valid
-      ? tree.set(cursors, name as Key, cursor.key)
-      : tree.remove(cursors, name as Key),
+    cursors:
+      next === undefined ? tree.remove(cursors, name as Key) : tree.set(cursors, name as Key, next),
   });
-  return !cursor.valid;
+  return next === undefined;
 }
 
 export function log(

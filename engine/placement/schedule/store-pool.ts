@@ -6,10 +6,13 @@ import type { Peer } from "../../protocol/gen/metapb.ts";
 import { matchesConstraints, type Rule } from "../policy/rules.ts";
 import type { ClusterView, StoreInfo } from "./cluster-view.ts";
 import { distance, type Location, locationOf } from "./location.ts";
+import { stays } from "./checker.ts";
 
 export interface StorePool {
   /** Of all matching stores, whatever their state. */
   readonly locations: ReadonlyMap<number, Location>;
+  /** The outermost location of those that keep their peers, if they have one, as a number. */
+  readonly zones: ReadonlyMap<number, number>;
   /** Those that are up, in ascending order of id. */
   readonly up: readonly StoreInfo[];
   /** For any placement of the rule's peers, one of these is as far from them as any store is. */
@@ -36,8 +39,17 @@ export function poolOf(view: ClusterView, rule: Rule): StorePool {
     stores.map(({ id, meta }) => [id, locationOf(meta, rule.locationLabels)]),
   );
   const up = stores.filter(({ health }) => health === "up");
+  const zones = new Map<number, number>();
+  const numbers = new Map<string, number>();
+  for (const { id, health } of stores) {
+    const name = locations.get(id)![0]!;
+    if (name === "" || !stays(health)) continue;
+    if (!numbers.has(name)) numbers.set(name, numbers.size);
+    zones.set(id, numbers.get(name)!);
+  }
   const pool = {
     locations,
+    zones,
     up,
     representatives: represent(up, locations, 0, rule.count + SPARE_PEERS),
   };

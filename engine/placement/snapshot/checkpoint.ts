@@ -3,6 +3,7 @@
  * file, one chunk per completed write, from the immutable catalog of the moment when it began.
  */
 import { type Chunk, encodeChunk } from "../catalog/catalog-codec.ts";
+import { size } from "../catalog/registry.ts";
 import { chunkBytesOf } from "../config.ts";
 import { tellStorage } from "../replica.ts";
 import { GROUP } from "../state.ts";
@@ -11,11 +12,19 @@ import { encodeReference } from "./file.ts";
 import type { Checkpoint } from "./state.ts";
 import { appendChunk, keepFile, newFile, removeFile, updateSnapshots } from "./writer.ts";
 
+/** A checkpoint encodes every region, so a large catalog waits for proportionally more entries. */
+const REGIONS_PER_INTERVAL = 16_384;
+const MAX_INTERVALS = 32;
+
 /** Begins a checkpoint if enough entries were applied since the last one. */
 export function considerCheckpoint(turn: Turn): void {
   const { draft } = turn;
   const { applied: at, catalog, checkpoint, checkpointing, config, wire } = draft;
-  if (checkpointing || at.index - checkpoint < config.checkpointEntries) return;
+  const intervals = Math.min(
+    1 + Math.floor(size(catalog.regions) / REGIONS_PER_INTERVAL),
+    MAX_INTERVALS,
+  );
+  if (checkpointing || at.index - checkpoint < intervals * config.checkpointEntries) return;
   draft.checkpointing = true;
   draft.checkpoint = at.index;
   const chunk = encodeChunk(catalog, undefined, chunkBytesOf(config), wire);

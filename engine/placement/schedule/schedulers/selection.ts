@@ -1,5 +1,5 @@
 /** The bounded choice of stores and regions that a scheduler looks at in one round. */
-import * as tree from "../../../base/tree.ts";
+import * as idMap from "../../../base/id-map.ts";
 import type { CallContext } from "../../calls/answer.ts";
 import { byId, type RegionInfo, regionsOn } from "../../catalog/registry.ts";
 import { type StoreInfo, viewOf } from "../cluster-view.ts";
@@ -22,7 +22,7 @@ export function rankStores(
 ): readonly Ranked[] {
   const ranked: Ranked[] = [];
   for (const store of viewOf(context).stores.values()) {
-    if (store.health === "up" && tree.has(context.leadership.lastContact, store.key))
+    if (store.health === "up" && idMap.get(context.leadership.lastContact, store.id) !== undefined)
       ranked.push({ store, score: scoreOf(store) });
   }
   return ranked.sort((a, b) => b.score - a.score);

@@ -1,0 +1,48 @@
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import * as idMap from "../../engine/base/id-map.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("base/id-map");
+
+const anyRun = fc.record({
+  isRemoval: fc.boolean(),
+  from: fc.nat(3000),
+  count: fc.nat(3000),
+  stride: fc.constantFrom(1, 7, 2999),
+});
+
+test("every version of a map keeps the entries of a Map, in order of id", () => {
+  fc.assert(
+    fc.property(fc.array(anyRun), fc.constantFrom(0, 2 ** 40), (runs, base) => {
+      let map = idMap.empty<number>();
+      const model = new Map<number, number>();
+      const versions = runs.map(({ isRemoval, from, count, stride }) => {
+        for (let i = 0; i < count; i++) {
+          const id = base + ((from + i * stride) % 3000);
+          assert.is(idMap.get(map, id), model.get(id));
+          map = isRemoval ? idMap.remove(map, id) : idMap.set(map, id, i);
+          if (isRemoval) model.delete(id);
+          else model.set(id, i);
+        }
+        return { version: map, entries: [...model].sort(([a], [b]) => a - b), from: base + from };
+      });
+      for (const { version, entries, from } of versions) {
+        assert.is(version.size, entries.length);
+        assert.equal(
+          idMap.values(version),
+          entries.map(([, value]) => value),
+        );
+        assert.is(
+          idMap.findId(version, from, (value) => value % 50 === 0),
+          entries.find(([id, value]) => id >= from && value % 50 === 0)?.[0],
+        );
+        const emptied = entries.reduce((rest, [id]) => idMap.remove(rest, id), version);
+        assert.equal(emptied, idMap.empty());
+      }
+    }),
+    { numRuns: 30 },
+  );
+});
+
+test.run();
