@@ -23,3 +23,13 @@ export function within(range: KeyRange, bounds: KeyRange): KeyRange {
   // An end at or below the start must not come to mean "no bound".
   return { start, end: end < start ? start : end };
 }
+
+/** The least range that covers all of `ranges`; an empty range if there are none. */
+export function hullOf(ranges: readonly KeyRange[]): KeyRange {
+  let { start, end } = ranges[0] ?? { start: "\0" as Key, end: "\0" as Key };
+  for (const range of ranges) {
+    if (range.start < start) ({ start } = range);
+    if (end !== EMPTY_KEY && (range.end === EMPTY_KEY || range.end > end)) ({ end } = range);
+  }
+  return { start, end };
+}

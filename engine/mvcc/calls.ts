@@ -9,9 +9,9 @@
  * A read: raise `max_ts`, consult the memory locks of its footprint (`conflictOf`), then
  * `answerRead`. Keys and ranges are encoded ones throughout.
  */
-import { unreachable } from "../base/assert.ts";
+import { fail, unreachable } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
-import { EVERYWHERE, type KeyRange } from "../base/range.ts";
+import { EVERYWHERE, hullOf, type KeyRange } from "../base/range.ts";
 import { MAX_TIMESTAMP, Timestamp, ZERO_TIMESTAMP, maxTimestamp } from "../base/timestamp.ts";
 import { Op } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
@@ -89,6 +89,10 @@ export function footprintOf(call: MvccCall): Footprint {
       return keys(call.request.keys.map(encodeKey));
     case "KvScan":
       return range(rangeOfScan(call.request));
+    case "Coprocessor": {
+      const { start, end } = hullOf(call.request.ranges);
+      return range(rangeOf({ startKey: start, endKey: end }));
+    }
     case "MvccGetByStartTs":
       return range(EVERYWHERE);
     case "KvPrewrite":
@@ -137,6 +141,8 @@ export function maxTsOf(call: MvccCall): Timestamp {
       return call.request.context?.staleRead === true
         ? ZERO_TIMESTAMP
         : greatest([call.request.version]);
+    case "Coprocessor":
+      return greatest(call.request.context?.staleRead === true ? [] : [call.request.startTs]);
     case "KvScanLock":
       return greatest([call.request.maxVersion]);
     case "KvPrewrite": {
@@ -186,6 +192,7 @@ export function oldestOf(call: MvccCall): Timestamp | undefined {
     case "KvPrewrite":
     case "KvPessimisticLock":
       return call.request.startVersion as Timestamp;
+    case "Coprocessor":
     case "KvFlush":
       return call.request.startTs as Timestamp;
     case "KvPrepareFlashbackToVersion":
@@ -305,6 +312,8 @@ export function answerRead(view: KvView, call: MvccRead, bounds: KeyRange): Answ
       return told(scanData(view, call.request, bounds), (response) => ({ method, response }));
     case "KvScanLock":
       return told(scanLock(view, call.request, bounds), (response) => ({ method, response }));
+    case "Coprocessor":
+      return fail("coprocessor requests run as jobs");
     case "MvccGetByKey":
       return told(mvccByKey(view, call.request), (response) => ({ method, response }));
     case "MvccGetByStartTs":

@@ -43,6 +43,7 @@ function timestampsOf({ method, request }: MvccCall): readonly bigint[] {
       const listed = request.txnInfos.flatMap(({ txn, status }) => [txn, status]);
       return [request.startVersion, request.commitVersion, ...listed];
     }
+    case "Coprocessor":
     case "KvPrepareFlashbackToVersion":
       return [request.startTs];
     case "KvFlashbackToVersion":

@@ -19,14 +19,15 @@ export interface Reader {
   high: number;
   /** How many messages of a type that can hold itself are open. */
   depth: number;
+  readonly maxDepth: number;
 }
 
 /** Deeper nesting than any sender makes; less than what would exhaust the call stack. */
 const MAX_DEPTH = 100;
 const TWO_32 = 4_294_967_296;
 
-export function createReader(bytes: Uint8Array): Reader {
-  return { bytes, at: 0, failure: undefined, high: 0, depth: 0 };
+export function createReader(bytes: Uint8Array, maxDepth: number = MAX_DEPTH): Reader {
+  return { bytes, at: 0, failure: undefined, high: 0, depth: 0, maxDepth };
 }
 
 /** Notes the first failure and stops every loop over this reader. */
@@ -54,7 +55,7 @@ export function nestedEnd(r: Reader): number {
 /** Opens a message of a type that can hold itself. */
 export function enter(r: Reader): void {
   r.depth += 1;
-  if (r.depth > MAX_DEPTH) fail(r, "messages are nested too deeply");
+  if (r.depth > r.maxDepth) fail(r, "messages are nested too deeply");
 }
 
 /** Closes what `enter` opened. */

@@ -59,6 +59,10 @@ export function closedFor({ region }: Replica, call: TikvCall): RegionError | un
     case "KvScan":
       if (call.request.version < region.flashbackStartTs) return undefined;
       return flashbackInProgress(region);
+    case "Coprocessor":
+      return call.request.startTs < region.flashbackStartTs
+        ? undefined
+        : flashbackInProgress(region);
     default:
       return flashbackInProgress(region);
   }

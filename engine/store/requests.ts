@@ -73,6 +73,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
     case "KvBatchGet":
     case "KvBufferBatchGet":
     case "KvScan":
+    case "Coprocessor":
     case "KvScanLock":
     case "MvccGetByKey":
     case "MvccGetByStartTs": {

@@ -34,6 +34,7 @@ import { resumeReads, yieldIfSuspended } from "./reads/pool.ts";
 import { cancelScan } from "./scheduler/budget.ts";
 import { beginDrain } from "./drain.ts";
 import { recordFlow } from "./load/events.ts";
+import type { EvalPorts } from "../coprocessor/expression/ports.ts";
 
 export interface StoreStep {
   readonly state: StoreState;
@@ -42,14 +43,18 @@ export interface StoreStep {
   readonly readWork: number;
 }
 
-/** `tables` is the store's block cache, which lives as long as the process. */
+/**
+ * `tables` is the store's block cache, which lives as long as the process. `ports` serve the
+ * coprocessor.
+ */
 export function step(
   state: StoreState,
   now: Now,
   tables: TableCache,
   inputs: readonly StoreInput[],
+  ports?: EvalPorts,
 ): StoreStep {
-  const turn = openTurn(state, now, tables, false);
+  const turn = openTurn(state, now, tables, false, ports);
   handleCompletions(turn, inputs);
   handleInputs(turn, inputs);
   if (turn.disk.failure !== undefined) return failedStep(turn);

@@ -16,6 +16,7 @@ import { type StoreTurn, takeTicket } from "./turn.ts";
 import type { StoreEffect } from "./types.ts";
 import { startRead } from "./reads/pool.ts";
 import { noWork } from "./reads/state.ts";
+import type { EvalPorts } from "../coprocessor/expression/ports.ts";
 
 /** `replaying`: the store is being opened. */
 export function openTurn(
@@ -23,6 +24,7 @@ export function openTurn(
   now: Now,
   tables: TableCache,
   replaying: boolean,
+  ports?: EvalPorts,
 ): StoreTurn {
   const { disk, flow, pd } = state;
   const tree = new TurnTree();
@@ -74,7 +76,7 @@ export function openTurn(
     readPool: state.readPool,
     lastTicket: state.nextTicket,
     staged: {
-      work: noWork(state.config),
+      work: noWork(state.config, ports),
       writes: undefined,
       reads: undefined,
       batches: undefined,

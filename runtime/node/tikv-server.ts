@@ -40,6 +40,7 @@ import { createStoreDirectory } from "../network/store-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { recoveryBytes } from "./reserved-space.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
+import { platformPorts } from "../coprocessor/ports.ts";
 
 const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
@@ -148,7 +149,9 @@ class Store {
     this.#logger = logger;
     this.#failed = failed;
     this.#driver = createDriver<StoreState, StoreInput, StoreEffect>({
-      machine: { step: (before, now, inputs) => engine.step(before, now, tables, inputs) },
+      machine: {
+        step: (before, now, inputs) => engine.step(before, now, tables, inputs, platformPorts),
+      },
       state,
       effects,
       perform: (effect) => this.#perform(effect),

@@ -30,6 +30,7 @@ const READS: ReadonlySet<string> = new Set([
   "KvBatchGet",
   "KvBufferBatchGet",
   "KvScan",
+  "Coprocessor",
   "KvScanLock",
   "MvccGetByKey",
   "MvccGetByStartTs",

@@ -28,6 +28,7 @@ import {
   TxnHeartBeatResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvUnaryMethods } from "../../protocol/services.ts";
+import { Response } from "../../protocol/gen/coprocessor.ts";
 
 /** Calls that are answered from a view. */
 export type MvccReadMethod =
@@ -35,6 +36,7 @@ export type MvccReadMethod =
   | "KvBatchGet"
   | "KvBufferBatchGet"
   | "KvScan"
+  | "Coprocessor"
   | "KvScanLock"
   | "MvccGetByKey"
   | "MvccGetByStartTs";
@@ -69,6 +71,12 @@ const REFUSE_READ: Refusals<MvccReadMethod> = {
   KvBatchGet: (error) => BatchGetResponse.make({ error, pairs: [KvPair.make({ error })] }),
   KvBufferBatchGet: (error) => BufferBatchGetResponse.make({ error }),
   KvScan: (error) => ScanResponse.make({ error, pairs: [KvPair.make({ error })] }),
+  // TiDB recognises a conflict by these words.
+  Coprocessor: ({ locked, conflict, retryable, abort }) =>
+    Response.make({
+      locked,
+      otherError: conflict === undefined ? abort : `write conflict: ${retryable}`,
+    }),
   KvScanLock: (error) => ScanLockResponse.make({ error }),
   MvccGetByKey: (error) => MvccGetByKeyResponse.make({ error: textOf(error) }),
   MvccGetByStartTs: (error) => MvccGetByStartTsResponse.make({ error: textOf(error) }),

@@ -187,6 +187,14 @@ export class Group {
     return this.places[STRIDE * i + VALUE_END]!;
   }
 
+  /** Sets the key fields of `head` to those of entry `i`. */
+  loadHead(i: number, head: EntryHead): void {
+    const { places } = this;
+    head.shared = places[STRIDE * i + SHARED]!;
+    head.keyStart = places[STRIDE * i + KEY_START]!;
+    head.keyEnd = places[STRIDE * i + KEY_END]!;
+  }
+
   key(i: number): Key {
     const { places, bytes } = this;
     let at = STRIDE * i;

@@ -7,7 +7,7 @@ import type { Block } from "./block-reader.ts";
 import { EntryHead } from "./entry-head.ts";
 import type { TableIndex } from "./index-block.ts";
 import { TOMBSTONE } from "./types.ts";
-import type { Entry, EntryCursor } from "./types.ts";
+import type { Entry, EntryCursor, Sink } from "./types.ts";
 
 /** A table's blocks, wherever they come from. */
 export interface BlockSource {
@@ -86,6 +86,49 @@ export class TableCursor implements EntryCursor {
     this.leave();
     this.at -= 1;
     this.settleBackward();
+  }
+
+  drain(sink: Sink, bound: Key): void {
+    const { group, head, key } = this;
+    sink.setKey(key);
+    // As in `Block.find`, only a key that shares exactly `matched` bytes needs a comparison.
+    let matched = bound === EMPTY_KEY ? -1 : 0;
+    while (matched >= 0 && matched < key.length && key[matched] === bound[matched]) matched++;
+    this.leave();
+    let { bytes } = this.block!;
+    for (;;) {
+      const wantsMore = sink.accept(bytes, group.valueStart(this.at), group.valueEnd(this.at));
+      if (++this.at < group.count) group.loadHead(this.at, head);
+      else if (this.enterGroupAfter(sink)) ({ bytes } = this.block!);
+      else return;
+      if (!wantsMore || head.shared < matched) break;
+      if (head.shared === matched) {
+        if (head.compare(bytes, bound, matched) >= 0) break;
+        ({ matched } = head);
+      }
+      sink.setSuffix(head.shared, bytes, head.keyStart, head.keyEnd);
+    }
+    this.isValid = true;
+  }
+
+  /** Enters the next group, and sets `head` to its first key relative to the sink's key. */
+  private enterGroupAfter({ key, keyLength }: Sink): boolean {
+    const { head } = this;
+    const next = (this.groupNumber + 1) % this.block!.groups;
+    if (next === 0 && this.ordinal + 1 === this.index!.count) return false;
+    if ((next === 0 && !this.enterBlock(this.ordinal + 1)) || !this.enterGroup(next)) return false;
+    this.at = 0;
+    this.group.loadHead(0, head);
+    const { bytes } = this.block!;
+    const { keyStart, keyEnd } = head;
+    const common = Math.min(keyLength, keyEnd - keyStart);
+    let shared = 0;
+    while (shared < common && key[shared] === bytes[keyStart + shared]) shared++;
+    head.shared = shared;
+    head.keyStart += shared;
+    const ascends = shared < common ? key[shared]! < bytes[head.keyStart]! : head.keyStart < keyEnd;
+    if (!ascends) this.source.corrupt(this.ordinal);
+    return ascends;
   }
 
   /** From behind a group to the first entry of the next. */

@@ -76,4 +76,19 @@ export interface EntryCursor {
   seekBefore(key: Key): void;
   next(): void;
   previous(): void;
+  /**
+   * Passes entries to `sink` and moves past them: the current one, which is below `bound`, and any
+   * number of the following ones that are. An empty key is no bound.
+   */
+  drain?(sink: Sink, bound: Key): void;
+}
+
+/** See `entry-sink.ts`. */
+export interface Sink {
+  readonly key: Uint8Array;
+  readonly keyLength: number;
+  setKey(key: Key): void;
+  setSuffix(shared: number, bytes: Uint8Array, start: number, end: number): void;
+  accept(bytes: Uint8Array, start: number, end: number): boolean;
+  acceptEntry(key: Key, entry: Entry): boolean;
 }

@@ -40,6 +40,8 @@ function withRequest(previous: Events, ticket: Ticket, { method, request }: Tikv
       return event("read", request.keys[0]);
     case "KvScan":
       return event("read", request.startKey);
+    case "Coprocessor":
+      return event("read", request.ranges[0]?.start);
     case "RawPut":
     case "RawCompareAndSwap":
       return event("write", undefined, 1, request.key.length + request.value.length);
@@ -86,6 +88,10 @@ function withReply(previous: Events, ticket: Ticket, { method, response }: TikvR
     case "KvBatchGet":
     case "KvScan":
       return result(response.pairs.length, bytesOf(response.pairs));
+    case "Coprocessor": {
+      const scanned = response.execDetailsV2?.scanDetailV2;
+      return result(scanned?.processedVersions ?? 0, scanned?.processedVersionsSize ?? 0);
+    }
     default:
       return previous;
   }

@@ -24,7 +24,10 @@ import {
   START,
 } from "./slice.ts";
 
-export function mvccSlice(call: MvccRead, input: SliceInput): Slice {
+export function mvccSlice(
+  call: Exclude<MvccRead, { method: "Coprocessor" }>,
+  input: SliceInput,
+): Slice {
   const { at, view, budget } = input;
   const { method, request } = call;
   switch (method) {

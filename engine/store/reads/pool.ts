@@ -19,6 +19,7 @@ import { tooOld } from "../../region/safe-point.ts";
 import { reply } from "../../region/turn.ts";
 import { answerError, deadlineOf } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
+import { runCoprocessor } from "./coprocessor.ts";
 import { overMemoryLimit, pinTables } from "./pins.ts";
 import { START } from "./slice.ts";
 import { takeSnapshot } from "./snapshot.ts";
@@ -121,7 +122,10 @@ function run(
   task: ReadTask,
   account: "newReads" | "resumedReads",
 ): ReadTask | undefined {
-  const result = runTask(task, turn.tables, turn.staged.work.config);
+  const result =
+    task.call.method === "Coprocessor"
+      ? runCoprocessor(turn, task, task.call.request, account === "newReads")
+      : runTask(task, turn.tables, turn.staged.work.config);
   turn.staged.work[account] += result.work;
   if (!isSound(turn)) fail(turn, task, regionNotFound(task.region.id));
   else if (result.type === "done") reply(turn, task.ticket, result.reply);

@@ -1,5 +1,7 @@
 /** The settings and state of the read pool. Work is in the units of `storage/read-budget.ts`. */
 import type { Ticket } from "../../base/ids.ts";
+import type { EvalPorts } from "../../coprocessor/expression/ports.ts";
+import { NO_PORTS } from "../../coprocessor/no-ports.ts";
 import type { Older } from "../../storage/lsm/reading/stack.ts";
 import type { ReadTask } from "./task.ts";
 import type { StoreConfig } from "../types.ts";
@@ -35,6 +37,7 @@ export const EMPTY_POOL: ReadPool = { tasks: [], writes: [], pinned: [], hasYiel
 /** The work done in one step, and what it has put off. */
 export interface StepWork {
   readonly config: ReadConfig;
+  readonly ports: EvalPorts;
   newReads: number;
   resumedReads: number;
   writes: number;
@@ -47,10 +50,11 @@ export interface StepWork {
   cancelled: Set<Ticket> | undefined;
 }
 
-export function noWork({ reads, throttle }: StoreConfig): StepWork {
+export function noWork({ reads, throttle }: StoreConfig, ports: EvalPorts = NO_PORTS): StepWork {
   const config = reads ?? defaultReads(throttle.memoryBytes);
   return {
     config,
+    ports,
     newReads: 0,
     resumedReads: 0,
     writes: 0,

@@ -1,5 +1,7 @@
 /** One read in progress. To add a resumable method, give it a slice function and a way to join. */
+import { assert } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
+import type { Job } from "../../coprocessor/job.ts";
 import { isMvccRead, type MvccRead } from "../../mvcc/calls.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
@@ -25,8 +27,10 @@ export interface ReadTask {
   readonly at: Position;
   readonly skipped: TombstoneRuns | undefined;
   readonly parts: ReplyParts | undefined;
-  /** Size of `parts`. */
+  /** Size of `parts`, or the memory of the job. */
   readonly bytes: number;
+  /** A coprocessor request, and the monotonic time of its first slice. */
+  readonly running?: { readonly job: Job; readonly since: number };
 }
 
 export type TaskStep =
@@ -38,6 +42,7 @@ export const isMvcc = (call: ReadTask["call"]): call is MvccRead => isMvccRead(c
 /** Does about `sliceWork` of the task. */
 export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig): TaskStep {
   const { call, snapshot } = task;
+  assert(call.method !== "Coprocessor", "coprocessor requests run as jobs");
   let { at, skipped, parts, bytes } = task;
   let work = 0;
   while (work < config.sliceWork) {

@@ -46,7 +46,7 @@ export function admitRead(turn: StoreTurn, ticket: Ticket, call: MvccRead): Repl
   const replica = admit(turn, ticket, call, context, byLeader);
   if (replica === undefined || !isInside(turn, replica, ticket, call)) return undefined;
   if (isStale) {
-    const error = notReady(turn, replica, call.request.version);
+    const error = notReady(turn, replica, versionOf(call));
     if (error !== undefined) answerError(turn, ticket, call, error);
     return error === undefined ? replica : undefined;
   }
@@ -87,7 +87,8 @@ function questionOf({ call }: ReadCall): Question | undefined {
   if (!isMvccRead(call.method)) return undefined;
   const read = call as MvccRead;
   if (!isVersioned(read)) return undefined;
-  const { context, version } = read.request;
+  const { context } = read.request;
+  const version = versionOf(read);
   if (!checksLocks(snapshotOf(context, version))) return undefined;
   return { readTs: Timestamp(version), footprint: footprintOf(read) };
 }
@@ -112,11 +113,20 @@ export function answerQuestions(turn: StoreTurn, note: Uint8Array): Uint8Array |
 export const isStaleRead = (call: MvccRead): call is VersionedRead =>
   isVersioned(call) && call.request.context?.staleRead === true;
 
-type VersionedRead = Extract<MvccRead, { readonly method: "KvGet" | "KvBatchGet" | "KvScan" }>;
+type VersionedRead = Extract<
+  MvccRead,
+  { readonly method: "KvGet" | "KvBatchGet" | "KvScan" | "Coprocessor" }
+>;
+
+const versionOf = ({ method, request }: VersionedRead): bigint =>
+  method === "Coprocessor" ? request.startTs : request.version;
 
 /** True for snapshot reads. */
 const isVersioned = (call: MvccRead): call is VersionedRead =>
-  call.method === "KvGet" || call.method === "KvBatchGet" || call.method === "KvScan";
+  call.method === "KvGet" ||
+  call.method === "KvBatchGet" ||
+  call.method === "KvScan" ||
+  call.method === "Coprocessor";
 
 export function raiseMaxTs(turn: StoreTurn, call: MvccCall): void {
   const { concurrency } = turn.transactions;
@@ -127,6 +137,16 @@ export function raiseMaxTs(turn: StoreTurn, call: MvccCall): void {
 function memoryConflict(turn: StoreTurn, call: MvccRead): Refusal | undefined {
   const { concurrency } = turn.transactions;
   if (concurrency.locks.size === 0) return undefined;
+  if (call.method === "Coprocessor") {
+    // Its footprint also covers the gaps between its ranges.
+    const snapshot = snapshotOf(call.request.context, call.request.startTs);
+    for (const { start, end } of call.request.ranges) {
+      const range = rangeOf({ startKey: start, endKey: end });
+      const refusal = conflictWith(concurrency, snapshot, { type: "range", range });
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
   if (isVersioned(call)) {
     const { context, version } = call.request;
     return conflictWith(concurrency, snapshotOf(context, version), footprintOf(call));

@@ -17,7 +17,7 @@ import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES, keyFromRange, writeKey } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
 import { TOMBSTONE } from "../../table/types.ts";
-import type { Entry } from "../../table/types.ts";
+import type { Entry, Sink } from "../../table/types.ts";
 import { filterKeyBytes } from "../../table/filter-key.ts";
 
 /** Mutable, and shared by all memtables that come of one another. */
@@ -120,6 +120,14 @@ export function entryAt(arena: Arena, slot: Slot): Entry {
   const start = position % CHUNK;
   const size = readU32(arena.chunks[index]!, start);
   return new Uint8Array(arena.buffers[index]!, start + SIZE_BYTES, size);
+}
+
+/** Passes the value at `slot` to `sink`, and returns its answer. */
+export function passEntry(arena: Arena, slot: Slot, sink: Sink): boolean {
+  if (slot === TOMBSTONE) return sink.accept(EMPTY_BYTES, 0, -1);
+  const chunk = arena.chunks[Math.floor((slot - 1) / CHUNK)]!;
+  const start = ((slot - 1) % CHUNK) + SIZE_BYTES;
+  return sink.accept(chunk, start, start + readU32(chunk, start - SIZE_BYTES));
 }
 
 /** Writes `value` where there is room for it. */

@@ -8,9 +8,10 @@
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
-import { type Entry, type EntryCursor, TOMBSTONE } from "../../table/types.ts";
+import { type Entry, type EntryCursor, type Sink, TOMBSTONE } from "../../table/types.ts";
 import { RangeTombstoneFinder } from "../range-tombstones.ts";
 import { ENTRY_WORK, type ReadBudget } from "../../read-budget.ts";
+import { drainCursor } from "./source.ts";
 
 /** One source of a merge, and the union of the range tombstones of all that are newer. */
 export interface MergeInput {
@@ -76,6 +77,15 @@ export class MergeCursor implements EntryCursor {
     if (this.forward) this.turn(ahead, false);
     this.pass(ahead.key);
     ahead.previous();
+    this.settle(ahead);
+  }
+
+  /** Drains the source that is ahead, up to the key of the next one. */
+  drain(sink: Sink, bound: Key): void {
+    const { ahead } = this;
+    assert(ahead !== undefined && this.forward, "only a valid forward cursor is drained");
+    this.pass(ahead.key);
+    ahead.drain(sink, lesserBound(bound, this.heap[0]?.key));
     this.settle(ahead);
   }
 
@@ -159,6 +169,9 @@ export class MergeCursor implements EntryCursor {
   }
 }
 
+const lesserBound = (bound: Key, key: Key | undefined): Key =>
+  key !== undefined && (bound === EMPTY_KEY || key < bound) ? key : bound;
+
 /** A cursor that shows what newer range tombstones have left of a source, and remembers its key. */
 class Source {
   readonly cursor: EntryCursor;
@@ -167,10 +180,12 @@ class Source {
   valid = false;
   key: Key = EMPTY_KEY;
   private readonly hidden: RangeTombstoneFinder | undefined;
+  private readonly hiddenRanges: readonly KeyRange[];
 
   constructor({ cursor, hidden }: MergeInput, age: number) {
     this.cursor = cursor;
     this.age = age;
+    this.hiddenRanges = hidden;
     this.hidden = hidden.length === 0 ? undefined : new RangeTombstoneFinder(hidden);
   }
 
@@ -199,6 +214,12 @@ class Source {
   previous(): void {
     this.cursor.previous();
     this.settleBackward();
+  }
+
+  drain(sink: Sink, bound: Key): void {
+    const nextHidden = this.hiddenRanges.find(({ start }) => start > this.key);
+    drainCursor(this.cursor, sink, lesserBound(bound, nextHidden?.start));
+    this.settleForward();
   }
 
   /**

@@ -5,16 +5,23 @@ import type { Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import * as tree from "../../../base/tree.ts";
 import type { Tree } from "../../../base/tree.ts";
-import type { Entry, EntryCursor } from "../../table/types.ts";
+import type { Entry, EntryCursor, Sink } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import type { Bounds } from "../../view.ts";
-import { entryAt } from "../memtable/arena.ts";
+import { entryAt, passEntry } from "../memtable/arena.ts";
 import type { Arena, Slot } from "../memtable/arena.ts";
 import { NO_RANGE_TOMBSTONES } from "../range-tombstones.ts";
 import { firstFrom, firstReaching } from "../run.ts";
 import type { Run } from "../run.ts";
 import type { TableReader } from "./stack.ts";
 import type { Memtable } from "../types.ts";
+
+/** `EntryCursor.drain` for any cursor. */
+export function drainCursor(cursor: EntryCursor, sink: Sink, bound: Key): void {
+  if (cursor.drain !== undefined) return cursor.drain(sink, bound);
+  sink.acceptEntry(cursor.key, cursor.entry);
+  cursor.next();
+}
 
 /** A cursor over what a memtable has of one family that stands nowhere yet. */
 export class MemtableEntries implements EntryCursor {
@@ -53,6 +60,16 @@ export class MemtableEntries implements EntryCursor {
 
   previous(): void {
     this.cursor!.previous();
+  }
+
+  drain(sink: Sink, bound: Key): void {
+    const cursor = this.cursor!;
+    let wantsMore: boolean;
+    do {
+      sink.setKey(cursor.key);
+      wantsMore = passEntry(this.arena, cursor.value, sink);
+      cursor.next();
+    } while (wantsMore && cursor.valid && (bound === EMPTY_KEY || cursor.key < bound));
   }
 }
 
@@ -130,6 +147,12 @@ export class RunEntries implements EntryCursor {
     assert(here !== undefined, "a step is made from an entry");
     here.previous();
     if (!here.valid) this.enterBackward(this.at - 1, EMPTY_KEY);
+  }
+
+  drain(sink: Sink, bound: Key): void {
+    const here = this.here!;
+    drainCursor(here, sink, bound);
+    if (!here.valid) this.enterForward(this.at + 1, EMPTY_KEY);
   }
 
   /** To the first entry from `key` on in table `index` or one behind it. */

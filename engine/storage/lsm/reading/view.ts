@@ -1,7 +1,7 @@
 /** Reading a stack: what its sources say together, without tombstones. */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../../base/bytes.ts";
-import type { KeyRange } from "../../../base/range.ts";
+import { isEmptyRange, type KeyRange, within } from "../../../base/range.ts";
 import { afterFilterKey } from "../../table/filter-key.ts";
 import { type EntryCursor, type TableMeta, TOMBSTONE } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
@@ -24,6 +24,23 @@ import { BudgetedCursor } from "./budgeted-cursor.ts";
 /** What `stack` holds, its tables read through `tables`. */
 export const stackView = (stack: Stack, tables: TableReader, budget?: ReadBudget): KvView =>
   new StackView(stack, tables, budget);
+
+/** The entries of a family, tombstones included. The caller must stay within `bounds`. */
+export function stackEntries(
+  stack: Stack,
+  tables: TableReader,
+  cf: ColumnFamily,
+  bounds: Bounds,
+): MergeCursor {
+  const inputs = new StackView(stack, tables, undefined).inputs(cf, bounds);
+  const wanted = { start: bounds.lower, end: bounds.upper };
+  return new MergeCursor(
+    inputs.map(({ cursor, hidden }) => ({
+      cursor,
+      hidden: hidden.filter((range) => !isEmptyRange(within(range, wanted))),
+    })),
+  );
+}
 
 class StackView implements KvView {
   private readonly stack: Stack;
@@ -56,6 +73,12 @@ class StackView implements KvView {
   }
 
   cursor(cf: ColumnFamily, bounds: Bounds): KvCursor {
+    const inputs = this.inputs(cf, bounds);
+    if (this.budget !== undefined) return new BudgetedCursor(inputs, cf, bounds, this.budget);
+    return new ViewCursor(inputs, bounds);
+  }
+
+  inputs(cf: ColumnFamily, bounds: Bounds): readonly MergeInput[] {
     const { memtable, layers, version } = this.stack;
     const sources = new Sources(cf, bounds, this.tables);
     sources.addMemtable(memtable);
@@ -67,9 +90,7 @@ class StackView implements KvView {
       if (level === 0) sources.addTables(run);
       else sources.addRun(run);
     });
-    if (this.budget !== undefined)
-      return new BudgetedCursor(sources.inputs, cf, bounds, this.budget);
-    return new ViewCursor(sources.inputs, bounds);
+    return sources.inputs;
   }
 }
 

@@ -1,0 +1,95 @@
+/** The executors that keep no rows: selection, projection and limit. */
+import type { Limit, Projection, Selection } from "../../protocol/gen/tipb.ts";
+import { compileCondition } from "../expression/compile.ts";
+import { sizeOf } from "../meter.ts";
+import { Batch, type Executor } from "./batch.ts";
+import { compileIn, Grouping, type GroupKey, type Scope } from "./scope.ts";
+
+export function selection({ types, context }: Scope, plan: Selection): Executor {
+  const conditions = plan.conditions.map((expr) => compileCondition(expr, types, context));
+  return {
+    types,
+    push(batch) {
+      const { columns, rows } = batch;
+      for (const { reads, test } of conditions) {
+        batch.load(reads);
+        let kept = 0;
+        for (let i = 0; i < batch.count; i++) if (test(columns, rows[i]!)) rows[kept++] = rows[i]!;
+        batch.count = kept;
+      }
+      return batch;
+    },
+  };
+}
+
+export function projection(scope: Scope, plan: Projection): Executor {
+  const expressions = plan.exprs.map((expr) => compileIn(scope, expr));
+  const output = new Batch(expressions.length);
+  const { meter } = scope;
+  return {
+    types: expressions.map(({ type }) => type),
+    push(batch) {
+      const { columns, rows, count } = batch;
+      const before = meter.bytes;
+      for (const [offset, { reads, at }] of expressions.entries()) {
+        batch.load(reads);
+        const column = output.columns[offset]!;
+        column.fill(null, count);
+        for (let i = 0; i < count; i++) meter.hold(sizeOf((column[i] = at(columns, rows[i]!))));
+      }
+      meter.bytes = before;
+      return output.reset(count);
+    },
+  };
+}
+
+export function limit(scope: Scope, plan: Limit): Executor {
+  if (plan.partitionBy.length > 0) return limitPerPartition(scope, plan);
+  const ties =
+    plan.truncateKeyExpr.length > 0 ? new Grouping(scope, plan.truncateKeyExpr) : undefined;
+  let left = Number(plan.limit);
+  let lastKey: GroupKey | undefined;
+  const executor = {
+    types: scope.types,
+    isSatisfied: left === 0,
+    push(batch: Batch): Batch | undefined {
+      if (executor.isSatisfied) return undefined;
+      const { columns, rows, count } = batch;
+      let kept = Math.min(left, count);
+      left -= kept;
+      if (left === 0 && ties !== undefined) {
+        batch.load(ties.reads);
+        if (kept > 0) lastKey = ties.keyOf(columns, rows[kept - 1]!);
+        while (kept < count && ties.keyOf(columns, rows[kept]!) === lastKey) kept++;
+      }
+      executor.isSatisfied = left === 0 && (ties === undefined || kept < count);
+      batch.count = kept;
+      return batch;
+    },
+  };
+  return executor;
+}
+
+function limitPerPartition(scope: Scope, plan: Limit): Executor {
+  const partitions = new Grouping(
+    scope,
+    plan.partitionBy.map(({ expr }) => expr),
+  );
+  let partition: GroupKey | undefined;
+  let left = 0;
+  return {
+    types: scope.types,
+    push(batch) {
+      const { columns, rows, count } = batch;
+      batch.load(partitions.reads);
+      batch.count = 0;
+      for (let i = 0; i < count; i++) {
+        const key = partitions.keyOf(columns, rows[i]!);
+        if (key !== partition) left = Number(plan.limit);
+        partition = key;
+        if (left-- > 0) rows[batch.count++] = rows[i]!;
+      }
+      return batch;
+    },
+  };
+}

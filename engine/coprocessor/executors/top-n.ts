@@ -1,0 +1,106 @@
+/** The first rows in an order. NULL is least, and of equal rows the earlier one comes first. */
+import type { TopN as Plan } from "../../protocol/gen/tipb.ts";
+import { ENTRY_WORK } from "../../storage/read-budget.ts";
+import type { Expression } from "../expression/expression.ts";
+import { comparatorOf } from "../expression/ordering.ts";
+import type { Meter } from "../meter.ts";
+import type { FieldType } from "../types/field-type.ts";
+import type { Value } from "../types/value.ts";
+import { Batch, BATCH_ROWS, type Executor } from "./batch.ts";
+import { Least } from "./least.ts";
+import { compileIn, Grouping, type GroupKey, type Scope } from "./scope.ts";
+
+/** The sort keys, the row's number, and the row's columns. */
+type Entry = Value[];
+
+export class TopN implements Executor {
+  readonly types: readonly FieldType[];
+  readonly isSatisfied: boolean;
+  readonly #keys: readonly Expression[];
+  readonly #partitions: Grouping | undefined;
+  readonly #heap: Least<Entry>;
+  readonly #meter: Meter;
+  readonly #output: Batch;
+  /** Taken from the heap, greatest first. */
+  readonly #sorted: Entry[] = [];
+  #partition: GroupKey | undefined;
+  #seen = 0;
+
+  constructor(scope: Scope, { orderBy, partitionBy, limit }: Plan) {
+    this.types = scope.types;
+    this.isSatisfied = limit === 0n;
+    this.#meter = scope.meter;
+    this.#output = new Batch(scope.types.length);
+    this.#keys = orderBy.map(({ expr }) => compileIn(scope, expr));
+    this.#partitions =
+      partitionBy.length > 0
+        ? new Grouping(
+            scope,
+            partitionBy.map(({ expr }) => expr),
+          )
+        : undefined;
+    const comparators = this.#keys.map(({ kind, type }) =>
+      comparatorOf(kind, type, scope.context.ports),
+    );
+    this.#heap = new Least(Number(limit), (a, b) => {
+      for (let i = 0; i < comparators.length; i++) {
+        const x = a[i] ?? null;
+        const y = b[i] ?? null;
+        const order = x === y ? 0 : x === null ? -1 : y === null ? 1 : comparators[i]!(x, y);
+        if (order !== 0) return orderBy[i]!.desc ? -order : order;
+      }
+      return (a[comparators.length] as number) - (b[comparators.length] as number);
+    });
+  }
+
+  push(batch: Batch): Batch {
+    const { columns, rows, count } = batch;
+    const keys = this.#keys;
+    for (const { reads } of keys) batch.load(reads);
+    batch.load(this.#partitions?.reads ?? []);
+    this.#output.count = 0;
+    const probe: Entry = [null];
+    for (let i = 0; i < count; i++) {
+      const row = rows[i]!;
+      const partition = this.#partitions?.keyOf(columns, row);
+      if (partition !== this.#partition) this.#emit(Number.POSITIVE_INFINITY);
+      this.#partition = partition;
+      for (let k = 0; k < keys.length; k++) probe[k] = keys[k]!.at(columns, row);
+      probe[keys.length] = this.#seen++;
+      if (this.#heap.admits(probe)) this.#add(probe, batch, row);
+    }
+    return this.#output.reset(this.#output.count);
+  }
+
+  flush(): Batch | undefined {
+    if (this.#heap.items.length + this.#sorted.length === 0) return undefined;
+    this.#output.count = 0;
+    this.#emit(BATCH_ROWS);
+    return this.#output.reset(this.#output.count);
+  }
+
+  #add(probe: Entry, batch: Batch, row: number): void {
+    const meter = this.#meter;
+    const entry = probe.map((value) => meter.retain(value));
+    for (let offset = 0; offset < this.types.length; offset++)
+      entry.push(meter.retain(batch.loadOne(offset, row)));
+    for (const value of this.#heap.add(entry) ?? []) meter.release(value);
+    meter.work += ENTRY_WORK;
+  }
+
+  /** Does `steps` of emptying the heap and then appending its rows to the output. */
+  #emit(steps: number): void {
+    const output = this.#output;
+    let left = steps;
+    for (; left > 0 && this.#heap.items.length > 0; left--) {
+      this.#sorted.push(this.#heap.popGreatest());
+      this.#meter.work += ENTRY_WORK;
+    }
+    for (; left > 0 && this.#sorted.length > 0; left--, output.count++) {
+      const entry = this.#sorted.pop()!;
+      for (const [offset, column] of output.columns.entries())
+        column[output.count] = entry[this.#keys.length + 1 + offset]!;
+      for (const value of entry) this.#meter.release(value);
+    }
+  }
+}

@@ -1,0 +1,37 @@
+/** A batch of user keys with their visible values. One is reused for all batches of a request. */
+import { type Key, keyFromRange } from "../../base/bytes.ts";
+import { ByteWriter } from "../codec/byte-writer.ts";
+
+export class Pairs {
+  count = 0;
+  /** Key `i` lies between `keyOffsets[i]` and `keyOffsets[i + 1]`. */
+  readonly keys: ByteWriter = new ByteWriter();
+  readonly keyOffsets: number[] = [0];
+  /** Value `i` is a range of `buffers[i]`: a block, or a chunk of a memtable. */
+  readonly buffers: Uint8Array[] = [];
+  readonly starts: number[] = [];
+  readonly ends: number[] = [];
+  /** Filled on demand. */
+  readonly commitTimestamps: bigint[] = [];
+  valueBytes = 0;
+
+  clear(): void {
+    this.count = 0;
+    this.keys.length = 0;
+    this.valueBytes = 0;
+  }
+
+  /** Completes the pair whose key has been appended to `keys`. */
+  add(buffer: Uint8Array, start: number, end: number): void {
+    const row = this.count++;
+    this.keyOffsets[row + 1] = this.keys.length;
+    this.buffers[row] = buffer;
+    this.starts[row] = start;
+    this.ends[row] = end;
+    this.valueBytes += end - start;
+  }
+
+  key(row: number): Key {
+    return keyFromRange(this.keys.bytes, this.keyOffsets[row]!, this.keyOffsets[row + 1]!);
+  }
+}

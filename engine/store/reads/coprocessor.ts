@@ -1,0 +1,62 @@
+/** Coprocessor requests as tasks of the read pool. */
+import type { Key } from "../../base/bytes.ts";
+import { conflictWith } from "../../concurrency/concurrency.ts";
+import { Job } from "../../coprocessor/job.ts";
+import { encodeKey } from "../../mvcc/keys.ts";
+import { snapshotOf } from "../../mvcc/read/snapshot.ts";
+import type { Request } from "../../protocol/gen/coprocessor.ts";
+import { isLeader } from "../../raft/query.ts";
+import { containsKey, idOf } from "../../region/descriptor.ts";
+import type { StoreTurn } from "../turn.ts";
+import type { ReadTask, TaskStep } from "./task.ts";
+
+/** Runs one slice. `isNew`: the task's snapshot was taken just now. */
+export function runCoprocessor(
+  turn: StoreTurn,
+  task: ReadTask,
+  request: Request,
+  isNew: boolean,
+): TaskStep {
+  const { monotonicMs } = turn.now;
+  const running = task.running ?? { job: startJob(turn, task, request, isNew), since: monotonicMs };
+  const { job, since } = running;
+  const response = job.run(turn.staged.work.config.sliceWork, monotonicMs - since);
+  return response === undefined
+    ? { type: "suspended", work: job.work, task: { ...task, running, bytes: job.heldBytes } }
+    : { type: "done", work: job.work, reply: { method: "Coprocessor", response } };
+}
+
+function startJob(turn: StoreTurn, task: ReadTask, request: Request, isNew: boolean): Job {
+  const { context, startTs } = request;
+  const { region } = task;
+  const { concurrency } = turn.transactions;
+  const { config, ports } = turn.staged.work;
+  const snapshot = snapshotOf(context, startTs);
+  // Admission has checked in-memory locks only for the request's ranges. Other keys need the
+  // leader's locks as they were when the snapshot was taken.
+  const hasLocks = isNew && context?.replicaRead !== true && isLeading(turn, task);
+  const mayLookUp = (user: Key): boolean => {
+    const key = encodeKey(user);
+    return (
+      hasLocks &&
+      containsKey(region, key) &&
+      conflictWith(concurrency, snapshot, { type: "keys", keys: [key] }) === undefined
+    );
+  };
+  const { stack, bounds } = task.snapshot;
+  return new Job(request, {
+    stack,
+    tables: turn.tables,
+    snapshot,
+    bounds,
+    ports,
+    wallMs: turn.now.wallMs,
+    maxBytes: config.replyBytes,
+    mayLookUp,
+  });
+}
+
+function isLeading(turn: StoreTurn, { region }: ReadTask): boolean {
+  const replica = turn.replicas.get(idOf(region));
+  return replica !== undefined && isLeader(replica.raft);
+}
