@@ -322,6 +322,7 @@ function storeMachine(world: World, i: number): StoreMachine {
     busyUntilUs: 0,
     nextTicket: 1,
     serving: new Map(),
+    streams: new Map(),
     tables: new TableCache(disk, 0),
     watched: new TableCache(disk.observer(), 0),
     jobs: new Map(),
@@ -362,6 +363,7 @@ function placementMachine(
     busyUntilUs: 0,
     nextTicket: 1,
     serving: new Map(),
+    streams: new Map(),
     id: (i + 1) as PeerId,
     config: deployMember(
       world.knobs,

@@ -41,6 +41,7 @@ import type { Novelty } from "./search/novelty.ts";
 import type { Trace } from "./trace/trace.ts";
 import type { PeerLevels } from "../engine/base/features.ts";
 import type { LeaderClient } from "../engine/client/leader-client.ts";
+import type { StreamEffect } from "../engine/protocol/stream.ts";
 
 export interface World {
   readonly seed: string;
@@ -158,6 +159,8 @@ export interface Process {
   nextTicket: number;
   /** Calls that wait for this process, by ticket. */
   readonly serving: Map<Ticket, Call>;
+  /** Open streams: what performs their effects. */
+  readonly streams: Map<Ticket, (effect: StreamEffect<unknown>) => void>;
 }
 
 export interface StoreMachine extends Process {

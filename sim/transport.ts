@@ -3,7 +3,7 @@
  * which reach a server at most once and are answered at most once.
  */
 import type { PlacementMessage } from "../engine/placement/types.ts";
-import type { PdCall, TikvCall } from "../engine/protocol/services.ts";
+import type { PdCall } from "../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../engine/protocol/status.ts";
 import type { StoreMessage } from "../engine/store/types.ts";
 import type {
@@ -59,7 +59,7 @@ export function beginCall(
   world: World,
   from: number,
   to: Machine,
-  request: TikvCall | PdCall,
+  request: Call["request"],
   timeoutUs: number,
   owner: Owner,
 ): Call {

@@ -27,6 +27,7 @@ const FEATURES = {
   hibernation: 2,
   space_reclamation: 2,
   clean_stop: 2,
+  etcd: 2,
   ingestion: 2,
   shared_locks: 2,
 } as const;

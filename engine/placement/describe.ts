@@ -3,6 +3,7 @@ import { unreachable } from "../base/assert.ts";
 import { describeMessage as describeRaft } from "../raft/describe.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
 import type { PlacementEffect, PlacementInput, PlacementMessage } from "./types.ts";
+import { describeStream } from "../protocol/stream.ts";
 
 export function describeMessage(message: PlacementMessage): string {
   switch (message.type) {
@@ -37,6 +38,8 @@ export function describeInput(input: PlacementInput): string {
       return `request ${input.ticket}: ${input.call.method}`;
     case "cancelled":
       return `request ${input.ticket} is cancelled`;
+    case "stream":
+      return describeStream(input);
     case "admin":
       return `order ${input.ticket}: ${JSON.stringify(input.order)}`;
     case "discovered":
@@ -62,6 +65,8 @@ export function describeEffect(effect: PlacementEffect): string {
       return `reply ${effect.ticket}: ${effect.reply.method}${errorOf(effect.reply.response)}`;
     case "refuse":
       return `refuse ${effect.ticket}: status ${effect.code}, ${effect.message}`;
+    case "stream":
+      return describeStream(effect);
     case "admin_done":
       return `order ${effect.ticket} is ${effect.ok ? "taken" : `refused: ${effect.message}`}`;
     case "log":

@@ -8,6 +8,7 @@ import type { PlacementState } from "./state.ts";
 import { resolvedOf } from "./resolved.ts";
 import type { Resolved } from "./resolved.ts";
 import type { Member } from "./types.ts";
+import { isUsedByTidb } from "./etcd/gc-keys.ts";
 
 export { open } from "./state.ts";
 export type { Opened, PlacementState } from "./state.ts";
@@ -52,6 +53,6 @@ export const catalogOf = (state: PlacementState): PlacementState["catalog"] => s
 export const resolved = ({ leadership, catalog }: PlacementState): Resolved | undefined =>
   leadership === undefined ? undefined : resolvedOf(leadership, catalog);
 
-/** Whether this member runs garbage collection now. */
+/** Whether this member runs garbage collection now. TiDB has its own worker. */
 export const runsCollector = (state: PlacementState): boolean =>
-  isLeader(state) && state.catalog.bootstrapped;
+  isLeader(state) && state.catalog.bootstrapped && !isUsedByTidb(state.catalog);

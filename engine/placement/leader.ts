@@ -130,6 +130,7 @@ function withdraw(turn: Turn, leadership: Leadership, purpose: Purpose): void {
     case "admin":
     case "burial":
     case "label_expiry":
+    case "lease_expiry":
     case "membership":
       return undefined;
     default:
@@ -179,6 +180,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
     }
     case "burial":
     case "label_expiry":
+    case "lease_expiry":
     case "membership":
       return undefined;
     case "cluster":

@@ -21,6 +21,7 @@ import { initialScheduling, type Scheduling } from "./schedule/state.ts";
 import { begin } from "./oracle.ts";
 import type { Oracle } from "./oracle.ts";
 import type { Registry, RegionInfo } from "./catalog/registry.ts";
+import type { GroupUsage } from "./resource-groups/token-bucket.ts";
 
 /** Ids [next, end) are this leadership's to hand out. */
 export interface ReservedIds {
@@ -50,6 +51,7 @@ export type Purpose =
   | { readonly type: "admin"; readonly ticket: Ticket }
   | { readonly type: "burial" }
   | { readonly type: "label_expiry" }
+  | { readonly type: "lease_expiry" }
   /** A directory takes the place of a lost one. */
   | { readonly type: "membership" }
   | { readonly type: "cluster" }
@@ -62,6 +64,13 @@ export interface Held {
   readonly ticket: Ticket;
   readonly call: PlacementCall;
   readonly sinceMs: number;
+}
+
+/** When etcd leases expire, on the monotonic clock. */
+export interface LeaseTimers {
+  /** By the lease's serial. */
+  readonly deadlines: Tree<number>;
+  readonly nextCheckMs: number;
 }
 
 export interface Leadership {
@@ -79,6 +88,9 @@ export interface Leadership {
   readonly ids: ReservedIds;
   readonly registry: Registry;
   readonly scheduling: Scheduling;
+  readonly leaseTimers: LeaseTimers;
+  /** By the key of the resource group. */
+  readonly groupUsage: Tree<GroupUsage>;
   /** By store. */
   readonly lastContact: IdMap<LastContact>;
   /** By store: the timestamp up to which it has told that its data are settled. */
@@ -105,6 +117,8 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     ids: { next: 0, end: 0, wanted: 0, asked: false },
     registry: catalog.regions,
     scheduling: initialScheduling(),
+    leaseTimers: { deadlines: tree.empty(), nextCheckMs: 0 },
+    groupUsage: tree.empty(),
     lastContact: idMap.empty(),
     resolved: tree.empty(),
     drawing: false,
@@ -139,6 +153,8 @@ export function withHeld(leadership: Leadership, held: readonly Held[]): Leaders
     ids: leadership.ids,
     registry: leadership.registry,
     scheduling: leadership.scheduling,
+    leaseTimers: leadership.leaseTimers,
+    groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
     drawing: leadership.drawing,
@@ -160,6 +176,8 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
     ids: leadership.ids,
     registry: leadership.registry,
     scheduling: leadership.scheduling,
+    leaseTimers: leadership.leaseTimers,
+    groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
     drawing: leadership.drawing,

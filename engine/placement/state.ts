@@ -33,6 +33,7 @@ import type { Damage } from "../storage/damage.ts";
 import type { Discovery } from "./discovery.ts";
 import { loadCatalog, recoverSnapshots } from "./snapshot/file.ts";
 import type { Snapshots } from "./snapshot/state.ts";
+import { initialWatching, type Watching } from "./etcd/watch-state.ts";
 
 /** The driver's own Raft group. */
 export const GROUP: RegionId = RegionId(0);
@@ -109,6 +110,7 @@ export interface PlacementState {
   readonly complainedAt: number;
   /** The last feature level that each member announced. Updated only while the level can rise. */
   readonly memberLevels: ReadonlyMap<PeerId, { readonly supported: number; readonly atMs: number }>;
+  readonly watching: Watching;
   readonly snapshots: Snapshots;
   readonly discovery: Discovery;
   /** Undefined while this member does not lead. */
@@ -213,6 +215,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     snapshots: recoverSnapshots(reader, applied.index),
     discovery: { peers: hasAddresses(peers) ? peers : [], announceAtMs: 0, removed: false },
     memberLevels: new Map(),
+    watching: initialWatching(),
     leadership: undefined,
   };
   return { ok: true, state, effects };

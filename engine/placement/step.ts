@@ -11,7 +11,7 @@ import { leader, term } from "../raft/query.ts";
 import { refuse } from "./calls/answer.ts";
 import type { Answer } from "./calls/answer.ts";
 import { getClusterInfo, getMembers } from "./calls/cluster.ts";
-import { memberList } from "./calls/etcd.ts";
+import { memberList, status } from "./calls/etcd.ts";
 import { onScheduleOrder, onScheduleTick } from "./admin/commands.ts";
 import { orderRearrangement, orderTransfer } from "./admin/operators.ts";
 import { findPeer, presentMembers, memberOf } from "./catalog/peers.ts";
@@ -34,6 +34,8 @@ import { handleSnapshotEvents } from "./snapshot/events.ts";
 import { tickReceiving } from "./snapshot/receive.ts";
 import { tickSending } from "./snapshot/send.ts";
 import { cancelBulkJob } from "./schedule/bulk-jobs.ts";
+import { expireLeases } from "./etcd/leases.ts";
+import { notifyWatches, onStream, tickWatches } from "./etcd/watch-streams.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -49,6 +51,7 @@ export function step(state: PlacementState, now: Now, inputs: readonly Placement
     continueJoining(turn);
   }
   settle(turn);
+  notifyWatches(turn);
   recordLevel(turn, turn.draft.catalog.level);
   considerCheckpoint(turn);
   tellStorage(turn, { type: "turn_ended" });
@@ -68,6 +71,8 @@ function handle(turn: Turn, input: PlacementInput): void {
       retryStalled(turn);
       buryDrained(turn);
       onScheduleTick(turn);
+      expireLeases(turn);
+      tickWatches(turn);
       return expireHeld(turn);
     case "received":
       onMemberLevels(turn, input.from, input.levels ?? BASE_LEVELS);
@@ -78,6 +83,8 @@ function handle(turn: Turn, input: PlacementInput): void {
       return onRequest(turn, input.ticket, input.call);
     case "cancelled":
       return onCancelled(turn, input.ticket);
+    case "stream":
+      return onStream(turn, input);
     case "admin":
       return onAdmin(turn, input.ticket, input.order);
     case "unreachable": {
@@ -111,7 +118,8 @@ function onRequest(turn: Turn, ticket: Ticket, call: PlacementCall): void {
   if (
     call.method === "GetMembers" ||
     call.method === "GetClusterInfo" ||
-    call.method === "MemberList"
+    call.method === "MemberList" ||
+    call.method === "Status"
   ) {
     if (catalog.clusterId === undefined) {
       deliver(turn, ticket, call, refuse(UNAVAILABLE, "server not started"));
@@ -131,7 +139,7 @@ function onRequest(turn: Turn, ticket: Ticket, call: PlacementCall): void {
 /** The answer of any member, whoever leads. */
 function answerAnywhere(
   { catalog, config, raft }: PlacementState,
-  method: "GetMembers" | "GetClusterInfo" | "MemberList",
+  method: "GetMembers" | "GetClusterInfo" | "MemberList" | "Status",
 ): Answer {
   switch (method) {
     case "GetMembers": {
@@ -144,6 +152,8 @@ function answerAnywhere(
     }
     case "GetClusterInfo":
       return getClusterInfo(catalog);
+    case "Status":
+      return status(catalog, config, raft);
     case "MemberList":
       return memberList(catalog, config, term(raft));
     default:

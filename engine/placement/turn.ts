@@ -74,6 +74,7 @@ function draftOf(state: PlacementState): Draft {
     snapshots: state.snapshots,
     discovery: state.discovery,
     memberLevels: state.memberLevels,
+    watching: state.watching,
     leadership: state.leadership,
   };
 }

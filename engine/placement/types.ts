@@ -5,20 +5,20 @@
 import type { PeerId, Ticket } from "../base/ids.ts";
 import type { LogEffect } from "../base/log.ts";
 import type {
-  EtcdCall,
-  EtcdReply,
-  KeyspaceCall,
-  KeyspaceReply,
-  MetaStorageCall,
-  MetaStorageReply,
-  PdCall,
-  PdReply,
+  CallOf,
+  EtcdMethods,
+  KeyspaceMethods,
+  MetaStorageMethods,
+  PdMethods,
+  ReplyOf,
 } from "../protocol/services.ts";
 import type { RaftMessage, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskInput, WriteEffect } from "../storage/disk.ts";
 import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
 import type { PeerLevels } from "../base/features.ts";
 import type { ScheduleOrder } from "./admin/types.ts";
+import type { ResourceManagerMethods } from "../protocol/gen/resource_manager.ts";
+import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
 
 /**
  * What members say to each other. Encoded by `placement/codec.ts`; may be lost, late, repeated,
@@ -74,13 +74,21 @@ export interface BetweenPeers {
   readonly to: number;
 }
 
-/** What is served of etcd: all that clients ask of it. */
-type EtcdMethod = { readonly method: "Range" | "MemberList" };
+/** The methods of all services on the driver's port, named as in `methods.ts`. */
+type Methods = PdMethods &
+  KeyspaceMethods &
+  MetaStorageMethods &
+  ResourceManagerMethods &
+  Omit<EtcdMethods, "Put" | "Watch"> & {
+    readonly EtcdPut: EtcdMethods["Put"];
+    readonly EtcdWatch: EtcdMethods["Watch"];
+  };
+type WatchMethods = Pick<Methods, "EtcdWatch" | "Watch" | "WatchGlobalConfig">;
 
-/** A call of any service on the driver's port. Method names are unique over them. */
-export type PlacementCall = PdCall | KeyspaceCall | MetaStorageCall | Extract<EtcdCall, EtcdMethod>;
-export type PlacementReply =
-  PdReply | KeyspaceReply | MetaStorageReply | Extract<EtcdReply, EtcdMethod>;
+export type PlacementCall = CallOf<Methods>;
+export type PlacementReply = ReplyOf<Methods>;
+export type WatchCall = CallOf<WatchMethods>;
+export type WatchReply = ReplyOf<WatchMethods>;
 
 /** What an operator of the cluster may order, beyond the calls that clients and stores make. */
 export type AdminOrder =
@@ -140,6 +148,7 @@ export type PlacementInput =
   /** The members of the cluster to join, while `needsDiscovery`. */
   | { readonly type: "discovered"; readonly level: number; readonly members: readonly Member[] }
   | { readonly type: "unreachable"; readonly member: PeerId }
+  | StreamInput<WatchCall>
   | DiskInput;
 
 export type PlacementEffect =
@@ -160,6 +169,7 @@ export type PlacementEffect =
       /** Why not; empty where `ok`. */
       readonly message: string;
     }
+  | StreamEffect<WatchReply>
   | LogEffect
   | { readonly type: "stop"; readonly reason: string };
 

@@ -12,12 +12,14 @@ import { whole } from "./numbers.ts";
 import { problemOf } from "../problem.ts";
 import { refuseUsage } from "./serve.ts";
 import { painted, type Style, wantsColour } from "./tint.ts";
+import { checkTidb, planTidb, type TidbPlan } from "../playground/tidb.ts";
 
 interface Options {
   readonly once?: true;
   readonly dataDir: string;
   readonly stores: number;
   readonly portBase?: number;
+  readonly tidb?: string;
 }
 
 const MAX_STORES = 16;
@@ -38,6 +40,7 @@ export function addPlayground(program: Command): void {
       "use the ports from this one on",
       whole(1, 65535 - 2 * MAX_STORES),
     )
+    .option("--tidb <path>", "also run this tidb-server binary on the cluster")
     .action(async (options: Options) => {
       process.exitCode = await run(options);
     });
@@ -54,8 +57,12 @@ const saySuccess = (step: string, milliseconds: number): void =>
 const sayFailure = (what: string): void => say(`  ${paint("red", "✗")} ${what}`);
 
 /** The exit status of the process. */
-async function run({ once, dataDir, stores, portBase }: Options): Promise<number> {
+async function run({ once, dataDir, stores, portBase, tidb: binary }: Options): Promise<number> {
   const ports = portBase === undefined ? USUAL_PORTS : portsFrom(portBase, stores);
+  const tidbPort = portBase === undefined ? undefined : ports.status + stores;
+  const tidb = binary === undefined ? undefined : planTidb(binary, tidbPort);
+  const problem = tidb && (await checkTidb(tidb));
+  if (problem !== undefined) refuseUsage(problem);
   const playground = openPlayground({ directory: dataDir, stores, ports });
   const interrupted = new Promise<"interrupted">((resolve) => {
     const stop = (): void => resolve("interrupted");
@@ -64,11 +71,14 @@ async function run({ once, dataDir, stores, portBase }: Options): Promise<number
   });
   say(`${paint("bold", "Rutile")} ${RUTILE_VERSION} playground`);
   sayPlan(playground);
-  const outcome = await Promise.race([bringUp(playground, interrupted), interrupted]);
+  const outcome = await Promise.race([bringUp(playground, tidb, interrupted), interrupted]);
   if (outcome === "good" && once === undefined) {
     playground.onLoss = (node) => sayFailure(`${node.name} ${node.ended() ?? ""}`);
     say("");
     say(`Serving. Point any TiKV client at ${paint("bold", playground.pdAddress)}; Ctrl-C stops.`);
+    if (tidb !== undefined) {
+      say(`For SQL: ${paint("bold", `mysql --comments -h 127.0.0.1 -P ${tidb.port} -u root`)}`);
+    }
     await interrupted;
   }
   const clean = await playground.stop();
@@ -99,9 +109,10 @@ function sayPlan(playground: Playground): void {
 /** Says what went wrong, unless that is because the playground is being stopped. */
 async function bringUp(
   playground: Playground,
+  tidb: TidbPlan | undefined,
   interrupted: Promise<unknown>,
 ): Promise<"good" | "bad"> {
-  const failure = await failureOf(playground, interrupted);
+  const failure = await failureOf(playground, tidb, interrupted);
   if (failure === undefined) return "good";
   if (!playground.stopping) sayFailure(failure);
   return "bad";
@@ -109,6 +120,7 @@ async function bringUp(
 
 async function failureOf(
   playground: Playground,
+  tidb: TidbPlan | undefined,
   interrupted: Promise<unknown>,
 ): Promise<string | undefined> {
   const start = performance.now();
@@ -119,9 +131,14 @@ async function failureOf(
     const replicas = `${first?.voters.length ?? 0} replica${first?.voters.length === 1 ? "" : "s"}`;
     const what = regions.length === 1 ? "the region has" : `all ${regions.length} regions have`;
     saySuccess(`${what} ${replicas}`, performance.now() - start);
+    const failure = await runCheck(playground.pdAddress, saySuccess, interrupted);
+    if (failure !== undefined || tidb === undefined) return failure;
+    const tidbStart = performance.now();
+    await playground.startTidb(tidb);
+    saySuccess("TiDB serves", performance.now() - tidbStart);
+    return undefined;
   } catch (error) {
     if (!(error instanceof PlaygroundFailure)) throw error;
     return error.message;
   }
-  return runCheck(playground.pdAddress, saySuccess, interrupted);
 }

@@ -71,6 +71,8 @@ export class ServerCall implements StreamListener {
   readonly startedAt: number;
   /** Free for the handler: what it keeps of the call. */
   context: unknown = undefined;
+  /** The encoded size of the latest request message. */
+  lastMessageBytes = 0;
   readonly #route: Route;
   readonly #stream: ServerStream;
   #reader: MessageReader;
@@ -133,6 +135,19 @@ export class ServerCall implements StreamListener {
       this.#flushing = true;
       queueMicrotask(() => this.#flush());
     }
+  }
+
+  /** Calls back once, when flow control has admitted all that was sent. */
+  whenFlushed(callback: () => void): void {
+    this.#flush();
+    this.#stream.whenFlushed(callback);
+  }
+
+  /** While paused, the client can send only what its window still allows. */
+  setPaused(paused: boolean): void {
+    if (this.#stream.paused === paused) return;
+    this.#stream.paused = paused;
+    if (!paused) this.connection.resume();
   }
 
   /** Ends the call with a status. What was sent before arrives before. */
@@ -218,6 +233,7 @@ export class ServerCall implements StreamListener {
 
   #deliver(bytes: Uint8Array): void {
     this.#messages += 1;
+    this.lastMessageBytes = bytes.length;
     if (this.#messages > 1 && !this.method.clientStreaming) {
       this.abort(status.INTERNAL, "the call has more than one request message");
       return;

@@ -262,10 +262,11 @@ export class ServerSession implements Connection {
     if (this.outbox.unsentBytes > 0 && this.outbox.room <= 0) return;
     if (this.backlog !== undefined && this.backlog.size > 0) return;
     for (const stream of this.#unacknowledged) {
+      if (stream.paused) continue;
+      this.#unacknowledged.delete(stream);
       if (!stream.remoteEnded) this.#grant(stream.id, stream.taken);
       stream.taken = 0;
     }
-    this.#unacknowledged.clear();
     if (!isDue) return;
     this.#grant(0, this.#taken);
     this.#taken = 0;

@@ -55,6 +55,8 @@ export class ServerStream {
   window: number;
   /** Bytes of data that were taken and not yet given back to the client's window. */
   taken = 0;
+  /** While set, the client gets no more window on this stream. */
+  paused = false;
   remoteEnded = false;
   localEnded = false;
   readonly connection: Connection;
@@ -63,6 +65,7 @@ export class ServerStream {
   #waiting: Buffer[] = [];
   #waitingBytes = 0;
   #tail: Tail | undefined;
+  #flushed: (() => void) | undefined;
 
   constructor(connection: Connection, id: number, headers: Headers, window: number) {
     this.connection = connection;
@@ -132,6 +135,12 @@ export class ServerStream {
     this.#finish();
   }
 
+  /** Calls back once, when the client's windows have admitted all data written so far. */
+  whenFlushed(callback: () => void): void {
+    if (this.#waitingBytes === 0) callback();
+    else this.#flushed = callback;
+  }
+
   /** Ends the stream at once, with an error code. */
   reset(code: number): void {
     this.connection.sendReset(this.id, code);
@@ -152,6 +161,9 @@ export class ServerStream {
       this.connection.sent(part.length);
       this.connection.outbox.push(frames.frameOf(frames.DATA, 0, this.id, part));
     }
+    const flushed = this.#flushed;
+    this.#flushed = undefined;
+    flushed?.();
     const tail = this.#tail;
     if (tail === undefined || this.localEnded) return;
     this.#sendHeaders(frames.END_HEADERS | frames.END_STREAM, tail.block);

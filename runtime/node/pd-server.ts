@@ -14,14 +14,7 @@ import type {
   PlacementInput,
   PlacementState,
 } from "../../engine/placement/index.ts";
-import {
-  ETCD_CLUSTER_SERVICE,
-  ETCD_KV_SERVICE,
-  HEALTH_SERVICE,
-  KEYSPACE_SERVICE,
-  META_STORAGE_SERVICE,
-  PD_SERVICE,
-} from "../../engine/protocol/services.ts";
+import { HEALTH_SERVICE, PD_SERVICE } from "../../engine/protocol/services.ts";
 import { parseAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
 import { readClocks } from "../clock.ts";
@@ -56,12 +49,16 @@ import { placementRoutes } from "../status/placement-status.ts";
 import { Requests } from "../service/requests.ts";
 import { createForwarder } from "../service/forwarder.ts";
 import type { Forwarder } from "../service/forwarder.ts";
-import { createServiceHandler, methodName } from "../service/handler.ts";
+import { methodName } from "../service/handler.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
 import { startJoining } from "../network/join.ts";
 import { transferLeader } from "../pd-api/member-changes.ts";
 import { withClientUrls } from "./member-urls.ts";
+import { methodOfPath } from "../../engine/placement/methods.ts";
+import { SELF } from "../service/leader-route.ts";
+import { Streams } from "../service/streams.ts";
+import { placementServices } from "./pd-services.ts";
 
 const MAX_MESSAGE_BYTES = 16 << 20;
 const RESIGN_MS = 2000;
@@ -155,6 +152,10 @@ class Member {
   readonly #driver: Driver<PlacementState, PlacementInput>;
   readonly #requests: Requests;
   readonly #orders: Requests;
+  readonly #watches = new Streams<engine.WatchCall>(
+    (input) => this.#driver.push(input),
+    methodOfPath,
+  );
   readonly #members: MemberDirectory;
   readonly #health: Health;
   readonly #forwarder: Forwarder;
@@ -289,14 +290,14 @@ class Member {
   }
 
   #serve(calls: LatencyTable): GrpcServer {
-    const handler = createServiceHandler(this.#requests);
+    const findLeader = (): string | undefined => {
+      if (engine.isLeader(this.#driver.state)) return SELF;
+      const leader = engine.leaderOf(this.#driver.state);
+      return leader && this.#members.clientUrls(leader.name)[0];
+    };
     return createGrpcServer({
       services: [
-        { service: PD_SERVICE, handler: this.#forwarder.before(handler) },
-        { service: KEYSPACE_SERVICE, handler },
-        { service: META_STORAGE_SERVICE, handler },
-        { service: ETCD_KV_SERVICE, handler },
-        { service: ETCD_CLUSTER_SERVICE, handler },
+        ...placementServices(this.#requests, this.#watches, this.#forwarder, findLeader),
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ],
       maxMessageBytes: MAX_MESSAGE_BYTES,
@@ -350,6 +351,9 @@ class Member {
         return;
       case "refuse":
         this.#requests.refuse(effect.ticket, effect.code, effect.message);
+        return;
+      case "stream":
+        this.#watches.perform(effect);
         return;
       case "admin_done":
         if (effect.ok) this.#orders.answer(effect.ticket, undefined);

@@ -24,8 +24,9 @@ export function startNode(
   name: string,
   args: readonly string[],
   onEnd: (node: NodeProcess) => void,
+  script: string = CLI,
 ): NodeProcess {
-  const child = spawn(process.execPath, [CLI, ...args], {
+  const child = spawn(process.execPath, [script, ...args], {
     detached: true,
     stdio: ["ignore", "ignore", "pipe", "ipc"],
   });

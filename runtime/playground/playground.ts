@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startNode } from "./node-process.ts";
 import type { NodeProcess } from "./node-process.ts";
+import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
 
 export interface PlaygroundPlan {
   readonly directory: string;
@@ -40,6 +41,8 @@ export class PlaygroundFailure extends Error {}
 /** How many replicas a region gets, where there are enough stores. */
 const REPLICAS = 3;
 const READY_WITHIN_MS = 60_000;
+const TIDB = "tidb";
+const TIDB_READY_WITHIN_MS = 300_000;
 const LOOK_EVERY_MS = 50;
 
 export class Playground {
@@ -119,25 +122,43 @@ export class Playground {
     });
   }
 
+  /** Starts TiDB and waits until it serves. Its first start creates the system tables. */
+  async startTidb(plan: TidbPlan): Promise<void> {
+    if (this.stopping) throw new PlaygroundFailure("the playground was stopped");
+    const directory = join(this.plan.directory, TIDB);
+    mkdirSync(directory, { recursive: true });
+    this.#start(TIDB, tidbArguments(plan, directory, this.pdAddress), TIDB_SUPERVISOR);
+    const look = (): Promise<unknown> => this.#get("/status", `127.0.0.1:${plan.statusPort}`);
+    await this.#until("TiDB serves", look, TIDB_READY_WITHIN_MS);
+  }
+
   /**
-   * Stores first, as they still have something to tell. False where a node did not end by itself.
+   * Stops TiDB, then the stores, then the placement driver. False where a node did not end by
+   * itself.
    */
   async stop(): Promise<boolean> {
     this.stopping = true;
-    const [pd, ...stores] = this.#nodes;
+    const tidb = this.#nodes.find(({ name }) => name === TIDB);
+    const isTidbClean = (await tidb?.stop()) ?? true;
+    const [pd, ...stores] = this.#nodes.filter((node) => node !== tidb);
     const clean = await Promise.all(stores.map((node) => node.stop()));
     clean.push((await pd?.stop()) ?? true);
-    return clean.every(Boolean);
+    return isTidbClean && clean.every(Boolean);
   }
 
   #each(address: (index: number) => string): readonly string[] {
     return Array.from({ length: this.plan.stores }, (_, i) => address(i));
   }
 
-  #start(name: string, args: readonly string[]): void {
-    const node = startNode(name, args, (ended) => {
-      if (!this.stopping) this.onLoss?.(ended);
-    });
+  #start(name: string, args: readonly string[], script?: string): void {
+    const node = startNode(
+      name,
+      args,
+      (ended) => {
+        if (!this.stopping) this.onLoss?.(ended);
+      },
+      script,
+    );
     this.#nodes.push(node);
   }
 
@@ -145,8 +166,12 @@ export class Playground {
     return this.#nodes.every((node) => node.listening());
   }
 
-  async #until<T>(what: string, look: () => Promise<T | undefined>): Promise<T> {
-    const deadline = performance.now() + READY_WITHIN_MS;
+  async #until<T>(
+    what: string,
+    look: () => Promise<T | undefined>,
+    withinMs = READY_WITHIN_MS,
+  ): Promise<T> {
+    const deadline = performance.now() + withinMs;
     while (performance.now() < deadline) {
       const found = await look();
       if (this.stopping) throw new PlaygroundFailure("the playground was stopped");
@@ -157,16 +182,16 @@ export class Playground {
       if (found !== undefined) return found;
       await sleep(LOOK_EVERY_MS);
     }
-    const seconds = READY_WITHIN_MS / 1000;
+    const seconds = withinMs / 1000;
     throw new PlaygroundFailure(
       `timed out after ${seconds} s waiting until ${what}; see the logs in ${this.plan.directory}`,
     );
   }
 
-  /** A page of the placement driver; undefined while it does not answer with 200. */
-  async #get(path: string): Promise<unknown> {
+  /** A JSON page; undefined while the server does not answer with 200. */
+  async #get(path: string, address = this.pdAddress): Promise<unknown> {
     try {
-      const response = await fetch(`http://${this.pdAddress}${path}`, {
+      const response = await fetch(`http://${address}${path}`, {
         signal: AbortSignal.timeout(1000),
       });
       const page: unknown = await response.json();

@@ -15,6 +15,8 @@ import type { NodeTls } from "../network/tls.ts";
 export interface Forwarder {
   /** Forwards the calls that name a target, and gives the rest to `own`. */
   before(own: Handler): Handler;
+  /** Forwards all calls to this member. */
+  to(address: string): Handler;
   /** Cancels what is under way. */
   close(): void;
 }
@@ -54,8 +56,8 @@ export function createForwarder(
     return allowed.has(target);
   };
 
-  const open = async (call: ServerCall): Upstream => {
-    const target = normalized(call.headers[header] ?? "");
+  const open = async (call: ServerCall, address: string | undefined): Upstream => {
+    const target = normalized(address ?? call.headers[header] ?? "");
     if (target === undefined) {
       call.end(status.INVALID_ARGUMENT, `${header} must be host:port`);
       return undefined;
@@ -77,9 +79,9 @@ export function createForwarder(
     });
   };
 
-  const forwarding: Required<Handler> = {
+  const to = (address?: string): Required<Handler> => ({
     message(call, message) {
-      call.context ??= open(call);
+      call.context ??= open(call, address);
       withUpstream(call, (stream) => {
         if ((stream.unsentBytes ?? 0) >= MAX_UNSENT_BYTES) {
           return call.abort(status.UNAVAILABLE, "the target reads forwarded requests too slowly");
@@ -89,15 +91,17 @@ export function createForwarder(
       });
     },
     halfClosed(call) {
-      call.context ??= open(call);
+      call.context ??= open(call, address);
       withUpstream(call, (stream) => stream.halfClose());
     },
     // The target answers what it has been asked, and then ends the stream.
     draining: (call) => withUpstream(call, (stream) => stream.halfClose()),
     cancelled: (call) => withUpstream(call, (stream) => stream.cancel()),
-  };
+  });
+  const forwarding = to();
 
   return {
+    to,
     before: (own) => choosing(({ headers }) => ((headers[header] ?? "") === "" ? own : forwarding)),
     close() {
       for (const client of clients.values()) client.close();

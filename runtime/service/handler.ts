@@ -82,10 +82,13 @@ class StreamWaiter implements Waiter {
   }
 }
 
-export function createServiceHandler(requests: Requests): Handler {
+export function createServiceHandler(
+  requests: Requests,
+  nameOf: (path: string) => string = methodName,
+): Handler {
   return {
     message(call, message) {
-      const name = methodName(call.method.path);
+      const name = nameOf(call.method.path);
       if (call.method.clientStreaming) {
         const stream = streamOf(call);
         const waiter = new StreamWaiter(stream);

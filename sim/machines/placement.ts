@@ -24,6 +24,7 @@ import { answer, fallInto, logged, refuseToStart, stopped, write } from "./proce
 import type { PeerLevels } from "../../engine/base/features.ts";
 import { checkOperators } from "../checkers/scheduling.ts";
 import { checkFormat, isUpgrading } from "../checkers/feature-level.ts";
+import { performStream } from "../streams.ts";
 
 export function open(world: World, machine: PlacementMachine): void {
   const now = readClock(machine.clock, world.timeUs);
@@ -102,6 +103,9 @@ function perform(
         answer(world, machine, effect.ticket, { type: "refused", code, message });
         break;
       }
+      case "stream":
+        performStream(machine, effect);
+        break;
       case "admin_done":
         // Orders are given by fault injectors, who do not wait for what becomes of them.
         break;

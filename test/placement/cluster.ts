@@ -68,6 +68,7 @@ export class Cluster {
   readonly nodes: readonly Node[];
   readonly answers: Map<number, Answer> = new Map();
   readonly logs: string[] = [];
+  readonly streamEffects: Extract<PlacementEffect, { type: "stream" }>[] = [];
   /** Where it is set, a line for every input and effect of every member. */
   transcript: string[] | undefined;
   nowMs = 1_000;
@@ -294,6 +295,9 @@ export class Cluster {
         case "admin_done":
           assert(!this.answers.has(effect.ticket), "a request is answered once");
           this.answers.set(effect.ticket, effect);
+          break;
+        case "stream":
+          this.streamEffects.push(effect);
           break;
         case "log":
           this.logs.push(`${node.id} ${effect.message}`);

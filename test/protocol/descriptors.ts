@@ -21,6 +21,7 @@ import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import * as replication from "../../engine/protocol/gen/replication_modepb.ts";
 import * as tikvpb from "../../engine/protocol/gen/tikvpb.ts";
 import * as tipb from "../../engine/protocol/gen/tipb.ts";
+import * as resourceManager from "../../engine/protocol/gen/resource_manager.ts";
 
 /** The generator's folder, seen from `dist/test/protocol/`. */
 export const GENERATOR: URL = new URL("../../../tools/protoc/", import.meta.url);
@@ -68,6 +69,7 @@ const codecs = new Map(
     keyspacepb,
     kvrpcpb,
     metaStorage,
+    resourceManager,
     metapb,
     mvccpb,
     pdpb,

@@ -19,6 +19,9 @@ import type { Catalog } from "../catalog/catalog.ts";
 import type { Outcome } from "../catalog/command.ts";
 import type { PlacementCall } from "../types.ts";
 import { checkTimestamp } from "./timestamp-check.ts";
+import { proposeEtcd, startKeyCall } from "../etcd/key-call.ts";
+import * as leases from "../etcd/leases.ts";
+import { acquireTokenBuckets } from "../resource-groups/calls.ts";
 
 type Method = PlacementCall["method"];
 type RequestOf<M extends Method> = Extract<PlacementCall, { readonly method: M }>["request"];
@@ -92,9 +95,15 @@ const HANDLERS: Handlers = {
   LoadKeyspace: ({ catalog }, { name }) => keyspace.loadKeyspace(catalog, name),
   LoadKeyspaceByID: ({ catalog }, request) => keyspace.loadKeyspaceById(catalog, request),
   GetAllKeyspaces: ({ catalog }, request) => keyspace.getAllKeyspaces(catalog, request),
-  Get: ({ catalog }) => keyspace.metaStorageGet(catalog),
 
-  Range: etcd.range,
+  Compact: (context, { revision }) =>
+    proposeEtcd(context, { type: "compact", revision: Math.max(revision, 0) }),
+  LeaseGrant: leases.grant,
+  LeaseRevoke: (context, { id }) => proposeEtcd(context, { type: "revoke", id, serial: 0 }),
+  LeaseKeepAlive: leases.keepAlive,
+  LeaseTimeToLive: leases.timeToLive,
+  LeaseLeases: leases.list,
+  AcquireTokenBuckets: acquireTokenBuckets,
 };
 
 /** Calls that make sense before there is a first store. */
@@ -108,12 +117,17 @@ const BEFORE_BOOTSTRAP: ReadonlySet<Method> = new Set<Method>([
   "LoadKeyspace",
   "LoadKeyspaceByID",
   "GetAllKeyspaces",
-  "Get",
-  "Range",
+  "Compact",
+  "LeaseGrant",
+  "LeaseRevoke",
+  "LeaseKeepAlive",
+  "LeaseTimeToLive",
+  "LeaseLeases",
+  "AcquireTokenBuckets",
 ]);
 
 /** Calls that are also made before a client knows the cluster's id. */
-const BEFORE_ID: ReadonlySet<Method> = new Set<Method>(["Get", "LoadKeyspace"]);
+const BEFORE_ID: ReadonlySet<Method> = new Set<Method>(["Get", "Put", "Delete", "LoadKeyspace"]);
 
 /** A refusal where the call is meant for another cluster. The catalog must have its id. */
 export function checkCluster(catalog: Catalog, call: PlacementCall): Answer | undefined {
@@ -128,6 +142,8 @@ export function checkCluster(catalog: Catalog, call: PlacementCall): Answer | un
 /** The leader's answer to `call`, which is meant for this cluster. */
 export function answer(context: CallContext, call: PlacementCall): Answer {
   const { method } = call;
+  const keyCall = etcd.keyCallOf(call);
+  if (keyCall !== undefined) return startKeyCall(context, keyCall, call.request);
   const handler = HANDLERS[method] as
     ((context: CallContext, request: unknown) => Answer) | undefined;
   if (handler === undefined) return refuse(UNIMPLEMENTED, `${method} is not served`);
@@ -187,6 +203,7 @@ const MOVED_REPLIES: MovedReplies = {
 export function answerApplied(context: CallContext, call: PlacementCall, outcome: Outcome): Answer {
   const { catalog } = context;
   const { method } = call;
+  if (outcome.type === "etcd") return etcd.answerResult(context, call, outcome.result);
   if (outcome.type === "refused") {
     return failure(catalog, method as keyof PdMethods, outcome.reason, outcome.message);
   }

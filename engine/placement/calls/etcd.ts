@@ -1,28 +1,91 @@
-/**
- * The part of etcd that clients of transactions use: who the members are, and one key, the
- * transaction safe point as decimal text. To who reads it this is an etcd store in which nothing
- * else was ever written: its revision goes up by one with each move of that safe point.
- */
-import type { Key } from "../../base/bytes.ts";
-import { MemberListResponse } from "../../protocol/gen/etcdserverpb.ts";
-import type { RangeRequest, ResponseHeader } from "../../protocol/gen/etcdserverpb.ts";
-import { KeyValue } from "../../protocol/gen/mvccpb.ts";
-import { utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
-import { OUT_OF_RANGE } from "../../protocol/status.ts";
-import { refuse, reply } from "./answer.ts";
-import type { Answer, CallContext } from "./answer.ts";
+/** etcd's calls on keys and members, and the answers to all applied etcd commands. */
+import { assert, unreachable } from "../../base/assert.ts";
+import { MemberListResponse, StatusResponse } from "../../protocol/gen/etcdserverpb.ts";
+import { applied, committed, leader } from "../../raft/query.ts";
+import { NOBODY } from "../../raft/roles.ts";
+import type { RaftState } from "../../raft/state.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { peerOfMember, presentMembers } from "../catalog/peers.ts";
+import { memberOf, peerOfMember, presentMembers } from "../catalog/peers.ts";
 import type { PlacementConfig } from "../config.ts";
-import type { SafePoints } from "../catalog/safe-point.ts";
+import type { EtcdResult } from "../etcd/apply.ts";
+import { NO_LEADER } from "../etcd/errors.ts";
+import { etcdOf } from "../etcd/gc-keys.ts";
+import {
+  deleteOp,
+  deleteResult,
+  leaderHeader,
+  memberHeader,
+  putOp,
+  putResult,
+  rangeOp,
+  rangeResult,
+  txnOf,
+} from "../etcd/key-call.ts";
+import type { KeyCall, KeyCalls } from "../etcd/key-call.ts";
+import { META_STORAGE_CALLS } from "../etcd/meta-storage.ts";
+import { RESOURCE_GROUP_CALLS } from "../resource-groups/calls.ts";
+import type { PlacementCall } from "../types.ts";
+import { type Answer, type CallContext, reply } from "./answer.ts";
 
-/** Where TiDB's collector has always left the safe point, and clients look for it. */
-export const SAFE_POINT_KEY = "/tidb/store/gcworker/saved_safe_point" as Key;
+/** The version of etcd's API that is served. */
+const API_VERSION = "3.5.0";
 
-/** The revision of an etcd store in which nothing has been written. */
-const EMPTY_REVISION = 1;
-/** As the end of a range: everything from its start on. */
-const WITHOUT_END = "\0";
+const KEY_CALLS: KeyCalls = {
+  Range: {
+    txn: (request) => txnOf([rangeOp(request)]),
+    reply: (context, response) =>
+      reply("Range", { ...rangeResult(response), header: leaderHeader(context) }),
+  },
+  EtcdPut: {
+    txn: (request) => txnOf([putOp(request)]),
+    reply: (context, response) =>
+      reply("EtcdPut", { ...putResult(response), header: leaderHeader(context) }),
+  },
+  DeleteRange: {
+    txn: (request) => txnOf([deleteOp(request)]),
+    reply: (context, response) =>
+      reply("DeleteRange", { ...deleteResult(response), header: leaderHeader(context) }),
+  },
+  Txn: {
+    txn: (request) => request,
+    reply: (context, response) => reply("Txn", { ...response, header: leaderHeader(context) }),
+  },
+  ...META_STORAGE_CALLS,
+  ...RESOURCE_GROUP_CALLS,
+};
+
+export const keyCallOf = ({ method }: PlacementCall): KeyCall<unknown> | undefined =>
+  KEY_CALLS[method] as KeyCall<unknown> | undefined;
+
+export function answerResult(
+  context: CallContext,
+  call: PlacementCall,
+  result: EtcdResult,
+): Answer {
+  const header = leaderHeader(context);
+  switch (result.type) {
+    case "refuse":
+      return result;
+    case "txn": {
+      const keyCall = keyCallOf(call);
+      assert(keyCall !== undefined, "only a call on keys proposes a transaction");
+      return keyCall.reply(context, result.response, call.request);
+    }
+    case "granted":
+      return reply("LeaseGrant", {
+        header,
+        id: result.lease.id,
+        ttl: result.lease.ttlSeconds,
+        error: "",
+      });
+    case "revoked":
+      return reply("LeaseRevoke", { header });
+    case "compacted":
+      return reply("Compact", { header });
+    default:
+      return unreachable(result);
+  }
+}
 
 /** Any member answers. */
 export function memberList(catalog: Catalog, config: PlacementConfig, term: number): Answer {
@@ -34,68 +97,24 @@ export function memberList(catalog: Catalog, config: PlacementConfig, term: numb
     clientURLs: [...clientUrls],
     isLearner: peerOfMember(catalog.peers, id).role === "learner",
   }));
-  const header = etcdHeader(catalog, config, term);
+  const header = memberHeader(catalog, config.id, term);
   return reply("MemberList", MemberListResponse.make({ header, members }));
 }
 
-/** What the range holds now. Older revisions are not kept, and said to be compacted. */
-export function range(context: CallContext, request: RangeRequest): Answer {
-  const { catalog, config, leadership } = context;
-  const header = etcdHeader(catalog, config, leadership.term);
-  if (request.revision > header.revision) {
-    return refuse(OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision");
-  }
-  if (request.revision > 0 && request.revision < header.revision) {
-    return refuse(OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted");
-  }
-  const stored = savedSafePoint(catalog.safePoints);
-  const found = stored !== undefined && holds(request, stored.key) ? [stored] : [];
-  const kvs = request.countOnly ? [] : found.filter((pair) => passes(request, pair));
-  return reply("Range", {
-    header,
-    kvs: request.keysOnly ? kvs.map((pair) => ({ ...pair, value: new Uint8Array(0) })) : kvs,
-    more: false,
-    count: found.length,
+/** Any member answers. */
+export function status(catalog: Catalog, config: PlacementConfig, raft: RaftState): Answer {
+  const { keyBytes, historyBytes } = etcdOf(catalog);
+  const response = StatusResponse.make({
+    header: memberHeader(catalog, config.id, raft.term),
+    version: API_VERSION,
+    dbSize: keyBytes + historyBytes,
+    dbSizeInUse: keyBytes + historyBytes,
+    leader: memberOf(leader(raft) ?? NOBODY),
+    raftIndex: committed(raft),
+    raftTerm: raft.term,
+    raftAppliedIndex: applied(raft),
+    errors: leader(raft) === undefined ? [NO_LEADER.message] : [],
+    isLearner: catalog.peers.some(({ id, role }) => id === raft.config.id && role === "learner"),
   });
-}
-
-const etcdHeader = (
-  { clusterId, safePoints }: Catalog,
-  config: PlacementConfig,
-  term: number,
-): ResponseHeader => ({
-  clusterId: clusterId ?? 0n,
-  memberId: BigInt(config.id),
-  revision: EMPTY_REVISION + safePoints.moves,
-  raftTerm: term,
-});
-
-/** The key as it is now; undefined before the safe point has first moved. */
-function savedSafePoint({ transaction, moves }: SafePoints): KeyValue | undefined {
-  if (moves === 0) return undefined;
-  const text = transaction.toString();
-  const value = new Uint8Array(utf8Size(text));
-  writeUtf8(text, value, 0);
-  return KeyValue.make({
-    key: SAFE_POINT_KEY,
-    createRevision: EMPTY_REVISION + 1,
-    modRevision: EMPTY_REVISION + moves,
-    version: moves,
-    value,
-  });
-}
-
-function holds({ key, rangeEnd }: RangeRequest, stored: Key): boolean {
-  if (rangeEnd === "") return stored === key;
-  return stored >= key && (rangeEnd === WITHOUT_END || stored < rangeEnd);
-}
-
-/** The filters by revision, of which 0 is none. */
-function passes(request: RangeRequest, { modRevision, createRevision }: KeyValue): boolean {
-  const within = (revision: number, from: number, to: number): boolean =>
-    revision >= from && (to === 0 || revision <= to);
-  return (
-    within(modRevision, request.minModRevision, request.maxModRevision) &&
-    within(createRevision, request.minCreateRevision, request.maxCreateRevision)
-  );
+  return reply("Status", response);
 }

@@ -1,7 +1,4 @@
-/**
- * Calls of the services beside the driver's own, as far as clients need them to start: the one
- * keyspace that every cluster has, and a metadata store that holds nothing.
- */
+/** The `Keyspace` service: the one keyspace that every cluster has. */
 import {
   KeyspaceMeta,
   KeyspaceState,
@@ -53,12 +50,3 @@ export function getAllKeyspaces(catalog: Catalog, request: GetAllKeyspacesReques
   const keyspaces = first <= DEFAULT_ID ? [defaultKeyspace()] : [];
   return reply("GetAllKeyspaces", { header: header(catalog), keyspaces });
 }
-
-/** Clients look for service registrations here and take "nothing" for an answer. */
-export const metaStorageGet = (catalog: Catalog): Answer =>
-  reply("Get", {
-    header: { clusterId: catalog.clusterId ?? 0n, error: undefined, revision: 1 },
-    kvs: [],
-    more: false,
-    count: 0,
-  });

@@ -23,6 +23,9 @@ import {
 import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
 import { applyPolicy, withOnlineLabels } from "../policy/apply.ts";
 import { DEFAULT_POLICY, type Policy } from "../policy/policy.ts";
+import { applyEtcd } from "../etcd/apply.ts";
+import { etcdOf, oldestTransaction, publishSafePoint } from "../etcd/gc-keys.ts";
+import type { EtcdStore } from "../etcd/store.ts";
 
 export interface Catalog {
   /** Propose a new command only where `allows` says so for this level. */
@@ -49,6 +52,8 @@ export interface Catalog {
   /** What is durably known of the regions; the leader's own registry is at least as new. */
   readonly regions: Registry;
   readonly policy: Policy;
+  /** Undefined until the first etcd command. Read it with `etcdOf`. */
+  readonly etcd: EtcdStore | undefined;
   readonly safePoints: SafePoints;
   readonly externalTimestamp: bigint;
   /**
@@ -78,6 +83,7 @@ export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
   stores: [],
   regions: emptyRegistry(),
   policy: DEFAULT_POLICY,
+  etcd: undefined,
   safePoints: NO_SAFE_POINTS,
   externalTimestamp: 0n,
   peers,
@@ -103,6 +109,7 @@ const shaped = (catalog: Catalog): Catalog => ({
   stores: catalog.stores,
   regions: catalog.regions,
   policy: catalog.policy,
+  etcd: catalog.etcd,
   safePoints: catalog.safePoints,
   externalTimestamp: catalog.externalTimestamp,
   peers: catalog.peers,
@@ -132,6 +139,14 @@ function applied(catalog: Catalog, command: Command): Applied {
     case "change_policy": {
       const next = applyPolicy(catalog, command.changes);
       return typeof next === "string" ? refused(catalog, "invalid_value", next) : done(next);
+    }
+    case "etcd": {
+      const { store, result } = applyEtcd(
+        etcdOf(catalog),
+        command.command,
+        catalog.clusterId ?? 0n,
+      );
+      return { catalog: { ...catalog, etcd: store }, outcome: { type: "etcd", result } };
     }
     case "set_max_peers":
       return done({ ...catalog, maxPeerCount: command.count });
@@ -232,11 +247,15 @@ function setExternalTimestamp(catalog: Catalog, timestamp: bigint): Applied {
 }
 
 function safePoint(catalog: Catalog, command: SafePointCommand): Applied {
-  const result = applySafePoint(catalog.safePoints, command);
+  const result = applySafePoint(catalog.safePoints, command, oldestTransaction(catalog));
   if (!result.ok) return refused(catalog, "unknown", result.message);
   const { before, after, blocker, removed } = result;
   return {
-    catalog: { ...catalog, safePoints: result.points },
+    catalog: {
+      ...catalog,
+      safePoints: result.points,
+      etcd: publishSafePoint(catalog, result.points),
+    },
     outcome: { type: "moved", before, after, blocker, removed },
   };
 }

@@ -16,6 +16,7 @@
  *                                                     destroyed store       [16, store id, state]
  *   raise_level             [17, level]
  *   change_policy           [20, [change, …]]       see `policy/codec.ts`
+ *   etcd                    [21, command]           see `etcd/codec.ts`
  */
 import { unreachable } from "../../base/assert.ts";
 import {
@@ -34,6 +35,7 @@ import { Region, Store } from "../../protocol/gen/metapb.ts";
 import type { Command } from "./command.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 import { changesTuple, readChanges } from "../policy/codec.ts";
+import { etcdCommandTuple, readEtcdCommand } from "../etcd/codec.ts";
 
 export const encodeCommand = (command: Command, wire: Wire): Uint8Array =>
   wire.encode(commandTuple(command));
@@ -62,6 +64,8 @@ function commandTuple(command: Command): readonly unknown[] {
       return [6, command.regions.map((region) => Region.encode(region))];
     case "change_policy":
       return [20, changesTuple(command.changes)];
+    case "etcd":
+      return [21, etcdCommandTuple(command.command)];
     case "set_max_peers":
       return [7, command.count];
     case "set_external_timestamp":
@@ -96,7 +100,7 @@ export const barrierTuple = ({ id, timestamp, expiresAt, global }: Barrier): rea
   global ? [id, timestamp, expiresAt, true] : [id, timestamp, expiresAt];
 
 /** How many items the tuple of each command has, by its number. */
-const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 0, 0, 2];
+const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 0, 0, 2, 2];
 
 function readCommand(value: unknown): Command {
   const tag = Array.isArray(value) ? expectCount(value[0], "command") : -1;
@@ -126,6 +130,8 @@ function readCommand(value: unknown): Command {
       return { type: "record_regions", regions: expectList(a, readRegion, "regions") };
     case 20:
       return { type: "change_policy", changes: readChanges(a) };
+    case 21:
+      return { type: "etcd", command: readEtcdCommand(a) };
     case 7:
       return { type: "set_max_peers", count: expectCount(a, "count") };
     case 8:

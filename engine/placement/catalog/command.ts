@@ -4,6 +4,7 @@
 import type { Region, Store, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 import type { PolicyChange } from "../policy/policy.ts";
+import type { EtcdCommand, EtcdResult } from "../etcd/apply.ts";
 
 export type Command =
   /** The first one wins. */
@@ -22,6 +23,7 @@ export type Command =
     }
   | { readonly type: "record_regions"; readonly regions: readonly Region[] }
   | { readonly type: "change_policy"; readonly changes: readonly PolicyChange[] }
+  | { readonly type: "etcd"; readonly command: EtcdCommand }
   | { readonly type: "set_max_peers"; readonly count: number }
   | { readonly type: "set_external_timestamp"; readonly timestamp: bigint }
   | { readonly type: "safe_point"; readonly command: SafePointCommand };
@@ -40,6 +42,7 @@ export type Refusal =
 
 export type Outcome =
   | { readonly type: "done" }
+  | { readonly type: "etcd"; readonly result: EtcdResult }
   /** The ids [first, first + count) are the proposer's. */
   | { readonly type: "ids"; readonly first: number; readonly count: number }
   | {

@@ -36,6 +36,12 @@ export interface SafePoints {
   readonly barriers: readonly Barrier[];
 }
 
+/** The oldest transaction that a TiDB server has reported. It acts as a barrier. */
+export interface RunningTransaction {
+  readonly key: string;
+  readonly startTs: bigint;
+}
+
 export const NO_SAFE_POINTS: SafePoints = { gc: 0n, transaction: 0n, moves: 0, barriers: [] };
 
 /** `lenient` is the older protocol's manner: what cannot be is left as it is, without an error. */
@@ -69,14 +75,23 @@ export type SafePointResult =
     }
   | { readonly ok: false; readonly message: string };
 
-export function applySafePoint(points: SafePoints, command: SafePointCommand): SafePointResult {
+export function applySafePoint(
+  points: SafePoints,
+  command: SafePointCommand,
+  running?: RunningTransaction,
+): SafePointResult {
   switch (command.type) {
     case "advance_gc":
       return advanceGc(points, command.target);
     case "advance_both":
-      return advanceBoth(expire(points, command.now), command.target);
+      return advanceBoth(expire(points, command.now), command.target, running);
     case "advance_transaction":
-      return advanceTransaction(expire(points, command.now), command.target, command.lenient);
+      return advanceTransaction(
+        expire(points, command.now),
+        command.target,
+        command.lenient,
+        running,
+      );
     case "set_barrier":
       return setBarrier(points, command.barrier, command.lenient);
     case "delete_barrier":
@@ -121,13 +136,22 @@ function advanceGc(points: SafePoints, target: bigint): SafePointResult {
   return { ok: true, points: moved, before, after: target, blocker: "" };
 }
 
-function advanceBoth(points: SafePoints, target: bigint): SafePointResult {
-  const held = heldBy(points, target).after;
+function advanceBoth(
+  points: SafePoints,
+  target: bigint,
+  running: RunningTransaction | undefined,
+): SafePointResult {
+  const held = heldBy(points, target, running).after;
   if (held <= points.gc) return unmoved(points, points.gc);
   return advanceGc(withTransaction(points, held), held);
 }
 
-function advanceTransaction(points: SafePoints, target: bigint, lenient: boolean): SafePointResult {
+function advanceTransaction(
+  points: SafePoints,
+  target: bigint,
+  lenient: boolean,
+  running: RunningTransaction | undefined,
+): SafePointResult {
   const before = points.transaction;
   if (target < before) {
     return lenient
@@ -137,13 +161,17 @@ function advanceTransaction(points: SafePoints, target: bigint, lenient: boolean
           message: `[PD:gc:ErrDecreasingTxnSafePoint]trying to update txn safe point to a smaller value, current value: ${before}, given: ${target}`,
         };
   }
-  const { after, blocker } = heldBy(points, target);
+  const { after, blocker } = heldBy(points, target, running);
   const moved = withTransaction(points, after);
   return { ok: true, points: moved, before, after: moved.transaction, blocker };
 }
 
 /** How far barriers let the transaction safe point go towards `target`, and which one stops it. */
-function heldBy(points: SafePoints, target: bigint): { after: bigint; blocker: string } {
+function heldBy(
+  points: SafePoints,
+  target: bigint,
+  running: RunningTransaction | undefined,
+): { after: bigint; blocker: string } {
   let after = target;
   let blocker = "";
   for (const barrier of points.barriers) {
@@ -151,6 +179,10 @@ function heldBy(points: SafePoints, target: bigint): { after: bigint; blocker: s
     after = barrier.timestamp;
     const kind = barrier.global ? "GlobalBarrier" : "Barrier";
     blocker = `${kind}ID:${JSON.stringify(barrier.id)}, BarrierTS:${barrier.timestamp}`;
+  }
+  if (running !== undefined && running.startTs < after) {
+    after = running.startTs;
+    blocker = `TiDBMinStartTS { Key: ${JSON.stringify(running.key)}, MinStartTS: ${after} }`;
   }
   return { after, blocker };
 }

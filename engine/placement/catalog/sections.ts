@@ -14,6 +14,7 @@ import { readRegion } from "./command-codec.ts";
 import { put, unreported } from "./registry.ts";
 import { policyTuple, readPolicy } from "../policy/codec.ts";
 import { DEFAULT_POLICY } from "../policy/policy.ts";
+import { ETCD_SECTIONS } from "../etcd/codec.ts";
 
 export interface Section {
   /** Stored with each page. It never changes. */
@@ -65,4 +66,10 @@ const POLICY: Section = {
   load: (catalog, data) => ({ ...catalog, policy: readPolicy(data) }),
 };
 
-export const SECTIONS: readonly Section[] = [POLICY, REGIONS];
+const ETCD = ETCD_SECTIONS.map(({ name, page, load }): Section => ({
+  name,
+  page: ({ etcd }, from, maxBytes) => etcd && page(etcd, from, maxBytes),
+  load: (catalog, data) => ({ ...catalog, etcd: load(catalog.etcd, data) }),
+}));
+
+export const SECTIONS: readonly Section[] = [POLICY, REGIONS, ...ETCD];

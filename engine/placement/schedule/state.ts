@@ -124,6 +124,8 @@ function withScheduling(leadership: Leadership, scheduling: Scheduling): Leaders
     ids: leadership.ids,
     registry: leadership.registry,
     scheduling,
+    leaseTimers: leadership.leaseTimers,
+    groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
     drawing: leadership.drawing,

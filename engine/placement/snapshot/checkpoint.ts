@@ -11,10 +11,14 @@ import type { Turn } from "../turn.ts";
 import { encodeReference } from "./file.ts";
 import type { Checkpoint } from "./state.ts";
 import { appendChunk, keepFile, newFile, removeFile, updateSnapshots } from "./writer.ts";
+import { logBytes } from "../../raft/query.ts";
 
 /** A checkpoint encodes every region, so a large catalog waits for proportionally more entries. */
 const REGIONS_PER_INTERVAL = 16_384;
 const MAX_INTERVALS = 32;
+
+/** The log is held in memory, and an etcd entry may have a megabyte. */
+const MAX_LOG_BYTES = 64 << 20;
 
 /** Begins a checkpoint if enough entries were applied since the last one. */
 export function considerCheckpoint(turn: Turn): void {
@@ -24,7 +28,8 @@ export function considerCheckpoint(turn: Turn): void {
     1 + Math.floor(size(catalog.regions) / REGIONS_PER_INTERVAL),
     MAX_INTERVALS,
   );
-  if (checkpointing || at.index - checkpoint < intervals * config.checkpointEntries) return;
+  const interval = logBytes(draft.raft) > MAX_LOG_BYTES ? 1 : intervals * config.checkpointEntries;
+  if (checkpointing || at.index - checkpoint < interval) return;
   draft.checkpointing = true;
   draft.checkpoint = at.index;
   const chunk = encodeChunk(catalog, undefined, chunkBytesOf(config), wire);
