@@ -42,6 +42,7 @@ import type { Trace } from "./trace/trace.ts";
 import type { PeerLevels } from "../engine/base/features.ts";
 import type { LeaderClient } from "../engine/client/leader-client.ts";
 import type { StreamEffect } from "../engine/protocol/stream.ts";
+import type { LoadedPlugin } from "../engine/plugin/types.ts";
 
 export interface World {
   readonly seed: string;
@@ -176,6 +177,11 @@ export interface StoreMachine extends Process {
   /** Jobs whose slices are being written. */
   readonly jobs: Map<Ticket, RunningJob>;
   inbox: StoreInput[];
+  /** Coprocessor plugins by name, and their storage requests in flight. */
+  plugins?: {
+    readonly loaded: ReadonlyMap<string, LoadedPlugin>;
+    readonly waiting: Map<Ticket, (reply: TikvReply) => void>;
+  };
   /** Of the running process; undefined where the run `replaysFirstRelease`. */
   pdClient?: LeaderClient | undefined;
   /** The member that last answered as leader. */

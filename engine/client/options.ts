@@ -52,13 +52,17 @@ export const CALL_RULES: OptionRules = {
   signal: rule("an AbortSignal", isSignal, "abortSignal"),
 };
 
-export const SCAN_RULES: OptionRules = {
+const RANGE_RULES: OptionRules = {
   ...CALL_RULES,
   prefix: key("keyPrefix startsWith match pattern"),
   start: key(
     "startKey startAt startAfter from begin after cursor gt gte min lower lowerBound range key offset skip includeStart",
   ),
   end: key("endKey endAt to stop until before lt lte max upper upperBound includeEnd inclusive"),
+};
+
+export const SCAN_RULES: OptionRules = {
+  ...RANGE_RULES,
   limit: number("count take maxResults"),
   reverse: flag("desc descending backward backwards order direction"),
   keysOnly: flag("onlyKeys"),
@@ -78,6 +82,14 @@ export const RAW_PUT_RULES: OptionRules = {
 };
 
 export const RAW_SCAN_RULES: OptionRules = { ...RAW_RULES, ...SCAN_RULES };
+
+export const COPROCESSOR_RULES: OptionRules = {
+  ...RANGE_RULES,
+  data: key("args argument input payload"),
+  version: rule('a requirement such as "^1.2"', (value) => typeof value === "string", "versionReq"),
+  concurrency: number("parallelism"),
+  atMostOnce: flag("once"),
+};
 
 export const SNAPSHOT_RULES: OptionRules = {
   ...CALL_RULES,

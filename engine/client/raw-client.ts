@@ -30,6 +30,7 @@ import { pageOf, type RangeOptions, scan } from "./paging.ts";
 import { forEachBatch, itself, type Batch, sizeOfKey } from "./batches.ts";
 import type { Signal } from "./ports.ts";
 import { readInPages, TARGET_BYTES } from "./reply-size.ts";
+import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coprocessor.ts";
 
 /** For one operation. */
 export interface RawOptions {
@@ -262,6 +263,14 @@ export class RawClient {
         return { pairs: readable(sent.response.kvs), hasMore: sent.response.hasMore };
       });
     });
+  }
+
+  /** Runs a plugin on each region of a range, and yields the results in key order. */
+  coprocessor(
+    name: string,
+    options: CoprocessorOptions = {},
+  ): AsyncGenerator<RegionResult, void, undefined> {
+    return mapRegions(this.#cluster, name, options);
   }
 
   #ttlOf(options: RawPutOptions): bigint {

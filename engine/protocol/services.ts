@@ -20,6 +20,7 @@ import type {
   BatchCommandsResponse_Response,
   TikvMethods,
 } from "./gen/tikvpb.ts";
+import type { ImportSstMethods } from "./gen/import_sstpb.ts";
 
 export {
   CLUSTER_SERVICE as ETCD_CLUSTER_SERVICE,
@@ -29,6 +30,7 @@ export {
   WATCH_SERVICE as ETCD_WATCH_SERVICE,
 } from "./gen/etcdserverpb.ts";
 export { HEALTH_SERVICE } from "./gen/health.ts";
+export { IMPORT_SST_SERVICE as IMPORT_SERVICE } from "./gen/import_sstpb.ts";
 export { KEYSPACE_SERVICE } from "./gen/keyspacepb.ts";
 export { META_STORAGE_SERVICE } from "./gen/meta_storagepb.ts";
 export { PD_SERVICE } from "./gen/pdpb.ts";
@@ -52,6 +54,8 @@ export type ReplyOf<Methods extends { readonly [M in keyof Methods]: MethodTypes
 export type TikvUnaryMethods = Omit<TikvMethods, "BatchCommands">;
 export type TikvCall = CallOf<TikvUnaryMethods>;
 export type TikvReply = ReplyOf<TikvUnaryMethods>;
+export type ImportCall = CallOf<ImportSstMethods>;
+export type ImportReply = ReplyOf<ImportSstMethods>;
 
 /**
  * A call of the placement driver, or one message of a stream to it (`Tso`, `RegionHeartbeat`, ...).

@@ -14,6 +14,8 @@ import type { StoreTurn } from "./turn.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { entries } from "../base/tree.ts";
 import { noPdCalls } from "./pd-calls.ts";
+import { failImports } from "./import/service.ts";
+import { NO_IMPORTS } from "./import/state.ts";
 
 /** Fails all pending requests. Returns the state before the step, without them. */
 export function failAllRequests(turn: StoreTurn): StoreState {
@@ -32,6 +34,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   const reason = "a disk write failed before the entry was applied";
   for (const replica of turn.replicas.all()) abandon(turn, replica, reason, error);
   abandonWrites(turn, error);
+  failImports(turn);
   const replicas = new Registry(before.replicas);
   for (const replica of replicas.all()) replicas.put({ ...replica, pending: [], reads: [] });
   return {
@@ -40,6 +43,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     flow: { ...before.flow, queue: [], queuedBytes: 0 },
     pd: { ...before.pd, calls: noPdCalls() },
     readPool: EMPTY_POOL,
+    imports: NO_IMPORTS,
     replicas: replicas.done(),
     transactions: turn.transactions,
   };

@@ -42,6 +42,7 @@ import { EMPTY_POOL } from "./reads/state.ts";
 import { initialHibernation } from "./hibernation/state.ts";
 import { noPdCalls } from "./pd-calls.ts";
 import { noLoad } from "./load/state.ts";
+import { NO_IMPORTS } from "./import/state.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -88,6 +89,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     load: noLoad(),
     hibernation: initialHibernation(),
     readPool: EMPTY_POOL,
+    imports: NO_IMPORTS,
     nextTicket: Ticket(1),
     startedSeconds: Math.floor(now.wallMs / 1000),
   };

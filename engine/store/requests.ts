@@ -7,7 +7,6 @@ import type { RegionId, Ticket } from "../base/ids.ts";
 import {
   BroadcastTxnStatusResponse,
   GetHealthFeedbackResponse,
-  RawCoprocessorResponse,
   ScanLockResponse,
 } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../protocol/services.ts";
@@ -38,6 +37,7 @@ import { onGetLockWaitInfo } from "./scheduler/lock-manager.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 import { healthFeedback } from "./load/health.ts";
+import { onRawCoprocessor } from "./plugins.ts";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void {
   const { method } = call;
@@ -133,12 +133,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
       reply(turn, ticket, { method: call.method, response: BroadcastTxnStatusResponse.make() });
       return;
     case "RawCoprocessor":
-      reply(turn, ticket, {
-        method: call.method,
-        response: RawCoprocessorResponse.make({
-          error: `coprocessor plugin ${call.request.coprName} is not found`,
-        }),
-      });
+      onRawCoprocessor(turn, ticket, call);
       return;
     default:
       refuse(turn, ticket, UNIMPLEMENTED, `${call.method} is not implemented`);

@@ -25,6 +25,7 @@ import type { Drain } from "./drain.ts";
 import type { HibernationState } from "./hibernation/state.ts";
 import type { Tree } from "../base/tree.ts";
 import type { Load } from "./load/state.ts";
+import type { Imports } from "./import/state.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -46,6 +47,7 @@ export interface StoreState {
   readonly load: Load;
   readonly hibernation: HibernationState;
   readonly readPool: ReadPool;
+  readonly imports: Imports;
   readonly nextTicket: Ticket;
   /** Wall clock at the start, in seconds of the Unix epoch. */
   readonly startedSeconds: number;
@@ -114,7 +116,7 @@ export type IncomingWrite =
       readonly ticket: Ticket;
       readonly call: Extract<
         MvccWrite,
-        { readonly method: "KvPrewrite" | "KvPessimisticLock" | "KvFlush" }
+        { readonly method: "KvPrewrite" | "KvPessimisticLock" | "KvFlush" | "KvImport" }
       >;
     };
 

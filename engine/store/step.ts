@@ -35,6 +35,7 @@ import { cancelScan } from "./scheduler/budget.ts";
 import { beginDrain } from "./drain.ts";
 import { recordFlow } from "./load/events.ts";
 import type { EvalPorts } from "../coprocessor/expression/ports.ts";
+import { collectBatchReplies, onImportStream, runImportJob } from "./import/service.ts";
 
 export interface StoreStep {
   readonly state: StoreState;
@@ -58,6 +59,7 @@ export function step(
   handleCompletions(turn, inputs);
   handleInputs(turn, inputs);
   if (turn.disk.failure !== undefined) return failedStep(turn);
+  runImportJob(turn);
   admitQueuedWrites(turn);
   submitStaged(turn);
   const splitOff = startSplitRegions(turn);
@@ -70,6 +72,7 @@ export function step(
   reportLockWaits(turn);
   reportChangesToPd(turn);
   yieldIfSuspended(turn);
+  collectBatchReplies(turn);
   recordFlow(turn, inputs);
   const { state: next, effects } = closeTurn(turn);
   const { newReads, resumedReads, writes } = turn.staged.work;
@@ -124,7 +127,7 @@ function reportChangesToPd(turn: StoreTurn): void {
  * Before recovery is durable and after a disk failure, only requests are handled, to reject them.
  */
 function admits(turn: StoreTurn, { type }: StoreInput): boolean {
-  if (type === "request") return true;
+  if (type === "request" || type === "stream") return true;
   if (turn.disk.failure !== undefined) return false;
   return turn.disk.opened;
 }
@@ -132,8 +135,8 @@ function admits(turn: StoreTurn, { type }: StoreInput): boolean {
 /** Nothing more is written or sent to other stores. */
 function failedStep(turn: StoreTurn): StoreStep {
   const state = failAllRequests(turn);
-  const effects = turn.effects.filter(
-    ({ type }) => type === "reply" || type === "refuse" || type === "log" || type === "stop",
+  const effects = turn.effects.filter(({ type }) =>
+    ["reply", "refuse", "stream", "log", "stop"].includes(type),
   );
   return { state, effects, readWork: 0 };
 }
@@ -156,6 +159,9 @@ function handle(turn: StoreTurn, input: StoreInput): void {
       return;
     case "request":
       onRequest(turn, input.ticket, input.call);
+      return;
+    case "stream":
+      onImportStream(turn, input);
       return;
     case "cancelled":
       (turn.staged.work.cancelled ??= new Set()).add(input.ticket);

@@ -13,6 +13,7 @@ import { onFlushed } from "./flush.ts";
 import { onRegistrationDurable } from "./registration.ts";
 import type { StoreTurn } from "./turn.ts";
 import { trimTombstones } from "./tombstones.ts";
+import { onStaged } from "./import/write.ts";
 
 /** The delay before a failed table write is retried. */
 const RETRY_MS = 1000;
@@ -47,6 +48,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
     case "files_written":
     case "files_failed": {
       const { ticket } = effect;
+      onStaged(turn, ticket, effect.type === "files_failed" ? effect.reason : undefined);
       const replica = replicaBehind(turn, ticket);
       if (replica === undefined) return;
       const handle = effect.type === "files_written" ? onFilesWritten : onFilesFailed;

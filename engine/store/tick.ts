@@ -34,6 +34,7 @@ import { tickDrain } from "./drain.ts";
 import { tickHibernation } from "./hibernation/tick.ts";
 import { sumFlow } from "./load/flow.ts";
 import { inspectDisk } from "./load/health.ts";
+import { expireImports } from "./import/service.ts";
 
 export function onTick(turn: StoreTurn): void {
   measureUsage(turn);
@@ -45,6 +46,7 @@ export function onTick(turn: StoreTurn): void {
   tickReplicas(turn);
   tickDrain(turn);
   limitSnapshots(turn);
+  expireImports(turn);
   tickWaiters(turn, (woken) => retry(turn, woken));
   tickMemoryLocks(turn);
   tickDetector(turn);

@@ -74,6 +74,7 @@ export function openTurn(
     load: state.load,
     hibernation: state.hibernation,
     readPool: state.readPool,
+    imports: state.imports,
     lastTicket: state.nextTicket,
     staged: {
       work: noWork(state.config, ports),
@@ -136,6 +137,7 @@ export function closeTurn(turn: StoreTurn): {
     load: turn.load,
     hibernation: turn.hibernation,
     readPool: turn.readPool,
+    imports: turn.imports,
     nextTicket: turn.lastTicket,
     startedSeconds,
   };

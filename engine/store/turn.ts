@@ -29,6 +29,7 @@ export interface StoreTurn extends Turn {
   load: StoreState["load"];
   hibernation: StoreState["hibernation"];
   readPool: StoreState["readPool"];
+  imports: StoreState["imports"];
   lastTicket: Ticket;
   readonly staged: Staged;
 }

@@ -1,6 +1,6 @@
 /** The inputs, effects and settings of a store: one server with one disk and many replicas. */
 import type { StoreId, Ticket } from "../base/ids.ts";
-import type { PdCall, PdReply, TikvCall } from "../protocol/services.ts";
+import type { ImportCall, ImportReply, PdCall, PdReply, TikvCall } from "../protocol/services.ts";
 import type { RegionConfig, RegionEffect, StoreMessage } from "../region/types.ts";
 import type { DiskFailure, DiskInput, FileName, WriteEffect } from "../storage/disk.ts";
 import type { TreeEffect, TreeInput } from "../storage/lsm/types.ts";
@@ -13,6 +13,8 @@ export type { StoreMessage } from "../region/types.ts";
 import type { ReadConfig } from "./reads/state.ts";
 import type { HibernationConfig } from "./hibernation/state.ts";
 import type { LoadConfig } from "./load/state.ts";
+import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
+import type { RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts";
 
 export type StoreInput =
   /** Time has passed; comes at least every `tickMs`. */
@@ -38,6 +40,7 @@ export type StoreInput =
   | { readonly type: "unreachable"; readonly store: StoreId }
   | { readonly type: "placement_answer"; readonly ticket: Ticket; readonly answer: PlacementAnswer }
   | Extract<TreeInput, { readonly type: "job_done" | "job_failed" }>
+  | StreamInput<ImportCall>
   | DiskInput;
 
 /** `unavailable`: no PD leader responded in time. The call may have taken effect. */
@@ -48,12 +51,19 @@ export type PlacementAnswer =
 export type StoreEffect =
   | RegionEffect
   | WriteEffect
+  | StreamEffect<ImportReply>
   | Extract<TreeEffect, { readonly type: "job" }>
   /**
    * Ask the leader of the placement driver, then input `placement_answer`. The driver finds the
    * leader, and gives up after a few seconds.
    */
   | { readonly type: "ask_placement"; readonly ticket: Ticket; readonly call: PdCall }
+  /** Run a plugin, and answer the request with this ticket. */
+  | {
+      readonly type: "run_plugin";
+      readonly ticket: Ticket;
+      readonly request: RawCoprocessorRequest;
+    }
   /** Work is suspended: handle pending I/O, then input `resume`. */
   | { readonly type: "yield" }
   /** A fatal error: end the process. */
@@ -135,6 +145,8 @@ export interface StoreConfig {
   readonly reads?: ReadConfig;
   /** Without it no region with a replica on this store hibernates. */
   readonly hibernation?: HibernationConfig | undefined;
+  /** The names of the coprocessor plugins that the driver can run. */
+  readonly plugins?: readonly string[];
   readonly maxTs: MaxTsConfig;
   readonly region: RegionConfig;
   readonly storage: StorageConfig;

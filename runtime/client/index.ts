@@ -36,6 +36,13 @@ export type {
   Snapshot,
   SnapshotOptions,
 } from "../../engine/client/snapshot.ts";
+export type { CoprocessorOptions, RegionResult } from "../../engine/client/coprocessor.ts";
+export type {
+  CoprocessorPlugin,
+  PluginCall,
+  PluginRange,
+  PluginStorage,
+} from "../../engine/plugin/types.ts";
 export type { RangeOptions } from "../../engine/client/paging.ts";
 export type { ReplicaOptions } from "../../engine/client/reading.ts";
 

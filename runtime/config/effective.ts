@@ -7,6 +7,7 @@ import { DEFAULT_TICK_MS } from "./store.ts";
 import { TIKV_SCHEMA } from "./tikv-schema.ts";
 import type { TikvFile } from "./tikv-schema.ts";
 import type { TikvSettings } from "./tikv.ts";
+import { type PluginSettings, pluginSettings } from "./plugins.ts";
 
 type KeyValues = { readonly [K in keyof TikvFile]?: unknown };
 type Table = Readonly<Record<string, unknown>>;
@@ -31,6 +32,7 @@ export function effectiveValues(settings: TikvSettings, config: StoreConfig): Ta
     ...file,
     ...nodeValues(settings, config),
     ...storageValues(config),
+    ...pluginValues(pluginSettings(file)),
     ...transactionValues(config),
     ...regionValues(file, config),
   };
@@ -85,6 +87,13 @@ const nodeValues = (settings: TikvSettings, config: StoreConfig): KeyValues => (
   "security.cert-path": settings.file["security.cert-path"] ?? "",
   "security.key-path": settings.file["security.key-path"] ?? "",
   "security.cert-allowed-cn": settings.file["security.cert-allowed-cn"] ?? [],
+});
+
+const pluginValues = (plugins: PluginSettings): KeyValues => ({
+  "coprocessor-v2.coprocessor-plugin-directory": plugins.directory,
+  "coprocessor-v2.workers": plugins.workers,
+  "coprocessor-v2.time-limit": plugins.timeLimitMs,
+  "coprocessor-v2.memory-limit": plugins.heapBytes,
 });
 
 function storageValues(config: StoreConfig): KeyValues {

@@ -4,6 +4,7 @@ import { LOG_SCHEMA } from "./log.ts";
 import { LSM_SCHEMA } from "./lsm.ts";
 import { SPLIT_SCHEMA } from "./split.ts";
 import { LOAD_SCHEMA } from "./load.ts";
+import { PLUGIN_SCHEMA } from "./plugins.ts";
 
 const STORE_SCHEMA = {
   "server.addr": "address",
@@ -61,11 +62,13 @@ export const TIKV_SCHEMA: typeof STORE_SCHEMA &
   typeof LOAD_SCHEMA &
   typeof LOG_SCHEMA &
   typeof LSM_SCHEMA &
+  typeof PLUGIN_SCHEMA &
   typeof SPLIT_SCHEMA = {
   ...STORE_SCHEMA,
   ...LOAD_SCHEMA,
   ...LOG_SCHEMA,
   ...LSM_SCHEMA,
+  ...PLUGIN_SCHEMA,
   ...SPLIT_SCHEMA,
 };
 

@@ -14,6 +14,7 @@ import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
 import { storeProblem, storeSettings } from "./store.ts";
 import type { TikvFile } from "./tikv-schema.ts";
+import { pluginProblem } from "./plugins.ts";
 
 export { TIKV_VERSION } from "./store.ts";
 export { TIKV_SCHEMA } from "./tikv-schema.ts";
@@ -59,7 +60,11 @@ export function tikvSettings(
   const advertised = flags.advertiseAddr ?? file["server.advertise-addr"];
   const advertisedStatus = flags.advertiseStatusAddr ?? file["server.advertise-status-addr"];
   const dataDir = flags.dataDir ?? file["storage.data-dir"] ?? "./";
-  const problem = allProblems([addressProblem(advertised ?? addr), storeProblem(file)]);
+  const problem = allProblems([
+    addressProblem(advertised ?? addr),
+    storeProblem(file),
+    pluginProblem(file),
+  ]);
   if (problem !== undefined) return { ok: false, detail: problem };
   const security = securityOf(file);
   if (!security.ok) return security;

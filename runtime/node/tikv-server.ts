@@ -8,7 +8,13 @@ import type { StoreId, Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { runStoreJob } from "../../engine/store/jobs.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
-import { HEALTH_SERVICE, TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
+import {
+  HEALTH_SERVICE,
+  IMPORT_SERVICE,
+  type ImportCall,
+  TIKV_SERVICE,
+  type TikvCall,
+} from "../../engine/protocol/services.ts";
 import * as engine from "../../engine/store/index.ts";
 import type { StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
@@ -41,6 +47,11 @@ import type { NodeTls } from "../network/tls.ts";
 import { recoveryBytes } from "./reserved-space.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
 import { platformPorts } from "../coprocessor/ports.ts";
+import { Streams } from "../service/streams.ts";
+import { pluginSettings } from "../config/plugins.ts";
+import { findPlugins } from "../plugins/directory.ts";
+import type { PluginFiles } from "../plugins/messages.ts";
+import { PluginPool } from "../plugins/pool.ts";
 
 const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
@@ -64,6 +75,8 @@ async function startOnDisk(
   logger: Logger,
   failed: Failed,
 ): Promise<Started> {
+  const plugins = await findPlugins(pluginSettings(settings.file), logger);
+  if (!plugins.ok) return plugins;
   // The ports are taken first, as the machine tells the cluster its address.
   let store: Store | undefined;
   const give = (socket: Socket, to: { accept(socket: Socket): void } | undefined): void => {
@@ -93,12 +106,16 @@ async function startOnDisk(
   const problem = ttlProblem(settings.dataDir, config.region.raw.ttlEnabled);
   if (problem !== undefined) return refused(problem);
   const tables = new TableCache(disk, config.cacheBytes);
-  const machine = engine.open(tables, config, readClocks());
+  const machine = engine.open(
+    tables,
+    { ...config, plugins: [...plugins.files.keys()] },
+    readClocks(),
+  );
   if (!machine.ok) {
     const { file, offset, detail } = machine;
     return refused(`${settings.dataDir}/${file} at byte ${offset}: ${detail}`);
   }
-  store = new Store(settings, disk, tables, logger, failed, machine.state, machine.effects);
+  store = new Store(settings, disk, tables, logger, failed, machine, plugins.files);
   store.start();
   const endpoints = { addr: config.address, "status-addr": config.statusAddress };
   logger.log("info", "the store listens", {
@@ -129,8 +146,10 @@ class Store {
   readonly #failed: Failed;
   readonly #wire = createWire();
   readonly #requests: Requests;
+  readonly #imports = new Streams<ImportCall>((input) => this.#driver.push(input));
   readonly #driver: Driver<StoreState, StoreInput>;
   readonly #jobs: JobRunner;
+  readonly #plugins: PluginPool;
   readonly #placement: PlacementClient;
   readonly #health: Health;
   readonly #forwarder: Forwarder;
@@ -142,8 +161,8 @@ class Store {
     tables: TableCache,
     logger: Logger,
     failed: Failed,
-    state: StoreState,
-    effects: readonly StoreEffect[],
+    { state, effects }: { readonly state: StoreState; readonly effects: readonly StoreEffect[] },
+    plugins: PluginFiles,
   ) {
     this.#disk = disk;
     this.#logger = logger;
@@ -171,8 +190,12 @@ class Store {
       request: (ticket, method, request) =>
         // The service table pairs each method with its request.
         this.#driver.push({ type: "request", ticket, call: { method, request } as TikvCall }),
-      cancelled: (ticket) => this.#driver.push({ type: "cancelled", ticket }),
+      cancelled: (ticket) => {
+        this.#plugins.dequeue(ticket);
+        this.#driver.push({ type: "cancelled", ticket });
+      },
     });
+    this.#plugins = new PluginPool(plugins, pluginSettings(settings.file), this.#requests, logger);
     this.#health = createHealth([TIKV_SERVICE.name]);
     this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
     const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;
@@ -226,6 +249,7 @@ class Store {
     await this.grpc.close(DRAIN_MS);
     this.#forwarder.close();
     this.#driver.stop();
+    this.#plugins.close();
     await this.#jobs.close();
     this.#placement.close();
     this.transport.close();
@@ -244,6 +268,7 @@ class Store {
     return createGrpcServer({
       services: [
         { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
+        { service: IMPORT_SERVICE, handler: this.#imports },
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ],
       ...limitsFor(this.#driver.state.config.throttle.memoryBytes),
@@ -303,8 +328,14 @@ class Store {
       case "refuse":
         this.#requests.refuse(effect.ticket, effect.code, effect.message);
         return;
+      case "stream":
+        this.#imports.perform(effect);
+        return;
       case "ask_placement":
         this.#ask(effect);
+        return;
+      case "run_plugin":
+        this.#plugins.submit(effect.ticket, effect.request);
         return;
       case "yield":
         this.#driver.push({ type: "resume" });

@@ -28,6 +28,8 @@ import { replaysFirstRelease } from "../knobs.ts";
 import { pdClientOf } from "./pd-client.ts";
 import { checkReadWork } from "../checkers/read-work.ts";
 import { checkFormat, isUpgrading } from "../checkers/feature-level.ts";
+import { performStream } from "../streams.ts";
+import { startPlugin } from "./plugins.ts";
 
 /** What the checkers remember of a store's tables. */
 const WATCHED_BYTES = 4 << 20;
@@ -152,7 +154,11 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
         coverJob(world, effect.job);
         beginJob(world, machine, effect.ticket, effect.job);
         break;
+      case "run_plugin":
+        startPlugin(world, machine, effect.ticket, effect.request);
+        break;
       case "reply":
+        machine.plugins?.waiting.get(effect.ticket)?.(effect.reply);
         coverReply(world, machine.serving.get(effect.ticket)?.request, effect.reply);
         answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
         break;
@@ -169,6 +175,9 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
         );
         break;
       }
+      case "stream":
+        performStream(machine, effect);
+        break;
       case "yield":
         giveStore(world, machine, { type: "resume" });
         break;

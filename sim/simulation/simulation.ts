@@ -22,6 +22,7 @@ import { pictureOf } from "./picture.ts";
 import { RECOVERY_MS, type SimulationOptions, scenarioOf } from "./options.ts";
 import type { SimulatedProcess } from "./process.ts";
 import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
+import { installPlugins, type Plugins } from "../machines/plugins.ts";
 
 /** How often it is asked whether the code has come to its end. */
 const STEP_US = 10_000;
@@ -171,6 +172,7 @@ export async function runSimulation<T>(
   options: Required<SimulationOptions>,
   watch: Watch,
   { decisionLog, timeline }: Witnesses,
+  plugins: Plugins = new Map(),
 ): Promise<SimulationRun<T>> {
   const scenario = scenarioOf(options);
   const { seed, schedule, processes, ttl } = options;
@@ -182,6 +184,7 @@ export async function runSimulation<T>(
   for (const store of world.stores) {
     const { config } = store;
     store.config = { ...config, region: { ...config.region, raw: { ttlEnabled: ttl } } };
+    installPlugins(store, plugins);
   }
   const { network, trace } = world;
   const { profile } = network;

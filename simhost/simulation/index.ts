@@ -24,6 +24,8 @@ import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 import { displayName } from "../../sim/labels.ts";
+import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
+import { validatePlugin } from "../../runtime/plugins/validate.ts";
 
 export { defineScenario } from "../scenarios/compile.ts";
 export type {
@@ -54,6 +56,8 @@ export interface SimulationOptions extends Options {
   readonly ambient?: Ambient;
   /** Path of an HTML timeline, written if the run fails. */
   readonly html?: string;
+  /** Coprocessor plugins of all stores, by name (docs/plugins.md). */
+  readonly plugins?: Readonly<Record<string, CoprocessorPlugin>>;
 }
 
 /** The result of a successful simulation. */
@@ -77,7 +81,7 @@ export class SimulationError extends Error {
   readonly #failed: Failed;
 
   constructor(problem: string, options: SimulationOptions, failed: Failed, cause?: unknown) {
-    const { setup: _, html: __, ...given } = { seed: DEFAULTS.seed, ...options };
+    const { setup: _, html: __, plugins: ___, ...given } = { seed: DEFAULTS.seed, ...options };
     const again = `To reproduce: ${JSON.stringify(given)}`;
     const message = [problem, endOf(failed.story), ...decided(given), again].join("\n\n");
     super(message, cause === undefined ? undefined : { cause });
@@ -153,17 +157,33 @@ async function simulateOnce<T>(
   options: SimulationOptions,
   decisionLog: DecisionLog,
 ): Promise<SimulationResult<T>> {
-  const { setup, html, ambient = "refuse", ...given } = options;
-  warnUnknownOptions("simulate()", given, [...Object.keys(DEFAULTS), "setup", "ambient", "html"]);
+  const { setup, html, ambient = "refuse", plugins = {}, ...given } = options;
+  warnUnknownOptions("simulate()", given, [
+    ...Object.keys(DEFAULTS),
+    "setup",
+    "ambient",
+    "html",
+    "plugins",
+  ]);
   const whole = completed(given);
   const problem = problemOf(whole) ?? problemOfAmbient(ambient);
   if (problem !== undefined) throw new TypeError(problem);
+  const loaded = new Map(
+    Object.entries(plugins).map(([name, one]) => [name, validatePlugin(`plugins.${name}`, one)]),
+  );
   const guard = new Guard(ambient);
   let run: SimulationRun<T>;
   try {
     const timeline = html === undefined ? undefined : recorderOf();
     const start = setup === undefined ? undefined : guard.watched(setup);
-    run = await runSimulation(start, guard.watched(body), whole, guard, { decisionLog, timeline });
+    run = await runSimulation(
+      start,
+      guard.watched(body),
+      whole,
+      guard,
+      { decisionLog, timeline },
+      loaded,
+    );
   } finally {
     guard.end();
   }

@@ -44,6 +44,7 @@ const ROOMS: readonly string[] = [
   "store",
   "placement",
   "client",
+  "plugin",
 ];
 
 /** What the top-level folders may import, besides themselves and packages. */
@@ -99,9 +100,9 @@ export const RULES: readonly Rule[] = [
     planted: { path: "sim/x.ts", text: "let count = 0;" },
   },
   {
-    title: "engine, but for the client, is synchronous",
+    title: "engine, but for the client and plugins, is synchronous",
     check: (file) =>
-      file.path.startsWith("engine/") && !file.path.startsWith("engine/client/")
+      file.path.startsWith("engine/") && !/^engine\/(client|plugin)\//.test(file.path)
         ? offences(file, (line) =>
             /\b(async|await|Promise)\b/.test(codeOf(line)) ? line.trim() : undefined,
           )

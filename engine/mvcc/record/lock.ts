@@ -177,8 +177,8 @@ export function decodeLock(bytes: Uint8Array): DecodedLock {
     holders.push(decoded.lock);
   }
   const [first, ...sharedWith] = holders;
-  if (first === undefined || from.more)
-    return { ok: false, reason: "corrupt", offset: from.offset };
+  if (first === undefined) return { ok: false, reason: "corrupt", offset: 0 };
+  if (from.more) return { ok: false, reason: "corrupt", offset: from.offset };
   return { ok: true, lock: { ...first, sharedWith } };
 }
 

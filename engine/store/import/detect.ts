@@ -1,0 +1,89 @@
+/**
+ * `DuplicateDetect`: streams the keys of a region that were put more than once. It sees all that
+ * was ingested before the call. It holds no snapshot, so a slow client pins no tables.
+ */
+import type { RegionId, Ticket } from "../../base/ids.ts";
+import { isEmptyRange, within } from "../../base/range.ts";
+import { rangeOf } from "../../mvcc/keys.ts";
+import { duplicateScanFrom, scanDuplicates } from "../../mvcc/read/duplicates.ts";
+import { MvccReader } from "../../mvcc/read/reader.ts";
+import { keyErrorOf } from "../../mvcc/refusal.ts";
+import {
+  type DuplicateDetectRequest,
+  DuplicateDetectResponse,
+} from "../../protocol/gen/import_sstpb.ts";
+import { ImportRequest, type ImportResponse } from "../../protocol/gen/kvrpcpb.ts";
+import type { ImportReply } from "../../protocol/services.ts";
+import { INVALID_ARGUMENT } from "../../protocol/status.ts";
+import { sendStream } from "../../protocol/stream.ts";
+import { isSound } from "../../region/damage.ts";
+import { regionNotFound } from "../../region/errors.ts";
+import { ReadBudget } from "../../storage/read-budget.ts";
+import { checkContext } from "../admission.ts";
+import { budgetedView, takeSnapshot } from "../reads/snapshot.ts";
+import type { StoreTurn } from "../turn.ts";
+import { end, finish, setJob, submitBatch } from "./jobs.ts";
+import type { DetectJob } from "./state.ts";
+
+export function beginDetect(
+  turn: StoreTurn,
+  stream: Ticket,
+  request: DuplicateDetectRequest,
+): void {
+  const { context } = request;
+  if (context === undefined)
+    return end(turn, stream, INVALID_ARGUMENT, "the request has no context");
+  const job: DetectJob = {
+    type: "detect",
+    stream,
+    awaits: undefined,
+    activeAt: turn.now.monotonicMs,
+    context,
+    request,
+    scan: undefined,
+    isWritable: true,
+  };
+  submitBatch(turn, job, ImportRequest.make({ context }));
+}
+
+export function onLeadershipChecked(
+  turn: StoreTurn,
+  job: DetectJob,
+  { regionError }: ImportResponse,
+): void {
+  if (regionError === undefined) setJob(turn, { ...job, awaits: undefined });
+  else finish(turn, job.stream, replyOf({ regionError }));
+}
+
+export function detectNextSlice(turn: StoreTurn, job: DetectJob): void {
+  const { stream, context, request } = job;
+  const replica = turn.replicas.get(context.regionId as RegionId);
+  const regionError = checkContext(turn, replica, context, false);
+  if (replica === undefined || regionError !== undefined) {
+    return finish(turn, stream, replyOf({ regionError }));
+  }
+  const snapshot = takeSnapshot(turn, replica, false);
+  const range = within(rangeOf(request), snapshot.bounds);
+  if (isEmptyRange(range)) return end(turn, stream);
+  const budget = new ReadBudget(turn.staged.work.config.sliceWork, "write");
+  const reader = new MvccReader(budgetedView(snapshot, turn.tables, budget));
+  const scan = job.scan ?? duplicateScanFrom(range.start);
+  const { pairs, rest } = scanDuplicates(reader, request, scan, range.end);
+  turn.staged.work.resumedReads += budget.used;
+  if (!isSound(turn)) {
+    return finish(turn, stream, replyOf({ regionError: regionNotFound(context.regionId) }));
+  }
+  if (reader.damage !== undefined) {
+    const message = keyErrorOf({ type: "damaged", damage: reader.damage }).abort;
+    return finish(turn, stream, replyOf({ keyError: { message } }));
+  }
+  if (pairs.length > 0) turn.effects.push(sendStream(stream, replyOf({ pairs })));
+  if (rest === undefined) return end(turn, stream);
+  const activeAt = turn.now.monotonicMs;
+  setJob(turn, { ...job, scan: rest, isWritable: pairs.length === 0, activeAt });
+}
+
+const replyOf = (fields: Partial<DuplicateDetectResponse>): ImportReply => ({
+  method: "DuplicateDetect",
+  response: DuplicateDetectResponse.make(fields),
+});

@@ -1,0 +1,109 @@
+/** `Ingest` and `MultiIngest`: the leader writes staged uploads through Raft, batch by batch. */
+import { hex } from "../../base/bytes.ts";
+import type { RegionId, Ticket } from "../../base/ids.ts";
+import { encodeKey } from "../../mvcc/keys.ts";
+import { Error as RegionError } from "../../protocol/gen/errorpb.ts";
+import { IngestResponse, Pair_OP, type SSTMeta } from "../../protocol/gen/import_sstpb.ts";
+import { type Context, type ImportResponse, Mutation, Op } from "../../protocol/gen/kvrpcpb.ts";
+import type { Region } from "../../protocol/gen/metapb.ts";
+import { INVALID_ARGUMENT } from "../../protocol/status.ts";
+import { containsKey, epochOf } from "../../region/descriptor.ts";
+import { epochNotMatch, keyNotInRegion, serverIsBusy } from "../../region/errors.ts";
+import { checkContext } from "../admission.ts";
+import { verdictOf } from "../flow-control.ts";
+import type { StoreTurn } from "../turn.ts";
+import { discard, end, finish, keepUpload, setJob, submitBatch, takeUploads } from "./jobs.ts";
+import { readFrame } from "./staging-file.ts";
+import type { IngestJob, Upload } from "./state.ts";
+
+/** A batch that meets a busy store is repeated at this interval, for `MAX_STALL_MS`. */
+const RETRY_MS = 100;
+const MAX_STALL_MS = 10_000;
+
+type IngestCall = Pick<IngestJob, "stream" | "method">;
+
+export function beginIngest(
+  turn: StoreTurn,
+  stream: Ticket,
+  method: IngestJob["method"],
+  context: Context | undefined,
+  metas: readonly SSTMeta[],
+): void {
+  const call: IngestCall = { stream, method };
+  if (metas.length === 0) return answer(turn, call, writeStall(turn));
+  if (context === undefined)
+    return end(turn, stream, INVALID_ARGUMENT, "the request has no context");
+  const uuids = new Set(metas.map(({ uuid }) => uuid));
+  const uploads = takeUploads(turn, ({ meta }) => uuids.has(meta.uuid));
+  for (const { meta } of uploads) uuids.delete(meta.uuid);
+  const [missing] = uuids;
+  const replica = turn.replicas.get(context.regionId as RegionId);
+  let error = checkContext(turn, replica, context, true);
+  if (missing !== undefined) {
+    error ??= failure(`upload ${hex(missing).slice(0, 32)} is not staged here: write it again`);
+  }
+  for (const upload of uploads) error ??= replica && checkUpload(upload, replica.region);
+  if (error !== undefined) return fail(turn, { ...call, uploads }, error);
+  const now = turn.now.monotonicMs;
+  const progress = { awaits: undefined, activeAt: now, batchEnd: 0, retryAt: now };
+  setJob(turn, { type: "ingest", ...call, context, uploads, ...progress });
+}
+
+/** TiDB probes for write stalls with a request that names no uploads. */
+function writeStall(turn: StoreTurn): RegionError | undefined {
+  const verdict = verdictOf(turn);
+  return verdict.type === "refuse" ? serverIsBusy(verdict.reason, verdict.backoffMs) : undefined;
+}
+
+function checkUpload({ meta, keys }: Upload, region: Region): RegionError | undefined {
+  if (meta.regionId !== region.id || meta.regionEpoch?.version !== epochOf(region).version) {
+    return epochNotMatch([region]);
+  }
+  const outside = keys?.map(encodeKey).find((key) => !containsKey(region, key));
+  return outside === undefined ? undefined : keyNotInRegion(outside, region);
+}
+
+export function ingestNextBatch(turn: StoreTurn, job: IngestJob): void {
+  const frame = readFrame(turn.tables.disk, job.uploads[0]!);
+  if (frame === undefined) {
+    return fail(turn, job, failure("the staging file is corrupt: write the upload again"));
+  }
+  const mutations = frame.batch.pairs.map(({ key, value, op }) =>
+    Mutation.make({ op: op === Pair_OP.Delete ? Op.Del : Op.Put, key, value }),
+  );
+  const request = { mutations, commitVersion: frame.batch.commitTs, context: job.context };
+  submitBatch(turn, { ...job, batchEnd: frame.end }, request);
+}
+
+export function onBatchIngested(turn: StoreTurn, job: IngestJob, response: ImportResponse): void {
+  const now = turn.now.monotonicMs;
+  const error = response.error === "" ? response.regionError : failure(response.error);
+  if (error !== undefined) {
+    const isTransient = error.serverIsBusy !== undefined || error.readIndexNotReady !== undefined;
+    if (!isTransient || now - job.activeAt >= MAX_STALL_MS) return fail(turn, job, error);
+    return setJob(turn, { ...job, awaits: undefined, retryAt: now + RETRY_MS });
+  }
+  const upload: Upload = { ...job.uploads[0]!, ingested: job.batchEnd };
+  const uploads = job.uploads.slice(1);
+  if (upload.ingested < upload.bytes) uploads.unshift(upload);
+  else discard(turn, [upload]);
+  if (uploads.length === 0) answer(turn, job, undefined);
+  else setJob(turn, { ...job, uploads, awaits: undefined, activeAt: now });
+}
+
+/** After `ServerIsBusy` a client repeats the call. After any other error it uploads again. */
+function fail(
+  turn: StoreTurn,
+  job: IngestCall & Pick<IngestJob, "uploads">,
+  error: RegionError,
+): void {
+  if (error.serverIsBusy === undefined) discard(turn, job.uploads);
+  else for (const upload of job.uploads) keepUpload(turn, upload);
+  answer(turn, job, error);
+}
+
+function answer(turn: StoreTurn, call: IngestCall, error: RegionError | undefined): void {
+  finish(turn, call.stream, { method: call.method, response: IngestResponse.make({ error }) });
+}
+
+const failure = (message: string): RegionError => RegionError.make({ message });

@@ -1,0 +1,123 @@
+/**
+ * Dispatches the calls of the ImportSST service, which all arrive as streams, and runs its jobs.
+ */
+import { unreachable } from "../../base/assert.ts";
+import { allows } from "../../base/features.ts";
+import type { Ticket } from "../../base/ids.ts";
+import { SSTMeta } from "../../protocol/gen/import_sstpb.ts";
+import type { ImportCall } from "../../protocol/services.ts";
+import * as status from "../../protocol/status.ts";
+import type { StreamInput } from "../../protocol/stream.ts";
+import type { StoreTurn } from "../turn.ts";
+import { beginDetect, detectNextSlice, onLeadershipChecked } from "./detect.ts";
+import { beginIngest, ingestNextBatch, onBatchIngested } from "./ingest.ts";
+import { abort, discard, end, finish, FIRST_BATCH_TICKET, setJob, takeUploads } from "./jobs.ts";
+import type { Job } from "./state.ts";
+import { beginWrite, finishWrite, onWriteMessage } from "./write.ts";
+
+const MAX_JOBS = 256;
+/** Calls without progress, and uploads that are not ingested, are dropped after this time. */
+const IDLE_MS = 600_000;
+
+export function onImportStream(turn: StoreTurn, input: StreamInput<ImportCall>): void {
+  if (input.event === "opened") return onOpened(turn, input.ticket, input.call);
+  const job = turn.imports.jobs.find(({ stream }) => stream === input.ticket);
+  if (job === undefined || turn.disk.failure !== undefined) return;
+  if (input.event === "cancelled") abort(turn, job, status.CANCELLED, "cancelled");
+  else if (job.type === "detect" && input.event === "writable") {
+    setJob(turn, { ...job, isWritable: true });
+  } else if (job.type === "write" && input.event === "half_closed") finishWrite(turn, job);
+  else if (job.type === "write" && input.event === "message" && input.call.method === "Write") {
+    onWriteMessage(turn, job, input.call.request);
+  }
+}
+
+function onOpened(turn: StoreTurn, stream: Ticket, { method, request }: ImportCall): void {
+  const rejection = rejectionOf(turn);
+  if (rejection !== undefined) return end(turn, stream, ...rejection);
+  switch (method) {
+    case "Write":
+      return beginWrite(turn, stream, request);
+    case "Ingest":
+      return beginIngest(turn, stream, method, request.context, [request.sst ?? SSTMeta.make()]);
+    case "MultiIngest":
+      return beginIngest(turn, stream, method, request.context, request.ssts);
+    case "DuplicateDetect":
+      return beginDetect(turn, stream, request);
+    // These tune RocksDB for ingested files. Here the pairs take the normal write path.
+    case "SwitchMode":
+    case "AddForcePartitionRange":
+    case "RemoveForcePartitionRange":
+      return finish(turn, stream, { method, response: {} });
+    default:
+      return unreachable(method);
+  }
+}
+
+function rejectionOf(turn: StoreTurn): [code: number, message: string] | undefined {
+  if (turn.disk.failure !== undefined) return [status.UNAVAILABLE, "the disk has failed"];
+  if (turn.identity === undefined || !turn.disk.opened) {
+    return [status.UNAVAILABLE, "the store is starting"];
+  }
+  if (turn.config.raw.ttlEnabled) {
+    return [
+      status.FAILED_PRECONDITION,
+      "ingestion is not supported when storage.enable-ttl is set",
+    ];
+  }
+  if (!allows(turn.level, "ingestion")) {
+    return [status.UNAVAILABLE, "ingestion needs feature level 2: upgrade all nodes"];
+  }
+  if (turn.imports.jobs.length < MAX_JOBS) return undefined;
+  return [status.RESOURCE_EXHAUSTED, `${MAX_JOBS} import calls are in progress`];
+}
+
+/** Runs one batch or slice per step, so that other requests are served in between. */
+export function runImportJob(turn: StoreTurn): void {
+  if (turn.imports.jobs.length === 0) return;
+  const job = turn.imports.jobs.find((one) => isRunnable(turn, one));
+  if (job?.type === "ingest") ingestNextBatch(turn, job);
+  else if (job?.type === "detect") detectNextSlice(turn, job);
+}
+
+function isRunnable({ now }: StoreTurn, job: Job): boolean {
+  if (job.awaits !== undefined || job.type === "write") return false;
+  return job.type === "ingest" ? job.retryAt <= now.monotonicMs : job.isWritable;
+}
+
+/**
+ * Passes the step's replies to batches to their jobs, and asks for another step if one can run.
+ * Drivers ignore these replies, as they do not know the tickets.
+ */
+export function collectBatchReplies(turn: StoreTurn): void {
+  if (turn.imports.jobs.length === 0) return;
+  for (const effect of turn.effects) {
+    if (effect.type !== "reply" && effect.type !== "refuse") continue;
+    if (effect.ticket < FIRST_BATCH_TICKET) continue;
+    const job = turn.imports.jobs.find(({ awaits }) => awaits === effect.ticket);
+    if (job === undefined) continue;
+    if (effect.type === "refuse") abort(turn, job, effect.code, effect.message);
+    else if (effect.reply.method !== "KvImport") continue;
+    else if (job.type === "ingest") onBatchIngested(turn, job, effect.reply.response);
+    else if (job.type === "detect") onLeadershipChecked(turn, job, effect.reply.response);
+  }
+  if (turn.effects.some(({ type }) => type === "yield")) return;
+  if (turn.imports.jobs.some((job) => isRunnable(turn, job))) turn.effects.push({ type: "yield" });
+}
+
+export function expireImports(turn: StoreTurn): void {
+  const { jobs, uploads } = turn.imports;
+  if (jobs.length + uploads.length === 0) return;
+  const isIdle = ({ activeAt }: { readonly activeAt: number }): boolean =>
+    turn.now.monotonicMs - activeAt >= IDLE_MS;
+  discard(turn, takeUploads(turn, isIdle));
+  for (const job of jobs.filter(isIdle)) {
+    abort(turn, job, status.DEADLINE_EXCEEDED, `no progress for ${IDLE_MS / 1000} s`);
+  }
+}
+
+/** After a fatal disk error. */
+export function failImports(turn: StoreTurn): void {
+  for (const job of turn.imports.jobs)
+    end(turn, job.stream, status.UNAVAILABLE, "the disk has failed");
+}
