@@ -43,13 +43,14 @@ export function onSplitCall(
     failSplit(turn, ticket, keyNotInRegion(stray, replica.region));
     return;
   }
-  const keys = bordersIn(turn, replica, wanted);
+  // A client that names a raw key gets exactly that border, as from TiKV.
+  const keys = splitKeys(replica.region, wanted);
   if (keys.length === 0) {
     const response = SplitRegionResponse.make({ regions: [replica.region] });
     reply(turn, ticket, { method: "SplitRegion", response });
     return;
   }
-  askForIds(turn, replica, ticket, keys);
+  askForIds(turn, replica, ticket, keys, true);
 }
 
 /**

@@ -56,10 +56,13 @@ function filled(prefix: string): MergeCluster {
 const startsOf = ({ nodes }: MergeCluster): readonly Key[] =>
   replicas(nodes[0]!.state!).map(({ region }) => region.startKey);
 
-test("raw data are split at decodable borders, on request and by size", () => {
+test("raw data are split at decodable borders by size, and exactly at a requested key", () => {
   const starts = startsOf(filled("m/000"));
   assert.ok(starts.length >= 4);
-  assert.ok(starts.every(isDecodable));
+  assert.equal(
+    starts.filter((start) => !isDecodable(start)),
+    ["m"],
+  );
 });
 
 test("raw keys with a long common prefix are split, and keys around them stay decodable", () => {
@@ -67,7 +70,8 @@ test("raw keys with a long common prefix are split, and keys around them stay de
   assert.ok(startsOf(cluster).filter((start) => !isDecodable(start)).length >= 2);
   for (const key of ["account/1", "session", "session.zzz", "session/1", "session0", "user/1"]) {
     const { region } = cluster.leaderAt(encodeMemcomparable(key as Key)).replica;
-    assert.ok(isDecodable(region.startKey) && isDecodable(region.endKey), key);
+    const chosenByStore = [region.startKey, region.endKey].filter((border) => border !== "m");
+    assert.ok(chosenByStore.every(isDecodable), key);
   }
 });
 

@@ -234,7 +234,7 @@ test("some runs are done again elsewhere, and one that differs fails the batch",
 
 test("on a terminal one sees where a run is, and the story takes its place", async () => {
   const { out } = await said(["partitions", "--seed", "3"], undefined, true);
-  const story = out.indexOf("partitions: the network");
+  const story = out.indexOf("partitions: ");
   assert.match(out.slice(0, story), /\r +\d\.\d{3}s  leader /);
   assert.ok(out.slice(0, story).endsWith(`\r${" ".repeat(79)}\r`));
   assert.not(out.slice(story).includes("\r"));

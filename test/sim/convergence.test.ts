@@ -18,7 +18,7 @@ const test = suite("sim/convergence");
 /** The region that a leading member of the placement driver knows, and that member. */
 function known(world: World): { readonly region: Region; readonly driver: PlacementState } {
   const driver = world.members.find(({ state }) => state?.leadership !== undefined)?.state;
-  const region = replicasOf(world.stores[0] as StoreMachine)[0]?.region;
+  const region = world.stores.flatMap((store) => replicasOf(store))[0]?.region;
   if (driver === undefined || region === undefined) throw new Error("there are both");
   return { region, driver };
 }

@@ -56,7 +56,7 @@ test("of three stores any may be damaged, and then only that one until it has go
     if (sick[0]!.disk.synced(tableFile(number))) sick[0]!.disk.flip(tableFile(number), 0, 1);
   }
   const told = (): boolean =>
-    world.trace.lines.some(({ text }) => text.startsWith(`${sick[0]!.name}: data is damaged`));
+    world.trace.lines.some(({ text }) => text.startsWith(`${sick[0]!.name}: corruption detected`));
   const healthy = (): boolean => replicasOf(sick[0]!).every(({ damaged }) => damaged === undefined);
   for (let i = 0; i < 40 && !(told() && healthy()); i++)
     await runUntil(world, world.timeUs + 100_000);

@@ -34,7 +34,8 @@ test("a leader that never sends to one follower is no excuse, in a core either",
   for (const leftOut of [{}, { "pd 3": "down" }] as const) {
     const world = await running();
     freeze(world, without(world, leftOut));
-    const [{ node: one }, { node: other }] = world.stores as [StoreMachine, StoreMachine];
+    const one = world.stores.find((store) => replicasOf(store)[0]?.raft.role === "leader")!.node;
+    const other = world.stores.find(({ node }) => node !== one)!.node;
     cut(world.network, [
       [one, other],
       [other, one],

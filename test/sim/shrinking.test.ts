@@ -83,11 +83,11 @@ test("the smallest schedule so far is kept, and Ctrl-C leaves it", async () => {
 test("the runs that it may take are shown as a bar, elsewhere as a line now and then", async () => {
   assert.match(
     (await shrunk("a", true, 6)).out,
-    /\r\[#+\.+\] \d+\/60 runs, \d+ decisions; trying /,
+    /\r\[#+\.+\] \d+\/60 runs, \d+ decisions?; trying /,
   );
   const { out } = await shrunk("a", false, 12);
   assert.not(out.includes("\r"));
-  assert.match(out, /^9\/60 runs, \d+ decisions; trying /m);
+  assert.match(out, /^9\/60 runs, \d+ decisions?; trying /m);
 });
 
 test("a file that cannot be written is told before anything is tried", async () => {

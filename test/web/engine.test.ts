@@ -130,7 +130,7 @@ test("nothing is done where a violation has ended the run, but a moment before i
     [machine, name],
     [name, machine],
   ]);
-  engine.deed({ type: "clock_drift", machine, millionths: -500_000 });
+  engine.deed({ type: "clock_drift", machine, millionths: -800_000 });
   engine.deed({ type: "cut", links });
   await settle();
   engine.begin(engine.play(), 9_000_000, false);

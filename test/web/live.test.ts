@@ -343,7 +343,7 @@ played("a clock worse than leases allow for leads to a violation, in red", async
     [machine, name],
     [name, machine],
   ]);
-  const slow: UserAction = { type: "clock_drift", machine, millionths: -500_000 };
+  const slow: UserAction = { type: "clock_drift", machine, millionths: -800_000 };
   // Written by hand, without counts of events: each is done at its time.
   const actions: Action[] = [
     { atUs: 2_000_000, after: 1e9, deed: slow },

@@ -46,7 +46,8 @@ test("the page holds everything, and what runs say is text, never markup", async
   const page = await reportPage();
   const runs = (SEEDS * SCENARIOS.length).toLocaleString("en");
   assert.match(page, `FAIL: campaign of ${runs} runs`);
-  assert.match(page, "npm run sim -- shrink bank --seed 10");
+  const [first] = SCENARIOS.map(({ name }) => name).sort();
+  assert.match(page, `npm run sim -- shrink ${first} --seed 10`);
   assert.match(page, "&lt;b&gt;leases&lt;/b&gt;");
   assert.not.match(page, "<b>");
 });

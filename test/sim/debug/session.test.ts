@@ -7,6 +7,7 @@ import * as tree from "../../../engine/base/tree.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Violation } from "../../../sim/checkers/verdict.ts";
 import { momentAt, timeAt } from "../../../sim/debug/event-log.ts";
+import { replicasOf } from "../../../sim/checkers/look.ts";
 import type { Look } from "../../../sim/debug/look.ts";
 import { answer, promptOf } from "../../../sim/debug/commands.ts";
 import { branchOf, type Debugger, debuggerOf } from "../../../sim/debug/branches.ts";
@@ -128,27 +129,31 @@ test("every part of a server's state can be looked at, and compared", async () =
   await answer(debug, "goto 3s");
   const { at, eventLog, world } = branchOf(debug).session;
   const node = world.servers.find(({ name }) => name === "store 1")?.node ?? -1;
+  const { id } = replicasOf(world.stores[0]!)[0]!.region;
   const raftAt = (event: number): RaftState | undefined => {
     const state = momentAt(eventLog, node, event)?.state;
     if (state === undefined || !("replicas" in state)) return undefined;
-    return tree.get(state.replicas.byId, idKey(2))?.raft;
+    return tree.get(state.replicas.byId, idKey(id))?.raft;
   };
   const { electionAtMs, term } = raftAt(at) as RaftState;
-  assert.is(await answer(debug, "node store 1 region 2 raft electionAtMs"), `${electionAtMs}\n`);
-  assert.is(await answer(debug, "node store 1 region.2.raft.term"), `${term}\n`);
-  assert.match(await answer(debug, "node store 1 region 2 raft"), /^role +(leader|follower)$/m);
+  assert.is(
+    await answer(debug, `node store 1 region ${id} raft electionAtMs`),
+    `${electionAtMs}\n`,
+  );
+  assert.is(await answer(debug, `node store 1 region.${id}.raft.term`), `${term}\n`);
+  assert.match(await answer(debug, `node store 1 region ${id} raft`), /^role +(leader|follower)$/m);
   assert.match(await answer(debug, "node store 1 state"), /^transactions +\{concurrency: \{/m);
   assert.match(await answer(debug, "node pd 1 catalog stores 0"), /^address +"store\d:20160"$/m);
   let before = at;
   while (raftAt(before)?.electionAtMs === electionAtMs) before -= 1;
   const was = raftAt(before)?.electionAtMs;
   assert.match(
-    await answer(debug, `diff ${before} store 1 region 2 raft`),
-    `region 2 raft.electionAtMs: ${was} → ${electionAtMs}\n`,
+    await answer(debug, `diff ${before} store 1 region ${id} raft`),
+    `region ${id} raft.electionAtMs: ${was} → ${electionAtMs}\n`,
   );
-  assert.match(await answer(debug, "diff 0 store 1 region 2"), /^region 2: undefined → \{/);
+  assert.match(await answer(debug, `diff 0 store 1 region ${id}`), `region ${id}: undefined → {`);
   assert.match(
-    await answer(debug, "node store 1 region 2 craft"),
+    await answer(debug, `node store 1 region ${id} craft`),
     /has no "craft" there; it has .*raft/,
   );
 });
