@@ -41,7 +41,7 @@ import { parseDuration } from "../time/parse-duration.ts";
 import { parseTime } from "../time/parse-time.ts";
 import { DATE, makeTime } from "../time/time.ts";
 import { orNull, reject, truncatedValue } from "../time/validation.ts";
-import { decimalToReal } from "../types/decimal-text.ts";
+import { decimalToReal, parseDecimal } from "../types/decimal-text.ts";
 import { decimal } from "../types/decimal.ts";
 import { ErrorCode } from "../types/errors.ts";
 import { FieldFlag, hasFlag, isBinaryString, isUnsigned, MysqlType } from "../types/field-type.ts";
@@ -90,7 +90,7 @@ export const JSON_CASTS: Signatures = {
     const value = scalarOf(context, json, "DECIMAL");
     if (typeof value === "bigint") return fitDecimal(context, decimal(intOf(value)), type);
     const exact =
-      typeof value === "string" ? bytesToDecimal(context, value) : realToDecimal(context, value);
+      typeof value === "string" ? stringAsDecimal(context, value) : realToDecimal(context, value);
     return fitDecimal(context, exact, type);
   }),
   CastJsonAsTime: unary("json", "time", (json, { context, type }) => {
@@ -142,4 +142,12 @@ function scalarOf(context: EvalContext, json: Json, target: string): bigint | nu
   if (node.type === JsonType.literal && !isJsonNull(node)) return BigInt(booleanOf(node));
   reject(context, truncatedValue(target, formatJson(json)));
   return 0n;
+}
+
+/** Excess text has another code here than in the cast of a SQL string. */
+function stringAsDecimal(context: EvalContext, text: Bytes): ValueOf["decimal"] {
+  const { value, status } = parseDecimal(text);
+  if (status !== "truncated") return bytesToDecimal(context, text);
+  truncated(context, ErrorCode.DataTruncated, "Data truncated");
+  return value;
 }

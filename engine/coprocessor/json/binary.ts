@@ -21,6 +21,7 @@ import { durationFromNanos, MAX_FSP } from "../time/duration.ts";
 import type { Duration } from "../time/duration.ts";
 import { DATE, DATETIME } from "../time/time.ts";
 import type { Time } from "../time/time.ts";
+import { invalid } from "../types/errors.ts";
 
 export type Json = Uint8Array;
 
@@ -206,5 +207,5 @@ const readUint32 = (bytes: Uint8Array, at: number): number =>
   (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
 
 function malformed(): never {
-  throw new RangeError("malformed binary JSON");
+  throw invalid("malformed binary JSON");
 }

@@ -1,0 +1,1 @@
+export function knownFault(_: unknown): string | undefined { return undefined; }

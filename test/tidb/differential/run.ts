@@ -1,0 +1,89 @@
+/** Runs the differential test in rounds. Each has its own table, rows, time zone and encodings. */
+import type { Session } from "../fixture.ts";
+import { knownFault } from "./known-faults.ts";
+import { agree, describeOutcome, execute, type Outcome } from "./outcome.ts";
+import { type Query, randomQuery } from "./queries.ts";
+import { seeded } from "./random.ts";
+import { createTable, insertRows, type Layout } from "./table.ts";
+
+export interface Report {
+  /** How many queries ended in each way. */
+  readonly counts: Map<string, number>;
+  readonly differences: string[];
+  /** The operators and functions that EXPLAIN showed in coprocessor tasks. */
+  readonly pushed: Set<string>;
+}
+
+export const QUERIES_PER_ROUND = 1000;
+/** EXPLAIN doubles the cost of a query, so later rounds go without. */
+export const EXPLAINED_ROUNDS = 2;
+
+const ZONES = ["UTC", "America/New_York", "+05:30", "Australia/Lord_Howe", "Asia/Shanghai"];
+const HANDLES = ["int", "common", "hidden"] as const;
+
+/** Round `i` of a run is the same as round 0 of a run with the seed `seed + i`. */
+export async function runDifferential(sql: Session, seed: number, queries: number, explainedRounds: number = EXPLAINED_ROUNDS): Promise<Report> {
+  const report: Report = { counts: new Map(), differences: [], pushed: new Set() };
+  // The client would compile a parser for each new list of result columns.
+  sql.connection.config.disableEval = true;
+  // TiDB does not send its SQL mode, so stores cannot apply NO_ZERO_DATE or NO_ZERO_IN_DATE.
+  await sql("set sql_mode = '', tidb_executor_concurrency = 1");
+  for (let round = 0; round * QUERIES_PER_ROUND < queries; round++) {
+    const count = Math.min(QUERIES_PER_ROUND, queries - round * QUERIES_PER_ROUND);
+    await runRound(sql, seed + round, count, round < explainedRounds, report);
+  }
+  return report;
+}
+
+async function runRound(sql: Session, seed: number, count: number, explains: boolean, report: Report): Promise<void> {
+  const table = `t${seed}`;
+  const layout: Layout = {
+    handle: HANDLES[seed % HANDLES.length]!,
+    zone: ZONES[seed % ZONES.length]!,
+    rowFormat: seed % 4 === 3 ? 1 : 2,
+    chunks: seed % 7 !== 4,
+  };
+  await sql(`set time_zone = '${layout.zone}', tidb_enable_chunk_rpc = ${Number(layout.chunks)}`);
+  await sql(`set tidb_row_format_version = ${layout.rowFormat}`);
+  await sql(createTable(table, layout));
+  await sql(insertRows(table, layout, seeded(seed)));
+  // One snapshot saves a timestamp per query, and TiDB keeps the rows that it fetched by key.
+  await sql("begin");
+  for (let i = 0; i < count; i++) {
+    const query = randomQuery(seeded(seed, i), seed * QUERIES_PER_ROUND + i, table, layout);
+    if (explains) await checkPlans(sql, query, report);
+    const verdict = await compare(sql, query, report);
+    report.counts.set(verdict, (report.counts.get(verdict) ?? 0) + 1);
+  }
+  await sql("rollback");
+}
+
+async function compare(sql: Session, query: Query, report: Report): Promise<string> {
+  const run = (text: string): Promise<Outcome> => execute(sql, text, query.ordered, query.simple);
+  const pushed = await run(query.pushed);
+  const local = await run(query.local);
+  if (agree(query, pushed, local)) return pushed.error === undefined ? "same rows" : "same error";
+
+  // TiDB has two evaluators, which do not always agree with each other.
+  await sql("set tidb_enable_vectorized_expression = 0");
+  const byRow = await run(query.local);
+  await sql("set tidb_enable_vectorized_expression = 1");
+  if (agree(query, pushed, byRow)) return "same as TiDB's row evaluator";
+
+  const fault = knownFault({ query, pushed, local, byRow });
+  if (fault !== undefined) return `excluded: ${fault}`;
+  const lines = [query.pushed, `pushed: ${describeOutcome(query, pushed, local)}`, `local:  ${describeOutcome(query, local, pushed)}`];
+  if (!agree(query, local, byRow)) lines.push(`by row: ${describeOutcome(query, byRow, pushed)}`);
+  report.differences.push(lines.join("\n  "));
+  return "different";
+}
+
+async function checkPlans(sql: Session, query: Query, report: Report): Promise<void> {
+  const inStore = async (text: string): Promise<string[]> => {
+    const { rows } = await execute(sql, `explain ${text}`, true, false);
+    return rows.filter((row) => row[2] === "cop[tikv]").map((row) => `${row[0]} ${row[4]}`);
+  };
+  const steps = (await inStore(query.pushed)).join(" ");
+  for (const [name] of steps.matchAll(/\w+(?=\()|[A-Z][A-Za-z]+(?=_\d)/g)) report.pushed.add(name.replace(/_\d+$/, ""));
+  if ((await inStore(query.local)).length > 0) throw new Error(`uses the coprocessor: ${query.local}`);
+}
