@@ -6,10 +6,11 @@ import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { TEMPLATES } from "./differential/functions.ts";
 import { EXPLAINED_ROUNDS, QUERIES_PER_ROUND, runDifferential } from "./differential/run.ts";
-import { freshDatabase } from "./fixture.ts";
+import { freshDatabase, session } from "./fixture.ts";
 
 const test = suite("tidb/differential");
 
+const SESSIONS = 5;
 const OPERATORS = "TableRangeScan IndexRangeScan Selection Projection HashAgg StreamAgg TopN Limit";
 const AGGREGATES = "count sum min max firstrow bit_and bit_or bit_xor";
 
@@ -22,18 +23,27 @@ function setting(name: string, fallback: number): number {
 test("push-down changes no result, error code or warning code", async () => {
   const queries = setting("DIFFERENTIAL_QUERIES", 5000);
   const seed = setting("DIFFERENTIAL_SEED", 1);
-  const report = await runDifferential(await freshDatabase("differential"), seed, queries);
-  for (const [verdict, count] of report.counts) console.log(`${String(count).padStart(8)} ${verdict}`);
+  const sessions = [await freshDatabase("differential")];
+  while (sessions.length < SESSIONS) sessions.push(await session("differential"));
+  const report = await runDifferential(sessions, seed, queries);
+  for (const [verdict, count] of report.counts)
+    console.log(`${String(count).padStart(8)} ${verdict}`);
   for (const difference of report.differences) console.log(difference);
   assert.is(report.differences.length, 0, "queries with a difference");
-  assert.ok((report.counts.get("same rows") ?? 0) >= Math.floor(queries * 0.8), "most queries succeed");
+  assert.ok(
+    (report.counts.get("same rows") ?? 0) >= Math.floor(queries * 0.8),
+    "most queries succeed",
+  );
 
   if (queries < EXPLAINED_ROUNDS * QUERIES_PER_ROUND) return;
   const functions = new Set(TEMPLATES.map(({ name }) => name));
   assert.is(functions.size, 149);
   const expected = [...functions, ...`${OPERATORS} ${AGGREGATES}`.split(" ")];
   // TiDB folds PI() to a constant.
-  assert.equal(expected.filter((name) => !report.pushed.has(name)), ["pi"]);
+  assert.equal(
+    expected.filter((name) => !report.pushed.has(name)),
+    ["pi"],
+  );
 });
 
 test.run();

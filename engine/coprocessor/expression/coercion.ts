@@ -2,7 +2,10 @@
  * Reads an expression as a kind other than its own. TiDB sends explicit casts, except for ENUM, SET
  * and BIT values, for literals and for the arguments of some aggregates.
  */
-import { decimalToReal, displayDecimal } from "../types/decimal-text.ts";
+import { jsonToDecimal, jsonToReal } from "../json/numeric.ts";
+import { formatDuration } from "../time/duration.ts";
+import { timeDigits } from "../time/time.ts";
+import { decimalToReal, displayDecimal, parseDecimal } from "../types/decimal-text.ts";
 import { decimal } from "../types/decimal.ts";
 import { invalid } from "../types/errors.ts";
 import { MysqlType, isBinaryString, isHybrid, isUnsigned } from "../types/field-type.ts";
@@ -66,6 +69,12 @@ function converters(
       real: decimalToReal,
       bytes: displayDecimal,
     },
+    time: numeral(timeDigits),
+    duration: numeral((duration: number) => formatDuration(duration, type.decimal, "")),
+    json: {
+      real: (json) => jsonToReal(context, json),
+      decimal: (json) => jsonToDecimal(context, json),
+    },
     bytes: numeric
       ? { int: number, real: (s) => Number(number(s)), decimal: (s) => decimal(number(s)) }
       : {
@@ -73,5 +82,14 @@ function converters(
           real: (s) => bytesToReal(context, s),
           decimal: (s) => bytesToDecimal(context, s),
         },
+  };
+}
+
+function numeral<T>(digits: (value: T) => string): {
+  readonly [To in "real" | "decimal"]: (value: T) => ValueOf[To];
+} {
+  return {
+    real: (value) => Number(digits(value)),
+    decimal: (value) => parseDecimal(digits(value)).value,
   };
 }

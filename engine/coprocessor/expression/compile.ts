@@ -2,7 +2,14 @@
 import { ExprType, ScalarFuncSigName } from "../../protocol/gen/tipb.ts";
 import type { Expr, FieldType as WireFieldType } from "../../protocol/gen/tipb.ts";
 import { invalid } from "../types/errors.ts";
-import { MysqlType, fieldType, isHybrid, isUnsigned, kindOf } from "../types/field-type.ts";
+import {
+  BINARY_COLLATION,
+  MysqlType,
+  fieldType,
+  isHybrid,
+  isUnsigned,
+  kindOf,
+} from "../types/field-type.ts";
 import type { FieldType, Kind } from "../types/field-type.ts";
 import { asSigned, asUnsigned } from "../types/integer.ts";
 import type { Int } from "../types/integer.ts";
@@ -81,7 +88,7 @@ function compile(
   if (found === undefined)
     throw invalid(`scalar function ${ScalarFuncSigName(expr.sig)} is not supported`);
   const { name, kind, build } = found;
-  const type = fieldTypeOf(expr.fieldType);
+  const type = resultType(name, fieldTypeOf(expr.fieldType));
   const args = expr.children.map((child) => compile(child, columnTypes, context, depth + 1));
   const at = build({ name, type, args, metadata: expr.val, context });
   const reads = [...new Set(args.flatMap((arg) => arg.reads))];
@@ -93,6 +100,12 @@ function compile(
     constant: undefined,
     reads,
   };
+}
+
+/** TiDB labels a cast to BINARY with the collation of the connection. */
+function resultType(name: string, type: FieldType): FieldType {
+  const isBinaryCast = name.endsWith("AsString") && type.charset === "binary";
+  return isBinaryCast ? { ...type, collate: -BINARY_COLLATION } : type;
 }
 
 function columnReference(expr: Expr, columnTypes: readonly FieldType[]): Expression {

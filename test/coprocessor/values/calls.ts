@@ -25,20 +25,34 @@ const SELECT_FLAGS = EvalFlag.TruncateAsWarning | EvalFlag.IgnoreZeroInDate;
 const UTF8MB4_BIN = -46;
 
 const FORMATS: { readonly [K in Kind]?: (value: ValueOf[K], fsp: number) => string } = {
-  decimal: formatDecimal, time: formatTime, duration: formatDuration, json: formatJson,
+  decimal: formatDecimal,
+  time: formatTime,
+  duration: formatDuration,
+  json: formatJson,
 };
 
 export function constant(tp: number, value: Value, fields: Partial<FieldType> = {}): Expression {
   const type = fieldType(tp, fields);
-  return { type, kind: kindOf(type), at: () => value, constant: value, column: undefined, reads: [] };
+  return {
+    type,
+    kind: kindOf(type),
+    at: () => value,
+    constant: value,
+    column: undefined,
+    reads: [],
+  };
 }
 
 export const real = (value: number): Expression => constant(MysqlType.Double, value);
-export const dec = (text: string): Expression => constant(MysqlType.NewDecimal, parseDecimal(text).value);
-export const json = (text: string): Expression => constant(MysqlType.Json, documentOf(parseJson(text)));
+export const dec = (text: string): Expression =>
+  constant(MysqlType.NewDecimal, parseDecimal(text).value);
+export const json = (text: string): Expression =>
+  constant(MysqlType.Json, documentOf(parseJson(text)));
 export const date = (text: string): Expression => parsed("CastStringAsTime", MysqlType.Date, text);
-export const datetime = (text: string): Expression => parsed("CastStringAsTime", MysqlType.Datetime, text);
-export const time = (text: string): Expression => parsed("CastStringAsDuration", MysqlType.Duration, text);
+export const datetime = (text: string): Expression =>
+  parsed("CastStringAsTime", MysqlType.Datetime, text);
+export const time = (text: string): Expression =>
+  parsed("CastStringAsDuration", MysqlType.Duration, text);
 
 /** `expected` is "error CODE", or the value followed by " !CODE" for each warning. */
 export function check(name: Name, args: Argument[], expected: string, options: Options = {}): void {
@@ -46,7 +60,9 @@ export function check(name: Name, args: Argument[], expected: string, options: O
   try {
     const { value, kind, codes } = evaluate(name, args, options);
     const format = FORMATS[kind] ?? String;
-    shown = [value === null ? "NULL" : format(value as never, options.decimal ?? 0), ...codes].join(" !");
+    shown = [value === null ? "NULL" : format(value as never, options.decimal ?? 0), ...codes].join(
+      " !",
+    );
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     shown = `error ${error.code}`;
@@ -54,11 +70,21 @@ export function check(name: Name, args: Argument[], expected: string, options: O
   assert.is(shown, expected, `${name} gave ${shown}, not ${expected}`);
 }
 
-function evaluate(name: Name, args: Argument[], options: Options): { value: Value; kind: Kind; codes: number[] } {
+function evaluate(
+  name: Name,
+  args: Argument[],
+  options: Options,
+): { value: Value; kind: Kind; codes: number[] } {
   const context = evalContext(platformPorts, { flags: SELECT_FLAGS, ...options });
   const { kind, build } = findSignature(ScalarFuncSig[name])!;
   const type = fieldType(options.tp ?? MysqlType.Unspecified, options);
-  const value = build({ name, type, args: args.map(expressionOf), metadata: new Uint8Array(), context })([], 0);
+  const value = build({
+    name,
+    type,
+    args: args.map(expressionOf),
+    metadata: new Uint8Array(),
+    context,
+  })([], 0);
   return { value, kind, codes: context.warnings.map(({ code }) => code) };
 }
 

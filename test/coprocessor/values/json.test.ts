@@ -10,7 +10,8 @@ import { check, constant, datetime, json } from "./calls.ts";
 
 const test = suite("coprocessor/json");
 const encode = (text: string): Uint8Array => documentOf(parseJson(text));
-const parses = (text: string, expected: string): void => check("CastStringAsJson", [text], expected, { flag: FieldFlag.ParseToJson });
+const parses = (text: string, expected: string): void =>
+  check("CastStringAsJson", [text], expected, { flag: FieldFlag.ParseToJson });
 
 test("documents have TiDB's binary layout", () => {
   const bytes = encode('{"a": [true, "x"]}');
@@ -35,7 +36,10 @@ test("damaged bytes give a value or a SQL error", () => {
 });
 
 test("text keeps 64-bit integers and the type of numbers", () => {
-  parses("[18446744073709551615,-9223372036854775808,1.0,1e15]", "[18446744073709551615, -9223372036854775808, 1.0, 1e15]");
+  parses(
+    "[18446744073709551615,-9223372036854775808,1.0,1e15]",
+    "[18446744073709551615, -9223372036854775808, 1.0, 1e15]",
+  );
   parses('{"b":1,"aa":2,"b":3}', '{"aa": 2, "b": 3}');
   parses('"\\ud83d\\ude00\\u2028\\ud800\\n"', '"\xf0\x9f\x98\x80\\u2028\xef\xbf\xbd\\n"');
   for (const text of ["", "[1,]", "1e999"]) parses(text, "error 3140");
@@ -44,7 +48,10 @@ test("text keeps 64-bit integers and the type of numbers", () => {
 });
 
 test("values sort by type, then by value", () => {
-  const sorted = 'null -1 0.5 18446744073709551615 "A" "a" {"b":1} {"a":1,"b":1} [] [1,2] [2] false true'.split(" ").map(encode);
+  const sorted =
+    'null -1 0.5 18446744073709551615 "A" "a" {"b":1} {"a":1,"b":1} [] [1,2] [2] false true'
+      .split(" ")
+      .map(encode);
   for (const [i, a] of sorted.entries()) {
     for (const [j, b] of sorted.entries()) assert.is(compareJson(a, b), Math.sign(i - j));
   }
@@ -55,8 +62,16 @@ test("values sort by type, then by value", () => {
 test("paths select members, elements, ranges and descendants", () => {
   const document = json('{"a": [1, 2, {"a": 3}], "c d": 4}');
   for (const [path, expected] of Object.entries({
-    '$."c d"[0]': "4", "$.a[last - 1]": "2", "$.a[0 to 1]": "[1, 2]", "$.a**.a": "[3]", "$**[0]**[1]": "[2]", "$.b": "NULL", "$**": "error 3143", "$[2 to 1]": "error 3143",
-  })) check("JsonExtractSig", [document, path], expected);
+    '$."c d"[0]': "4",
+    "$.a[last - 1]": "2",
+    "$.a[0 to 1]": "[1, 2]",
+    "$.a**.a": "[3]",
+    "$**[0]**[1]": "[2]",
+    "$.b": "NULL",
+    "$**": "error 3143",
+    "$[2 to 1]": "error 3143",
+  }))
+    check("JsonExtractSig", [document, path], expected);
   check("JsonLengthSig", [document, "$.a"], "3");
   check("JsonContainsSig", [document, json("[2, 1.0]"), "$.a"], "1");
   check("JsonLengthSig", [document, "$.*"], "error 3149");
@@ -70,14 +85,22 @@ test("edits and merges follow MySQL", () => {
   check("JsonArrayAppendSig", edits, '{"a": [1, 2]}');
   check("JsonRemoveSig", [json("[1, 2, 3]"), "$[last]", "$[0]"], "[2]");
   check("JsonRemoveSig", [json("1"), "$"], "error 3153");
-  check("JsonMergeSig", [json('{"a": 1}'), json('{"a": 2}'), json("3")], '[{"a": [1, 2]}, 3] !1681');
+  check(
+    "JsonMergeSig",
+    [json('{"a": 1}'), json('{"a": 2}'), json("3")],
+    '[{"a": [1, 2]}, 3] !1681',
+  );
   check("JsonMergePatchSig", [null, json("1"), json('{"a": null, "b": 1}')], '{"b": 1}');
   check("JsonObjectSig", [null, json("1")], "error 3158");
 });
 
 test("casts keep SQL's types inside JSON", () => {
   check("CastTimeAsJson", [datetime("2024-02-29 10:30:59")], '"2024-02-29 10:30:59.000000"');
-  check("CastStringAsJson", [constant(MysqlType.String, "ab", { flen: 4 })], '"base64:type254:YWIAAA=="');
+  check(
+    "CastStringAsJson",
+    [constant(MysqlType.String, "ab", { flen: 4 })],
+    '"base64:type254:YWIAAA=="',
+  );
   check("CastIntAsJson", [constant(MysqlType.LongLong, 1, { flag: FieldFlag.IsBoolean })], "true");
   check("CastJsonAsInt", [json('"-1.5x"')], "-2 !1292");
   check("CastJsonAsReal", [json("[1]")], "0 !1292");

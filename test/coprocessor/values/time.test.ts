@@ -1,7 +1,17 @@
 import * as assert from "uvu/assert";
 import { SqlMode } from "../../../engine/coprocessor/expression/context.ts";
-import { dateOfEpochDay, epochDay, packDate, weekdayOf } from "../../../engine/coprocessor/time/calendar.ts";
-import { readChunkTime, timeFromPacked, timeToPacked, writeChunkTime } from "../../../engine/coprocessor/time/codec.ts";
+import {
+  dateOfEpochDay,
+  epochDay,
+  packDate,
+  weekdayOf,
+} from "../../../engine/coprocessor/time/calendar.ts";
+import {
+  readChunkTime,
+  timeFromPacked,
+  timeToPacked,
+  writeChunkTime,
+} from "../../../engine/coprocessor/time/codec.ts";
 import { DATE, DATETIME, formatTime, TIMESTAMP } from "../../../engine/coprocessor/time/time.ts";
 import { requestZone, UTC } from "../../../engine/coprocessor/time/zone.ts";
 import { platformZones } from "../../../runtime/coprocessor/zones.ts";
@@ -15,7 +25,10 @@ test("the calendar agrees with the platform's for a full cycle of leap years", (
   for (let day = -719_528; day < -719_528 + 146_200; day++) {
     const utc = new Date(day * 86_400_000);
     const ymd = packDate(utc.getUTCFullYear(), utc.getUTCMonth() + 1, utc.getUTCDate());
-    assert.ok(dateOfEpochDay(day) === ymd && epochDay(ymd) === day && weekdayOf(ymd) === utc.getUTCDay(), `day ${day}`);
+    assert.ok(
+      dateOfEpochDay(day) === ymd && epochDay(ymd) === day && weekdayOf(ymd) === utc.getUTCDay(),
+      `day ${day}`,
+    );
   }
 });
 
@@ -47,7 +60,10 @@ test("Unix times follow changes of the offset", () => {
   check("UnixTimestampInt", [datetime("2024-11-03 01:30:00")], "1730611800", { zone });
   check("UnixTimestampDec", [datetime("1970-01-01 00:00:01.25")], "1.25", { decimal: 2 });
   check("UnixTimestampInt", [date("1969-12-31")], "0");
-  check("CastTimeAsTime", [datetime("2024-03-10 02:30:00")], "2024-03-10 03:00:00 !8179", { zone, tp: TIMESTAMP });
+  check("CastTimeAsTime", [datetime("2024-03-10 02:30:00")], "2024-03-10 03:00:00 !8179", {
+    zone,
+    tp: TIMESTAMP,
+  });
   check("CastTimeAsTime", [date("2039-01-01")], "NULL !1292", { tp: TIMESTAMP });
 });
 
@@ -62,22 +78,32 @@ test("strings become dates by MySQL's lenient rules", () => {
     "2024-02-29 10:30:59+15:00": "NULL !1292",
     "2023-02-29": "NULL !1292",
     "2023-02-2x": "NULL !8034",
-  })) check("CastStringAsTime", [text], expected);
+  }))
+    check("CastStringAsTime", [text], expected);
 });
 
 test("flags and SQL mode decide what an invalid date does", () => {
   check("CastStringAsTime", ["2024-00-00"], "error 1292", { flags: 0 });
   check("CastStringAsTime", ["0000-00-00"], "NULL !1292", { sqlMode: SqlMode.NoZeroDate });
-  check("CastStringAsTime", ["2023-02-31"], "2023-02-31", { tp: DATE, sqlMode: SqlMode.AllowInvalidDates });
+  check("CastStringAsTime", ["2023-02-31"], "2023-02-31", {
+    tp: DATE,
+    sqlMode: SqlMode.AllowInvalidDates,
+  });
   check("Date", [date("2024-00-00")], "NULL !1292", { sqlMode: SqlMode.NoZeroInDate });
   check("DayOfWeek", [date("2024-00-00")], "NULL !1292");
 });
 
 test("strings become durations, clipped to the range of TIME", () => {
   for (const [text, expected] of Object.entries({
-    "1 2:3:4": "26:03:04", "- 1 : 2": "-01:02:00", "1234.5": "00:12:35", "20240229103059": "10:30:59",
-    "839:00:00": "838:59:59 !1292", "1:": "00:00:01 !1292", "12:60": "NULL !1292",
-  })) check("CastStringAsDuration", [text], expected);
+    "1 2:3:4": "26:03:04",
+    "- 1 : 2": "-01:02:00",
+    "1234.5": "00:12:35",
+    "20240229103059": "10:30:59",
+    "839:00:00": "838:59:59 !1292",
+    "1:": "00:00:01 !1292",
+    "12:60": "NULL !1292",
+  }))
+    check("CastStringAsDuration", [text], expected);
 });
 
 test("times convert to and from numbers", () => {
@@ -96,25 +122,40 @@ test("the current time is that of the request", () => {
 });
 
 test("weeks follow all eight modes", () => {
-  for (const [mode, week] of [1, 0, 1, 53, 1, 0, 1, 52].entries()) check("WeekWithMode", [date("2021-01-03"), mode], String(week));
-  check("DateFormatSig", [datetime("2024-12-31 00:05:06"), "%x-%v %a %D %b %j %r %%"], "2025-01 Tue 31st Dec 366 12:05:06 AM %");
+  for (const [mode, week] of [1, 0, 1, 53, 1, 0, 1, 52].entries())
+    check("WeekWithMode", [date("2021-01-03"), mode], String(week));
+  check(
+    "DateFormatSig",
+    [datetime("2024-12-31 00:05:06"), "%x-%v %a %D %b %j %r %%"],
+    "2025-01 Tue 31st Dec 366 12:05:06 AM %",
+  );
 });
 
 test("intervals keep to the calendar and to its range", () => {
   check("AddDateDatetimeInt", [date("2024-01-31"), 1, "MONTH"], "2024-02-29");
   check("SubDateDatetimeInt", [date("2024-01-01"), 1, "SECOND"], "2023-12-31 23:59:59");
-  check("AddDateStringString", ["2024-01-01", "-1 2:3:4.5", "DAY_MICROSECOND"], "2023-12-30 21:56:55.500000");
+  check(
+    "AddDateStringString",
+    ["2024-01-01", "-1 2:3:4.5", "DAY_MICROSECOND"],
+    "2023-12-30 21:56:55.500000",
+  );
   check("AddDateIntDecimal", [20_240_101, dec("1.2"), "YEAR_MONTH"], "2025-03-01");
   check("AddDateStringString", ["2024-01-01", "1x", "DAY"], "2024-01-02 !1292");
   check("AddDateDatetimeInt", [date("9999-12-31"), 1, "DAY"], "NULL !1441");
   check("AddDateDatetimeInt", [date("2024-01-01"), 2n ** 62n, "WEEK"], "NULL !1441");
-  check("SubDateDurationReal", [time("00:00:01"), real(1.5), "SECOND"], "-00:00:00.5", { decimal: 1 });
+  check("SubDateDurationReal", [time("00:00:01"), real(1.5), "SECOND"], "-00:00:00.5", {
+    decimal: 1,
+  });
   check("AddDateDatetimeInt", [date("2024-01-01"), 1, "AGE"], "error 1105");
 });
 
 test("differences count complete units", () => {
   check("TimestampDiff", ["MONTH", date("2024-01-31"), date("2024-02-29")], "0");
-  check("TimestampDiff", ["MICROSECOND", datetime("9999-12-31 23:59:59.999999"), date("0001-01-01")], "-315537897599999999");
+  check(
+    "TimestampDiff",
+    ["MICROSECOND", datetime("9999-12-31 23:59:59.999999"), date("0001-01-01")],
+    "-315537897599999999",
+  );
   check("DateDiff", [date("2024-03-01"), datetime("2024-02-28 23:00:00")], "2");
   check("PeriodDiff", [6912, 7001], "1199");
   check("PeriodAdd", [202_413, 1], "error 1210");

@@ -1,6 +1,9 @@
 import * as assert from "uvu/assert";
 import { MysqlType } from "../../../engine/coprocessor/types/field-type.ts";
-import { compareFloatVectors, floatVectorSize } from "../../../engine/coprocessor/vector/float-vector.ts";
+import {
+  compareFloatVectors,
+  floatVectorSize,
+} from "../../../engine/coprocessor/vector/float-vector.ts";
 import { suite } from "../../harness.ts";
 import { type Argument, check, constant } from "./calls.ts";
 
@@ -13,7 +16,8 @@ function encode(...elements: number[]): Uint8Array {
   elements.forEach((x, i) => bytes.writeFloatLE(x, 4 + 4 * i));
   return bytes;
 }
-const vector = (...elements: number[]): Argument => constant(MysqlType.VectorFloat32, encode(...elements));
+const vector = (...elements: number[]): Argument =>
+  constant(MysqlType.VectorFloat32, encode(...elements));
 
 test("vectors sort by their elements and print in single precision", () => {
   assert.is(floatVectorSize(encode(1, 2), 0), 12);

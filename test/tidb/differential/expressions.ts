@@ -1,4 +1,6 @@
-/** Random expressions. Most arguments have the sort that a function expects; some have any other. */
+/**
+ * Random expressions. Most arguments have the sort that a function expects; some have any other.
+ */
 import { type Template, TEMPLATES } from "./functions.ts";
 import type { Random } from "./random.ts";
 import { COLUMNS } from "./table.ts";
@@ -17,15 +19,35 @@ const FIXED: Readonly<Record<string, values.Literal>> = {
   bits: values.words("0 224 256 384 512 1 null"),
   position: values.words("1 1 1 2 0"),
   like: values.strings("%|_|a%|%A|%b%|a_c|a\\%c|a\\_c|__|%\\|中%|_文|%ss%|e|a |"),
-  regexp: values.either(values.strings("a|^a|c$|[a-c]+|.|\\d+|\\s|(a)(b)?|b*|[[:upper:]]|中|É|^.{2}$|("), values.words("'a|b'")),
+  regexp: values.either(
+    values.strings("a|^a|c$|[a-c]+|.|\\d+|\\s|(a)(b)?|b*|[[:upper:]]|中|É|^.{2}$|("),
+    values.words("'a|b'"),
+  ),
   matchType: values.strings("|i|c|m|s|ic"),
-  format: values.strings("%Y-%m-%d %H:%i:%s.%f|%a %b %c %D %e %j %M %W %w %y|%h %I %k %l %p %r %S %T", "%U %u %V %v %X %x|%% %q é%||0"),
+  format: values.strings(
+    "%Y-%m-%d %H:%i:%s.%f|%a %b %c %D %e %j %M %W %w %y|%h %I %k %l %p %r %S %T",
+    "%U %u %V %v %X %x|%% %q é%||0",
+  ),
   interval: values.strings("1|1:2|-1 2|1.5|1 2:3|-1 2:3:4|1 2:3:4.5|100-100|x||1.0000001"),
   unit: values.words("microsecond second minute hour day week month quarter year"),
-  compoundUnit: values.words("second_microsecond minute_microsecond minute_second hour_microsecond hour_second", "hour_minute day_microsecond day_second day_minute day_hour year_month"),
+  compoundUnit: values.words(
+    "second_microsecond minute_microsecond minute_second hour_microsecond hour_second",
+    "hour_minute day_microsecond day_second day_minute day_hour year_month",
+  ),
 };
 
-const SCALARS = ["small", "int", "real", "decimal", "text", "text", "time", "duration", "json", "hybrid"];
+const SCALARS = [
+  "small",
+  "int",
+  "real",
+  "decimal",
+  "text",
+  "text",
+  "time",
+  "duration",
+  "json",
+  "hybrid",
+];
 
 /** The sorts of columns that serve as each sort of argument. */
 const SERVED_BY: Readonly<Record<string, readonly string[]>> = {
@@ -48,7 +70,9 @@ export function generator(random: Random): Generator {
     const sort = !NEVER_MIXED.has(wanted) && random.percent(12) ? "any" : wanted;
     const narrow = random.pick(SERVED_BY[sort] ?? [sort]);
     if (depth > 0 && random.percent(sort === "bool" ? 90 : 60)) {
-      const fitting = TEMPLATES.filter((template) => [sort, narrow, "same"].includes(template.sort));
+      const fitting = TEMPLATES.filter((template) =>
+        [sort, narrow, "same"].includes(template.sort),
+      );
       const template = random.pick(fitting);
       return call(template, depth, template.sort === "same" ? narrow : undefined);
     }
@@ -57,10 +81,19 @@ export function generator(random: Random): Generator {
     return random.percent(5) ? "null" : column.literal(random);
   }
 
-  function call(template: Template, depth: number, same = random.pick([...SCALARS, "vector"])): string {
+  function call(
+    template: Template,
+    depth: number,
+    same = random.pick([...SCALARS, "vector"]),
+  ): string {
     let count = 0;
-    return random.pick(template.forms).replace(/\{(\w+)\}/g, (_, sort: string) =>
-      FIXED[sort]?.(random) ?? argument(sort === "same" ? same : sort, depth - 1, count++ > 0));
+    return random
+      .pick(template.forms)
+      .replace(
+        /\{(\w+)\}/g,
+        (_, sort: string) =>
+          FIXED[sort]?.(random) ?? argument(sort === "same" ? same : sort, depth - 1, count++ > 0),
+      );
   }
 
   return { call, expression: (sort, depth) => argument(sort, depth, false) };

@@ -13,28 +13,61 @@ export interface Template {
 
 /** In a form, `@` stands for the name. */
 const define = (sort: string, names: string, ...forms: string[]): Template[] =>
-  names.split(" ").map((name) => ({ name, sort, forms: forms.map((form) => form.replace("@", name)) }));
+  names
+    .split(" ")
+    .map((name) => ({ name, sort, forms: forms.map((form) => form.replace("@", name)) }));
 
 const operators = (sort: string, operand: string, symbols: Record<string, string>): Template[] =>
-  Object.entries(symbols).flatMap(([name, symbol]) => define(sort, name, `({${operand}} ${symbol} {${operand}})`));
+  Object.entries(symbols).flatMap(([name, symbol]) =>
+    define(sort, name, `({${operand}} ${symbol} {${operand}})`),
+  );
 
 const casts = (sort: string, ...types: string[]): Template[] =>
-  types.flatMap((type) => define(sort, "cast", `cast({any} as ${type})`, `cast({${sort}} as ${type})`));
+  types.flatMap((type) =>
+    define(sort, "cast", `cast({any} as ${type})`, `cast({${sort}} as ${type})`),
+  );
 
 export const TEMPLATES: readonly Template[] = [
   ...operators("bool", "bool", { and: "and", or: "or", xor: "xor" }),
-  ...operators("bool", "same", { lt: "<", le: "<=", eq: "=", ne: "!=", ge: ">=", gt: ">", nulleq: "<=>" }),
+  ...operators("bool", "same", {
+    lt: "<",
+    le: "<=",
+    eq: "=",
+    ne: "!=",
+    ge: ">=",
+    gt: ">",
+    nulleq: "<=>",
+  }),
   ...define("bool", "not", "(not {bool})", "(not {number})"),
   ...define("bool", "in", "({same} in ({same}, {same}, {same}))"),
   ...define("bool", "isnull", "({same} is null)"),
   ...define("bool", "istrue", "({number} is true)"),
   ...define("bool", "isfalse", "({number} is false)"),
   ...define("bool", "istrue_with_null", "({real} or {decimal})"),
-  ...define("bool", "like", "({text} like {like})", "({text} like {text})", "({text} like {like} escape 'a')"),
+  ...define(
+    "bool",
+    "like",
+    "({text} like {like})",
+    "({text} like {text})",
+    "({text} like {like} escape 'a')",
+  ),
 
-  ...operators("int", "int", { bitand: "&", bitor: "|", bitxor: "^", leftshift: "<<", rightshift: ">>" }),
+  ...operators("int", "int", {
+    bitand: "&",
+    bitor: "|",
+    bitxor: "^",
+    leftshift: "<<",
+    rightshift: ">>",
+  }),
   ...define("int", "bitneg", "(~ {int})"),
-  ...operators("number", "number", { plus: "+", minus: "-", mul: "*", div: "/", mod: "%", intdiv: "div" }),
+  ...operators("number", "number", {
+    plus: "+",
+    minus: "-",
+    mul: "*",
+    div: "/",
+    mod: "%",
+    intdiv: "div",
+  }),
   ...define("number", "unaryminus", "(- {number})"),
   ...define("number", "abs ceil ceiling floor round sign", "@({number})"),
   ...define("real", "sqrt degrees radians", "@({number})"),
@@ -44,7 +77,12 @@ export const TEMPLATES: readonly Template[] = [
   ...define("inexact", "atan atan2 log pow power", "@({number}, {number})", "@({number}, {small})"),
   ...define("text", "conv", "conv({numeral}, {small}, {small})", "conv({text}, 36, {small})"),
 
-  ...define("same", "case", "(case when {bool} then {same} when {bool} then {same} end)", "(case {small} when {small} then {same} else {same} end)"),
+  ...define(
+    "same",
+    "case",
+    "(case when {bool} then {same} when {bool} then {same} end)",
+    "(case {small} when {small} then {same} else {same} end)",
+  ),
   ...define("same", "if", "if({bool}, {same}, {same})"),
   ...define("same", "ifnull coalesce", "@({same}, {same})"),
   ...casts("int", "signed", "unsigned", "year"),
@@ -66,14 +104,34 @@ export const TEMPLATES: readonly Template[] = [
   ...define("text", "right substr substring", "@({text}, {small})"),
   ...define("text", "space", "space(c_small)"),
   ...define("text", "to_binary", "hex(c_gbk_bin)", "md5(c_gb18030_bin)"),
-  ...define("final", "from_binary", "cast(c_varbinary as char charset gbk)", "cast(c_blob as char)"),
+  ...define(
+    "final",
+    "from_binary",
+    "cast(c_varbinary as char charset gbk)",
+    "cast(c_blob as char)",
+  ),
   ...define("int", "strcmp", "strcmp({text}, {text})"),
   ...define("int", "field", "field({same}, {same}, {same})"),
   ...define("bool", "regexp", "({text} regexp {regexp})"),
   ...define("bool", "regexp_like", "@({text}, {regexp})", "@({text}, {regexp}, {matchType})"),
-  ...define("text", "regexp_substr", "@({text}, {regexp})", "@({text}, {regexp}, {position}, {small}, {matchType})"),
-  ...define("int", "regexp_instr", "@({text}, {regexp})", "@({text}, {regexp}, {position}, {small}, 1, {matchType})"),
-  ...define("text", "regexp_replace", "@({text}, {regexp}, {text})", "@({text}, {regexp}, '<\\\\0>', {position}, {small})"),
+  ...define(
+    "text",
+    "regexp_substr",
+    "@({text}, {regexp})",
+    "@({text}, {regexp}, {position}, {small}, {matchType})",
+  ),
+  ...define(
+    "int",
+    "regexp_instr",
+    "@({text}, {regexp})",
+    "@({text}, {regexp}, {position}, {small}, 1, {matchType})",
+  ),
+  ...define(
+    "text",
+    "regexp_replace",
+    "@({text}, {regexp}, {text})",
+    "@({text}, {regexp}, '<\\\\0>', {position}, {small})",
+  ),
   ...define("int", "uuid", "length(concat(c_uuid, uuid()))"),
   ...define("number", "uuid_version uuid_timestamp", "@({uuid})"),
 
@@ -86,12 +144,26 @@ export const TEMPLATES: readonly Template[] = [
   ...define("json", "json_object", "@('b', {any}, 'a', {any})", "@({text}, {any})"),
   ...define("json", "json_extract", "@({json}, {path})", "@({json}, {path}, {path})"),
   ...define("json", "json_remove", "@({json}, {exactPath})", "@({json}, {exactPath}, {path})"),
-  ...define("json", "json_merge json_merge_patch", "@({json}, {json})", "@({json}, {json}, {json})"),
-  ...define("json", "json_set json_insert json_replace json_array_append", "@({json}, {path}, {any})", "@({json}, {exactPath}, {json}, {exactPath}, {any})"),
+  ...define(
+    "json",
+    "json_merge json_merge_patch",
+    "@({json}, {json})",
+    "@({json}, {json}, {json})",
+  ),
+  ...define(
+    "json",
+    "json_set json_insert json_replace json_array_append",
+    "@({json}, {path}, {any})",
+    "@({json}, {exactPath}, {json}, {exactPath}, {any})",
+  ),
 
   ...define("number", "vec_dims vec_l2_norm", "@({vector})"),
   ...define("text", "vec_as_text", "@({vector})"),
-  ...define("real", "vec_l1_distance vec_l2_distance vec_cosine_distance vec_negative_inner_product", "@({vector}, {vector})"),
+  ...define(
+    "real",
+    "vec_l1_distance vec_l2_distance vec_cosine_distance vec_negative_inner_product",
+    "@({vector}, {vector})",
+  ),
 
   ...define("int", "year month dayofmonth dayofweek dayofyear week weekofyear", "@({time})"),
   ...define("int", "week", "week({time}, {small})"),
@@ -109,5 +181,13 @@ export const TEMPLATES: readonly Template[] = [
   ...define("time", "makedate", "@({small}, {int})", "@({int}, {small})"),
   ...define("duration", "maketime", "@({int}, {small}, {number})"),
   ...define("bool", "sysdate", "(c_date < sysdate())", "(c_date > sysdate(3))"),
-  ...define("time", "adddate subdate date_add date_sub", "@({time}, interval {small} {unit})", "@({any}, interval {number} {unit})", "@({duration}, interval {small} {unit})", "@({time}, interval {interval} {compoundUnit})", "@({any}, interval {number} {compoundUnit})"),
+  ...define(
+    "time",
+    "adddate subdate date_add date_sub",
+    "@({time}, interval {small} {unit})",
+    "@({any}, interval {number} {unit})",
+    "@({duration}, interval {small} {unit})",
+    "@({time}, interval {interval} {compoundUnit})",
+    "@({any}, interval {number} {compoundUnit})",
+  ),
 ];

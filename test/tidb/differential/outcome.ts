@@ -14,12 +14,28 @@ export interface Outcome {
 /** Go and V8 compute transcendental functions with different rounding errors. */
 const RELATIVE_TOLERANCE = 1e-12;
 
-export async function execute(session: Session, sql: string, ordered: boolean, withWarnings: boolean): Promise<Outcome> {
+/** TiDB shows clients only these codes of a store, and 1105 for all others. */
+const FORWARDED_CODES = new Set([1292, 1365, 1690]);
+const visibleCode = (code: number): number => (FORWARDED_CODES.has(code) ? code : 1105);
+
+/** The code, or where TiDB hides it, the message up to its first detail. */
+function errorKind({ error }: Outcome): number | string | undefined {
+  return error && (FORWARDED_CODES.has(error.code) ? error.code : error.message.split(/[:']/)[0]);
+}
+
+export async function execute(
+  session: Session,
+  sql: string,
+  ordered: boolean,
+  withWarnings: boolean,
+): Promise<Outcome> {
   try {
     const rows = await rawRows(session, sql);
     if (!ordered) rows.sort((a, b) => (String(a) < String(b) ? -1 : 1));
     if (!withWarnings) return { rows };
-    const codes = (await rawRows(session, "show warnings")).map(([, code]) => Number(code));
+    const codes = (await rawRows(session, "show warnings")).map(([, code]) =>
+      visibleCode(Number(code)),
+    );
     return { rows, warnings: [...new Set(codes)].sort((a, b) => a - b).join() };
   } catch (error) {
     const { errno, sqlMessage } = error as { errno: number; sqlMessage?: string };
@@ -29,12 +45,16 @@ export async function execute(session: Session, sql: string, ordered: boolean, w
 }
 
 export function agree(query: Query, a: Outcome, b: Outcome): boolean {
-  if (a.error?.code !== b.error?.code || a.warnings !== b.warnings) return false;
-  return a.rows.length === b.rows.length && a.rows.every((row, i) => sameRow(query, row, b.rows[i]));
+  if (errorKind(a) !== errorKind(b) || a.warnings !== b.warnings) return false;
+  return (
+    a.rows.length === b.rows.length && a.rows.every((row, i) => sameRow(query, row, b.rows[i]))
+  );
 }
 
 export function sameRow({ inexact }: Query, a: Row, b: Row = []): boolean {
-  return a.every((cell, i) => cell === b[i] || (inexact && areClose(Number(cell ?? NaN), Number(b[i] ?? NaN))));
+  return a.every(
+    (cell, i) => cell === b[i] || (inexact && areClose(Number(cell ?? NaN), Number(b[i] ?? NaN))),
+  );
 }
 
 /** The error, or the warnings and the first rows that `other` lacks. */
@@ -44,9 +64,12 @@ export function describeOutcome(query: Query, outcome: Outcome, other: Outcome):
   return `${outcome.rows.length} rows ${JSON.stringify(rows)}${outcome.warnings ? `, warnings ${outcome.warnings}` : ""}`;
 }
 
-const areClose = (a: number, b: number): boolean => Math.abs(a - b) <= Math.abs(b) * RELATIVE_TOLERANCE;
+const areClose = (a: number, b: number): boolean =>
+  Math.abs(a - b) <= Math.abs(b) * RELATIVE_TOLERANCE;
 
 async function rawRows({ connection }: Session, sql: string): Promise<Row[]> {
   const [rows] = await connection.query({ sql, rowsAsArray: true, typeCast: false });
-  return (rows as unknown as (Buffer | null)[][]).map((row) => row.map((cell) => cell?.toString("latin1") ?? null));
+  return (rows as unknown as (Buffer | null)[][]).map((row) =>
+    row.map((cell) => cell?.toString("latin1") ?? null),
+  );
 }

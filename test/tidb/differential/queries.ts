@@ -35,7 +35,10 @@ const LIMIT = "/*+ limit_to_cop() */";
 /** `number` steps through the functions, so that a short run meets them all. */
 export function randomQuery(random: Random, number: number, table: string, layout: Layout): Query {
   const sql = generator(random);
-  const shape = number % 3 < 2 ? scalar(random, sql, number - Math.floor(number / 3)) : random.pick([selection, aggregation, topN, indexScan, indexScan, projection])(random, sql);
+  const shape =
+    number % 3 < 2
+      ? scalar(random, sql, number - Math.floor(number / 3))
+      : random.pick([selection, aggregation, topN, indexScan, indexScan, projection])(random, sql);
   const { select, where = "true", tail = "", index, rows } = shape;
   const first = random.below(ROWS - rows + 1);
   const ids = Array.from({ length: rows }, (_, i) => idOf(first + i, layout));
@@ -56,7 +59,13 @@ function scalar(random: Random, sql: Generator, number: number): Shape {
   const template = TEMPLATES[number % TEMPLATES.length]!;
   const depth = random.pick([1, 1, 2, 3]);
   const select = `${HASH} n, max(${sql.call(template, depth)}) v`;
-  return { select, tail: "group by n", rows: 6, inexact: template.sort === "inexact", simple: depth === 1 };
+  return {
+    select,
+    tail: "group by n",
+    rows: 6,
+    inexact: template.sort === "inexact",
+    simple: depth === 1,
+  };
 }
 
 function selection(random: Random, sql: Generator): Shape {
@@ -70,15 +79,22 @@ function projection(_: Random, sql: Generator): Shape {
 function aggregation(random: Random, sql: Generator): Shape {
   const name = random.pick(["count", "sum", "avg", "min", "max", "bit_and", "bit_or", "bit_xor"]);
   const value = sql.expression(/count|min|max/.test(name) ? "any" : "number", random.below(2));
-  const keys = Array.from({ length: random.below(3) }, () => sql.expression("any", random.below(2)));
+  const keys = Array.from({ length: random.below(3) }, () =>
+    sql.expression("any", random.below(2)),
+  );
   const select = `min(n), count(*), ${name}(${value}) v`;
   if (keys.length === 0) return { select: `${random.pick([HASH, STREAM])} ${select}`, rows: 12 };
   // A column that is not grouped by takes its value from the first row.
-  return { select: `${HASH} ${select}, ${random.pick(COLUMNS).name}`, tail: `group by ${keys.join(", ")}`, rows: 12 };
+  return {
+    select: `${HASH} ${select}, ${random.pick(COLUMNS).name}`,
+    tail: `group by ${keys.join(", ")}`,
+    rows: 12,
+  };
 }
 
 function topN(random: Random, sql: Generator): Shape {
-  const key = (): string => `${sql.expression("any", random.below(2))} ${random.pick(["asc", "desc"])}`;
+  const key = (): string =>
+    `${sql.expression("any", random.below(2))} ${random.pick(["asc", "desc"])}`;
   const tail = `order by ${key()}, ${key()}, n limit ${random.below(3)}, ${1 + random.below(6)}`;
   return { select: `${LIMIT} n, ${random.pick(COLUMNS).name}`, tail, rows: 12 };
 }
@@ -93,7 +109,11 @@ function indexScan(random: Random): Shape {
   return random.pick([
     { ...scan, select: `id, ${name}, c_period` },
     { ...scan, select: `id, ${random.pick(COLUMNS).name}` },
-    { ...scan, select: `${LIMIT} id, ${name}`, tail: `order by ${order} limit ${1 + random.below(9)}` },
+    {
+      ...scan,
+      select: `${LIMIT} id, ${name}`,
+      tail: `order by ${order} limit ${1 + random.below(9)}`,
+    },
     { ...scan, select: `${STREAM} min(id), count(*), sum(c_period)`, tail: `group by ${name}` },
   ]);
 }

@@ -10,5 +10,9 @@ export interface Random {
 export function seeded(...seed: (string | number)[]): Random {
   const next = seedrandom.alea(seed.join("/"));
   const below = (bound: number): number => Math.floor(next() * bound);
-  return { below, percent: (chance) => below(100) < chance, pick: (items) => items[below(items.length)]! };
+  return {
+    below,
+    percent: (chance) => below(100) < chance,
+    pick: (items) => items[below(items.length)]!,
+  };
 }

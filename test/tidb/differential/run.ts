@@ -21,21 +21,35 @@ export const EXPLAINED_ROUNDS = 2;
 const ZONES = ["UTC", "America/New_York", "+05:30", "Australia/Lord_Howe", "Asia/Shanghai"];
 const HANDLES = ["int", "common", "hidden"] as const;
 
-/** Round `i` of a run is the same as round 0 of a run with the seed `seed + i`. */
-export async function runDifferential(sql: Session, seed: number, queries: number, explainedRounds: number = EXPLAINED_ROUNDS): Promise<Report> {
+/** A round depends only on its seed, which counts up from `seed`. Sessions share the rounds. */
+export async function runDifferential(
+  sessions: readonly Session[],
+  seed: number,
+  queries: number,
+  explainedRounds: number = EXPLAINED_ROUNDS,
+): Promise<Report> {
   const report: Report = { counts: new Map(), differences: [], pushed: new Set() };
-  // The client would compile a parser for each new list of result columns.
-  sql.connection.config.disableEval = true;
-  // TiDB does not send its SQL mode, so stores cannot apply NO_ZERO_DATE or NO_ZERO_IN_DATE.
-  await sql("set sql_mode = '', tidb_executor_concurrency = 1");
-  for (let round = 0; round * QUERIES_PER_ROUND < queries; round++) {
-    const count = Math.min(QUERIES_PER_ROUND, queries - round * QUERIES_PER_ROUND);
-    await runRound(sql, seed + round, count, round < explainedRounds, report);
-  }
+  const work = async (sql: Session, first: number): Promise<void> => {
+    // The client would compile a parser for each new list of result columns.
+    sql.connection.config.disableEval = true;
+    // TiDB does not send its SQL mode, so stores cannot apply NO_ZERO_DATE or NO_ZERO_IN_DATE.
+    await sql("set sql_mode = '', tidb_executor_concurrency = 1");
+    for (let round = first; round * QUERIES_PER_ROUND < queries; round += sessions.length) {
+      const count = Math.min(QUERIES_PER_ROUND, queries - round * QUERIES_PER_ROUND);
+      await runRound(sql, seed + round, count, round < explainedRounds, report);
+    }
+  };
+  await Promise.all(sessions.map(work));
   return report;
 }
 
-async function runRound(sql: Session, seed: number, count: number, explains: boolean, report: Report): Promise<void> {
+async function runRound(
+  sql: Session,
+  seed: number,
+  count: number,
+  explains: boolean,
+  report: Report,
+): Promise<void> {
   const table = `t${seed}`;
   const layout: Layout = {
     handle: HANDLES[seed % HANDLES.length]!,
@@ -72,7 +86,11 @@ async function compare(sql: Session, query: Query, report: Report): Promise<stri
 
   const fault = knownFault({ query, pushed, local, byRow });
   if (fault !== undefined) return `excluded: ${fault}`;
-  const lines = [query.pushed, `pushed: ${describeOutcome(query, pushed, local)}`, `local:  ${describeOutcome(query, local, pushed)}`];
+  const lines = [
+    query.pushed,
+    `pushed: ${describeOutcome(query, pushed, local)}`,
+    `local:  ${describeOutcome(query, local, pushed)}`,
+  ];
   if (!agree(query, local, byRow)) lines.push(`by row: ${describeOutcome(query, byRow, pushed)}`);
   report.differences.push(lines.join("\n  "));
   return "different";
@@ -84,6 +102,8 @@ async function checkPlans(sql: Session, query: Query, report: Report): Promise<v
     return rows.filter((row) => row[2] === "cop[tikv]").map((row) => `${row[0]} ${row[4]}`);
   };
   const steps = (await inStore(query.pushed)).join(" ");
-  for (const [name] of steps.matchAll(/\w+(?=\()|[A-Z][A-Za-z]+(?=_\d)/g)) report.pushed.add(name.replace(/_\d+$/, ""));
-  if ((await inStore(query.local)).length > 0) throw new Error(`uses the coprocessor: ${query.local}`);
+  for (const [name] of steps.matchAll(/\w+(?=\()|[A-Z][A-Za-z]+(?=_\d)/g))
+    report.pushed.add(name.replace(/_\d+$/, ""));
+  if ((await inStore(query.local)).length > 0)
+    throw new Error(`uses the coprocessor: ${query.local}`);
 }

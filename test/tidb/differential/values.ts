@@ -17,7 +17,8 @@ function oneOf(items: readonly string[]): Literal {
 /** Each argument is a list, separated by spaces. */
 export const words = (...lists: string[]): Literal => oneOf(lists.join(" ").split(" "));
 /** Each argument is a list, separated by bars. */
-export const strings = (...lists: string[]): Literal => oneOf(lists.join("|").split("|").map(quote));
+export const strings = (...lists: string[]): Literal =>
+  oneOf(lists.join("|").split("|").map(quote));
 export function either(...literals: Literal[]): Literal {
   return (random) => random.pick(literals)(random);
 }
@@ -52,13 +53,22 @@ export const real: Literal = either(
   (random) => `${sign(random)}0.${digits(random, 17)}e${random.below(8) - 1}`,
 );
 
-export const ascii: Literal = strings("| |a|A|a |a\t| a|ab|AB|abc|aBc  |b|z|ss|a%c|a_c|a\\c|a,b,c|0|12|ff");
+export const ascii: Literal = strings(
+  "| |a|A|a |a\t| a|ab|AB|abc|aBc  |b|z|ss|a%c|a_c|a\\c|a,b,c|0|12|ff",
+);
 
 export const chinese: Literal = either(ascii, strings("中文|中|啊|座|é|ü|Ω|ω|中a文 "));
 
-export const text: Literal = either(ascii, chinese, strings("ß|ä|Ä|É|æ|ǅ|İ|ı|ſ|Я|я|ﬁ|한|😀|😃a|a\0|a\nb|ΑΣ"));
+export const text: Literal = either(
+  ascii,
+  chinese,
+  strings("ß|ä|Ä|É|æ|ǅ|İ|ı|ſ|Я|я|ﬁ|한|😀|😃a|a\0|a\nb|ΑΣ"),
+);
 
-export const binary: Literal = either(text, words("x'00' x'ff' x'6100' x'c3' x'e4b8' x'0a00000078'"));
+export const binary: Literal = either(
+  text,
+  words("x'00' x'ff' x'6100' x'c3' x'e4b8' x'0a00000078'"),
+);
 
 export const numeral: Literal = either(
   strings(
@@ -76,11 +86,14 @@ export const datetime: Literal = either(
     "2024-01-31 00:00:00.5|2038-01-19 03:14:07|9999-12-31 23:59:59.4|2024-03-10 02:30:00",
     "2024-03-10 01:59:59.9|2024-11-03 01:30:00|2024-10-06 02:15:00|2024-04-07 01:45:00",
   ),
-  (random) => `'${1965 + random.below(80)}-${two(1 + random.below(12))}-${two(1 + random.below(28))} ${clock(random, 24)}'`,
+  (random) =>
+    `'${1965 + random.below(80)}-${two(1 + random.below(12))}-${two(1 + random.below(28))} ${clock(random, 24)}'`,
 );
 
 export const duration: Literal = either(
-  strings("00:00:00|838:59:59|-838:59:59|23:59:59.999999|24:00:00|-00:00:00.5|-00:00:01.5|12:00:00"),
+  strings(
+    "00:00:00|838:59:59|-838:59:59|23:59:59.999999|24:00:00|-00:00:00.5|-00:00:01.5|12:00:00",
+  ),
   (random) => `'${sign(random)}${clock(random, 50)}'`,
 );
 
@@ -105,19 +118,27 @@ function document(random: Random, depth: number): string {
   if (depth === 0 || random.percent(35)) return jsonScalar(random);
   const children = Array.from({ length: random.below(4) }, () => document(random, depth - 1));
   if (random.percent(50)) return `[${children.join(", ")}]`;
-  const members = children.map((child) => `"${random.pick(["a", "a", "b", "aa", "c d"])}":${child}`);
+  const members = children.map(
+    (child) => `"${random.pick(["a", "a", "b", "aa", "c d"])}":${child}`,
+  );
   return `{${members.join(",")}}`;
 }
 
 export const json: Literal = (random) => quote(document(random, 3));
 
-export const exactPath: Literal = strings('$|$.a|$.b|$.a.a|$."c d"|$[0]|$[1]|$[5]|$[last]|$[last - 1]|$[0].a|$.a[1]|$[0][0]| $ . aa');
+export const exactPath: Literal = strings(
+  '$|$.a|$.b|$.a.a|$."c d"|$[0]|$[1]|$[5]|$[last]|$[last - 1]|$[0].a|$.a[1]|$[0][0]| $ . aa',
+);
 
-export const path: Literal = either(exactPath, strings("$.*|$[*]|$**.a|$**[0]|$[*].a|$[0 to 1]|$[1 to last]|$.*[*]|$**.*|a|$.|$[2 to 1]|$**"));
+export const path: Literal = either(
+  exactPath,
+  strings("$.*|$[*]|$**.a|$**[0]|$[*].a|$[0 to 1]|$[1 to last]|$.*[*]|$**.*|a|$.|$[2 to 1]|$**"),
+);
 
 export const vector: Literal = either(
   strings("[0,0,0]|[1,2,3]|[-1,-2,-3]|[1e-20,0.1,1e15]"),
-  (random) => `'[${[0, 1, 2].map(() => `${sign(random)}${random.below(9)}.${digits(random, 8)}`).join(",")}]'`,
+  (random) =>
+    `'[${[0, 1, 2].map(() => `${sign(random)}${random.below(9)}.${digits(random, 8)}`).join(",")}]'`,
 );
 
 export const uuid: Literal = strings(
