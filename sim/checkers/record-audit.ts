@@ -11,22 +11,22 @@ import { view as viewOf } from "../../engine/store/query.ts";
 import { takesPart } from "../liveness/freeze.ts";
 import type { World } from "../model.ts";
 import type { Author, Authors } from "./authors.ts";
-import { replicasOf } from "./look.ts";
+import { type Placed, placedReplicas, replicasOf } from "./look.ts";
+import { isExplained } from "./named-tables.ts";
 import { type KeyRecords, type Record, recordsOf } from "./records.ts";
 import { passed, violated } from "./verdict.ts";
 
 /** When all has converged: all records of transactions, as the leaders of the regions have them. */
 export function checkRecords(world: World): void {
-  const { authors, rawKeys, lost } = world.checks;
+  const { authors, lost } = world.checks;
   // Nothing can be said of a transaction that is lost in part.
   if (authors.size === 0 || lost.length > 0) return;
   const keys: KeyRecords[] = [];
   for (const machine of world.stores) {
-    if (machine.state === undefined) continue;
-    const view = viewOf(machine.state, machine.watched);
-    for (const { region, raft } of replicasOf(machine)) {
+    for (const replica of replicasOf(machine)) {
+      const { region, raft } = replica;
       if (raft.role !== "leader" || !takesPart(world, machine)) continue;
-      const found = recordsOf(view, region, rawKeys);
+      const found = readRegion(world, { machine, replica });
       if (typeof found === "string") {
         const text = `region ${region.id} on ${machine.name}: ${found}`;
         violated(world, "records", text, { nodes: [machine.name], group: region.id });
@@ -40,6 +40,23 @@ export function checkRecords(world: World): void {
   const named = [...authors.values()].filter(({ startTs }) => problem.includes(String(startTs)));
   const clients = new Set(named.map(({ client }) => client));
   violated(world, "records", problem, { nodes: [...clients] });
+}
+
+/**
+ * A leader may have injected corruption that no request has read yet. Its records are then taken
+ * from another replica at the same index.
+ */
+function readRegion(world: World, leader: Placed): readonly KeyRecords[] | string {
+  const { region, applied } = leader.replica;
+  for (const { machine, replica } of [leader, ...(placedReplicas(world).get(region.id) ?? [])]) {
+    const { state, watched } = machine;
+    if (state === undefined || replica.applied !== applied || replica.damaged !== undefined)
+      continue;
+    watched.takeDamage();
+    const found = recordsOf(viewOf(state, watched), region, world.checks.rawKeys);
+    if (!watched.takeDamage().some((damage) => isExplained(machine, damage))) return found;
+  }
+  return "no replica is readable";
 }
 
 /**
