@@ -5,7 +5,7 @@
  * Steps and flush slices run in `setImmediate` callbacks. Their CPU time is the main thread's, from
  * Linux's scheduler statistics, whose resolution is a kernel tick. Elsewhere it is wall time.
  */
-import { existsSync, openSync, readSync, writeFileSync } from "node:fs";
+import { existsSync, openSync, readFileSync, readSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { isMainThread } from "node:worker_threads";
@@ -16,6 +16,7 @@ export interface ProbeReport {
   readonly peakBytes: number;
 }
 
+const STATUS = "/proc/self/status";
 const SCHEDSTAT = "/proc/thread-self/schedstat";
 
 function threadClock(): () => number {
@@ -23,6 +24,12 @@ function threadClock(): () => number {
   const fd = openSync(SCHEDSTAT, "r");
   const text = Buffer.alloc(64);
   return () => Number.parseInt(text.toString("latin1", 0, readSync(fd, text, 0, 64, 0)), 10) / 1e6;
+}
+
+/** On Linux, `maxRSS` includes the size that the parent process had when it forked. */
+function peakResidentBytes(): number {
+  const status = existsSync(STATUS) ? readFileSync(STATUS, "latin1") : "";
+  return 1024 * Number(/^VmHWM:\s*(\d+)/m.exec(status)?.[1] ?? process.resourceUsage().maxRSS);
 }
 
 function install(directory: string): void {
@@ -40,7 +47,7 @@ function install(directory: string): void {
     });
   Object.assign(globalThis, { setImmediate: measured });
   const save = (): void => {
-    const peakBytes = process.resourceUsage().maxRSS * 1024;
+    const peakBytes = peakResidentBytes();
     const report: ProbeReport = { stepMs, pauseMs: delays.max / 1e6, peakBytes };
     writeFileSync(join(directory, `${process.pid}.json`), JSON.stringify(report));
   };

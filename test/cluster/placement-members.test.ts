@@ -25,7 +25,7 @@ test("members join, take over, and go on without the founder", () =>
     await withBank([pd1.address], async (audit) => {
       await audit();
       assert.is(await pd1.api("leader/resign", "POST"), "no other voter is reachable");
-      assert.is(await pd1.api("members/name/pd1", "DELETE"), "no other member votes");
+      assert.is(await pd1.api("members/name/pd1", "DELETE"), "no other voter would remain");
       for (const { args } of [pd2, pd3]) args.push(`--join=http://${pd1.address}`);
       await Promise.all([pd2.start(), pd3.start()]);
       await transfer(pd1, pd2);

@@ -53,7 +53,7 @@ test("the documented scenario finds, shrinks, draws and debugs its bug", () => {
   const [, before, after] = /from (\d+) faults .* to (\d+) decision/.exec(shrunk) ?? [];
   assert.ok(Number(after) < Number(before), shrunk);
   assert.match(sim(1, "replay", "s.json", "--html", "run.html"), "now: the same");
-  assert.match(read(project, "run.html"), "my deposits.mjs, seed");
+  assert.match(read(project, "run.html"), `<title>'my deposits.mjs', seed ${seed}</title>`);
   assert.match(sim(0, "debug", "s.json"), 'violated: invariant: "each deposit counts once"');
 });
 
