@@ -42,6 +42,7 @@ import { emptiedQueue } from "./emptied-queue.ts";
 import { hibernation } from "./hibernation.ts";
 import { joiningMembers } from "./joining-members.ts";
 import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
+import { etcdWatches } from "./etcd-watches.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -55,6 +56,7 @@ export const SCENARIOS: readonly Scenario[] = [
   clockTrouble,
   movingOracle,
   dividedOracle,
+  etcdWatches,
   slowDisks,
   oneSlowDisk,
   fullDisks,

@@ -56,6 +56,7 @@ import { transactionalSplitter } from "./workloads/transactional-splitter.ts";
 import { churnClient } from "./workloads/churn.ts";
 import { queueClient } from "./workloads/queue.ts";
 import { deployMember, firstLevel } from "./machines/first-start.ts";
+import { ETCD_CLIENTS, EtcdWorkload } from "./workloads/etcd/workload.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -101,6 +102,7 @@ export interface Built {
   readonly world: World;
   readonly inserts: Inserts;
   readonly audit: Audit;
+  readonly etcd: EtcdWorkload | undefined;
 }
 
 export function build(scenario: Scenario, seed: string, drain: Drain, options: Options): Built {
@@ -170,7 +172,8 @@ export function build(scenario: Scenario, seed: string, drain: Drain, options: O
   const bank = scenario.workload.bank > 0 ? bankOf(world) : undefined;
   const workloadState = scenario.workload.recorded > 0 ? workloadStateOf(world) : undefined;
   addClients(world, scenario, inserts, bank, workloadState);
-  return { world, inserts, audit: auditFor(world, nodes - 1, bank, workloadState) };
+  const etcd = scenario.workload.etcd === true ? new EtcdWorkload(world) : undefined;
+  return { world, inserts, etcd, audit: auditFor(world, nodes - 1, bank, workloadState) };
 }
 
 function auditFor(
@@ -196,6 +199,7 @@ function clientCount({ workload }: Scenario): number {
     workload.collectors +
     workload.lockResolvers +
     workload.deleters +
+    (workload.etcd === true ? ETCD_CLIENTS : 0) +
     (workload.queue === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +
     workload.futureReaders +

@@ -119,6 +119,7 @@ async function runPhases(
   if (!over(world) && world.knobs.balances && allows(world.knobs.featureLevel, "scheduling")) {
     await awaitBalance(world, scenario.livenessMs);
   }
+  if (!over(world) && built.etcd !== undefined) await built.etcd.finish(scenario.livenessMs);
   options.onChecks?.();
   let undecided = 0;
   if (!over(world)) checkInserts(world, built.audit, built.inserts);

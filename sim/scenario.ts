@@ -93,6 +93,8 @@ export interface Workload {
   readonly churn?: "raw" | "transactional";
   /** Adds a raw client that empties and polls a queue. */
   readonly queue?: boolean;
+  /** Adds writers, lease holders and watchers of the etcd services. */
+  readonly etcd?: boolean;
   /** Clients that read as of timestamps that nobody gave. */
   readonly futureReaders: number;
   /** Clients that take keys of their own back to what they were, beside those of the bank. */

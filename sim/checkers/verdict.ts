@@ -40,6 +40,11 @@ export type CheckName =
   /** The files of an idle store are bounded by its live data. */
   | "disk space"
   | "timestamps"
+  /** An etcd watch loses, repeats and reorders nothing. */
+  | "watches"
+  | "etcd revisions"
+  /** An etcd lease ends, and not before its time. */
+  | "etcd leases"
   | "linearizability"
   | "durability"
   /** Every snapshot of the bank shows whole transfers, and all that were acknowledged before. */

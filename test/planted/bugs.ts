@@ -10,11 +10,13 @@ import { STORAGE_BUGS } from "./storage.ts";
 import { STORE_BUGS } from "./store.ts";
 import { TRANSACTION_BUGS } from "./transactions.ts";
 import { MERGE_BUGS } from "./merges.ts";
+import { ETCD_BUGS } from "./etcd.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
   ...MEMBERSHIP_BUGS,
   ...STORE_BUGS,
+  ...ETCD_BUGS,
   {
     id: "C01",
     name: "the lease is measured by the wall clock",

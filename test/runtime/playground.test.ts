@@ -66,4 +66,11 @@ test("Ctrl-C ends it cleanly whatever it is doing", () =>
     }
   }));
 
+test("a --tidb that cannot be run is refused before any node starts", () =>
+  withDirectory(async (directory) => {
+    const [status, said] = await run(["--data-dir", directory, "--tidb", join(directory, "none")]);
+    assert.is(status, 2);
+    assert.match(said, /^error: --tidb: cannot run .*none/);
+  }));
+
 test.run();

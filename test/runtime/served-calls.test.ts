@@ -9,6 +9,9 @@ import { Ticket } from "../../engine/base/ids.ts";
 import {
   COMMAND_OF_METHOD,
   ETCD_CLUSTER_SERVICE,
+  ETCD_LEASE_SERVICE,
+  ETCD_MAINTENANCE_SERVICE,
+  ETCD_WATCH_SERVICE,
   ETCD_KV_SERVICE,
   KEYSPACE_SERVICE,
   META_STORAGE_SERVICE,
@@ -20,6 +23,9 @@ import { step } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped } from "../placement/cluster.ts";
 import { Cluster } from "../store/harness.ts";
+import { step as stepMember, type WatchCall } from "../../engine/placement/index.ts";
+import { isWatch, methodOfPath } from "../../engine/placement/methods.ts";
+import { RESOURCE_MANAGER_SERVICE } from "../../engine/protocol/gen/resource_manager.ts";
 
 const test = suite("runtime/served calls");
 
@@ -67,8 +73,12 @@ function page(): string {
     PD_SERVICE,
     KEYSPACE_SERVICE,
     META_STORAGE_SERVICE,
+    RESOURCE_MANAGER_SERVICE,
     ETCD_KV_SERVICE,
     ETCD_CLUSTER_SERVICE,
+    ETCD_LEASE_SERVICE,
+    ETCD_MAINTENANCE_SERVICE,
+    ETCD_WATCH_SERVICE,
   ];
   const answers = driverAnswers();
   const lists = [
@@ -86,7 +96,7 @@ function list(
   const served = (method: string, row: MethodRow<unknown, unknown>): string => {
     if (method === "BatchCommands") return "a stream of calls";
     if (!answers(method, row)) return "no";
-    if (row.clientStreaming) return "stream";
+    if (row.clientStreaming || row.serverStreaming) return "stream";
     return COMMAND_OF_METHOD.has(method) ? "alone, in batches" : "alone";
   };
   const leftOut = LEFT_OUT[service.name] ?? [];
@@ -118,8 +128,18 @@ function storeAnswers(): (method: string, row: MethodRow<unknown, unknown>) => b
 
 function driverAnswers(): (method: string, row: MethodRow<unknown, unknown>) => boolean {
   const cluster = bootstrapped();
-  return (method, row) => {
+  return (_, row) => {
+    const method = methodOfPath(row.path);
     const request = { ...(row.request.make() as object), header: cluster.header() };
+    if (isWatch(method)) {
+      const call = { method, request: row.request.make() } as WatchCall;
+      const node = cluster.node(1);
+      const input = { type: "stream", ticket: Ticket(1), event: "opened", call } as const;
+      return (
+        stepMember(cluster.stateOf(1), cluster.clock(node), [input]).state.watching.streams.size ===
+        1
+      );
+    }
     const answer = cluster.ask(1, method as "GetRegion", request as never);
     return answer.type !== "refuse" || answer.code !== UNIMPLEMENTED;
   };

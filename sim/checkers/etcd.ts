@@ -1,0 +1,129 @@
+/**
+ * Checks the etcd services from what clients see. Writers and watches must agree on the events of
+ * every revision, and a watch that passes a revision in silence claims that it has none. So a watch
+ * can lose, repeat or reorder nothing. A lease must last as long as it was promised.
+ */
+import { keyFromBytes } from "../../engine/base/bytes.ts";
+import type { WatchResponse } from "../../engine/protocol/gen/etcdserverpb.ts";
+import { type Event, Event_EventType } from "../../engine/protocol/gen/mvccpb.ts";
+import type { World } from "../model.ts";
+import { passed, violated } from "./verdict.ts";
+
+export interface Change {
+  readonly key: string;
+  /** Undefined for a deletion. */
+  readonly value: string | undefined;
+}
+
+export const ALL_KEYS = "k/";
+/** The prefixes that are watched. */
+export const PREFIXES: readonly string[] = [ALL_KEYS, "k/a", "k/b"];
+/** Followed by a lease's id: a key that only the end of this lease deletes. */
+export const LEASE_KEYS = "k/lease/";
+
+/** Monotonic clocks run a little fast or slow. */
+const CLOCK_TOLERANCE_US = 10_000;
+const VALUE_CHARACTERS = 24;
+
+export class EtcdChecker {
+  /** The greatest revision that any client has seen. */
+  revision = 1;
+  /** The greatest revision that a client has asked to compact. */
+  compacted = 0;
+  readonly #world: World;
+  readonly #claims = new Map<string, { readonly client: string; readonly text: string }>();
+  readonly #leases = new Map<string, { promisedUs: number; endedUs: number }>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** A reply must have at least the revision that was known when its call began. */
+  replied(client: string, revision: number, atLeast: number): void {
+    this.revision = Math.max(this.revision, revision);
+    if (revision >= atLeast) return passed(this.#world, "etcd revisions");
+    const text = `${client} got revision ${revision}, but it must be at least ${atLeast}`;
+    violated(this.#world, "etcd revisions", text, { nodes: [client] });
+  }
+
+  /** `changes` are all that `revision` did below `prefix`. */
+  claim(client: string, prefix: string, revision: number, changes: readonly Change[]): void {
+    if (prefix === ALL_KEYS && changes.length === 0)
+      this.fail(client, `missed revision ${revision}`);
+    for (const scope of PREFIXES.filter((each) => each.startsWith(prefix))) {
+      const inScope = changes.filter(({ key }) => scope === prefix || key.startsWith(scope));
+      const text = inScope.map(describe).join(", ");
+      const first = this.#claims.get(`${scope} ${revision}`);
+      if (first === undefined) this.#claims.set(`${scope} ${revision}`, { client, text });
+      else if (first.text === text) passed(this.#world, "watches");
+      else
+        this.fail(
+          client,
+          `saw [${text}] in ${scope} at revision ${revision}, but ${first.client} saw [${first.text}]`,
+        );
+    }
+  }
+
+  /** Checks a response to a watch that expects revision `next`, and returns the one after it. */
+  watched(client: string, prefix: string, next: number, response: WatchResponse): number {
+    const { events, header, canceled, compactRevision } = response;
+    if (canceled) {
+      if (compactRevision <= next || compactRevision > this.compacted) {
+        this.fail(client, `was cancelled at revision ${next}, compacted at ${compactRevision}`);
+      }
+      return compactRevision;
+    }
+    if (response.created) return next;
+    const revisions = events.map(({ kv }) => kv?.modRevision ?? 0);
+    const last = revisions.at(-1) ?? header?.revision ?? 0;
+    if (last < next - 1 || revisions.some((each, i) => each < (revisions[i - 1] ?? next))) {
+      this.fail(
+        client,
+        `expected revision ${next}, but got [${revisions.join(", ")}] up to ${last}`,
+      );
+    }
+    for (let revision = next; revision <= last; revision++) {
+      const changes = events.filter((_, i) => revisions[i] === revision).map(changeOf);
+      this.claim(client, prefix, revision, changes);
+      for (const { key, value } of changes) {
+        if (value === undefined && key.startsWith(LEASE_KEYS)) this.leaseEnded(client, key);
+      }
+    }
+    this.revision = Math.max(this.revision, last);
+    return last + 1;
+  }
+
+  leasePromised(client: string, key: string, untilUs: number): void {
+    this.#checkLease(client, key, untilUs, Infinity);
+  }
+
+  leaseEnded(client: string, key: string): void {
+    this.#checkLease(client, key, 0, this.#world.timeUs);
+  }
+
+  fail(client: string, what: string): void {
+    violated(this.#world, "watches", `${client} ${what}`, { nodes: [client] });
+  }
+
+  #checkLease(client: string, key: string, promisedUs: number, endedUs: number): void {
+    const lease = this.#leases.get(key) ?? { promisedUs, endedUs };
+    this.#leases.set(key, lease);
+    lease.promisedUs = Math.max(lease.promisedUs, promisedUs);
+    lease.endedUs = Math.min(lease.endedUs, endedUs);
+    const earlyUs = lease.promisedUs - lease.endedUs;
+    if (earlyUs <= CLOCK_TOLERANCE_US) return passed(this.#world, "etcd leases");
+    const text = `the lease of ${key} ended ${Math.round(earlyUs / 1000)} ms early`;
+    violated(this.#world, "etcd leases", text, { nodes: [client] });
+  }
+}
+
+const changeOf = ({ type, kv }: Event): Change => ({
+  key: kv?.key ?? "",
+  value:
+    type === Event_EventType.PUT && kv
+      ? keyFromBytes(kv.value.subarray(0, VALUE_CHARACTERS))
+      : undefined,
+});
+
+const describe = ({ key, value }: Change): string =>
+  value === undefined ? `delete ${key}` : `${key}=${value.slice(0, VALUE_CHARACTERS).trimEnd()}`;

@@ -1,0 +1,68 @@
+/** The etcd workload: its clients, and what must hold once the faults have ended. */
+import { EtcdChecker } from "../../checkers/etcd.ts";
+import { passed, violated } from "../../checkers/verdict.ts";
+import type { Client, PlacementMachine, World } from "../../model.ts";
+import { runUntil } from "../../world.ts";
+import { Watcher } from "./watcher.ts";
+import { leaseClient, writerClient } from "./writers.ts";
+
+const CLIENTS_PER_ROLE = 2;
+export const ETCD_CLIENTS: number = 3 * CLIENTS_PER_ROLE;
+const CHECK_US = 500_000;
+const CHECKS_PER_CONNECTION = 10;
+
+export class EtcdWorkload {
+  readonly #world: World;
+  readonly #checker: EtcdChecker;
+  readonly #watchers: Watcher[] = [];
+
+  /** Adds the clients to `world`. */
+  constructor(world: World) {
+    this.#world = world;
+    this.#checker = new EtcdChecker(world);
+    const { clients, servers } = world;
+    const watcherClient = (...args: Parameters<typeof writerClient>): Client => {
+      const watcher = new Watcher(...args);
+      this.#watchers.push(watcher);
+      return watcher.client;
+    };
+    for (const make of [writerClient, leaseClient, watcherClient]) {
+      for (let i = 0; i < CLIENTS_PER_ROLE; i++) {
+        const name = `client${clients.length + 1}`;
+        clients.push(make(world, servers.length + clients.length, name, this.#checker));
+      }
+    }
+  }
+
+  /** All leases expire, and every watch reaches the last revision. */
+  async finish(withinMs: number): Promise<void> {
+    const world = this.#world;
+    const deadlineUs = world.timeUs + withinMs * 1000;
+    for (let round = 0; world.checks.violation === undefined; round++) {
+      const newest = world.members.reduce((a, b) => (appliedBy(b) > appliedBy(a) ? b : a));
+      const etcd = newest.state?.catalog.etcd;
+      const revision = Math.max(etcd?.revision ?? 0, this.#checker.revision);
+      const behind = this.#watchers.filter((watcher) => watcher.revision < revision);
+      const leases = etcd?.leases.size ?? 0;
+      if (behind.length === 0 && leases === 0) return passed(world, "watches");
+      if (world.timeUs > deadlineUs) {
+        for (const { client } of behind)
+          this.#checker.fail(client.name, `never reached revision ${revision}`);
+        return violated(world, "etcd leases", `${leases} leases never expired`, {
+          nodes: [newest.name],
+        });
+      }
+      const attempt = round / CHECKS_PER_CONNECTION;
+      const member = Number.isInteger(attempt)
+        ? world.members[attempt % world.members.length]
+        : undefined;
+      for (const watcher of this.#watchers) {
+        if (member !== undefined) watcher.connect(member, 0);
+        watcher.requestProgress();
+      }
+      await runUntil(world, world.timeUs + CHECK_US);
+    }
+  }
+}
+
+const appliedBy = ({ state }: PlacementMachine): number => state?.applied.index ?? 0;

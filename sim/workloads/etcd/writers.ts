@@ -1,0 +1,141 @@
+/** Clients that write, read and compact etcd keys, and clients that hold leases. */
+import { Key, keyToBytes } from "../../../engine/base/bytes.ts";
+import {
+  deleteOp,
+  prefixSpan,
+  putOp,
+  rangeOp,
+  txnOf,
+} from "../../../engine/placement/etcd/key-call.ts";
+import type { PlacementCall, PlacementReply } from "../../../engine/placement/types.ts";
+import { PutRequest } from "../../../engine/protocol/gen/etcdserverpb.ts";
+import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
+import { ALL_KEYS, type Change, type EtcdChecker, LEASE_KEYS } from "../../checkers/etcd.ts";
+import { firstGuess, type Operation } from "../../decisions/operations.ts";
+import type { Client, World } from "../../model.ts";
+import { below, between, sample } from "../../random.ts";
+import { ATTEMPT_US, beginCall } from "../../transport.ts";
+import { countOutcome } from "../history.ts";
+import { pacingOf } from "../pacing.ts";
+
+interface Request {
+  readonly call: PlacementCall;
+  readonly replied?: (reply: PlacementReply) => void;
+}
+
+const KEYS = ["k/a1", "k/a2", "k/a3", "k/b1", "k/b2", "k/c"];
+/** Two such values fill a watch response. */
+const LARGE_VALUE_BYTES = 33_000;
+const WRITER_THINK_US = 80_000;
+const HOLDER_THINK_US = 300_000;
+
+export function writerClient(
+  world: World,
+  node: number,
+  name: string,
+  checker: EtcdChecker,
+): Client {
+  return etcdClient(world, node, name, WRITER_THINK_US, ({ random, number }) => {
+    const known = checker.revision;
+    const kind = below(random, 20);
+    if (kind === 0) {
+      const revision = Math.max(1, known - below(random, 12));
+      checker.compacted = Math.max(checker.compacted, revision);
+      return { call: { method: "Compact", request: { revision, physical: false } } };
+    }
+    const written = `${name}-${number}`.padEnd(kind === 1 ? LARGE_VALUE_BYTES : 0);
+    const changes = sample(random, KEYS, below(random, 4)).map((key): Change => ({
+      key,
+      value: below(random, 4) === 0 ? undefined : written,
+    }));
+    const writes = changes.map(({ key, value }) =>
+      value === undefined
+        ? deleteOp({ key: Key(key) })
+        : putOp({ key: Key(key), value: keyToBytes(Key(value)) }),
+    );
+    const count = rangeOp({ ...prefixSpan(Key(ALL_KEYS)), countOnly: true });
+    return {
+      call: { method: "Txn", request: txnOf([...writes, count]) },
+      replied({ method, response }) {
+        if (method !== "Txn") return;
+        const revision = response.header?.revision ?? 0;
+        const effective = changes.filter((_, i) => {
+          const result = response.responses[i]?.response;
+          return result?.case !== "responseDeleteRange" || result.value.deleted > 0;
+        });
+        checker.replied(name, revision, effective.length > 0 ? known + 1 : known);
+        if (effective.length > 0) checker.claim(name, ALL_KEYS, revision, effective);
+      },
+    };
+  });
+}
+
+/** Takes a lease, attaches a key, renews it for a while and then lets it expire. */
+export function leaseClient(
+  world: World,
+  node: number,
+  name: string,
+  checker: EtcdChecker,
+): Client {
+  let id = 0n;
+  let hasKey = false;
+  const key = (): Key => Key(`${LEASE_KEYS}${id}`);
+  return etcdClient(world, node, name, HOLDER_THINK_US, ({ random }) => {
+    const sentUs = world.timeUs;
+    const replied = ({ method, response }: PlacementReply): void => {
+      if (method !== "LeaseGrant" && method !== "LeaseKeepAlive") return;
+      hasKey &&= id === response.id;
+      id = response.id;
+      if (response.ttl > 0) return checker.leasePromised(name, key(), sentUs + response.ttl * 1e6);
+      checker.leaseEnded(name, key());
+      id = 0n;
+    };
+    if (id === 0n || below(random, 12) === 0) {
+      const request = { id: 0n, ttl: between(random, 2, 3) };
+      return { call: { method: "LeaseGrant", request }, replied };
+    }
+    if (hasKey) return { call: { method: "LeaseKeepAlive", request: { id } }, replied };
+    hasKey = true;
+    return { call: { method: "EtcdPut", request: PutRequest.make({ key: key(), lease: id }) } };
+  });
+}
+
+/** Sends each request once, and tries the next member after a failure. */
+function etcdClient(
+  world: World,
+  node: number,
+  name: string,
+  thinkUs: number,
+  next: (operation: Operation) => Request,
+): Client {
+  let request: Request | undefined;
+  const pacing = pacingOf(
+    world,
+    () => client,
+    thinkUs,
+    (operation) => {
+      const member = world.members[client.leader % world.members.length];
+      if (member === undefined) return;
+      request = next(operation);
+      const owner = { type: "client", client, tag: operation.number + 1 } as const;
+      beginCall(world, node, member, request.call, ATTEMPT_US, owner);
+    },
+  );
+  const client: Client = {
+    node,
+    name,
+    leader: firstGuess(world, name),
+    start: pacing.rest,
+    wake: pacing.wake,
+    answered(_, outcome) {
+      const isUnknown =
+        outcome.type === "lost" || (outcome.type === "refused" && outcome.code === UNAVAILABLE);
+      const result = outcome.type === "reply" ? "ok" : "refused";
+      countOutcome(world, name, "etcd", isUnknown ? "unknown" : result);
+      if (isUnknown) client.leader += 1;
+      if (outcome.type === "reply") request?.replied?.(outcome.reply as PlacementReply);
+      pacing.rest();
+    },
+  };
+  return client;
+}
