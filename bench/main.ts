@@ -20,6 +20,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   cluster: () => import("./cluster.ts"),
   churn: () => import("./churn.ts"),
   scale: () => import("./scale.ts"),
+  sql: () => import("./sql.ts"),
   txn: () => import("./txn.ts"),
 };
 

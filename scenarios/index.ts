@@ -43,6 +43,7 @@ import { hibernation } from "./hibernation.ts";
 import { joiningMembers } from "./joining-members.ts";
 import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 import { etcdWatches } from "./etcd-watches.ts";
+import { coprocessor } from "./coprocessor.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -81,6 +82,7 @@ export const SCENARIOS: readonly Scenario[] = [
   mergesTransactions,
   missedMerges,
   bank,
+  coprocessor,
   flashbacks,
   isolation,
   isolationClocks,

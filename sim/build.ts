@@ -57,6 +57,7 @@ import { churnClient } from "./workloads/churn.ts";
 import { queueClient } from "./workloads/queue.ts";
 import { deployMember, firstLevel } from "./machines/first-start.ts";
 import { ETCD_CLIENTS, EtcdWorkload } from "./workloads/etcd/workload.ts";
+import { tableBorder, tableClient } from "./workloads/table/client.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -203,6 +204,7 @@ function clientCount({ workload }: Scenario): number {
     (workload.queue === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +
     workload.futureReaders +
+    (workload.tableUsers === undefined ? 0 : workload.tableUsers + 1) +
     workload.flashbackUsers +
     single +
     1
@@ -265,6 +267,10 @@ function addClients(
     add((node, name) => resurrectionClient(world, node, name, thinkUs));
   }
   if (workload.queue === true) add((node, name) => queueClient(world, node, name));
+  if (workload.tableUsers !== undefined) {
+    for (let i = 0; i < workload.tableUsers; i++) add((node, name) => tableClient(world, node, name, thinkUs));
+    add((node, name) => transactionalSplitter(world, node, name, workload.splits, tableBorder));
+  }
   const { churn } = workload;
   if (churn !== undefined) {
     add((node, name) => churnClient(world, node, name, churn, (safetyMs / 2) * 1000));

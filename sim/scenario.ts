@@ -93,6 +93,8 @@ export interface Workload {
   readonly churn?: "raw" | "transactional";
   /** Adds a raw client that empties and polls a queue. */
   readonly queue?: boolean;
+  /** Clients that change a table and query it by the coprocessor. One more splits its regions. */
+  readonly tableUsers?: number;
   /** Adds writers, lease holders and watchers of the etcd services. */
   readonly etcd?: boolean;
   /** Clients that read as of timestamps that nobody gave. */

@@ -29,7 +29,7 @@ const PAGE_BYTES = 8 << 20;
 
 export class Job {
   readonly #meter: Meter;
-  readonly #request: Request;
+  readonly request: Request;
   readonly #environment: Environment;
   #handler: Handler | undefined;
   #batchRows = FIRST_BATCH_ROWS;
@@ -39,7 +39,7 @@ export class Job {
   #page: KeyRange | undefined;
 
   constructor(request: Request, environment: Environment) {
-    this.#request = request;
+    this.request = request;
     this.#environment = environment;
     this.#meter = new Meter(environment.maxBytes);
   }
@@ -75,7 +75,7 @@ export class Job {
   }
 
   #start(): Handler {
-    const request = this.#request;
+    const request = this.request;
     checkRanges(request.ranges, this.#environment.bounds);
     this.#meter.work += 16 * (LOOKUP_WORK + request.data.length);
     switch (request.tp) {
@@ -109,13 +109,13 @@ export class Job {
     meter.work += pairs.count * rowWork + (pairs.valueBytes >> 1);
     handler.consume();
     if (!this.#wantsRows(handler) || !this.#isPageFull(handler)) return;
-    const { start, end } = hullOf(this.#request.ranges);
+    const { start, end } = hullOf(this.request.ranges);
     const last = pairs.key(pairs.count - 1);
     this.#page = scanner.isDescending ? { start: last, end } : { start, end: keyAfter(last) };
   }
 
   #isPageFull({ resultRows }: Handler): boolean {
-    const { pagingSize, pagingSizeBytes, maxKeysRead } = this.#request;
+    const { pagingSize, pagingSizeBytes, maxKeysRead } = this.request;
     if (resultRows === undefined) return false;
     // TiDB fails the statement when it sees that the count exceeds its limit.
     if (maxKeysRead > 0n && this.#rows > maxKeysRead) return true;
@@ -148,7 +148,7 @@ export class Job {
     if (!(error instanceof Error) || error instanceof AssertionError) throw error;
     if (error instanceof RequestFailure && error.refusal !== undefined)
       return REFUSE.Coprocessor(keyErrorOf(error.refusal));
-    if (error instanceof SqlError && this.#request.tp === RequestType.Query) {
+    if (error instanceof SqlError && this.request.tp === RequestType.Query) {
       return Response.make({
         data: SelectResponse.encode(SelectResponse.make({ error: wireError(error) })),
       });

@@ -74,6 +74,8 @@ export type CheckName =
   | "records"
   /** A step of a store stays within its read budget. */
   | "work per step"
+  /** A coprocessor query agrees with a scan at its timestamp. */
+  | "queries"
   | "convergence"
   | "schedule limits"
   /** An idle cluster stops moving regions, and is then balanced. */

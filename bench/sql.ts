@@ -1,0 +1,104 @@
+/** TiDB on one Rutile store beside TiDB on unistore, by the CPU time of all their servers. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Connection } from "mysql2/promise";
+import { cpuSeconds, quiet } from "./cluster/cpu.ts";
+import { startCluster } from "./cluster/rutile.ts";
+import { connect, query, startTidb } from "./cluster/tidb.ts";
+import { median, printTable } from "./measure.ts";
+import type { Declare } from "./options.ts";
+import { latencyDuringScans, load, pointSelects, SCANS } from "./sql/workloads.ts";
+
+interface Options {
+  readonly rows: number;
+  readonly rounds: number;
+  readonly selects: number;
+  readonly connections: number;
+}
+
+interface Side {
+  readonly pids: readonly number[];
+  readonly connections: readonly Connection[];
+}
+
+/** With the cache, TiDB would answer a repeated scan without running it. */
+const CONFIG = "[tikv-client.copr-cache]\ncapacity-mb = 0\n";
+const SCANS_PER_ROUND = 2;
+
+export const declare: Declare = (program) =>
+  program
+    .command("sql")
+    .description("scans and point selects through TiDB (TIDB_SERVER), beside its unistore")
+    .option("--rows <count>", "rows in the table", Number, 1_000_000)
+    .option("--rounds <count>", "rounds after the warm-up; the median is shown", Number, 3)
+    .option("--selects <count>", "point selects per round", Number, 10_000)
+    .option("--connections <count>", "connections for point selects, at least 2", Number, 32)
+    .action(async (options: Options) => {
+      for (const [name, value] of Object.entries(options)) {
+        const least = name === "connections" ? 2 : 1;
+        if (!Number.isSafeInteger(value) || value < least) program.error(`error: --${name} must be an integer of at least ${least}`);
+      }
+      const binary = process.env["TIDB_SERVER"];
+      if (binary) await run(binary, options);
+      else console.log("skipped: set TIDB_SERVER to the path of tidb-server");
+    });
+
+async function run(binary: string, options: Options): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), "rutile-bench-sql-"));
+  const cleanups: (() => unknown)[] = [() => rmSync(directory, { recursive: true, force: true })];
+  const start = async (name: string, others: readonly number[], store: { endpoints?: string }): Promise<Side> => {
+    const tidb = await startTidb({ binary, directory: join(directory, name), config: CONFIG, ...store });
+    cleanups.push(() => tidb.stop());
+    const connections = await Promise.all(Array.from({ length: options.connections }, () => connect(tidb)));
+    cleanups.push(() => connections.forEach((connection) => connection.destroy()));
+    return { pids: [tidb.pid, ...others], connections };
+  };
+  try {
+    const cluster = await startCluster({ directory, pds: 1, stores: 1 });
+    cleanups.push(() => cluster.stop());
+    const pids = [...cluster.pds, ...cluster.stores].map((node) => node.pid()!);
+    await compare([await start("tidb", pids, { endpoints: cluster.endpoints }), await start("unistore", [], {})], options);
+  } finally {
+    for (const cleanup of cleanups.reverse()) await cleanup();
+  }
+}
+
+async function compare(sides: readonly Side[], { rows, rounds, selects }: Options): Promise<void> {
+  const table: string[][] = [];
+  const report = (name: string, [ours = 0, theirs = 0]: readonly number[], scale: number): void =>
+    void table.push([name, (ours * scale).toFixed(1), (theirs * scale).toFixed(1), `${(theirs / ours).toFixed(2)}x`]);
+  const repeated = async (work: (side: Side) => Promise<unknown>): Promise<number[]> => {
+    const all: number[][] = [];
+    for (let round = 0; round <= rounds; round++) all.push(await cpuOf(sides, work));
+    return sides.map((_, side) => median(all.slice(1).map((round) => round[side]!)));
+  };
+
+  report("load and ANALYZE, CPU s", await cpuOf(sides, ({ connections }) => load(connections[0]!, rows)), 1);
+  await quiet(sides.flatMap(({ pids }) => pids), 60);
+  for (const [name, sql] of Object.entries(SCANS)) {
+    const results = new Set<string>();
+    const seconds = await repeated(async ({ connections }) => {
+      for (let i = 0; i < SCANS_PER_ROUND; i++) results.add(JSON.stringify(await query(connections[0]!, sql)));
+    });
+    if (results.size !== 1) throw new Error(`the results of "${sql}" differ`);
+    report(`${name}, CPU ms`, seconds, 1000 / SCANS_PER_ROUND);
+  }
+  report("point select, CPU us", await repeated(({ connections }) => pointSelects(connections, rows, (done) => done < selects)), 1e6 / selects);
+  const latencies: number[] = [];
+  for (const { connections } of sides) latencies.push(await latencyDuringScans(connections, rows, 3 * rounds));
+  report("point select during scans, p99 ms", latencies, 1);
+  printTable([`${rows} rows`, "Rutile", "unistore", "ratio"], table);
+}
+
+/** Runs `work` on one side after the other. */
+async function cpuOf(sides: readonly Side[], work: (side: Side) => Promise<unknown>): Promise<number[]> {
+  const seconds: number[] = [];
+  for (const side of sides) {
+    const total = (): number => side.pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
+    const before = total();
+    await work(side);
+    seconds.push(total() - before);
+  }
+  return seconds;
+}

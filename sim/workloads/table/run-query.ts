@@ -1,0 +1,58 @@
+/** Sends a query region by region and page by page, and resolves the locks that it meets. */
+import { assert } from "../../../engine/base/assert.ts";
+import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
+import { isEmptyRange, type KeyRange, within } from "../../../engine/base/range.ts";
+import type { Timestamp } from "../../../engine/base/timestamp.ts";
+import { Backoff } from "../../../engine/client/backoff.ts";
+import { type Cluster, REPEATABLE, type SendOptions } from "../../../engine/client/cluster.ts";
+import { keyFailure } from "../../../engine/client/key-errors.ts";
+import { readFromOf, type ReplicaOptions } from "../../../engine/client/reading.ts";
+import { LockResolver } from "../../../engine/client/resolver.ts";
+import { RequestType } from "../../../engine/coprocessor/handler.ts";
+import { Request } from "../../../engine/protocol/gen/coprocessor.ts";
+import { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TableQuery } from "../../checkers/queries.ts";
+import { PATIENCE } from "../library.ts";
+import { decodeResult, rowsOf } from "./plans.ts";
+
+const clipped = (ranges: readonly KeyRange[], bounds: KeyRange): readonly KeyRange[] =>
+  ranges.map((range) => within(range, bounds)).filter((range) => !isEmptyRange(range));
+
+/** What is left of `ranges` after a page or region that covered `done`. */
+export function rangesAfter(ranges: readonly KeyRange[], done: KeyRange, descending: boolean): readonly KeyRange[] {
+  if ((descending ? done.start : done.end) === EMPTY_KEY) return [];
+  return clipped(ranges, descending ? { start: EMPTY_KEY, end: done.start } : { start: done.end, end: EMPTY_KEY });
+}
+
+export async function runQuery(cluster: Cluster, query: TableQuery, startTs: Timestamp, from: ReplicaOptions): Promise<number[][]> {
+  const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
+  const resolver = new LockResolver(cluster);
+  const fields = { tp: RequestType.Query, data: query.plan, startTs, pagingSize: BigInt(query.pageRows) };
+  const rows: number[][] = [];
+  let known: Record<"resolvedLocks" | "committedLocks", bigint[]> = { resolvedLocks: [], committedLocks: [] };
+  let options: SendOptions = { ...REPEATABLE, readFrom: readFromOf(from) };
+  for (let left = query.ranges; left.length > 0; ) {
+    const located = query.descending ? await cluster.locateBefore(backoff, left.at(-1)!.end) : await cluster.locate(backoff, left[0]!.start);
+    const sent = await cluster.sendTo(backoff, located, options, (context) => ({
+      method: "Coprocessor",
+      request: Request.make({ ...fields, context: { ...context, ...known }, ranges: clipped(left, located) }),
+    }));
+    if (sent.type === "moved") continue;
+    const { locked, otherError, data, range } = sent.response;
+    if (otherError !== "") {
+      const failure = keyFailure(KeyError.make({ abort: otherError }));
+      assert(failure.reason === "expired", `a valid query fails only below the safe point: ${otherError}`);
+      throw failure;
+    }
+    if (locked === undefined) {
+      rows.push(...rowsOf(decodeResult(data), query.width));
+      left = rangesAfter(left, range ?? located, query.descending);
+      continue;
+    }
+    const { resolved, committed } = await resolver.pass(backoff, [locked], startTs);
+    known = { resolvedLocks: [...known.resolvedLocks, ...resolved], committedLocks: [...known.committedLocks, ...committed] };
+    options = REPEATABLE;
+    await backoff.wait("lock_fast", "a query met a lock");
+  }
+  return rows;
+}
