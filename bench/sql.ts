@@ -37,7 +37,8 @@ export const declare: Declare = (program) =>
     .action(async (options: Options) => {
       for (const [name, value] of Object.entries(options)) {
         const least = name === "connections" ? 2 : 1;
-        if (!Number.isSafeInteger(value) || value < least) program.error(`error: --${name} must be an integer of at least ${least}`);
+        if (!Number.isSafeInteger(value) || value < least)
+          program.error(`error: --${name} must be an integer of at least ${least}`);
       }
       const binary = process.env["TIDB_SERVER"];
       if (binary) await run(binary, options);
@@ -47,10 +48,21 @@ export const declare: Declare = (program) =>
 async function run(binary: string, options: Options): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-bench-sql-"));
   const cleanups: (() => unknown)[] = [() => rmSync(directory, { recursive: true, force: true })];
-  const start = async (name: string, others: readonly number[], store: { endpoints?: string }): Promise<Side> => {
-    const tidb = await startTidb({ binary, directory: join(directory, name), config: CONFIG, ...store });
+  const start = async (
+    name: string,
+    others: readonly number[],
+    store: { endpoints?: string },
+  ): Promise<Side> => {
+    const tidb = await startTidb({
+      binary,
+      directory: join(directory, name),
+      config: CONFIG,
+      ...store,
+    });
     cleanups.push(() => tidb.stop());
-    const connections = await Promise.all(Array.from({ length: options.connections }, () => connect(tidb)));
+    const connections = await Promise.all(
+      Array.from({ length: options.connections }, () => connect(tidb)),
+    );
     cleanups.push(() => connections.forEach((connection) => connection.destroy()));
     return { pids: [tidb.pid, ...others], connections };
   };
@@ -58,7 +70,13 @@ async function run(binary: string, options: Options): Promise<void> {
     const cluster = await startCluster({ directory, pds: 1, stores: 1 });
     cleanups.push(() => cluster.stop());
     const pids = [...cluster.pds, ...cluster.stores].map((node) => node.pid()!);
-    await compare([await start("tidb", pids, { endpoints: cluster.endpoints }), await start("unistore", [], {})], options);
+    await compare(
+      [
+        await start("tidb", pids, { endpoints: cluster.endpoints }),
+        await start("unistore", [], {}),
+      ],
+      options,
+    );
   } finally {
     for (const cleanup of cleanups.reverse()) await cleanup();
   }
@@ -67,32 +85,53 @@ async function run(binary: string, options: Options): Promise<void> {
 async function compare(sides: readonly Side[], { rows, rounds, selects }: Options): Promise<void> {
   const table: string[][] = [];
   const report = (name: string, [ours = 0, theirs = 0]: readonly number[], scale: number): void =>
-    void table.push([name, (ours * scale).toFixed(1), (theirs * scale).toFixed(1), `${(theirs / ours).toFixed(2)}x`]);
+    void table.push([
+      name,
+      (ours * scale).toFixed(1),
+      (theirs * scale).toFixed(1),
+      `${(theirs / ours).toFixed(2)}x`,
+    ]);
   const repeated = async (work: (side: Side) => Promise<unknown>): Promise<number[]> => {
     const all: number[][] = [];
     for (let round = 0; round <= rounds; round++) all.push(await cpuOf(sides, work));
     return sides.map((_, side) => median(all.slice(1).map((round) => round[side]!)));
   };
 
-  report("load and ANALYZE, CPU s", await cpuOf(sides, ({ connections }) => load(connections[0]!, rows)), 1);
-  await quiet(sides.flatMap(({ pids }) => pids), 60);
+  report(
+    "load and ANALYZE, CPU s",
+    await cpuOf(sides, ({ connections }) => load(connections[0]!, rows)),
+    1,
+  );
+  await quiet(
+    sides.flatMap(({ pids }) => pids),
+    60,
+  );
   for (const [name, sql] of Object.entries(SCANS)) {
     const results = new Set<string>();
     const seconds = await repeated(async ({ connections }) => {
-      for (let i = 0; i < SCANS_PER_ROUND; i++) results.add(JSON.stringify(await query(connections[0]!, sql)));
+      for (let i = 0; i < SCANS_PER_ROUND; i++)
+        results.add(JSON.stringify(await query(connections[0]!, sql)));
     });
     if (results.size !== 1) throw new Error(`the results of "${sql}" differ`);
     report(`${name}, CPU ms`, seconds, 1000 / SCANS_PER_ROUND);
   }
-  report("point select, CPU us", await repeated(({ connections }) => pointSelects(connections, rows, (done) => done < selects)), 1e6 / selects);
+  report(
+    "point select, CPU us",
+    await repeated(({ connections }) => pointSelects(connections, rows, (done) => done < selects)),
+    1e6 / selects,
+  );
   const latencies: number[] = [];
-  for (const { connections } of sides) latencies.push(await latencyDuringScans(connections, rows, 3 * rounds));
+  for (const { connections } of sides)
+    latencies.push(await latencyDuringScans(connections, rows, 3 * rounds));
   report("point select during scans, p99 ms", latencies, 1);
   printTable([`${rows} rows`, "Rutile", "unistore", "ratio"], table);
 }
 
 /** Runs `work` on one side after the other. */
-async function cpuOf(sides: readonly Side[], work: (side: Side) => Promise<unknown>): Promise<number[]> {
+async function cpuOf(
+  sides: readonly Side[],
+  work: (side: Side) => Promise<unknown>,
+): Promise<number[]> {
   const seconds: number[] = [];
   for (const side of sides) {
     const total = (): number => side.pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0);

@@ -268,7 +268,8 @@ function addClients(
   }
   if (workload.queue === true) add((node, name) => queueClient(world, node, name));
   if (workload.tableUsers !== undefined) {
-    for (let i = 0; i < workload.tableUsers; i++) add((node, name) => tableClient(world, node, name, thinkUs));
+    for (let i = 0; i < workload.tableUsers; i++)
+      add((node, name) => tableClient(world, node, name, thinkUs));
     add((node, name) => transactionalSplitter(world, node, name, workload.splits, tableBorder));
   }
   const { churn } = workload;

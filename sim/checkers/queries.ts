@@ -23,7 +23,13 @@ export interface TableQuery {
   readonly model: (table: readonly Row[]) => Rows;
 }
 
-export function checkQuery(world: World, operation: ClientOperation, query: TableQuery, returned: Rows, table: readonly Row[]): void {
+export function checkQuery(
+  world: World,
+  operation: ClientOperation,
+  query: TableQuery,
+  returned: Rows,
+  table: readonly Row[],
+): void {
   const [found, expected] = [query.merge(returned).join(" "), query.model(table).join(" ")];
   if (found === expected) return passed(world, "queries");
   const text = `a query for ${query.kind} returns [${found}]; a scan at its timestamp gives [${expected}]`;

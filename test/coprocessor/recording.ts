@@ -12,7 +12,10 @@ export interface Recording {
 
 export type Exchange = readonly [sql: string, request: string, digest: string];
 
-export const RECORDING: URL = new URL("../../../test/coprocessor/recording.json.gz", import.meta.url);
+export const RECORDING: URL = new URL(
+  "../../../test/coprocessor/recording.json.gz",
+  import.meta.url,
+);
 
 export const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
 export const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"));
@@ -22,8 +25,15 @@ export function digestOf({ tp }: Request, response: Response): string {
   let { data } = response;
   const result = tp === RequestType.Query ? SelectResponse.decode(data) : undefined;
   if (result?.ok === true) {
-    const executionSummaries = result.value.executionSummaries.map(({ numProducedRows }) => ({ numProducedRows, timeProcessedNs: 0, numIterations: 0 }));
+    const executionSummaries = result.value.executionSummaries.map(({ numProducedRows }) => ({
+      numProducedRows,
+      timeProcessedNs: 0,
+      numIterations: 0,
+    }));
     data = SelectResponse.encode({ ...result.value, executionSummaries });
   }
-  return createHash("sha256").update(Response.encode({ ...response, data, execDetailsV2: undefined })).digest("hex").slice(0, 16);
+  return createHash("sha256")
+    .update(Response.encode({ ...response, data, execDetailsV2: undefined }))
+    .digest("hex")
+    .slice(0, 16);
 }

@@ -1,4 +1,6 @@
-/** Replays what `tidb/executors.test.ts` recorded while TiDB's results equalled those on unistore. */
+/**
+ * Replays what `tidb/executors.test.ts` recorded while TiDB's results equalled those on unistore.
+ */
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import * as assert from "uvu/assert";
@@ -15,11 +17,19 @@ import { mutation, responseOf, TableCluster } from "./table-cluster.ts";
 
 const test = suite("coprocessor: recorded requests");
 
-const { pairs, exchanges } = JSON.parse(gunzipSync(readFileSync(RECORDING)).toString()) as Recording;
+const { pairs, exchanges } = JSON.parse(
+  gunzipSync(readFileSync(RECORDING)).toString(),
+) as Recording;
 
-function loaded(alter: (value: Uint8Array, index: number) => Uint8Array = (value) => value): TableCluster {
+function loaded(
+  alter: (value: Uint8Array, index: number) => Uint8Array = (value) => value,
+): TableCluster {
   const cluster = new TableCluster(1);
-  cluster.commit(pairs.map(([key, value], i) => mutation(Op.Put, keyFromBytes(fromBase64(key)), alter(fromBase64(value), i))));
+  cluster.commit(
+    pairs.map(([key, value], i) =>
+      mutation(Op.Put, keyFromBytes(fromBase64(key)), alter(fromBase64(value), i)),
+    ),
+  );
   return cluster;
 }
 
@@ -31,7 +41,11 @@ function requestOf(text: string): Request {
 
 function answer(cluster: TableCluster, { tp, data, ranges, pagingSize }: Request): Response {
   const node = cluster.nodes[0]!;
-  let input: StoreInput = { type: "request", ticket: Ticket(1e6), call: cluster.queryCall({ tp, data, ranges, pagingSize }) };
+  let input: StoreInput = {
+    type: "request",
+    ticket: Ticket(1e6),
+    call: cluster.queryCall({ tp, data, ranges, pagingSize }),
+  };
   for (let state = node.state!, steps = 0; steps < 100; steps++, input = { type: "resume" }) {
     const next = step(state, cluster.now, node.tables, [input], platformPorts);
     for (const effect of next.effects) if (effect.type === "reply") return responseOf(effect.reply);
@@ -53,16 +67,26 @@ test("each request gets the response that TiDB got", () => {
 
 test("the recording has requests of every query on our tables", () => {
   const recorded = new Set(exchanges.map(([sql]) => sql));
-  assert.equal(QUERIES.filter((sql) => !/^set |^show |mysql\./.test(sql) && !recorded.has(sql)), []);
+  assert.equal(
+    QUERIES.filter((sql) => !/^set |^show |mysql\./.test(sql) && !recorded.has(sql)),
+    [],
+  );
 });
 
 test("damaged plans and rows fail their request, not the store", () => {
   const cluster = loaded((value, i) => (i % 3 === 0 ? withFlippedBit(value, i) : value));
   const errors = exchanges.flatMap(([, text], i) => {
     const request = requestOf(text);
-    return [0, 1, 2].map((n) => answer(cluster, { ...request, data: withFlippedBit(request.data, 3 * i + n) }).otherError);
+    return [0, 1, 2].map(
+      (n) =>
+        answer(cluster, { ...request, data: withFlippedBit(request.data, 3 * i + n) }).otherError,
+    );
   });
-  for (const kind of ["malformed tipb.", "corrupt data: "]) assert.ok(errors.some((error) => error.startsWith(kind)), kind);
+  for (const kind of ["malformed tipb.", "corrupt data: "])
+    assert.ok(
+      errors.some((error) => error.startsWith(kind)),
+      kind,
+    );
 });
 
 test.run();

@@ -7,7 +7,20 @@ import { RequestType } from "../../engine/coprocessor/handler.ts";
 import { Meter } from "../../engine/coprocessor/meter.ts";
 import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import * as tipb from "../../engine/protocol/gen/tipb.ts";
-import { call, column, constant, decodeResult, encodePlan, indexScan, limit, rowsOf, sumBy, tableScan, topN, where } from "../../sim/workloads/table/plans.ts";
+import {
+  call,
+  column,
+  constant,
+  decodeResult,
+  encodePlan,
+  indexScan,
+  limit,
+  rowsOf,
+  sumBy,
+  tableScan,
+  topN,
+  where,
+} from "../../sim/workloads/table/plans.ts";
 import { keyOfCategory, keyOfEntry, keyOfRow, type Row } from "../../sim/workloads/table/schema.ts";
 import { suite } from "../harness.ts";
 import { bytes } from "../store/calls.ts";
@@ -19,7 +32,9 @@ const test = suite("coprocessor: requests");
 const ROWS = Array.from({ length: 150 }, (_, id): Row => [id, Math.floor(id / 50), 50 - (id % 50)]);
 
 function filled(replyBytes: number = 1 << 20): TableCluster {
-  const cluster = new TableCluster(1, { reads: { sliceWork: 1 << 18, stepWork: 1 << 20, replyBytes } });
+  const cluster = new TableCluster(1, {
+    reads: { sliceWork: 1 << 18, stepWork: 1 << 20, replyBytes },
+  });
   cluster.commit(ROWS.map((row) => putRow(row)));
   return cluster;
 }
@@ -29,7 +44,8 @@ test("limits and top-N apply per partition, and a limit keeps ties on request", 
   const partitionBy = [{ expr: column(1), desc: false }];
   assert.is(cluster.ids([tableScan(), limit(2, { partitionBy })]), "0,1,50,51,100,101");
   assert.is(cluster.ids([tableScan(), topN(column(2), 2, { partitionBy })]), "49,48,99,98,149,148");
-  const withTies = (count: number): number => cluster.ids([tableScan(), limit(count, { truncateKeyExpr: [column(1)] })]).split(",").length;
+  const withTies = (count: number): number =>
+    cluster.ids([tableScan(), limit(count, { truncateKeyExpr: [column(1)] })]).split(",").length;
   assert.equal([1, 32, 50, 51].map(withTies), [50, 50, 50, 100]);
   for (const top of [limit(0), topN(column(2), 0)]) assert.is(cluster.ids([tableScan(), top]), "");
 });
@@ -39,9 +55,17 @@ test("an index lookup leaves rows that are locked or in other regions to the cli
   cluster.commit(ROWS.slice(0, 3).map((row) => mutation(Op.Put, keyOfEntry(row), bytes("0"))));
   cluster.prewrite([putRow([1, 0, 0])]);
   cluster.split([keyOfRow(2)]);
-  const plan = [indexScan(), tableScan(), tipb.Executor.make({ tp: tipb.ExecType.TypeIndexLookUp })];
-  const data = encodePlan(plan, 3, { intermediateOutputChannels: [{ executorIdx: 2, outputOffsets: [1] }] });
-  const result = decodeResult(cluster.query({ data, ranges: [{ start: keyOfCategory(0), end: keyOfCategory(1) }] }).data);
+  const plan = [
+    indexScan(),
+    tableScan(),
+    tipb.Executor.make({ tp: tipb.ExecType.TypeIndexLookUp }),
+  ];
+  const data = encodePlan(plan, 3, {
+    intermediateOutputChannels: [{ executorIdx: 2, outputOffsets: [1] }],
+  });
+  const result = decodeResult(
+    cluster.query({ data, ranges: [{ start: keyOfCategory(0), end: keyOfCategory(1) }] }).data,
+  );
   assert.equal(rowsOf(result, 3), [ROWS[0]]);
   assert.equal(rowsOf(result.intermediateOutputs[0]!, 1), [[1], [2]]);
 });
@@ -50,24 +74,42 @@ test("a page ends by rows, bytes, keys or memory; without paging too much memory
   const cluster = filled(20_000);
   const data = encodePlan([tableScan(), sumBy(column(2), column(0))], 1);
   assert.is(cluster.query().range, undefined);
-  for (const more of [{ pagingSize: 5n }, { pagingSizeBytes: 100n }, { maxKeysRead: 5n }, { data, pagingSize: 1000n }]) {
+  for (const more of [
+    { pagingSize: 5n },
+    { pagingSizeBytes: 100n },
+    { maxKeysRead: 5n },
+    { data, pagingSize: 1000n },
+  ]) {
     const response = cluster.query(more);
     assert.equal(response.range, { start: keyOfRow(0), end: `${keyOfRow(31)}\0` });
     assert.is(response.execDetailsV2?.scanDetailV2?.processedVersions, 32);
   }
   assert.match(cluster.query({ data }).otherError, "more than 20000 bytes of memory");
-  assert.match(cluster.ids([tableScan(), topN(column(2), 150, { orderBy: ROWS.map(() => ({ expr: column(2), desc: true })) })]), "of memory");
+  assert.match(
+    cluster.ids([
+      tableScan(),
+      topN(column(2), 150, { orderBy: ROWS.map(() => ({ expr: column(2), desc: true })) }),
+    ]),
+    "of memory",
+  );
 });
 
 test("an unsupported or malformed request gets an error that names the cause", () => {
   const cluster = filled();
-  const nested = (depth: number): tipb.Expr => (depth === 0 ? constant(1) : call(tipb.ScalarFuncSig.AbsInt, nested(depth - 1)));
+  const nested = (depth: number): tipb.Expr =>
+    depth === 0 ? constant(1) : call(tipb.ScalarFuncSig.AbsInt, nested(depth - 1));
   assert.is(cluster.ids([tableScan(), where(nested(990)), limit(1)]), "0");
   assert.match(cluster.ids([tableScan(), where(nested(1001))]), "nested too deeply");
   assert.match(cluster.ids([]), "1 to 256 executors");
   assert.match(cluster.ids([limit(1)]), "must start with a scan");
-  assert.match(cluster.ids([tableScan(), tipb.Executor.make({ tp: 7 })]), "executor 7 is not supported");
-  assert.match(cluster.ids([tableScan(), where(call(tipb.ScalarFuncSig.Sleep, constant(1)))]), "Sleep is not supported");
+  assert.match(
+    cluster.ids([tableScan(), tipb.Executor.make({ tp: 7 })]),
+    "executor 7 is not supported",
+  );
+  assert.match(
+    cluster.ids([tableScan(), where(call(tipb.ScalarFuncSig.Sleep, constant(1)))]),
+    "Sleep is not supported",
+  );
   assert.match(cluster.query({ data: encodePlan([tableScan()], 4) }).otherError, "output offset 3");
   assert.match(cluster.query({ tp: 1 }).otherError, "type 1 are not supported");
   assert.is(cluster.ids([tableScan()], { ranges: [] }), "");
@@ -78,9 +120,18 @@ test("an unsupported or malformed request gets an error that names the cause", (
 test("a checksum covers keys and values, under their old prefix if there is a rule", () => {
   const cluster = filled();
   for (const rule of [undefined, { oldPrefix: Key("old"), newPrefix: Key("t") }]) {
-    const pairs = ROWS.map((row) => putRow(row)).map(({ key, value }) => concatBytes([keyToBytes(Key((rule?.oldPrefix ?? "t") + key.slice(1))), value]));
-    const { data } = cluster.query({ tp: RequestType.Checksum, data: tipb.ChecksumRequest.encode(tipb.ChecksumRequest.make({ rule })) });
-    const value = { checksum: pairs.reduce((sum, pair) => sum ^ crc64(pair), 0n), totalKvs: 150, totalBytes: concatBytes(pairs).length };
+    const pairs = ROWS.map((row) => putRow(row)).map(({ key, value }) =>
+      concatBytes([keyToBytes(Key((rule?.oldPrefix ?? "t") + key.slice(1))), value]),
+    );
+    const { data } = cluster.query({
+      tp: RequestType.Checksum,
+      data: tipb.ChecksumRequest.encode(tipb.ChecksumRequest.make({ rule })),
+    });
+    const value = {
+      checksum: pairs.reduce((sum, pair) => sum ^ crc64(pair), 0n),
+      totalKvs: 150,
+      totalBytes: concatBytes(pairs).length,
+    };
     assert.equal(tipb.ChecksumResponse.decode(data), { ok: true, value });
   }
 });
@@ -88,9 +139,18 @@ test("a checksum covers keys and values, under their old prefix if there is a ru
 test("ANALYZE counts all rows, and samples by number or by rate", () => {
   const cluster = filled();
   const sampled = (how: Partial<tipb.AnalyzeColumnsReq>): number => {
-    const fields = { columnsInfo: tableScan().tblScan!.columns, sketchSize: 1000, columnGroups: [{ columnOffsets: [1, 2] }] };
-    const plan = tipb.AnalyzeReq.make({ tp: tipb.AnalyzeType.TypeFullSampling, colReq: tipb.AnalyzeColumnsReq.make({ ...fields, ...how }) });
-    const result = tipb.AnalyzeColumnsResp.decode(cluster.query({ tp: RequestType.Analyze, data: tipb.AnalyzeReq.encode(plan) }).data);
+    const fields = {
+      columnsInfo: tableScan().tblScan!.columns,
+      sketchSize: 1000,
+      columnGroups: [{ columnOffsets: [1, 2] }],
+    };
+    const plan = tipb.AnalyzeReq.make({
+      tp: tipb.AnalyzeType.TypeFullSampling,
+      colReq: tipb.AnalyzeColumnsReq.make({ ...fields, ...how }),
+    });
+    const result = tipb.AnalyzeColumnsResp.decode(
+      cluster.query({ tp: RequestType.Analyze, data: tipb.AnalyzeReq.encode(plan) }).data,
+    );
     assert.ok(result.ok);
     const { count, fmSketch, samples } = result.value.rowCollector!;
     assert.equal([count, ...fmSketch.map(({ hashset }) => hashset.length)], [150, 150, 3, 50, 150]);
@@ -98,7 +158,10 @@ test("ANALYZE counts all rows, and samples by number or by rate", () => {
   };
   assert.is(sampled({ sampleSize: 20 }), 20);
   assert.ok(Math.abs(sampled({ sampleRate: 0.5 }) - 75) < 25);
-  assert.match(cluster.query({ tp: RequestType.Analyze, data: EMPTY_BYTES }).otherError, "not supported");
+  assert.match(
+    cluster.query({ tp: RequestType.Analyze, data: EMPTY_BYTES }).otherError,
+    "not supported",
+  );
 });
 
 test("a sketch estimates distinct values, and a histogram merges buckets as it fills", () => {
@@ -108,7 +171,9 @@ test("a sketch estimates distinct values, and a histogram merges buckets as it f
   assert.ok(Math.abs(Number(mask + 1n) * hashset.length - 100_000) < 10_000);
   const histogram = new HistogramBuilder(4);
   for (const value of "abcdefg") histogram.add(Key(value), value === "f" ? 5 : 1);
-  const buckets = histogram.toMessage().buckets.map((b) => `${b.lowerBound}-${b.upperBound} ${b.count} ${b.repeats} ${b.ndv}`);
+  const buckets = histogram
+    .toMessage()
+    .buckets.map((b) => `${b.lowerBound}-${b.upperBound} ${b.count} ${b.repeats} ${b.ndv}`);
   assert.equal(buckets, ["a-b 2 1 2", "c-d 4 1 2", "e-f 10 5 2", "g-g 11 1 1"]);
 });
 

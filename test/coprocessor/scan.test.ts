@@ -38,14 +38,29 @@ function writeHistory(cluster: TableCluster, random: () => number): void {
     const share = round % 25 === 0 ? 1 : 0.05;
     const ids = upTo(IDS).filter((id) => id === 7 || random() < share);
     const mutations = ids.map((id) =>
-      random() < 0.8 ? putRow([id, id % 5, round], pick(random, [0, 20, 20, 300])) : mutation(pick(random, [kv.Op.Del, kv.Op.Lock]), keyOfRow(id)));
+      random() < 0.8
+        ? putRow([id, id % 5, round], pick(random, [0, 20, 20, 300]))
+        : mutation(pick(random, [kv.Op.Del, kv.Op.Lock]), keyOfRow(id)),
+    );
     if (round % 7 === 3) {
-      const request = kv.BatchRollbackRequest.make({ context, keys: ids.map(keyOfRow), startVersion: cluster.prewrite(mutations) });
+      const request = kv.BatchRollbackRequest.make({
+        context,
+        keys: ids.map(keyOfRow),
+        startVersion: cluster.prewrite(mutations),
+      });
       cluster.send({ method: "KvBatchRollback", request });
     } else cluster.commit(mutations);
-    if (round % 11 === 5) cluster.delete(ids.map((id) => versionKey(encodeKey(keyOfRow(id)), Timestamp(cluster.ts))), "write");
+    if (round % 11 === 5)
+      cluster.delete(
+        ids.map((id) => versionKey(encodeKey(keyOfRow(id)), Timestamp(cluster.ts))),
+        "write",
+      );
     if (round % 19 !== 18) continue;
-    const request = kv.DeleteRangeRequest.make({ context, startKey: keyOfRow(2 * round), endKey: keyOfRow(2 * round + 9) });
+    const request = kv.DeleteRangeRequest.make({
+      context,
+      startKey: keyOfRow(2 * round),
+      endKey: keyOfRow(2 * round + 9),
+    });
     cluster.send({ method: "KvDeleteRange", request });
   }
 }
@@ -60,14 +75,24 @@ test("queries in slices and pages agree with KvScan at any timestamp", () => {
       if (query.kind === "index entries") continue;
       const startTs = LATE + BigInt(below(random, 130));
       const rows: number[][] = [];
-      for (let { ranges } = query; ranges.length > 0; ) {
-        const { data, range } = cluster.query({ data: query.plan, ranges, startTs, pagingSize: BigInt(query.pageRows) });
+      for (let { ranges } = query; ranges.length > 0;) {
+        const { data, range } = cluster.query({
+          data: query.plan,
+          ranges,
+          startTs,
+          pagingSize: BigInt(query.pageRows),
+        });
         rows.push(...rowsOf(decodeResult(data), query.width));
         ranges = range === undefined ? [] : rangesAfter(ranges, range, query.descending);
       }
-      const scanned = cluster.send({ method: "KvScan", request: kv.ScanRequest.make({ context: cluster.context(), version: startTs, limit: IDS }) });
+      const scanned = cluster.send({
+        method: "KvScan",
+        request: kv.ScanRequest.make({ context: cluster.context(), version: startTs, limit: IDS }),
+      });
       assert.ok(scanned.method === "KvScan");
-      const table = scanned.response.pairs.map(({ key, value }) => decodeRow(keyToBytes(key), value));
+      const table = scanned.response.pairs.map(({ key, value }) =>
+        decodeRow(keyToBytes(key), value),
+      );
       assert.equal(query.merge(rows), query.model(table), query.kind);
     }
   }
@@ -78,7 +103,9 @@ test("a scan over deleted rows yields, and no step exceeds its budget by much", 
   cluster.commit(upTo(1000).map((id) => putRow([id, 0, 0])));
   cluster.commit(upTo(999).map((id) => mutation(kv.Op.Del, keyOfRow(id))));
   const { state, tables } = cluster.nodes[0]!;
-  let next = step(state!, cluster.now, tables, [{ type: "request", ticket: Ticket(1e6), call: cluster.queryCall() }]);
+  let next = step(state!, cluster.now, tables, [
+    { type: "request", ticket: Ticket(1e6), call: cluster.queryCall() },
+  ]);
   let steps = 0;
   for (; next.effects.some(({ type }) => type === "yield"); steps++) {
     assert.ok(next.readWork < 40_000, `${next.readWork} in one step`);
@@ -103,7 +130,10 @@ test("a lock blocks only scans that reach it and do not know its outcome", () =>
     assert.is(read({ resolvedLocks: [lock] }), ordered(1, 2, 4, 5));
     assert.is(read({ committedLocks: [lock] }), ordered(1, 3, 4, 5));
     assert.is(read({ isolationLevel: kv.IsolationLevel.RC }), ordered(1, 2, 4, 5));
-    assert.match(read({ isolationLevel: kv.IsolationLevel.RCCheckTS, resolvedLocks: [lock] }, LATE), "write conflict");
+    assert.match(
+      read({ isolationLevel: kv.IsolationLevel.RCCheckTS, resolvedLocks: [lock] }, LATE),
+      "write conflict",
+    );
   }
 });
 
@@ -115,11 +145,17 @@ test("in-memory locks block leaders and followers, and a stale read waits for th
   const followers = cluster.nodes.filter((node) => node !== leader);
   const follower = followers[0]!;
   const atFollower = (more: Partial<kv.Context>) =>
-    responseOf(cluster.call(follower, cluster.queryCall({ context: { ...contextOf(cluster.replicaAt(follower, "")), ...more } })));
+    responseOf(
+      cluster.call(
+        follower,
+        cluster.queryCall({ context: { ...contextOf(cluster.replicaAt(follower, "")), ...more } }),
+      ),
+    );
   assert.equal(rowsOf(decodeResult(atFollower({ replicaRead: true }).data), 3), [[1, 0, 0]]);
   assert.ok(atFollower({}).regionError?.notLeader);
   assert.ok(atFollower({ staleRead: true }).regionError?.dataIsNotReady);
-  for (const node of followers) node.misses = (sent) => sent.type === "raft" && sent.message.type === "append_request";
+  for (const node of followers)
+    node.misses = (sent) => sent.type === "raft" && sent.message.type === "append_request";
   const lock = cluster.ts + 1n;
   cluster.ask(leader, prewriteCall(cluster.context(), keyOfRow(2), "v", lock, { tryOnePc: true }));
   cluster.run(10);

@@ -11,9 +11,11 @@ import { encodeRow, keyOfRow, type Row } from "../../sim/workloads/table/schema.
 import { LATE, prewriteCall, said } from "../store/calls.ts";
 import { RunningCluster } from "../store/clients.ts";
 
-export const mutation = (op: Op, key: Key, value: Uint8Array = EMPTY_BYTES): Mutation => Mutation.make({ op, key, value });
+export const mutation = (op: Op, key: Key, value: Uint8Array = EMPTY_BYTES): Mutation =>
+  Mutation.make({ op, key, value });
 
-export const putRow = (row: Row, fillerBytes: number = 1): Mutation => mutation(Op.Put, keyOfRow(row[0]), encodeRow(row, fillerBytes));
+export const putRow = (row: Row, fillerBytes: number = 1): Mutation =>
+  mutation(Op.Put, keyOfRow(row[0]), encodeRow(row, fillerBytes));
 
 export function responseOf(reply: TikvReply | undefined): Response {
   if (reply?.method !== "Coprocessor") throw new Error("the request has no response");
@@ -26,14 +28,22 @@ export class TableCluster extends RunningCluster {
 
   prewrite(mutations: readonly Mutation[]): bigint {
     this.ts += 1n;
-    assert.is(said(this.send(prewriteCall(this.context(), mutations[0]!.key, "", this.ts, { mutations }))), "done");
+    assert.is(
+      said(this.send(prewriteCall(this.context(), mutations[0]!.key, "", this.ts, { mutations }))),
+      "done",
+    );
     return this.ts;
   }
 
   commit(mutations: readonly Mutation[]): void {
     const startVersion = this.prewrite(mutations);
     const keys = mutations.map(({ key }) => key);
-    const request = CommitRequest.make({ context: this.context(), keys, startVersion, commitVersion: ++this.ts });
+    const request = CommitRequest.make({
+      context: this.context(),
+      keys,
+      startVersion,
+      commitVersion: ++this.ts,
+    });
     assert.is(said(this.send({ method: "KvCommit", request })), "done");
   }
 
@@ -41,7 +51,10 @@ export class TableCluster extends RunningCluster {
   queryCall(more: Partial<Request> = {}): TikvCall {
     const ranges = [{ start: keyOfRow(0), end: keyOfRow(1e6) }];
     const fields = { context: this.context(), tp: RequestType.Query, startTs: this.ts, ranges };
-    return { method: "Coprocessor", request: Request.make({ ...fields, data: encodePlan([tableScan()], 3), ...more }) };
+    return {
+      method: "Coprocessor",
+      request: Request.make({ ...fields, data: encodePlan([tableScan()], 3), ...more }),
+    };
   }
 
   query(more: Partial<Request> = {}): Response {
@@ -50,7 +63,10 @@ export class TableCluster extends RunningCluster {
 
   /** The first column of the result, or the error. */
   ids(executors: readonly Executor[], more: Partial<Request> = {}): string {
-    const { locked, otherError, regionError, data } = this.query({ data: encodePlan(executors, 1), ...more });
+    const { locked, otherError, regionError, data } = this.query({
+      data: encodePlan(executors, 1),
+      ...more,
+    });
     if (locked !== undefined) return `locked by ${locked.lockVersion}`;
     const result = decodeResult(data);
     return regionError?.message ?? result.error?.msg ?? (otherError || rowsOf(result, 1).join());

@@ -1,4 +1,6 @@
-/** SQL that makes TiDB push down every executor, over every type and every layout of keys and rows. */
+/**
+ * SQL that makes TiDB push down every executor, over every type and every layout of keys and rows.
+ */
 
 const TYPES = {
   i: ["bigint", "-9223372036854775808", "9223372036854775807", "-129", "70000"],
@@ -9,7 +11,13 @@ const TYPES = {
   v: ["varchar(20)", "''", "'a  '", "'12345678'", "'größer'"],
   ci: ["varchar(20) collate utf8mb4_general_ci", "'Ab '", "'b'", "'Ç'", "'zz'"],
   b: ["varbinary(300)", "x'00'", "'z '", "repeat('x', 300)", "''"],
-  dt: ["datetime(3)", "'1000-01-01'", "'9999-12-31 23:59:59.999'", "'2024-02-29 01:02:03'", "'2000-01-01'"],
+  dt: [
+    "datetime(3)",
+    "'1000-01-01'",
+    "'9999-12-31 23:59:59.999'",
+    "'2024-02-29 01:02:03'",
+    "'2000-01-01'",
+  ],
   ts: ["timestamp null", "'1971-01-01'", "'2038-01-01'", "'2024-07-01 12:00:00'", "'2024-01-01'"],
   da: ["date", "'0001-01-01'", "'2024-02-29'", "'1999-12-31'", "'9999-12-31'"],
   tm: ["time(6)", "'-838:59:59'", "'00:00:00.000001'", "'12:00:00'", "0"],
@@ -23,11 +31,15 @@ const TYPES = {
 const INDEXED = Object.keys(TYPES).filter((name) => name !== "j" && name !== "vec");
 
 function typedRows(firstId: number): string {
-  const row = (n: number): string => Object.values(TYPES).map((values) => values[n + 1] ?? "null").join();
+  const row = (n: number): string =>
+    Object.values(TYPES)
+      .map((values) => values[n + 1] ?? "null")
+      .join();
   return [0, 1, 2, 3, 4].map((n) => `(${firstId + n},${row(n)})`).join();
 }
 
-const KEYED_ROWS = "(1,'a ','Xy ',1),(2,'Bcd','b',null),(3,'c','Zebra  ',3),(4,'dddddddddd  ',null,4),(5,'e','q',null)";
+const KEYED_ROWS =
+  "(1,'a ','Xy ',1),(2,'Bcd','b',null),(3,'c','Zebra  ',3),(4,'dddddddddd  ',null,4),(5,'e','q',null)";
 const KEYED_COLUMNS = "n int, v varchar(20), c varchar(20) collate utf8mb4_general_ci, x int";
 const LOCAL_INDEXES = "key k(c, x), unique u(x, v), key p(c(2))";
 const GLOBAL_INDEXES = "key k(c, x) global, unique u(x, v) global, key p(c(2))";
@@ -43,14 +55,19 @@ const LAYOUTS = {
 
 export const SETUP: readonly string[] = [
   "set time_zone = 'Europe/Berlin', tidb_opt_projection_push_down = 1",
-  `create table t (id int primary key, ${Object.entries(TYPES).map(([name, [type]]) => `${name} ${type}`).join()},
+  `create table t (id int primary key, ${Object.entries(TYPES)
+    .map(([name, [type]]) => `${name} ${type}`)
+    .join()},
     ${INDEXED.map((name) => `key ${name}(${name})`).join()})`,
   "set tidb_row_format_version = 1",
   `insert into t values ${typedRows(-5)}`,
   "set tidb_row_format_version = 2",
   `insert into t values ${typedRows(1)}`,
   "alter table t add late timestamp default '2020-06-01 10:00:00', add le enum('p','q') default 'q', add lb bit(3) default 5, add ln int",
-  ...Object.entries(LAYOUTS).flatMap(([name, layout]) => [`create table ${name} ${layout}`, `insert into ${name} values ${KEYED_ROWS}`]),
+  ...Object.entries(LAYOUTS).flatMap(([name, layout]) => [
+    `create table ${name} ${layout}`,
+    `insert into ${name} values ${KEYED_ROWS}`,
+  ]),
   "create table high (id bigint unsigned primary key, a int, b int, j json, key(a), unique(b), key m((cast(j as signed array))))",
   "insert into high values (1, 1, 1, '[1,2]'), (18446744073709551615, 2, 2, '[2,3]'), (9223372036854775808, 2, null, '[]')",
   `create table wide (${Array.from({ length: 260 }, (_, n) => `c${n} int`).join()})`,
@@ -70,7 +87,9 @@ export const QUERIES: readonly string[] = [
   ]),
   // Unistore gets the MAX of a BIT wrong, and sends no sketch for a prefixed common handle.
   // `executors.test.ts` states those two results.
-  ...INDEXED.filter((c) => c !== "bt").map((c) => `select ${PUSHED} min(${c}), max(${c}), count(${c}) from t use index()`),
+  ...INDEXED.filter((c) => c !== "bt").map(
+    (c) => `select ${PUSHED} min(${c}), max(${c}), count(${c}) from t use index()`,
+  ),
   `select ${PUSHED} sum(i), sum(u), sum(r), sum(d), avg(i), avg(d), avg(r), sum(e), sum(bt) from t`,
   `select ${PUSHED} bit_and(i), bit_or(i), bit_xor(u), bit_and(ln), sum(ln) from t group by id > 0`,
   `select ${PUSHED} count(*), sum(i), bit_and(i) from t where id > 100`,
@@ -100,9 +119,14 @@ export const QUERIES: readonly string[] = [
   ...[
     ["histograms", "distinct_count, null_count, tot_col_size"],
     ["top_n", "hex(value), count"],
-  ].map(([table, columns]) => `select table_name, is_index, hist_id, ${columns} from mysql.stats_${table}
+  ].map(
+    ([
+      table,
+      columns,
+    ]) => `select table_name, is_index, hist_id, ${columns} from mysql.stats_${table}
     join information_schema.tables on table_id = tidb_table_id where table_schema = database()
-    and (table_name, is_index, hist_id) != ('prefixed', 1, 1)`),
+    and (table_name, is_index, hist_id) != ('prefixed', 1, 1)`,
+  ),
   "set tidb_enable_chunk_rpc = 0",
   "select * from t order by id",
   `select ${PUSHED} e, sum(d), avg(r), min(tm), max(ts) from t group by e`,

@@ -34,13 +34,21 @@ async function compare(sql: Session, ran?: (query: string) => void): Promise<voi
   const differences: string[] = [];
   for (const query of QUERIES) {
     const [ours, theirs] = [await resultOf(sql, query), await resultOf(oracle, query)];
-    const only = (a: readonly string[], b: readonly string[]): string => a.filter((row) => !b.includes(row)).join(" ");
-    if (ours.join() !== theirs.join()) differences.push(`${query}\n  Rutile: ${only(ours, theirs)}\n  unistore: ${only(theirs, ours)}`);
+    const only = (a: readonly string[], b: readonly string[]): string =>
+      a.filter((row) => !b.includes(row)).join(" ");
+    if (ours.join() !== theirs.join())
+      differences.push(
+        `${query}\n  Rutile: ${only(ours, theirs)}\n  unistore: ${only(theirs, ours)}`,
+      );
     ran?.(query);
   }
   assert.ok(differences.length === 0, differences.join("\n"));
-  assert.equal(await sql("select /*+ agg_to_cop() */ hex(min(bt)), hex(max(bt)) from t use index()"), [["0", "FFF"]]);
-  const distinct = await sql(`select distinct_count from mysql.stats_histograms join information_schema.tables
+  assert.equal(
+    await sql("select /*+ agg_to_cop() */ hex(min(bt)), hex(max(bt)) from t use index()"),
+    [["0", "FFF"]],
+  );
+  const distinct =
+    await sql(`select distinct_count from mysql.stats_histograms join information_schema.tables
     on table_id = tidb_table_id where (table_name, is_index, hist_id) = ('prefixed', 1, 1)`);
   assert.equal(distinct, [["5"]]);
 }
@@ -49,7 +57,10 @@ async function record(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-requests-"));
   afterRun(() => rmSync(directory, { recursive: true }));
   const log = join(directory, "log");
-  const env = { REQUEST_LOG: log, NODE_OPTIONS: `--import ${new URL("record-requests.js", import.meta.url).href}` };
+  const env = {
+    REQUEST_LOG: log,
+    NODE_OPTIONS: `--import ${new URL("record-requests.js", import.meta.url).href}`,
+  };
   const deployment = await deploy({ stores: 1, env });
   const sql = await session("test", deployment.tidb);
   const all: Exchange[] = [];
@@ -57,17 +68,27 @@ async function record(): Promise<void> {
     const lines = readFileSync(log, "utf8").split("\n").slice(all.length, -1);
     for (const line of lines) all.push([query, ...(line.split(" ") as [string, string])]);
   });
-  const [first] = await sql("select min(tidb_table_id) from information_schema.tables where table_schema = 'test'");
+  const [first] = await sql(
+    "select min(tidb_table_id) from information_schema.tables where table_schema = 'test'",
+  );
   const start = `t${orderedInt(Number(first![0]))}` as Key;
   // System tables have ids below ours, and near 2^48.
   const end = prefixEnd(start.slice(0, 5) as Key);
   const exchanges = all.filter(([query, bytes]) => {
     const request = Request.decode(fromBase64(bytes));
-    return query !== "" && request.ok && request.value.ranges.every((range) => range.start >= start && range.end < end);
+    return (
+      query !== "" &&
+      request.ok &&
+      request.value.ranges.every((range) => range.start >= start && range.end < end)
+    );
   });
   const { client, close } = connectTxn([deployment.cluster.endpoints]);
   const pairs: [string, string][] = [];
-  for await (const { key, value } of (await client.snapshot()).scan({ start: keyToBytes(start), end: keyToBytes(end) })) pairs.push([base64(key), base64(value)]);
+  for await (const { key, value } of (await client.snapshot()).scan({
+    start: keyToBytes(start),
+    end: keyToBytes(end),
+  }))
+    pairs.push([base64(key), base64(value)]);
   await close();
   await deployment.stop();
   writeFileSync(RECORDING, gzipSync(JSON.stringify({ pairs, exchanges })));
@@ -81,21 +102,35 @@ test("every executor, type and key layout gives the rows that unistore gives", a
 test("results of many pages and regions are complete and in order", async () => {
   const sql = await freshDatabase("pages");
   const ids = Array.from({ length: 3000 }, (_, id) => id);
-  const column = async (query: string): Promise<number[]> => (await sql(query)).map(([value]) => Number(value));
+  const column = async (query: string): Promise<number[]> =>
+    (await sql(query)).map(([value]) => Number(value));
   await sql("create table t (id int primary key, g int, key(g))");
   await sql("split table t by (1000), (1001)");
   await sql(`insert into t values ${ids.map((id) => `(${id}, ${id % 1000})`).join()}`);
   assert.equal(await column("select id from t order by id"), ids);
   assert.equal(await column("select id from t order by id desc"), ids.toReversed());
-  assert.equal(await column("select id from t use index() order by -id limit 2500"), ids.toReversed().slice(0, 2500));
+  assert.equal(
+    await column("select id from t use index() order by -id limit 2500"),
+    ids.toReversed().slice(0, 2500),
+  );
   for (const hint of ["stream_agg()", "hash_agg()"]) {
-    const sums = await column(`select /*+ agg_to_cop() ${hint} */ sum(id) from t group by g order by g`);
-    assert.equal(sums, ids.slice(0, 1000).map((g) => 3 * g + 3000));
+    const sums = await column(
+      `select /*+ agg_to_cop() ${hint} */ sum(id) from t group by g order by g`,
+    );
+    assert.equal(
+      sums,
+      ids.slice(0, 1000).map((g) => 3 * g + 3000),
+    );
   }
   assert.is((await sql("admin checksum table t"))[0]![3], "6000");
   await sql("alter table t add c int default 1");
-  const found = await column("select /*+ index_lookup_pushdown(t, g) */ id * c from t where g >= 0");
-  assert.equal(found.sort((a, b) => a - b), ids);
+  const found = await column(
+    "select /*+ index_lookup_pushdown(t, g) */ id * c from t where g >= 0",
+  );
+  assert.equal(
+    found.sort((a, b) => a - b),
+    ids,
+  );
   await sql("analyze table t all columns with 100 samples");
   await sql("admin check table t");
 });

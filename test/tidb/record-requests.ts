@@ -11,7 +11,10 @@ Job.prototype.run = function (sliceWork, elapsedMs) {
   if (response !== undefined && response.locked === undefined) {
     const { tp, data, ranges, pagingSize } = this.request;
     const request = Request.make({ tp, data, ranges, pagingSize });
-    appendFileSync(process.env["REQUEST_LOG"]!, `${base64(Request.encode(request))} ${digestOf(request, response)}\n`);
+    appendFileSync(
+      process.env["REQUEST_LOG"]!,
+      `${base64(Request.encode(request))} ${digestOf(request, response)}\n`,
+    );
   }
   return response;
 };

@@ -187,12 +187,14 @@ export class Group {
     return this.places[STRIDE * i + VALUE_END]!;
   }
 
-  /** Sets the key fields of `head` to those of entry `i`. */
+  /** Sets `head` to that of entry `i`. */
   loadHead(i: number, head: EntryHead): void {
     const { places } = this;
     head.shared = places[STRIDE * i + SHARED]!;
     head.keyStart = places[STRIDE * i + KEY_START]!;
     head.keyEnd = places[STRIDE * i + KEY_END]!;
+    head.isTombstone = this.valueEnd(i) < 0;
+    head.valueSize = head.isTombstone ? 0 : this.valueEnd(i) - this.valueStart(i);
   }
 
   key(i: number): Key {

@@ -17,13 +17,15 @@ import { KeyHash, filterHas } from "./filter.ts";
 import { OpenTable, damageOf, readBlock, readPartsOf, sealedSize } from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
 import { Spares, roomOf } from "./spares.ts";
-import { StreamedBlocks } from "./stream.ts";
+import { KeptReadAhead, StreamedBlocks } from "./stream.ts";
 import type { ReadAhead } from "./stream.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
 
 /** So many copies of or from a block; then it is shared. */
 const SHARED_FROM = 4;
+/** After this many consecutive blocks, a scan no longer evicts others from the cache. */
+const LONG_SCAN_BLOCKS = 16;
 
 export class TableCache {
   /** Blocks that were there when they were looked for. */
@@ -83,6 +85,15 @@ export class TableCache {
   /** A cursor that stands nowhere yet. What it gives may be kept. */
   cursor(meta: TableMeta): EntryCursor {
     return new TableCursor(new CachedBlocks(this, meta));
+  }
+
+  /** As `cursor`, for scans that may be longer than the cache is large. */
+  scanCursor(meta: TableMeta): EntryCursor {
+    return new TableCursor(new ScannedBlocks(this, meta));
+  }
+
+  get isNearlyFull(): boolean {
+    return this.clock.weight >= this.capacityBytes - this.capacityBytes / 16;
   }
 
   /**
@@ -252,9 +263,9 @@ export class TableCache {
 
 /** One table's blocks as a cursor asks for them. */
 class CachedBlocks implements BlockSource {
-  private readonly cache: TableCache;
-  private readonly meta: TableMeta;
-  private table: OpenTable | undefined;
+  protected readonly cache: TableCache;
+  protected readonly meta: TableMeta;
+  protected table: OpenTable | undefined;
 
   constructor(cache: TableCache, meta: TableMeta) {
     this.cache = cache;
@@ -274,5 +285,33 @@ class CachedBlocks implements BlockSource {
 
   corrupt(ordinal: number): void {
     this.cache.noteDisorder(this.table!, ordinal);
+  }
+}
+
+/** A long ascending scan uses cached blocks without copies, and reads ahead past a full cache. */
+class ScannedBlocks extends CachedBlocks {
+  private streamed: StreamedBlocks | undefined;
+  private expected = 0;
+  private consecutive = 0;
+
+  override block(ordinal: number): Block | undefined {
+    this.consecutive = ordinal === this.expected ? this.consecutive + 1 : 0;
+    this.expected = ordinal + 1;
+    if (this.consecutive < LONG_SCAN_BLOCKS) return super.block(ordinal);
+    const { cache } = this;
+    const table = this.table!;
+    table.used = true;
+    if (table.blocks[ordinal] !== undefined || !cache.isNearlyFull) {
+      const block = cache.block(table, ordinal);
+      if (block !== undefined) block.copies = SHARED_FROM;
+      return block;
+    }
+    cache.misses += 1;
+    if (this.streamed === undefined) {
+      const streamed = new StreamedBlocks(cache, this.meta, new KeptReadAhead());
+      if (streamed.index() === undefined) return undefined;
+      this.streamed = streamed;
+    }
+    return this.streamed.block(ordinal);
   }
 }

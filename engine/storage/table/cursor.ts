@@ -88,6 +88,7 @@ export class TableCursor implements EntryCursor {
     this.settleBackward();
   }
 
+  /** Follows the heads directly. Only the group in which it stops is laid out. */
   drain(sink: Sink, bound: Key): void {
     const { group, head, key } = this;
     sink.setKey(key);
@@ -95,12 +96,29 @@ export class TableCursor implements EntryCursor {
     let matched = bound === EMPTY_KEY ? -1 : 0;
     while (matched >= 0 && matched < key.length && key[matched] === bound[matched]) matched++;
     this.leave();
-    let { bytes } = this.block!;
+    let block = this.block!;
+    let isLaidOut = true;
+    let headsEnd = block.headEnd(this.groupNumber);
+    let value = group.valueStart(this.at);
+    group.loadHead(this.at, head);
     for (;;) {
-      const wantsMore = sink.accept(bytes, group.valueStart(this.at), group.valueEnd(this.at));
-      if (++this.at < group.count) group.loadHead(this.at, head);
-      else if (this.enterGroupAfter(sink)) ({ bytes } = this.block!);
-      else return;
+      const end = value + head.valueSize;
+      if (end > block.valuesEnd) return this.source.corrupt(this.ordinal);
+      const wantsMore = sink.accept(block.bytes, value, head.isTombstone ? -1 : end);
+      let next = head.keyEnd;
+      value = end;
+      this.at += 1;
+      if (next === headsEnd) {
+        if (!this.leaveGroup(end)) return;
+        block = this.block!;
+        isLaidOut = false;
+        next = block.headStart(this.groupNumber);
+        headsEnd = block.headEnd(this.groupNumber);
+        value = block.valueStart(this.groupNumber);
+      }
+      const { bytes } = block;
+      if (!head.read(bytes, next, headsEnd) || !follows(head, bytes, sink))
+        return this.source.corrupt(this.ordinal);
       if (!wantsMore || head.shared < matched) break;
       if (head.shared === matched) {
         if (head.compare(bytes, bound, matched) >= 0) break;
@@ -108,27 +126,19 @@ export class TableCursor implements EntryCursor {
       }
       sink.setSuffix(head.shared, bytes, head.keyStart, head.keyEnd);
     }
-    this.isValid = true;
+    this.isValid = isLaidOut || this.enterGroup(this.groupNumber);
   }
 
-  /** Enters the next group, and sets `head` to its first key relative to the sink's key. */
-  private enterGroupAfter({ key, keyLength }: Sink): boolean {
-    const { head } = this;
-    const next = (this.groupNumber + 1) % this.block!.groups;
-    if (next === 0 && this.ordinal + 1 === this.index!.count) return false;
-    if ((next === 0 && !this.enterBlock(this.ordinal + 1)) || !this.enterGroup(next)) return false;
+  /** Moves to the start of the next group without reading it. False if there is none. */
+  private leaveGroup(valuesEnd: number): boolean {
+    if (valuesEnd !== this.block!.valueEnd(this.groupNumber)) {
+      this.source.corrupt(this.ordinal);
+      return false;
+    }
     this.at = 0;
-    this.group.loadHead(0, head);
-    const { bytes } = this.block!;
-    const { keyStart, keyEnd } = head;
-    const common = Math.min(keyLength, keyEnd - keyStart);
-    let shared = 0;
-    while (shared < common && key[shared] === bytes[keyStart + shared]) shared++;
-    head.shared = shared;
-    head.keyStart += shared;
-    const ascends = shared < common ? key[shared]! < bytes[head.keyStart]! : head.keyStart < keyEnd;
-    if (!ascends) this.source.corrupt(this.ordinal);
-    return ascends;
+    if (++this.groupNumber < this.block!.groups) return true;
+    this.groupNumber = 0;
+    return this.ordinal + 1 < this.index!.count && this.enterBlock(this.ordinal + 1);
   }
 
   /** From behind a group to the first entry of the next. */
@@ -198,4 +208,21 @@ export class TableCursor implements EntryCursor {
     const { bytes } = this.block!;
     return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
   }
+}
+
+/**
+ * True if the key of `head` is above the sink's. Extends `head.shared` to their whole common
+ * prefix, which a restart does not state.
+ */
+function follows(head: EntryHead, bytes: Uint8Array, { key, keyLength }: Sink): boolean {
+  let { shared, keyStart } = head;
+  const { keyEnd } = head;
+  for (; shared < keyLength && keyStart < keyEnd && key[shared] === bytes[keyStart]; shared++)
+    keyStart++;
+  head.shared = shared;
+  head.keyStart = keyStart;
+  return (
+    keyStart < keyEnd &&
+    (shared < keyLength ? key[shared]! < bytes[keyStart]! : shared === keyLength)
+  );
 }

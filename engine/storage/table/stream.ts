@@ -36,6 +36,13 @@ export class ReadAhead {
   }
 }
 
+/** Never overwrites what it has read, so blocks and their entries may be kept. */
+export class KeptReadAhead extends ReadAhead {
+  override reserve(size: number): void {
+    this.bytes = new Uint8Array(size);
+  }
+}
+
 /** A block, and the entries that a cursor makes of it, are good until another one is asked for. */
 export class StreamedBlocks implements BlockSource {
   private readonly tables: Tables;

@@ -9,6 +9,7 @@ import { isLeader } from "../../raft/query.ts";
 import { containsKey, idOf } from "../../region/descriptor.ts";
 import type { StoreTurn } from "../turn.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
+import type { TableReader } from "../../storage/lsm/reading/stack.ts";
 
 /** Runs one slice. `isNew`: the task's snapshot was taken just now. */
 export function runCoprocessor(
@@ -46,7 +47,7 @@ function startJob(turn: StoreTurn, task: ReadTask, request: Request, isNew: bool
   const { stack, bounds } = task.snapshot;
   return new Job(request, {
     stack,
-    tables: turn.tables,
+    tables: scanReader(turn),
     snapshot,
     bounds,
     ports,
@@ -55,6 +56,12 @@ function startJob(turn: StoreTurn, task: ReadTask, request: Request, isNew: bool
     mayLookUp,
   });
 }
+
+const scanReader = ({ tables }: StoreTurn): TableReader => ({
+  get: (table, key) => tables.get(table, key),
+  cursor: (table) => tables.scanCursor(table),
+  mayContain: (table, key) => tables.mayContain(table, key),
+});
 
 function isLeading(turn: StoreTurn, { region }: ReadTask): boolean {
   const replica = turn.replicas.get(idOf(region));

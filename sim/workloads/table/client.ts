@@ -26,9 +26,13 @@ export function tableClient(world: World, node: number, name: string, thinkUs: n
     const past: Timestamp[] = [];
 
     const write = (random: Random): Promise<void> =>
-      txn.transaction(async (transaction) => {
-        for (let left = between(random, 1, 4); left > 0; left--) await changeRow(transaction, random);
-      }, { ...modeOf(random, mix).options, pessimistic: false, ...PATIENCE });
+      txn.transaction(
+        async (transaction) => {
+          for (let left = between(random, 1, 4); left > 0; left--)
+            await changeRow(transaction, random);
+        },
+        { ...modeOf(random, mix).options, pessimistic: false, ...PATIENCE },
+      );
 
     const read = async (random: Random): Promise<void> => {
       const [query, from, beginUs] = [drawQuery(random, IDS), readerOf(random), world.timeUs];
@@ -38,14 +42,20 @@ export function tableClient(world: World, node: number, name: string, thinkUs: n
       const operation = { client: name, beginUs, endUs: world.timeUs };
       await ports.clock.sleep(below(random, 50), undefined);
       const table: Row[] = [];
-      for await (const { key, value } of (await txn.snapshot(timestamp, PATIENCE)).scan(ALL_ROWS)) table.push(decodeRow(key, value));
+      for await (const { key, value } of (await txn.snapshot(timestamp, PATIENCE)).scan(ALL_ROWS))
+        table.push(decodeRow(key, value));
       checkQuery(world, operation, query, returned, table);
     };
 
     await operate(thinkUs, async (random) => {
       const writes = chance(random, 500_000);
       const failure = await failureOf(writes ? write(random) : read(random));
-      countOutcome(world, name, writes ? "change rows" : "query", failure === undefined ? "ok" : "unknown");
+      countOutcome(
+        world,
+        name,
+        writes ? "change rows" : "query",
+        failure === undefined ? "ok" : "unknown",
+      );
     });
   });
 }

@@ -11,37 +11,62 @@ import { TABLE_ID } from "./schema.ts";
 const fieldType = tipb.FieldType.make({ tp: MysqlType.LongLong });
 
 const columnsOf = (...ids: number[]): tipb.ColumnInfo[] =>
-  ids.map((columnId) => tipb.ColumnInfo.make({ columnId, tp: MysqlType.LongLong, pkHandle: columnId === 1 }));
+  ids.map((columnId) =>
+    tipb.ColumnInfo.make({ columnId, tp: MysqlType.LongLong, pkHandle: columnId === 1 }),
+  );
 
-const leaf = (tp: ExprType, value: number): Expr => Expr.make({ tp, val: keyToBytes(orderedInt(value) as Key), fieldType });
+const leaf = (tp: ExprType, value: number): Expr =>
+  Expr.make({ tp, val: keyToBytes(orderedInt(value) as Key), fieldType });
 
 export const column = (offset: number): Expr => leaf(ExprType.ColumnRef, offset);
 export const constant = (value: number): Expr => leaf(ExprType.Int64, value);
-export const call = (sig: tipb.ScalarFuncSig, ...children: Expr[]): Expr => Expr.make({ tp: ExprType.ScalarFunc, sig, children, fieldType });
+export const call = (sig: tipb.ScalarFuncSig, ...children: Expr[]): Expr =>
+  Expr.make({ tp: ExprType.ScalarFunc, sig, children, fieldType });
 
 /** Produces id, category and amount. */
 export const tableScan = (desc: boolean = false): Executor =>
-  Executor.make({ tblScan: tipb.TableScan.make({ tableId: TABLE_ID, columns: columnsOf(1, 2, 3), desc }) });
+  Executor.make({
+    tblScan: tipb.TableScan.make({ tableId: TABLE_ID, columns: columnsOf(1, 2, 3), desc }),
+  });
 
 /** Produces category and id. */
 export const indexScan = (desc: boolean = false): Executor =>
-  Executor.make({ tp: ExecType.TypeIndexScan, idxScan: tipb.IndexScan.make({ columns: columnsOf(2, 1), desc }) });
+  Executor.make({
+    tp: ExecType.TypeIndexScan,
+    idxScan: tipb.IndexScan.make({ columns: columnsOf(2, 1), desc }),
+  });
 
-export const where = (condition: Expr): Executor => Executor.make({ tp: ExecType.TypeSelection, selection: { conditions: [condition] } });
+export const where = (condition: Expr): Executor =>
+  Executor.make({ tp: ExecType.TypeSelection, selection: { conditions: [condition] } });
 
 export const limit = (count: number, more: Partial<tipb.Limit> = {}): Executor =>
-  Executor.make({ tp: ExecType.TypeLimit, limit: tipb.Limit.make({ limit: BigInt(count), ...more }) });
+  Executor.make({
+    tp: ExecType.TypeLimit,
+    limit: tipb.Limit.make({ limit: BigInt(count), ...more }),
+  });
 
 export const topN = (expr: Expr, count: number, more: Partial<tipb.TopN> = {}): Executor =>
-  Executor.make({ tp: ExecType.TypeTopN, topN: tipb.TopN.make({ orderBy: [{ expr, desc: false }], limit: BigInt(count), ...more }) });
+  Executor.make({
+    tp: ExecType.TypeTopN,
+    topN: tipb.TopN.make({ orderBy: [{ expr, desc: false }], limit: BigInt(count), ...more }),
+  });
 
 /** Produces count, sum and group. */
 export function sumBy(value: Expr, group: Expr): Executor {
-  const aggFunc = [ExprType.Count, ExprType.SumInt].map((tp) => Expr.make({ tp, children: [value], fieldType }));
-  return Executor.make({ tp: ExecType.TypeAggregation, aggregation: { aggFunc, groupBy: [group] } });
+  const aggFunc = [ExprType.Count, ExprType.SumInt].map((tp) =>
+    Expr.make({ tp, children: [value], fieldType }),
+  );
+  return Executor.make({
+    tp: ExecType.TypeAggregation,
+    aggregation: { aggFunc, groupBy: [group] },
+  });
 }
 
-export function encodePlan(executors: readonly Executor[], width: number, more: Partial<tipb.DAGRequest> = {}): Uint8Array {
+export function encodePlan(
+  executors: readonly Executor[],
+  width: number,
+  more: Partial<tipb.DAGRequest> = {},
+): Uint8Array {
   const outputOffsets = Array.from({ length: width }, (_, offset) => offset);
   return tipb.DAGRequest.encode(tipb.DAGRequest.make({ executors, outputOffsets, ...more }));
 }

@@ -2,7 +2,18 @@
 import { ScalarFuncSig } from "../../../engine/protocol/gen/tipb.ts";
 import type { TableQuery } from "../../checkers/queries.ts";
 import { below, between, chance, pick, type Random } from "../../random.ts";
-import { call, column, constant, encodePlan, indexScan, limit, sumBy, tableScan, topN, where } from "./plans.ts";
+import {
+  call,
+  column,
+  constant,
+  encodePlan,
+  indexScan,
+  limit,
+  sumBy,
+  tableScan,
+  topN,
+  where,
+} from "./plans.ts";
 import { keyOfCategory, keyOfRow, type Row } from "./schema.ts";
 
 export const CATEGORIES = 5;
@@ -11,30 +22,51 @@ type Rows = readonly (readonly number[])[];
 
 /** Over a table whose ids are below `ids`. */
 export function drawQuery(random: Random, ids: number): TableQuery {
-  const kind = pick(random, ["rows", "first rows", "least amounts", "sums", "index entries"] as const);
+  const kind = pick(random, [
+    "rows",
+    "first rows",
+    "least amounts",
+    "sums",
+    "index entries",
+  ] as const);
   const descending = chance(random, 400_000);
   const ordered = (rows: Rows): Rows => (descending ? rows.toReversed() : rows);
-  const common = { kind, descending, pageRows: pick(random, [0, 1, 8]), merge: (rows: Rows) => rows };
+  const common = {
+    kind,
+    descending,
+    pageRows: pick(random, [0, 1, 8]),
+    merge: (rows: Rows) => rows,
+  };
   if (kind === "index entries") {
     return {
       ...common,
       width: 2,
       ranges: [{ start: keyOfCategory(0), end: keyOfCategory(CATEGORIES) }],
       plan: encodePlan([indexScan(descending)], 2),
-      model: (rows) => ordered(rows.toSorted((a, b) => a[1] - b[1]).map(([id, category]) => [category, id])),
+      model: (rows) =>
+        ordered(rows.toSorted((a, b) => a[1] - b[1]).map(([id, category]) => [category, id])),
     };
   }
   const spans = drawSpans(random, ids);
   const least = below(random, 20);
   const count = between(random, 1, 10);
-  const scan = [tableScan(descending), where(call(ScalarFuncSig.GEInt, column(2), constant(least)))];
-  const isSelected = ([id, , amount]: Row): boolean => amount >= least && spans.some(([from, to]) => id >= from && id < to);
-  const [top, merge] = ({
-    rows: [[], common.merge],
-    "first rows": [[limit(count)], (rows: Rows) => rows.slice(0, count)],
-    "least amounts": [[topN(column(2), count)], (rows: Rows) => rows.toSorted((a, b) => a[2]! - b[2]!).slice(0, count)],
-    sums: [[sumBy(column(2), column(1))], mergeSums],
-  } as const)[kind];
+  const scan = [
+    tableScan(descending),
+    where(call(ScalarFuncSig.GEInt, column(2), constant(least))),
+  ];
+  const isSelected = ([id, , amount]: Row): boolean =>
+    amount >= least && spans.some(([from, to]) => id >= from && id < to);
+  const [top, merge] = (
+    {
+      rows: [[], common.merge],
+      "first rows": [[limit(count)], (rows: Rows) => rows.slice(0, count)],
+      "least amounts": [
+        [topN(column(2), count)],
+        (rows: Rows) => rows.toSorted((a, b) => a[2]! - b[2]!).slice(0, count),
+      ],
+      sums: [[sumBy(column(2), column(1))], mergeSums],
+    } as const
+  )[kind];
   const partial = (row: Row): readonly number[] => (kind === "sums" ? [1, row[2], row[1]] : row);
   return {
     ...common,
@@ -49,7 +81,8 @@ export function drawQuery(random: Random, ids: number): TableQuery {
 function drawSpans(random: Random, ids: number): readonly (readonly [number, number])[] {
   const longest = pick(random, [1, 8, ids]);
   const spans: [number, number][] = [];
-  for (let from = below(random, 2); from < ids; from = spans.at(-1)![1] + below(random, 4)) spans.push([from, from + between(random, 1, longest)]);
+  for (let from = below(random, 2); from < ids; from = spans.at(-1)![1] + below(random, 4))
+    spans.push([from, from + between(random, 1, longest)]);
   return spans;
 }
 

@@ -19,29 +19,58 @@ const clipped = (ranges: readonly KeyRange[], bounds: KeyRange): readonly KeyRan
   ranges.map((range) => within(range, bounds)).filter((range) => !isEmptyRange(range));
 
 /** What is left of `ranges` after a page or region that covered `done`. */
-export function rangesAfter(ranges: readonly KeyRange[], done: KeyRange, descending: boolean): readonly KeyRange[] {
+export function rangesAfter(
+  ranges: readonly KeyRange[],
+  done: KeyRange,
+  descending: boolean,
+): readonly KeyRange[] {
   if ((descending ? done.start : done.end) === EMPTY_KEY) return [];
-  return clipped(ranges, descending ? { start: EMPTY_KEY, end: done.start } : { start: done.end, end: EMPTY_KEY });
+  return clipped(
+    ranges,
+    descending ? { start: EMPTY_KEY, end: done.start } : { start: done.end, end: EMPTY_KEY },
+  );
 }
 
-export async function runQuery(cluster: Cluster, query: TableQuery, startTs: Timestamp, from: ReplicaOptions): Promise<number[][]> {
+export async function runQuery(
+  cluster: Cluster,
+  query: TableQuery,
+  startTs: Timestamp,
+  from: ReplicaOptions,
+): Promise<number[][]> {
   const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
   const resolver = new LockResolver(cluster);
-  const fields = { tp: RequestType.Query, data: query.plan, startTs, pagingSize: BigInt(query.pageRows) };
+  const fields = {
+    tp: RequestType.Query,
+    data: query.plan,
+    startTs,
+    pagingSize: BigInt(query.pageRows),
+  };
   const rows: number[][] = [];
-  let known: Record<"resolvedLocks" | "committedLocks", bigint[]> = { resolvedLocks: [], committedLocks: [] };
+  let known: Record<"resolvedLocks" | "committedLocks", bigint[]> = {
+    resolvedLocks: [],
+    committedLocks: [],
+  };
   let options: SendOptions = { ...REPEATABLE, readFrom: readFromOf(from) };
-  for (let left = query.ranges; left.length > 0; ) {
-    const located = query.descending ? await cluster.locateBefore(backoff, left.at(-1)!.end) : await cluster.locate(backoff, left[0]!.start);
+  for (let left = query.ranges; left.length > 0;) {
+    const located = query.descending
+      ? await cluster.locateBefore(backoff, left.at(-1)!.end)
+      : await cluster.locate(backoff, left[0]!.start);
     const sent = await cluster.sendTo(backoff, located, options, (context) => ({
       method: "Coprocessor",
-      request: Request.make({ ...fields, context: { ...context, ...known }, ranges: clipped(left, located) }),
+      request: Request.make({
+        ...fields,
+        context: { ...context, ...known },
+        ranges: clipped(left, located),
+      }),
     }));
     if (sent.type === "moved") continue;
     const { locked, otherError, data, range } = sent.response;
     if (otherError !== "") {
       const failure = keyFailure(KeyError.make({ abort: otherError }));
-      assert(failure.reason === "expired", `a valid query fails only below the safe point: ${otherError}`);
+      assert(
+        failure.reason === "expired",
+        `a valid query fails only below the safe point: ${otherError}`,
+      );
       throw failure;
     }
     if (locked === undefined) {
@@ -50,7 +79,10 @@ export async function runQuery(cluster: Cluster, query: TableQuery, startTs: Tim
       continue;
     }
     const { resolved, committed } = await resolver.pass(backoff, [locked], startTs);
-    known = { resolvedLocks: [...known.resolvedLocks, ...resolved], committedLocks: [...known.committedLocks, ...committed] };
+    known = {
+      resolvedLocks: [...known.resolvedLocks, ...resolved],
+      committedLocks: [...known.committedLocks, ...committed],
+    };
     options = REPEATABLE;
     await backoff.wait("lock_fast", "a query met a lock");
   }

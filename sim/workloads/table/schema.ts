@@ -13,7 +13,8 @@ export const keyOfRow = (id: number): Key => rowKey(TABLE_ID, orderedInt(id));
 export const keyOfCategory = (category: number): Key =>
   `t${orderedInt(TABLE_ID)}_i${orderedInt(1)}\x03${orderedInt(category)}` as Key;
 
-export const keyOfEntry = ([id, category]: Row): Key => `${keyOfCategory(category)}\x03${orderedInt(id)}` as Key;
+export const keyOfEntry = ([id, category]: Row): Key =>
+  `${keyOfCategory(category)}\x03${orderedInt(id)}` as Key;
 
 /** Of format 1 if it has no filler, else of format 2. */
 export function encodeRow([, category, amount]: Row, fillerBytes: number): Uint8Array {
