@@ -6,7 +6,7 @@ import { Timestamp } from "../../engine/base/timestamp.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { step } from "../../engine/store/index.ts";
-import { below, pick } from "../../sim/random.ts";
+import { below, pick, type Random } from "../../sim/random.ts";
 import { decodeResult, limit, rowsOf, tableScan } from "../../sim/workloads/table/plans.ts";
 import { drawQuery } from "../../sim/workloads/table/queries.ts";
 import { rangesAfter } from "../../sim/workloads/table/run-query.ts";
@@ -32,7 +32,7 @@ function uncompacted(sliceWork: number): TableCluster {
 }
 
 /** Many overlapping tables, with a hot key, all kinds of record, tombstones and deleted ranges. */
-function writeHistory(cluster: TableCluster, random: () => number): void {
+function writeHistory(cluster: TableCluster, random: Random): void {
   const context = cluster.context();
   for (let round = 0; round < 60; round++) {
     const share = round % 25 === 0 ? 1 : 0.05;
