@@ -77,4 +77,11 @@ test("clients that always want more share the fill rate evenly", () => {
   for (const { tokens } of clients) assert.ok(Math.abs(tokens - 30_000) < 1500, `${tokens}`);
 });
 
+test("an idle client gets the fill rate unless the group is in debt", () => {
+  const rateAt = (tokens: number, isIdle: boolean): unknown =>
+    acquire({ tokens, atMs: 0 }, settings, { wanted: 0, periodMs: 5000, isIdle }, 0).grant.bucket
+      ?.settings?.fillRate;
+  assert.equal([rateAt(1, true), rateAt(1, false), rateAt(-1, true)], [100n, 0n, 0n]);
+});
+
 test.run();

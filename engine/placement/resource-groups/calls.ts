@@ -122,7 +122,11 @@ function acquireFor(
   const { bucket, grant } = acquire(
     usage?.revision === revision ? usage.bucket : undefined,
     settings,
-    { wanted: units(item?.value), periodMs },
+    {
+      wanted: units(item?.value),
+      periodMs,
+      isIdle: units(used?.readUnits) + units(used?.writeUnits) === 0,
+    },
     now.monotonicMs,
   );
   const consumed = {

@@ -22,6 +22,13 @@ export interface GroupUsage {
   readonly consumed: Consumption;
 }
 
+export interface Demand {
+  readonly wanted: number;
+  readonly periodMs: number;
+  /** The client has consumed nothing since its last request. */
+  readonly isIdle?: boolean;
+}
+
 export const UNLIMITED_BURST = -1n;
 const MODERATED_BURST = -2n;
 const MODERATED_EXTRA_RATE = 10_000;
@@ -30,7 +37,7 @@ const MAX_DEBT_PERIODS = 4;
 export function acquire(
   bucket: Bucket | undefined,
   settings: TokenLimitSettings,
-  { wanted, periodMs }: { readonly wanted: number; readonly periodMs: number },
+  { wanted, periodMs, isIdle }: Demand,
   nowMs: number,
 ): { readonly bucket: Bucket | undefined; readonly grant: GrantedTokens } {
   const isModerated = settings.burstLimit === MODERATED_BURST;
@@ -38,8 +45,8 @@ export function acquire(
   const burstLimit = isModerated
     ? BigInt(Math.min(rate, Number.MAX_SAFE_INTEGER))
     : settings.burstLimit;
-  const grantOf = (tokens: number, trickleTimeMs: number): GrantedTokens => ({
-    bucket: { settings: { fillRate: 0n, burstLimit, maxTokens: 0 }, tokens },
+  const grantOf = (tokens: number, trickleTimeMs: number, fillRate = 0n): GrantedTokens => ({
+    bucket: { settings: { fillRate, burstLimit, maxTokens: 0 }, tokens },
     trickleTimeMs,
   });
   if (burstLimit < 0n) return { bucket: undefined, grant: grantOf(wanted, 0) };
@@ -52,5 +59,8 @@ export function acquire(
   const granted = Math.min(wanted, Math.max(available, 0) + Math.min(perPeriod, credit));
   const tokens = available - granted;
   const trickleMs = tokens < 0 ? Math.max(periodMs, Math.ceil((-tokens / rate) * 1000)) : 0;
-  return { bucket: { tokens, atMs: nowMs }, grant: grantOf(granted, trickleMs) };
+  // A client asks by its past consumption. Without a rate of its own, one that is blocked by a
+  // request larger than its tokens would never get enough.
+  const fillRate = isIdle === true && tokens >= 0 ? settings.fillRate : 0n;
+  return { bucket: { tokens, atMs: nowMs }, grant: grantOf(granted, trickleMs, fillRate) };
 }
