@@ -18,6 +18,7 @@ import { ruleGroupRoutes, ruleRoutes } from "./rules.ts";
 import { schedulerRoutes } from "./schedulers.ts";
 import { storePolicyRoutes } from "./store-policy.ts";
 import { storeRoutes } from "./stores.ts";
+import { affinityRoutes } from "./affinity.ts";
 
 type Resources = readonly ((api: ApiContext) => Resource)[];
 
@@ -25,6 +26,7 @@ type Resources = readonly ((api: ApiContext) => Resource)[];
 const LOCAL: Resources = [clusterRoutes, memberRoutes];
 /** Followers forward these to the leader. */
 const ON_LEADER: Resources = [
+  affinityRoutes,
   configRoutes,
   gcRoutes,
   memberChangeRoutes,
@@ -47,7 +49,8 @@ export function pdApiRoutes(api: ApiContext): Routes {
   const routes = new Map<string, Answer>([["/health", () => healthPage(api.driver.state)]]);
   for (const resource of [...LOCAL, ...ON_LEADER]) {
     for (const [route, answer] of Object.entries(resource(api))) {
-      const key = route.replace(" /", " /pd/api/v1/").replace(/^GET /, "");
+      const version = resource === affinityRoutes ? "v2" : "v1";
+      const key = route.replace(" /", ` /pd/api/${version}/`).replace(/^GET /, "");
       const isFollowerRead = route.startsWith("GET") && FOLLOWER_READS.includes(resource);
       routes.set(
         key,

@@ -18,6 +18,9 @@ import type { Metrics } from "../metrics/registry.ts";
 import type { Transport } from "../network/network.ts";
 import { RUTILE_VERSION } from "../version.ts";
 
+/** TiDB logs two warnings every 12 s unless `/config` has this interval. */
+const NO_LOG_BACKUP = { "log-backup.enable": false, "log-backup.max-flush-interval": "3m" };
+
 /** What there is to be asked. Nothing here changes any of it. */
 export interface Observed {
   readonly settings: TikvSettings;
@@ -44,7 +47,7 @@ export function statusRoutes(observed: Observed): Routes {
     // The internal names were released, so they stay beside the keys of the file.
     [
       "/config",
-      () => json(nested(effectiveValues(observed.settings, state().config), state().config)),
+      () => json(nested({ ...effectiveValues(observed.settings, state().config), ...NO_LOG_BACKUP }, state().config)),
     ],
     ["/ready", () => (isReady(state()) ? text("ready\n") : text("not ready\n", 503))],
     ["/metrics", () => metrics.page()],

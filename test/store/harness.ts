@@ -128,6 +128,7 @@ export class Cluster {
   readonly nodes: Node[];
   readonly replies: Map<number, TikvReply> = new Map();
   readonly stopped: string[] = [];
+  readonly streamEffects: Extract<StoreEffect, { readonly type: "stream" }>[] = [];
   nowMs: number = 1000;
   placement: ScriptedPlacement = new ScriptedPlacement();
   /** Told before each operation of a disk: a crash may fall between any two. */
@@ -232,6 +233,9 @@ export class Cluster {
             answer: { ok: true, reply: this.placement.answer(effect.call) },
           });
           break;
+        case "stream":
+ this.streamEffects.push(effect);
+ break;
         case "stop":
           this.stopped.push(effect.reason);
           break;

@@ -1,0 +1,15 @@
+import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import { merges } from "./merges.ts";
+
+export const ingestion: Scenario = {
+  ...merges,
+  name: "ingestion",
+  summary: "indexes are ingested while regions split, merge and move, and stores and disks fail",
+  workload: { ...NO_WORKLOAD, bank: 1, importers: 3, thinkMs: 150, splits: 4 },
+  faults: [
+    ...merges.faults,
+    { type: "full_disk", of: "any", chance: 200_000, every: [2000, 8000], lasts: [200, 2000] },
+    { type: "failing_disk", of: "any", chance: 200_000, every: [2000, 8000], lasts: [50, 500] },
+  ],
+  safetyMs: 15_000,
+};

@@ -1,0 +1,19 @@
+import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import { bank } from "./bank.ts";
+
+export const sharedLocks: Scenario = {
+  ...bank,
+  name: "shared-locks",
+  summary: "foreign key checks hold shared locks on rows that other transactions update",
+  workload: {
+    ...NO_WORKLOAD,
+    bank: 1,
+    sharedLockers: 5,
+    lockResolvers: 1,
+    collectors: 1,
+    lifeTimesMs: [4000],
+    thinkMs: 80,
+    splits: 4,
+  },
+  safetyMs: 15_000,
+};

@@ -1,0 +1,204 @@
+/**
+ * A client that ingests versions of its own keys, also below newer ones, and compares reads and
+ * duplicate detection with a model. It repeats an ingestion until all of it is acknowledged.
+ */
+import { inRange, Key, keyFromBytes, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
+import { Backoff } from "../../engine/client/backoff.ts";
+import { REPEATABLE } from "../../engine/client/cluster.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import { Pair, Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
+import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { noteIngestion } from "../checkers/authors.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { pickNamed } from "../decisions/choices.ts";
+import type { Client, World } from "../model.ts";
+import { below, between, pick, type Random } from "../random.ts";
+import { asyncClient } from "./async-client.ts";
+import { countOutcome } from "./history.ts";
+import { ImportCalls, type Target } from "./import-calls.ts";
+import { failureOf, type Library, libraryOf, PATIENCE } from "./library.ts";
+
+const KEYS = 24;
+/** Values above 255 bytes are stored outside the write record. */
+const LENGTHS: readonly number[] = [1, 1, 40, 300];
+const KINDS = [
+  [8, "ingest"],
+  [1, "abandon"],
+  [4, "lock"],
+  [6, "read"],
+  [3, "detect"],
+  [1, "split"],
+] as const;
+
+interface Version {
+  readonly commitTs: bigint;
+  /** Undefined for a delete. */
+  readonly value: string | undefined;
+}
+
+export function ingestionClient(world: World, node: number, name: string, thinkUs: number): Client {
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const importer = new Importer(world, node, name, libraryOf(world, ports));
+    await operate(thinkUs, async (random) => {
+      const drawn = pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS, (kind) => kind);
+      const kind = importer.pending === undefined ? drawn : "ingest";
+      const failure = await failureOf(importer[kind](random));
+      const isDone = failure === undefined && importer.pending === undefined;
+      countOutcome(world, name, `ingestion: ${kind}`, isDone ? "ok" : "unknown");
+    });
+  });
+}
+
+class Importer {
+  /** The pairs of the current ingestion that are not acknowledged. */
+  pending: WriteBatch | undefined;
+  readonly #world: World;
+  readonly #name: string;
+  readonly #library: Library;
+  readonly #calls: ImportCalls;
+  readonly #prefix: Key;
+  readonly #keys: readonly Key[];
+  /** Newest first. */
+  readonly #versions = new Map<Key, readonly Version[]>();
+  /** A timestamp that was put aside for a later ingestion. */
+  #oldTs: bigint | undefined;
+
+  constructor(world: World, node: number, name: string, library: Library) {
+    this.#world = world;
+    this.#name = name;
+    this.#library = library;
+    this.#calls = new ImportCalls(world, node);
+    this.#prefix = Key(`index/${name}/`);
+    this.#keys = Array.from({ length: KEYS }, (_, i) => Key(this.#prefix + String(10 + i)));
+  }
+
+  async ingest(random: Random): Promise<void> {
+    const { authors } = this.#world.checks;
+    const { commitTs } = (this.pending ??= await this.#newBatch(random));
+    noteIngestion(authors, this.#name, this.pending);
+    while (this.pending.pairs.length > 0) {
+      const target = await this.#locate(this.pending.pairs[0]!.key);
+      if (target === undefined) return;
+      const pairs: readonly Pair[] = this.pending.pairs.filter(({ key }) => holds(target, key));
+      const metas = await this.#calls.write(target, divided({ commitTs, pairs }, random));
+      if (metas.length === 0 || !(await this.#calls.ingest(target, metas))) return;
+      for (const pair of pairs) this.#record(commitTs, pair);
+      this.pending = { commitTs, pairs: this.pending.pairs.slice(pairs.length) };
+    }
+    this.pending = undefined;
+    authors.get(commitTs)!.told = { type: "committed", commitTs };
+  }
+
+  /** Pairs that are written and never ingested must stay invisible. */
+  async abandon(random: Random): Promise<void> {
+    const batch = await this.#newBatch(random);
+    const target = await this.#locate(pick(random, this.#keys));
+    if (target !== undefined) await this.#calls.write(target, [batch]);
+  }
+
+  /** Leaves a record that points to the last change, which a later ingestion can outdate. */
+  async lock(random: Random): Promise<void> {
+    const key = pick(random, this.#keys);
+    const options = { ...PATIENCE, pessimistic: true, asyncCommit: false, onePC: false };
+    await this.#library.txn.transaction(async (transaction) => {
+      await transaction.put(`row/${this.#name}`, key);
+      await transaction.lockKeys([key]);
+    }, options);
+  }
+
+  async read(random: Random): Promise<void> {
+    const replicaRead = pick(random, ["leader", "follower"] as const);
+    const snapshot = await this.#library.txn.snapshot(undefined, { ...PATIENCE, replicaRead });
+    const pairs = [...(await snapshot.batchGet(this.#keys, PATIENCE))];
+    for await (const pair of snapshot.scan({ ...PATIENCE, prefix: this.#prefix })) pairs.push(pair);
+    const live = this.#keys.flatMap((key) => {
+      const value = this.#versions.get(key)?.[0]?.value;
+      return value === undefined ? [] : `${key}=${value}`;
+    });
+    const seen = pairs.map(({ key, value }) => `${keyFromBytes(key)}=${textOf(value)}`);
+    this.#compare("a batch get and a scan", seen, [...live, ...live]);
+  }
+
+  async detect(random: Random): Promise<void> {
+    const some = pick(random, this.#keys);
+    const minCommitTs = this.#versions.get(some)?.[below(random, 4)]?.commitTs ?? 0n;
+    const target = await this.#locate(some);
+    if (target === undefined) return;
+    const fields = { startKey: this.#prefix, endKey: prefixEnd(this.#prefix), minCommitTs };
+    const pairs = await this.#calls.duplicates(target, fields);
+    if (pairs === undefined) return;
+    const expected = this.#keys.filter((key) => holds(target, key)).flatMap((key) => {
+      const puts: string[] = [];
+      for (const { commitTs, value } of this.#versions.get(key) ?? []) {
+        if (value !== undefined) puts.push(`${key}@${commitTs}=${value}`);
+        if (value === undefined || commitTs <= minCommitTs) break;
+      }
+      return puts.length > 1 ? puts : [];
+    });
+    const seen = pairs.map(({ key, commitTs, value }) => `${key}@${commitTs}=${textOf(value)}`);
+    this.#compare("DuplicateDetect", seen, expected);
+  }
+
+  /** Does not wait for the split, so that it can interrupt the next ingestion. */
+  split(random: Random): Promise<void> {
+    const key = pick(random, this.#keys);
+    const { cluster } = this.#library;
+    const send = (): Promise<unknown> =>
+      cluster.send(this.#backoff(), key, REPEATABLE, (context) => ({
+        method: "SplitRegion",
+        request: SplitRegionRequest.make({ context, splitKeys: [key] }),
+      }));
+    void failureOf(cluster.ports.clock.sleep(below(random, 300), undefined).then(send));
+    return Promise.resolve();
+  }
+
+  async #newBatch(random: Random): Promise<WriteBatch> {
+    const { txn } = this.#library;
+    this.#oldTs ??= await txn.timestamp(PATIENCE);
+    let commitTs: bigint = await txn.timestamp(PATIENCE);
+    if (below(random, 3) === 0) [commitTs, this.#oldTs] = [this.#oldTs, commitTs];
+    const oneIn = between(random, 1, 8);
+    const pairs = this.#keys.filter(() => below(random, oneIn) === 0).map((key) => {
+      if (below(random, 5) === 0) return Pair.make({ key, op: Pair_OP.Delete });
+      const text = String(below(random, 1_000_000)).padEnd(pick(random, LENGTHS));
+      return Pair.make({ key, value: keyToBytes(Key(text)) });
+    });
+    return { commitTs, pairs };
+  }
+
+  #record(commitTs: bigint, { key, op, value }: Pair): void {
+    const version = { commitTs, value: op === Pair_OP.Delete ? undefined : textOf(value) };
+    const all = [...(this.#versions.get(key) ?? []), version];
+    this.#versions.set(key, all.sort((a, b) => Number(b.commitTs - a.commitTs)));
+  }
+
+  #compare(what: string, seen: readonly string[], expected: readonly string[]): void {
+    const [got, wanted] = [seen, expected].map((items) => items.toSorted((a, b) => (a < b ? -1 : 1)));
+    const at = [...got!, undefined].findIndex((item, i) => item !== wanted![i]);
+    if (at < 0) return passed(this.#world, "ingestion");
+    const text = `${what} gave ${got![at] ?? "nothing"} instead of ${wanted![at] ?? "nothing"}`;
+    violated(this.#world, "ingestion", `${this.#name}: ${text}`, { nodes: [this.#name] });
+  }
+
+  async #locate(key: Key): Promise<Target | undefined> {
+    const found = await this.#library.cluster.placement.region(this.#backoff(), encodeKey(key));
+    return found?.leader === undefined ? undefined : { region: found.region, peer: found.leader };
+  }
+
+  #backoff(): Backoff {
+    return new Backoff(this.#library.cluster.ports, PATIENCE.timeoutMs, undefined);
+  }
+}
+
+function divided({ commitTs, pairs }: WriteBatch, random: Random): readonly WriteBatch[] {
+  const size = between(random, 2, KEYS);
+  return Array.from({ length: Math.ceil(pairs.length / size) }, (_, i) => ({
+    commitTs,
+    pairs: pairs.slice(i * size, (i + 1) * size),
+  }));
+}
+
+const holds = ({ region }: Target, key: Key): boolean =>
+  inRange(encodeKey(key), region.startKey, region.endKey);
+
+const textOf = (value: Uint8Array): string => keyFromBytes(value).trimEnd();

@@ -1,0 +1,98 @@
+/**
+ * Foreign key checks as TiDB makes them. A transaction writes a child row and takes shared locks on
+ * parent rows, while others update the parents. If it commits, each parent must have, at the commit
+ * timestamp, the value that it had under the lock.
+ */
+import { keyFromBytes } from "../../engine/base/bytes.ts";
+import type { Ports } from "../../engine/client/ports.ts";
+import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { seededDraws } from "../decisions/decisions.ts";
+import type { Client, World } from "../model.ts";
+import { below, between, pick, type Random, sample } from "../random.ts";
+import { asyncClient } from "./async-client.ts";
+import { countOutcome } from "./history.ts";
+import { failureOf, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
+
+/** They sort before the bank's keys and the children behind them, so splits separate the two. */
+const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];
+
+export function sharedLockClient(world: World, node: number, name: string, thinkUs: number): Client {
+  const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const sharing = libraryOf(world, withSharedLocks(ports)).txn;
+    const { txn } = libraryOf(world, ports);
+    const updateParents = (random: Random, number: number): Promise<void> =>
+      txn.transaction(
+        async (transaction) => {
+          for (const key of someParents(random)) await transaction.put(key, `${name}/${number}`);
+        },
+        { ...modeOf(random, mix).options, ...PATIENCE },
+      );
+    await operate(thinkUs, async (random, number) => {
+      const updates = below(random, 4) === 0;
+      const failure = await failureOf(
+        updates ? updateParents(random, number) : insertChild(world, name, ports, sharing, random),
+      );
+      const kind = updates ? "update parents" : "insert a child";
+      const failed = failure?.reason === "undetermined" ? "unknown" : "refused";
+      countOutcome(world, name, kind, failure === undefined ? "ok" : failed);
+    });
+  });
+}
+
+async function insertChild(
+  world: World,
+  name: string,
+  { clock }: Ports,
+  txn: TxnClient,
+  random: Random,
+): Promise<void> {
+  const lockTtlMs = pick(random, [300, 1000, 3000]);
+  const mode = { pessimistic: true, asyncCommit: false, onePC: false, lockTtlMs };
+  const transaction = await txn.begin({ ...mode, ...PATIENCE });
+  const locked = new Map<string, string>();
+  try {
+    await transaction.put(`~child/${name}`, String(transaction.startTs), PATIENCE);
+    for (const key of someParents(random)) {
+      locked.set(key, textOf(await transaction.getForUpdate(key, PATIENCE)));
+      await clock.sleep(below(random, 100), undefined);
+    }
+  } catch (error) {
+    await transaction.rollback();
+    throw error;
+  }
+  if (below(random, 8) === 0) return transaction.rollback();
+  const commitTs = await transaction.commit(PATIENCE);
+  const snapshot = await txn.snapshot(commitTs, PATIENCE);
+  for (const [key, value] of locked) {
+    const atCommit = textOf(await snapshot.get(key, PATIENCE));
+    const text = `${name} locked ${key} with ${value}, but it has ${atCommit} at commit ${commitTs}`;
+    if (atCommit === value) passed(world, "shared locks");
+    else violated(world, "shared locks", text, { nodes: [name] });
+  }
+}
+
+/** The client library takes only exclusive locks, so its requests are rewritten. */
+function withSharedLocks(ports: Ports): Ports {
+  const { transport } = ports;
+  const rewritten = (call: TikvCall): TikvCall => {
+    if (call.method !== "KvPessimisticLock" && call.method !== "KvPrewrite") return call;
+    const op = call.method === "KvPrewrite" ? Op.SharedLock : Op.SharedPessimisticLock;
+    const mutations = call.request.mutations.map((mutation) =>
+      PARENTS.includes(mutation.key) ? { ...mutation, op } : mutation,
+    );
+    return { method: call.method, request: { ...call.request, mutations } } as TikvCall;
+  };
+  const tikv: Ports["transport"]["tikv"] = (address, call, options) =>
+    transport.tikv(address, rewritten(call), options);
+  return { ...ports, transport: { ...transport, tikv } };
+}
+
+const someParents = (random: Random): readonly string[] =>
+  sample(random, PARENTS, between(random, 1, 2));
+
+const textOf = (value: Uint8Array | undefined): string =>
+  value === undefined ? "no value" : keyFromBytes(value);
