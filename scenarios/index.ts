@@ -44,6 +44,8 @@ import { joiningMembers } from "./joining-members.ts";
 import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 import { etcdWatches } from "./etcd-watches.ts";
 import { coprocessor } from "./coprocessor.ts";
+import { ingestion } from "./ingestion.ts";
+import { sharedLocks } from "./shared-locks.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -84,6 +86,8 @@ export const SCENARIOS: readonly Scenario[] = [
   bank,
   coprocessor,
   flashbacks,
+  ingestion,
+  sharedLocks,
   isolation,
   isolationClocks,
   lastingLocks,

@@ -11,5 +11,6 @@ export const ingestion: Scenario = {
     { type: "full_disk", of: "any", chance: 200_000, every: [2000, 8000], lasts: [200, 2000] },
     { type: "failing_disk", of: "any", chance: 200_000, every: [2000, 8000], lasts: [50, 500] },
   ],
-  safetyMs: 15_000,
+  network: "calm",
+  safetyMs: 12_000,
 };

@@ -15,5 +15,6 @@ export const sharedLocks: Scenario = {
     thinkMs: 80,
     splits: 4,
   },
-  safetyMs: 15_000,
+  network: "calm",
+  safetyMs: 12_000,
 };

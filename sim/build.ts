@@ -58,6 +58,8 @@ import { queueClient } from "./workloads/queue.ts";
 import { deployMember, firstLevel } from "./machines/first-start.ts";
 import { ETCD_CLIENTS, EtcdWorkload } from "./workloads/etcd/workload.ts";
 import { tableBorder, tableClient } from "./workloads/table/client.ts";
+import { ingestionClient } from "./workloads/ingestion.ts";
+import { sharedLockClient } from "./workloads/shared-locks.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -203,6 +205,8 @@ function clientCount({ workload }: Scenario): number {
     (workload.etcd === true ? ETCD_CLIENTS : 0) +
     (workload.queue === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +
+    (workload.importers ?? 0) +
+    (workload.sharedLockers ?? 0) +
     workload.futureReaders +
     (workload.tableUsers === undefined ? 0 : workload.tableUsers + 1) +
     workload.flashbackUsers +
@@ -271,6 +275,12 @@ function addClients(
     for (let i = 0; i < workload.tableUsers; i++)
       add((node, name) => tableClient(world, node, name, thinkUs));
     add((node, name) => transactionalSplitter(world, node, name, workload.splits, tableBorder));
+  }
+  for (let i = 0; i < (workload.importers ?? 0); i++) {
+    add((node, name) => ingestionClient(world, node, name, thinkUs));
+  }
+  for (let i = 0; i < (workload.sharedLockers ?? 0); i++) {
+    add((node, name) => sharedLockClient(world, node, name, thinkUs));
   }
   const { churn } = workload;
   if (churn !== undefined) {

@@ -93,6 +93,9 @@ export interface Workload {
   readonly churn?: "raw" | "transactional";
   /** Adds a raw client that empties and polls a queue. */
   readonly queue?: boolean;
+  /** Clients that ingest, and clients that take shared locks. Both need a client of the bank. */
+  readonly importers?: number;
+  readonly sharedLockers?: number;
   /** Clients that change a table and query it by the coprocessor. One more splits its regions. */
   readonly tableUsers?: number;
   /** Adds writers, lease holders and watchers of the etcd services. */

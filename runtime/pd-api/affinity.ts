@@ -1,6 +1,6 @@
 /**
- * Affinity groups, for TiDB's table option `AFFINITY`. As in PD, a group's ranges are a region label
- * rule. No scheduler moves a group's regions together, so its phase is always `pending`.
+ * Affinity groups, for TiDB's table option `AFFINITY`. As in PD, a group's ranges are a region
+ * label rule. No scheduler moves a group's regions together, so its phase is always `pending`.
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import { type LabelRule, liveRules } from "../../engine/placement/policy/region-labels.ts";
@@ -23,14 +23,22 @@ export function affinityRoutes(api: ApiContext): Resource {
   return {
     "GET /affinity-groups": (_, query) => {
       const ids = new Set(query.getAll("ids").map((id) => PREFIX + id));
-      return groupsPage(api, groups().filter(({ id }) => ids.size === 0 || ids.has(id)));
+      return groupsPage(
+        api,
+        groups().filter(({ id }) => ids.size === 0 || ids.has(id)),
+      );
     },
     "POST /affinity-groups": async (_, query, request) => {
       const body = fieldsOf(request);
       if (query.has("delete")) {
-        return edit([], list(body["ids"], "ids", string).map((id) => PREFIX + id));
+        return edit(
+          [],
+          list(body["ids"], "ids", string).map((id) => PREFIX + id),
+        );
       }
-      const rules = Object.entries(object(body["affinity_groups"], "affinity_groups")).map(parseGroup);
+      const rules = Object.entries(object(body["affinity_groups"], "affinity_groups")).map(
+        parseGroup,
+      );
       const known = new Set(groups().map(({ id }) => id));
       const added = rules.filter(({ id }) => !known.has(id));
       if (added.length < rules.length && query.get("skip_exist_check") !== "true") {
@@ -47,7 +55,8 @@ async function groupsPage({ driver }: ApiContext, rules: readonly LabelRule[]): 
   for (const rule of rules) {
     const regions = new Set<number>();
     for (const { startKey, endKey } of rule.ranges) {
-      for await (const { region } of scanRegions(driver.state, startKey, endKey)) regions.add(region.id);
+      for await (const { region } of scanRegions(driver.state, startKey, endKey))
+        regions.add(region.id);
     }
     const id = rule.id.slice(PREFIX.length);
     const counts = { range_count: rule.ranges.length, region_count: regions.size };
@@ -65,11 +74,18 @@ function parseGroup([id, value]: [string, unknown]): LabelRule {
       endKey: base64Key(range.end_key, `${at}.end_key`),
     };
   });
-  return { id: PREFIX + id, index: 0, labels: [{ key: LABEL, value: id, ttlMs: 0, startMs: 0 }], ranges };
+  return {
+    id: PREFIX + id,
+    index: 0,
+    labels: [{ key: LABEL, value: id, ttlMs: 0, startMs: 0 }],
+    ranges,
+  };
 }
 
 function base64Key(value: unknown, name: string): Key {
   const text = string(value ?? "", name);
   const bytes = Buffer.from(text, "base64");
-  return bytes.toString("base64") === text ? (bytes.toString("latin1") as Key) : expected(name, "base64", text);
+  return bytes.toString("base64") === text
+    ? (bytes.toString("latin1") as Key)
+    : expected(name, "base64", text);
 }

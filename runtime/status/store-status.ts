@@ -47,7 +47,13 @@ export function statusRoutes(observed: Observed): Routes {
     // The internal names were released, so they stay beside the keys of the file.
     [
       "/config",
-      () => json(nested({ ...effectiveValues(observed.settings, state().config), ...NO_LOG_BACKUP }, state().config)),
+      () =>
+        json(
+          nested(
+            { ...effectiveValues(observed.settings, state().config), ...NO_LOG_BACKUP },
+            state().config,
+          ),
+        ),
     ],
     ["/ready", () => (isReady(state()) ? text("ready\n") : text("not ready\n", 503))],
     ["/metrics", () => metrics.page()],

@@ -10,6 +10,7 @@ import {
   type PrewriteRequest,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
+import { Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
 
 /** What a transaction does to a key. */
 export interface Intent {
@@ -33,6 +34,8 @@ export interface Author {
   readonly writes: Map<Key, Intent>;
   /** Set of a flashback. */
   rewinds?: Rewind;
+  /** An ingestion commits at its start timestamp, and is complete only once it is acknowledged. */
+  isIngestion?: boolean;
   told:
     | { readonly type: "nothing" }
     | { readonly type: "committed"; readonly commitTs: bigint }
@@ -89,9 +92,18 @@ function notePrewrite(authors: Authors, client: string, request: PrewriteRequest
   }
 }
 
+export function noteIngestion(authors: Authors, client: string, batch: WriteBatch): void {
+  const author = authorOf(authors, client, batch.commitTs);
+  author.isIngestion = true;
+  for (const { op, key, value } of batch.pairs) {
+    author.writes.set(key, { type: op === Pair_OP.Delete ? "delete" : "put", value });
+  }
+}
+
 const INTENTS: ReadonlyMap<Op, Intent["type"]> = new Map([
   [Op.Del, "delete"],
   [Op.Lock, "lock"],
+  [Op.SharedLock, "lock"],
 ]);
 
 /** Notes what the library tells of a commit at `toldUs`. */

@@ -164,7 +164,8 @@ function judgeVersion(
     return write.startTs === commitTs ? undefined : `${write.startTs} is rolled back`;
   }
   const { startTs, type } = write;
-  if (commitTs <= startTs) return `${startTs} is committed, which began later`;
+  const isIngested = commitTs === startTs && authors.get(startTs)?.isIngestion === true;
+  if (commitTs <= startTs && !isIngested) return `${startTs} is committed, which began later`;
   const again = versions.find(
     (other, at) => at > i && other.write.startTs === startTs && other.write.type !== "rollback",
   );
@@ -234,6 +235,7 @@ function fenceProblem(
 
 function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefined {
   const { startTs, writes, told } = author;
+  if (author.isIngestion === true && told.type === "nothing") return undefined;
   const committed = txnStatuses.committed.get(startTs);
   if (committed === undefined) {
     if (told.type !== "committed") return undefined;

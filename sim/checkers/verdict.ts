@@ -55,6 +55,10 @@ export type CheckName =
   | "safe points"
   /** A range that was flashed back is what it was, and its past is there. */
   | "flashbacks"
+  /** Reads and duplicate detection show exactly the acknowledged ingestions. */
+  | "ingestion"
+  /** A key does not change between a shared lock on it and its holder's commit. */
+  | "shared locks"
   /** A client that runs prolongs the locks that it has taken. */
   | "heartbeats"
   /** No transaction leaves a lock behind that nobody can clear away. */

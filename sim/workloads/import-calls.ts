@@ -29,10 +29,16 @@ export class ImportCalls {
   }
 
   /** Writes to all peers. Returns the leader's metas, or none after a failure. */
-  async write({ region, peer }: Target, batches: readonly WriteBatch[]): Promise<readonly SSTMeta[]> {
+  async write(
+    { region, peer }: Target,
+    batches: readonly WriteBatch[],
+  ): Promise<readonly SSTMeta[]> {
     const uuid = Key(`${this.#node}/${(this.#uploads += 1)}`.padEnd(16));
     const meta = SSTMeta.make({ uuid, regionId: region.id, regionEpoch: region.regionEpoch });
-    const first: ImportCall = { method: "Write", request: { chunk: { case: "meta", value: meta } } };
+    const first: ImportCall = {
+      method: "Write",
+      request: { chunk: { case: "meta", value: meta } },
+    };
     const rest = batches.map((value): ImportCall => {
       return { method: "Write", request: { chunk: { case: "batch", value } } };
     });
@@ -55,7 +61,9 @@ export class ImportCalls {
   ): Promise<readonly KvPair[] | undefined> {
     const request = DuplicateDetectRequest.make({ ...fields, context: contextOf(target) });
     const replies = await this.#call(target.peer, { method: "DuplicateDetect", request });
-    const responses = replies?.flatMap((one) => (one.method === "DuplicateDetect" ? one.response : []));
+    const responses = replies?.flatMap((one) =>
+      one.method === "DuplicateDetect" ? one.response : [],
+    );
     if (responses?.some(({ regionError }) => regionError !== undefined) === true) return undefined;
     return responses?.flatMap(({ pairs }) => pairs);
   }

@@ -127,14 +127,16 @@ class Importer {
     const fields = { startKey: this.#prefix, endKey: prefixEnd(this.#prefix), minCommitTs };
     const pairs = await this.#calls.duplicates(target, fields);
     if (pairs === undefined) return;
-    const expected = this.#keys.filter((key) => holds(target, key)).flatMap((key) => {
-      const puts: string[] = [];
-      for (const { commitTs, value } of this.#versions.get(key) ?? []) {
-        if (value !== undefined) puts.push(`${key}@${commitTs}=${value}`);
-        if (value === undefined || commitTs <= minCommitTs) break;
-      }
-      return puts.length > 1 ? puts : [];
-    });
+    const expected = this.#keys
+      .filter((key) => holds(target, key))
+      .flatMap((key) => {
+        const puts: string[] = [];
+        for (const { commitTs, value } of this.#versions.get(key) ?? []) {
+          if (value !== undefined) puts.push(`${key}@${commitTs}=${value}`);
+          if (value === undefined || commitTs <= minCommitTs) break;
+        }
+        return puts.length > 1 ? puts : [];
+      });
     const seen = pairs.map(({ key, commitTs, value }) => `${key}@${commitTs}=${textOf(value)}`);
     this.#compare("DuplicateDetect", seen, expected);
   }
@@ -158,22 +160,29 @@ class Importer {
     let commitTs: bigint = await txn.timestamp(PATIENCE);
     if (below(random, 3) === 0) [commitTs, this.#oldTs] = [this.#oldTs, commitTs];
     const oneIn = between(random, 1, 8);
-    const pairs = this.#keys.filter(() => below(random, oneIn) === 0).map((key) => {
-      if (below(random, 5) === 0) return Pair.make({ key, op: Pair_OP.Delete });
-      const text = String(below(random, 1_000_000)).padEnd(pick(random, LENGTHS));
-      return Pair.make({ key, value: keyToBytes(Key(text)) });
-    });
+    const pairs = this.#keys
+      .filter(() => below(random, oneIn) === 0)
+      .map((key) => {
+        if (below(random, 5) === 0) return Pair.make({ key, op: Pair_OP.Delete });
+        const text = String(below(random, 1_000_000)).padEnd(pick(random, LENGTHS));
+        return Pair.make({ key, value: keyToBytes(Key(text)) });
+      });
     return { commitTs, pairs };
   }
 
   #record(commitTs: bigint, { key, op, value }: Pair): void {
     const version = { commitTs, value: op === Pair_OP.Delete ? undefined : textOf(value) };
     const all = [...(this.#versions.get(key) ?? []), version];
-    this.#versions.set(key, all.sort((a, b) => Number(b.commitTs - a.commitTs)));
+    this.#versions.set(
+      key,
+      all.sort((a, b) => Number(b.commitTs - a.commitTs)),
+    );
   }
 
   #compare(what: string, seen: readonly string[], expected: readonly string[]): void {
-    const [got, wanted] = [seen, expected].map((items) => items.toSorted((a, b) => (a < b ? -1 : 1)));
+    const [got, wanted] = [seen, expected].map((items) =>
+      items.toSorted((a, b) => (a < b ? -1 : 1)),
+    );
     const at = [...got!, undefined].findIndex((item, i) => item !== wanted![i]);
     if (at < 0) return passed(this.#world, "ingestion");
     const text = `${what} gave ${got![at] ?? "nothing"} instead of ${wanted![at] ?? "nothing"}`;

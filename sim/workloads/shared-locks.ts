@@ -19,7 +19,12 @@ import { failureOf, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
 /** They sort before the bank's keys and the children behind them, so splits separate the two. */
 const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];
 
-export function sharedLockClient(world: World, node: number, name: string, thinkUs: number): Client {
+export function sharedLockClient(
+  world: World,
+  node: number,
+  name: string,
+  thinkUs: number,
+): Client {
   const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
   return asyncClient(world, node, name, async (ports, operate) => {
     const sharing = libraryOf(world, withSharedLocks(ports)).txn;

@@ -234,8 +234,8 @@ export class Cluster {
           });
           break;
         case "stream":
- this.streamEffects.push(effect);
- break;
+          this.streamEffects.push(effect);
+          break;
         case "stop":
           this.stopped.push(effect.reason);
           break;

@@ -27,13 +27,17 @@ class Store extends RunningCluster {
     assert.is(effects.at(-1)?.action, "end");
     const errors = effects.map((effect) => {
       if (effect.action === "end") return effect.message;
-if (effect.action !== "send" || effect.reply.method !== "Ingest") return "";
-return effect.reply.response.error?.message;
+      if (effect.action !== "send" || effect.reply.method !== "Ingest") return "";
+      return effect.reply.response.error?.message;
     });
     return errors.join("");
   }
 
-  write(keys: readonly string[], commitTs = 10n, last: "half_closed" | "cancelled" = "half_closed"): string {
+  write(
+    keys: readonly string[],
+    commitTs = 10n,
+    last: "half_closed" | "cancelled" = "half_closed",
+  ): string {
     const { regionId, regionEpoch } = this.context();
     const meta = { case: "meta", value: SSTMeta.make({ uuid, regionId, regionEpoch }) } as const;
     const pairs = keys.map((key) => Pair.make({ key: Key(key), value: bytes(`v${commitTs}`) }));
@@ -66,7 +70,10 @@ test("pairs are invisible until they are ingested, and then survive the leader",
   assert.is(store.ingest(), "");
   store.crash(store.leaderAt("").node);
   store.run(8000);
-  assert.equal([store.get("k0000"), store.get("k1199"), store.get("k1199", 9n)], ["v10", "v10", "none"]);
+  assert.equal(
+    [store.get("k0000"), store.get("k1199"), store.get("k1199", 9n)],
+    ["v10", "v10", "none"],
+  );
 });
 
 test("a version that is ingested below a flushed one does not hide it", () => {
@@ -79,7 +86,11 @@ test("a version that is ingested below a flushed one does not hide it", () => {
 test("a staging file is deleted after ingestion, a restart or ten minutes", () => {
   const store = new Store(1);
   const node = store.nodes[0]!;
-  for (const event of [() => store.ingest(), () => store.start(node), () => (store.nowMs += 600_000)]) {
+  for (const event of [
+    () => store.ingest(),
+    () => store.start(node),
+    () => (store.nowMs += 600_000),
+  ]) {
     store.write(["a"]);
     const file = store.stagingFile();
     assert.ok(node.disk.list().includes(file));
@@ -100,7 +111,10 @@ test("invalid, corrupt and outdated uploads are refused and write nothing", () =
   assert.match(store.write(["a".repeat(10_000)]), "max key size exceeded");
   assert.match(store.write(["a"], 1n << 62n) + store.ingest(), "invalid max_ts update");
   store.write(["a"]);
-  store.nodes[0]!.disk.perform({ type: "truncate", file: store.stagingFile(), size: 12 }, () => 0.5);
+  store.nodes[0]!.disk.perform(
+    { type: "truncate", file: store.stagingFile(), size: 12 },
+    () => 0.5,
+  );
   assert.match(store.ingest(), "the staging file is corrupt");
   store.write(["a"]);
   store.split(["m"]);

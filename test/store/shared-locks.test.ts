@@ -41,14 +41,19 @@ class Store extends RunningCluster {
 
   release(ts: bigint): void {
     const fields = { context: this.context(), startVersion: ts, forUpdateTs: ts };
-    this.send({ method: "KVPessimisticRollback", request: kv.PessimisticRollbackRequest.make(fields) });
+    this.send({
+      method: "KVPessimisticRollback",
+      request: kv.PessimisticRollbackRequest.make(fields),
+    });
   }
 
   holders(maxVersion = 1000n): string {
     const request = kv.ScanLockRequest.make({ context: this.context(), maxVersion });
     const { locks } = this.send({ method: "KvScanLock", request }).response as kv.ScanLockResponse;
     const holders = locks.flatMap(({ sharedLockInfos }) => sharedLockInfos);
-    return holders.map(({ lockVersion, lockType }) => `${lockVersion} ${kv.OpName(lockType)}`).join();
+    return holders
+      .map(({ lockVersion, lockType }) => `${lockVersion} ${kv.OpName(lockType)}`)
+      .join();
   }
 }
 
@@ -118,7 +123,8 @@ test("holders are bounded, commit in two phases, cannot write and need feature l
 
 test("the record of a shared lock lists its holders in order", () => {
   const [first, second] = ["0a5302700a01", "0a4c02711401"];
-  const decode = (text: string): ReturnType<typeof decodeLock> => decodeLock(Buffer.from(text, "hex"));
+  const decode = (text: string): ReturnType<typeof decodeLock> =>
+    decodeLock(Buffer.from(text, "hex"));
   const decoded = decode(`4802${first}${second}`);
   assert.ok(decoded.ok);
   assert.equal([decoded.lock.startTs, decoded.lock.sharedWith?.[0]?.startTs], [10n, 20n]);

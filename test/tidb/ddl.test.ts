@@ -16,7 +16,9 @@ const errorOf = (work: Promise<unknown>): Promise<string> => work.then(() => "no
 
 test("ADD INDEX ingests several regions while rows change", async () => {
   const sql = await freshDatabase("add_index");
-  await sql("create table t (id int primary key, k int, v varchar(400) collate utf8mb4_general_ci)");
+  await sql(
+    "create table t (id int primary key, k int, v varchar(400) collate utf8mb4_general_ci)",
+  );
   await sql(`insert into t ${numbers(1000)} select n, n % 10, lpad(n, 300, 'x') from c`);
   await sql("insert into t select id + 1000, k, id from t");
   await sql("split table t by (500), (1500)");
@@ -28,7 +30,9 @@ test("ADD INDEX ingests several regions while rows change", async () => {
       await writer("do sleep(0.1)");
     }
   };
-  const alter = sql("alter table t add index k (k) pre_split_regions = (by (3), (6)), add unique v (v)");
+  const alter = sql(
+    "alter table t add index k (k) pre_split_regions = (by (3), (6)), add unique v (v)",
+  );
   await Promise.all([alter.finally(() => (job.isDone = true)), update()]);
   assert.match(await textOf(sql, "admin show ddl jobs 1"), "ingest");
   await sql("admin check table t");
@@ -39,7 +43,9 @@ test("ADD INDEX ingests several regions while rows change", async () => {
 test("ADD UNIQUE INDEX finds duplicates within an ingestion and across ingestions", async () => {
   const sql = await freshDatabase("duplicates");
   // TiDB ingests each partition on its own, so only DuplicateDetect can find the second `b`.
-  await sql("create table t (id int primary key, a int, b int) partition by hash (id) partitions 2");
+  await sql(
+    "create table t (id int primary key, a int, b int) partition by hash (id) partitions 2",
+  );
   await sql("insert into t values (1, 5, 7), (2, 6, 7), (3, 5, 8)");
   assert.match(await errorOf(sql("alter table t add unique a (a) global")), "Duplicate entry '5'");
   assert.match(await errorOf(sql("alter table t add unique b (b) global")), "Duplicate entry '7'");
@@ -75,7 +81,10 @@ test("placement policies, attributes and affinity reach the placement driver", a
   const sql = await freshDatabase("policies");
   const { endpoints } = (await sharedDeployment()).cluster;
   const pd = (path: string, body?: string): Promise<Response> =>
-    fetch(`http://${endpoints}/pd/api/v1/${path}`, body === undefined ? {} : { method: "POST", body });
+    fetch(
+      `http://${endpoints}/pd/api/v1/${path}`,
+      body === undefined ? {} : { method: "POST", body },
+    );
   const store = await textOf(sql, "select store_id from information_schema.tikv_store_status");
   assert.ok((await pd(`store/${store}/label`, '{"disk": "ssd"}')).ok);
   assert.is(await textOf(sql, "show placement labels"), 'disk,["ssd"]');
@@ -118,7 +127,9 @@ test("the TIKV and CLUSTER tables describe the cluster", async () => {
 test("foreign key checks share the parent's lock, and its deletion waits for them", async () => {
   const sql = await freshDatabase("shared");
   await sql("create table parent (id int primary key)");
-  await sql("create table child (id int primary key, p int, foreign key (p) references parent (id))");
+  await sql(
+    "create table child (id int primary key, p int, foreign key (p) references parent (id))",
+  );
   await sql("insert into parent values (1)");
   const [first, second] = [await session("shared"), await session("shared")];
   for (const [id, child] of [first, second].entries()) {
@@ -145,11 +156,16 @@ test("TiDB's GC frees the disk space of a dropped table", async () => {
   const tableBytes = (): number =>
     readdirSync(directory)
       .filter((file) => file.startsWith("table-"))
-      .reduce((sum, file) => sum + (statSync(join(directory, file), { throwIfNoEntry: false })?.size ?? 0), 0);
+      .reduce(
+        (sum, file) =>
+          sum + (statSync(join(directory, file), { throwIfNoEntry: false })?.size ?? 0),
+        0,
+      );
   const before = tableBytes();
   await sql("create table t (v blob)");
   const value = `concat(${Array(32).fill("random_bytes(1024)").join()})`;
-  while (tableBytes() < before + (24 << 20)) await sql(`insert into t ${numbers(128)} select ${value} from c`);
+  while (tableBytes() < before + (24 << 20))
+    await sql(`insert into t ${numbers(128)} select ${value} from c`);
   await sql("drop table t");
   // TiDB would keep the data for 10 minutes, and then look for it every 10 minutes.
   await sql("update mysql.gc_delete_range set ts = 1");

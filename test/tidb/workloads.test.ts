@@ -34,8 +34,8 @@ async function replicate({ cluster }: Deployment, sql: Session): Promise<void> {
 }
 
 /**
- * Runs `load`, kills the leader of `table` and replaces it with a fourth store. `progress` is a query whose
- * result the load changes; it must do so before and after the kill.
+ * Runs `load`, kills the leader of `table` and replaces it with a fourth store. `progress` is a
+ * query whose result the load changes; it must do so before and after the kill.
  */
 async function withFailure(
   { cluster }: Deployment,
@@ -57,13 +57,21 @@ async function withFailure(
     await cluster.storeAt(stores.find(([id]) => id === leader)![1]!).kill();
     await cluster.stores[3]!.start();
     const url = `http://${cluster.endpoints}/pd/api/v1/store/${leader}`;
-    await waitFor("PD removes the store", PATIENCE_MS, async () => (await fetch(url, { method: "DELETE" })).ok);
+    await waitFor(
+      "PD removes the store",
+      PATIENCE_MS,
+      async () => (await fetch(url, { method: "DELETE" })).ok,
+    );
     await advances("after the kill");
   };
   const [output] = await Promise.all([load, inject()]);
   const regions = `select region_count + sleep(1) from information_schema.tikv_store_status
     where address = '${cluster.stores[3]!.address}'`;
-  await waitFor("the new store has regions", PATIENCE_MS, async () => (await numberOf(sql, regions)) > 0);
+  await waitFor(
+    "the new store has regions",
+    PATIENCE_MS,
+    async () => (await numberOf(sql, regions)) > 0,
+  );
   return output;
 }
 
@@ -79,7 +87,12 @@ test("sysbench oltp_read_write keeps its table and index consistent", async () =
   await run(sysbench, [...args, "prepare"]);
   await replicate(deployment, sql);
   // A transaction fails with 8027 or 1105 if it loses its schema lease or its locks.
-  const load = run(sysbench, [...args, `--time=${RUN_SECONDS}`, "--mysql-ignore-errors=1213,8027,1105", "run"]);
+  const load = run(sysbench, [
+    ...args,
+    `--time=${RUN_SECONDS}`,
+    "--mysql-ignore-errors=1213,8027,1105",
+    "run",
+  ]);
   const progress = "select bit_xor(crc32(c)) from sbtest1";
   const output = await withFailure(deployment, sql, { table: "sbtest1", progress }, load);
   console.log(output.match(/(transactions|ignored errors): +\d+/g)?.join("\n"));

@@ -1,4 +1,4 @@
-/** The state of the ImportSST service (docs/design/023-ingestion.md). None of it is durable. */
+/** The state of the ImportSST service (docs/design/026-ingestion.md). None of it is durable. */
 import type { Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { DuplicateScan } from "../../mvcc/read/duplicates.ts";
