@@ -32,6 +32,7 @@ import { choosing } from "../grpc/server-call.ts";
 import { createGrpcServer, limitsFor, type GrpcServer } from "../grpc/server.ts";
 import { createHealth, type Health } from "../service/health.ts";
 import { createHttpServer, type HttpServer } from "../http/server.ts";
+import { collectBuffersAbove } from "../jobs/buffer-gc.ts";
 import { JobRunner } from "../jobs/jobs.ts";
 import { describeError, type Logger } from "../log.ts";
 import { LatencyTable } from "../metrics/latency.ts";
@@ -125,9 +126,11 @@ async function startOnDisk(
   });
   const running = store;
   const stopWatching = watchCertificates(settings.tls, logger);
+  const stopCollecting = collectBuffersAbove(config.throttle.memoryBytes);
   const stop = async (): Promise<void> => {
     await running.drain();
     stopWatching();
+    stopCollecting();
     client.listener.stop();
     status.listener.stop();
     await running.stop();
