@@ -551,9 +551,7 @@ export function writeTokenBucket(w: Writer, m: TokenBucket): void {
 export interface TokenLimitSettings {
   /** Request units per second. */
   readonly fillRate: bigint;
-  /**
-   * The capacity. 0: unbounded; -1: the rate is not enforced; -2: it may be exceeded moderately.
-   */
+  /** The capacity. 0: unbounded; -1: no rate limit; -2: a moderately higher rate. */
   readonly burstLimit: bigint;
   readonly maxTokens: number;
 }

@@ -106,9 +106,7 @@ export const ExprType = {
 export type ExprType = number;
 export const ExprTypeName = (value: ExprType): string => enumName(ExprType, value);
 
-/**
- * A function for given argument types. Unsupported ones are listed so that errors can name them.
- */
+/** A function for given argument types. Unsupported ones are listed for error messages. */
 export const ScalarFuncSig = {
   Unspecified: 0,
   CastIntAsInt: 1,
