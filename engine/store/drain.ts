@@ -9,7 +9,7 @@ import { isLacking } from "../raft/progress.ts";
 import { configuration, isLeader, quorumActive } from "../raft/query.ts";
 import { drive } from "../region/drive.ts";
 import { regionId, type Replica } from "../region/replica.ts";
-import { heldBy, proposeMemoryLocks } from "./scheduler/memory.ts";
+import { heldBy, mayVoidMemoryLocks, proposeMemoryLocks } from "./scheduler/memory.ts";
 import type { StoreState } from "./state.ts";
 import type { StoreTurn } from "./turn.ts";
 import { wake } from "../region/wake.ts";
@@ -56,8 +56,8 @@ export function tickDrain(turn: StoreTurn): void {
     } else if (attempt < (targets.length === 0 ? 1 : MAX_ATTEMPTS)) {
       busy += 1;
       // `proposeMemoryLocks` leaves out latched keys.
-      if (now - drain.since < turn.config.raft.electionMs && hasLatchedLock(turn, replica))
-        continue;
+      const mustWait = hasLatchedLock(turn, replica) || mayVoidMemoryLocks(turn, replica);
+      if (mustWait && now - drain.since < turn.config.raft.electionMs) continue;
       attempts.set(idKey(id), attempt + 1);
       const current = proposeMemoryLocks(turn, replica);
       const to = targets[(busy + attempt) % targets.length];

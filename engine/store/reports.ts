@@ -21,7 +21,7 @@ import { canOrder, configurationChange, type MemberOrder } from "../region/membe
 import { acquaint, type Replica, regionId, withReplica } from "../region/replica.ts";
 import { header } from "./header.ts";
 import { onSplitOrder, sizeOf } from "./sizes.ts";
-import { proposeMemoryLocks } from "./scheduler/memory.ts";
+import { mayVoidMemoryLocks, proposeMemoryLocks } from "./scheduler/memory.ts";
 import { callPd, isPdCallPending } from "./pd-calls.ts";
 import type { StoreTurn } from "./turn.ts";
 import { onMergeOrder, splitThresholds } from "./merges.ts";
@@ -182,6 +182,8 @@ export function onRegionOrders(
   if (meant === undefined || meant.confVer !== confVer || meant.version !== version) return;
   const target = orders.transferLeader?.peer;
   if (target !== undefined) {
+    // PD repeats the order.
+    if (mayVoidMemoryLocks(turn, replica)) return;
     const ready = proposeMemoryLocks(turn, replica);
     if (ready !== undefined) {
       drive(turn, ready, { type: "transfer_leader", to: target.id as PeerId });

@@ -1,7 +1,9 @@
 import * as assert from "uvu/assert";
+import type { Key } from "../../engine/base/bytes.ts";
+import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { isDrained } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
-import { LATE, lockCall, said } from "./calls.ts";
+import { contextOf, LATE, lockCall, said } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
 import type { Node } from "./harness.ts";
 
@@ -40,5 +42,21 @@ for (const stores of [1, 3]) {
     assert.is(rivalLock(cluster), `locked by ${LATE}`);
   });
 }
+
+test("in-memory locks survive a stop that begins while a split is being replicated", () => {
+  const cluster = withLock(3);
+  const { node } = cluster.leaderAt("");
+  for (const one of cluster.nodes) one.stalled = true;
+  const request = SplitRegionRequest.make({ context: cluster.context(), splitKeys: ["c" as Key] });
+  cluster.ask(node, { method: "SplitRegion", request });
+  node.inbox.push({ type: "drain" });
+  cluster.run(50);
+  for (const one of cluster.nodes) cluster.unstall(one);
+  drain(cluster, [node]);
+  const next = cluster.leaderAt("k");
+  assert.is.not(next.replica.region.startKey, "");
+  const rival = lockCall(contextOf(next.replica), "k", LATE + 1n, { waitTimeout: -1n });
+  assert.is(said(cluster.call(next.node, rival)), `locked by ${LATE}`);
+});
 
 test.run();

@@ -79,6 +79,14 @@ export function onWritten(
 }
 
 /**
+ * True if a transfer must wait: a pending split or merge would change the region's version and void
+ * the entry with the locks. Any proposal without a client may be one.
+ */
+export const mayVoidMemoryLocks = (turn: StoreTurn, replica: Replica): boolean =>
+  heldBy(turn, replica) !== undefined &&
+  replica.pending.some(({ parts }) => parts.every(({ method }) => method === "SplitRegion"));
+
+/**
  * Proposes the locks, so that the target of a transfer has them. They also stay in memory in case
  * the transfer fails. Latched keys are left out, because an earlier entry may replace their locks.
  */
