@@ -26,6 +26,8 @@ import { SqlError } from "./types/errors.ts";
 const FIRST_BATCH_ROWS = 32;
 /** A page ends once the request holds this much memory. */
 const PAGE_BYTES = 8 << 20;
+/** An estimate of what open cursors and the last batch keep in memory. */
+const SCAN_BYTES = 512 << 10;
 
 export class Job {
   readonly #meter: Meter;
@@ -50,7 +52,7 @@ export class Job {
   }
 
   get heldBytes(): number {
-    return this.#meter.bytes;
+    return SCAN_BYTES + this.#meter.bytes;
   }
 
   /** Does about `sliceWork`. Returns the response when the job is complete. */

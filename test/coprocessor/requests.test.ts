@@ -100,6 +100,10 @@ test("an unsupported or malformed request gets an error that names the cause", (
     depth === 0 ? constant(1) : call(tipb.ScalarFuncSig.AbsInt, nested(depth - 1));
   assert.is(cluster.ids([tableScan(), where(nested(990)), limit(1)]), "0");
   assert.match(cluster.ids([tableScan(), where(nested(1001))]), "nested too deeply");
+  const tblScan = tipb.TableScan.make({
+    columns: ROWS.map(() => tipb.ColumnInfo.make({ columnId: 4 })),
+  });
+  assert.match(cluster.ids([tipb.Executor.make({ tblScan })]), "column 4 more than 32 times");
   assert.match(cluster.ids([]), "1 to 256 executors");
   assert.match(cluster.ids([limit(1)]), "must start with a scan");
   assert.match(

@@ -33,6 +33,22 @@ import {
 /** Columns that are not stored. */
 export const ColumnId = { Handle: -1, Partition: -2, PhysicalTable: -3, CommitTs: -5 } as const;
 
+const MAX_COLUMNS = 16_384;
+/** Keeps a decoded batch within a multiple of its stored size. */
+const MAX_USES = 32;
+
+export function columnReaders(columns: readonly ColumnInfo[], zone: Zone): readonly ColumnReader[] {
+  if (columns.length > MAX_COLUMNS) reject(`a scan has more than ${MAX_COLUMNS} columns`);
+  const uses = new Map<number, number>();
+  return columns.map((column) => {
+    const count = (uses.get(column.columnId) ?? 0) + 1;
+    if (count > MAX_USES)
+      reject(`a scan names column ${column.columnId} more than ${MAX_USES} times`);
+    uses.set(column.columnId, count);
+    return new ColumnReader(column, zone);
+  });
+}
+
 export class ColumnReader {
   readonly id: number;
   readonly type: FieldType;

@@ -1,7 +1,7 @@
 /** The columns of index entries: the indexed ones, then the handle, then the partition. */
 import { keyFromRange } from "../../base/bytes.ts";
 import type { IndexScan } from "../../protocol/gen/tipb.ts";
-import { ColumnId, ColumnReader, readCellInt } from "../codec/column-reader.ts";
+import { ColumnId, type ColumnReader, columnReaders, readCellInt } from "../codec/column-reader.ts";
 import { Flag, skipDatums } from "../codec/datum.ts";
 import { IndexValue, PARTITION_FLAG } from "../codec/index-value.ts";
 import { bigEndianWord, intOfWords, readOrderedInt } from "../codec/numbers.ts";
@@ -39,7 +39,7 @@ export class IndexRows implements ColumnSource {
     zone: Zone,
     isForLookup: boolean,
   ) {
-    const readers = columns.map((column) => new ColumnReader(column, zone));
+    const readers = columnReaders(columns, zone);
     const last = readers.findLastIndex(
       ({ id }) => id !== ColumnId.PhysicalTable && id !== ColumnId.Partition,
     );

@@ -1,7 +1,7 @@
 /** The columns of table rows. */
 import type { ColumnInfo } from "../../protocol/gen/tipb.ts";
 import type { ByteWriter } from "../codec/byte-writer.ts";
-import { ColumnId, ColumnReader } from "../codec/column-reader.ts";
+import { ColumnId, type ColumnReader, columnReaders } from "../codec/column-reader.ts";
 import { skipDatums } from "../codec/datum.ts";
 import { readOrderedInt } from "../codec/numbers.ts";
 import { Cell, datumOffsets, ROW_FORMAT_2 } from "../codec/row.ts";
@@ -38,7 +38,7 @@ export class TableRows implements ColumnSource {
     zone: Zone,
   ) {
     this.#pairs = pairs;
-    this.#readers = columns.map((column) => new ColumnReader(column, zone));
+    this.#readers = columnReaders(columns, zone);
     this.#handleIds = handleIds;
     this.types = this.#readers.map(({ type }) => type);
     this.#batch = new Batch(columns.length, this);
