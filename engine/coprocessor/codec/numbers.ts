@@ -35,7 +35,8 @@ export function readOrderedFloat(b: Uint8Array, at: number, scratch: DataView): 
 export function writeOrderedFloat(out: ByteWriter, value: number): void {
   const at = out.reserve(8);
   out.view.setFloat64(at, value);
-  if (value >= 0) out.bytes[at]! |= 0x80;
+  // By the sign bit, so that a result of -0 reaches TiDB as it does in a chunk.
+  if (out.bytes[at]! < 0x80) out.bytes[at]! |= 0x80;
   else for (let i = at; i < at + 8; i++) out.bytes[i]! ^= 0xff;
 }
 

@@ -27,6 +27,7 @@ const casts = (sort: string, ...types: string[]): Template[] =>
     define(sort, "cast", `cast({any} as ${type})`, `cast({${sort}} as ${type})`),
   );
 
+// The plus after INTERVAL keeps TiDB from parsing a call of the function INTERVAL().
 export const TEMPLATES: readonly Template[] = [
   ...operators("bool", "bool", { and: "and", or: "or", xor: "xor" }),
   ...operators("bool", "same", {
@@ -184,10 +185,10 @@ export const TEMPLATES: readonly Template[] = [
   ...define(
     "time",
     "adddate subdate date_add date_sub",
-    "@({time}, interval {small} {unit})",
-    "@({any}, interval {number} {unit})",
-    "@({duration}, interval {small} {unit})",
+    "@({time}, interval + {small} {unit})",
+    "@({any}, interval + {number} {unit})",
+    "@({duration}, interval + {small} {unit})",
     "@({time}, interval {interval} {compoundUnit})",
-    "@({any}, interval {number} {compoundUnit})",
+    "@({any}, interval + {number} {compoundUnit})",
   ),
 ];

@@ -44,9 +44,10 @@ export function randomQuery(random: Random, number: number, table: string, layou
   const ids = Array.from({ length: rows }, (_, i) => idOf(first + i, layout));
   const range = rows === ROWS ? "" : `id between ${ids[0]} and ${ids.at(-1)} and `;
   const used = new Set(["id", "n", ...(`${select} ${where} ${tail}`.match(/\bc_\w+/g) ?? [])]);
+  const source = index ? `${table}_indexed use index (${index})` : `${table} use index ()`;
   const fetched = `select ${[...used].join(", ")} from ${table} use index (primary) where id in (${ids.join(",")}) limit ${ROWS}`;
   return {
-    pushed: `select ${select} from ${table} use index (${index ?? ""}) where ${range}${where} ${tail}`,
+    pushed: `select ${select} from ${source} where ${range}${where} ${tail}`,
     local: `select ${select.replace(/^\/\*.*?\*\//, "")} from (${fetched}) t where ${where} ${tail}`,
     ordered: tail.includes("order by"),
     inexact: shape.inexact ?? false,

@@ -4,7 +4,7 @@ import { knownFault } from "./known-faults.ts";
 import { agree, describeOutcome, execute, type Outcome } from "./outcome.ts";
 import { type Query, randomQuery } from "./queries.ts";
 import { seeded } from "./random.ts";
-import { createTable, insertRows, type Layout } from "./table.ts";
+import { createTable, INDEXED, insertRows, type Layout } from "./table.ts";
 
 export interface Report {
   /** How many queries ended in each way. */
@@ -59,7 +59,10 @@ async function runRound(
   };
   await sql(`set time_zone = '${layout.zone}', tidb_enable_chunk_rpc = ${Number(layout.chunks)}`);
   await sql(`set tidb_row_format_version = ${layout.rowFormat}`);
-  await sql(createTable(table, layout));
+  // Indexes make every query on their table dearer to plan.
+  await sql(createTable(table, layout, []));
+  await sql(createTable(`${table}_indexed`, layout, INDEXED));
+  await sql(insertRows(`${table}_indexed`, layout, seeded(seed)));
   await sql(insertRows(table, layout, seeded(seed)));
   // One snapshot saves a timestamp per query, and TiDB keeps the rows that it fetched by key.
   await sql("begin");

@@ -94,7 +94,7 @@ export const COLUMNS: readonly Column[] = [
   ...columns("vector", values.vector, { vector: "vector", vector3: "vector(3)" }),
 ];
 
-/** Each has an index of its name, on itself and `c_period`. */
+/** Each has an index of its name, on itself and `c_period`, in the indexed copy of the table. */
 export const INDEXED: readonly Column[] = COLUMNS.filter(
   ({ sort }) => !/json|vector|period|uuid/.test(sort),
 );
@@ -103,13 +103,13 @@ export const idOf = (row: number, { handle }: Layout): string =>
   handle === "common" ? `'K${10 + row}'` : String(row);
 
 /** `n` numbers the rows too, but the planner does not know that it is unique. */
-export function createTable(name: string, { handle }: Layout): string {
+export function createTable(name: string, { handle }: Layout, indexed: readonly Column[]): string {
   const definitions = [
     `id ${handle === "common" ? "varchar(4) collate utf8mb4_general_ci" : "int"}`,
     "n int",
     ...COLUMNS.map((column) => `${column.name} ${column.type}`),
     `primary key (id) ${handle === "hidden" ? "nonclustered" : "clustered"}`,
-    ...INDEXED.map((column, i) => {
+    ...indexed.map((column, i) => {
       const key = `${column.name}${/^(text|blob)/.test(column.type) ? "(2)" : ""}, c_period`;
       return i % 3 === 0 ? `unique ${column.name} (${key}, n)` : `key ${column.name} (${key})`;
     }),
