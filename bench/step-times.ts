@@ -14,13 +14,13 @@ export class StepTimes {
   time<T>(step: () => T): T {
     const heap = getHeapStatistics().used_heap_size;
     const wall = performance.now();
-// Also brings the kernel's account for `runningMs` up to date.
-const cpu = process.cpuUsage();
+    // Also brings the kernel's account for `runningMs` up to date.
+    const cpu = process.cpuUsage();
     const start = runningMs();
     const result = step();
-const { user, system } = process.cpuUsage(cpu);
+    const { user, system } = process.cpuUsage(cpu);
     this.lastMs = runningMs() - start;
-this.#allThreadsMs.push(Math.min(performance.now() - wall, (user + system) / 1000));
+    this.#allThreadsMs.push(Math.min(performance.now() - wall, (user + system) / 1000));
     this.#stepsMs.push(this.lastMs);
     if (this.lastMs > this.#longestWithoutGcMs && getHeapStatistics().used_heap_size >= heap)
       this.#longestWithoutGcMs = this.lastMs;
@@ -29,24 +29,24 @@ this.#allThreadsMs.push(Math.min(performance.now() - wall, (user + system) / 100
 
   reset(): void {
     this.#stepsMs = [];
-this.#allThreadsMs = [];
+    this.#allThreadsMs = [];
     this.#longestWithoutGcMs = 0;
   }
 
   describe(): string {
-return [
-`${this.#stepsMs.length} steps`,
-`main thread: ${summary(this.#stepsMs)}; longest in which the heap did not shrink ${this.#longestWithoutGcMs.toFixed(1)} ms`,
-`all threads: ${summary(this.#allThreadsMs)}`,
-].join("\n    ");
-}
+    return [
+      `${this.#stepsMs.length} steps`,
+      `main thread: ${summary(this.#stepsMs)}; longest in which the heap did not shrink ${this.#longestWithoutGcMs.toFixed(1)} ms`,
+      `all threads: ${summary(this.#allThreadsMs)}`,
+    ].join("\n    ");
+  }
 }
 
 function summary(stepsMs: readonly number[]): string {
-const sorted = stepsMs.toSorted((a, b) => b - a);
-const at = (share: number): string => (sorted[Math.floor(share * sorted.length)] ?? 0).toFixed(1);
-const slow = sorted.filter((ms) => ms > SLOW_STEP_MS).length;
-return `p99 ${at(0.01)} ms, p99.9 ${at(0.001)} ms, longest ${at(0)} ms, ${slow} over ${SLOW_STEP_MS} ms`;
+  const sorted = stepsMs.toSorted((a, b) => b - a);
+  const at = (share: number): string => (sorted[Math.floor(share * sorted.length)] ?? 0).toFixed(1);
+  const slow = sorted.filter((ms) => ms > SLOW_STEP_MS).length;
+  return `p99 ${at(0.01)} ms, p99.9 ${at(0.001)} ms, longest ${at(0)} ms, ${slow} over ${SLOW_STEP_MS} ms`;
 }
 
 const SCHEDSTAT = "/proc/thread-self/schedstat";

@@ -18,7 +18,7 @@ export function describeMessage(message: PlacementMessage): string {
     case "hello": {
       const { directory, founder, peers } = message;
       if (peers.length > 0) return `hello, the group is ${peers.map(describePeer).join(", ")}`;
-      return `hello from directory ${directory}, founder ${founder}`;
+      return `hello from directory ${directory}, bootstrap directory ${founder}`;
     }
     default:
       return unreachable(message);

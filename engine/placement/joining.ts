@@ -172,7 +172,7 @@ function onPromise(turn: Turn, from: PeerId, { directory, founder }: Hello): voi
   if (founder !== draft.directory) {
     // Nothing has been lost: no member ever got beyond its promise.
     const remedy = "start again with empty directories for all members";
-    return complain(turn, "the cluster was to be founded with another directory", { remedy });
+    return complain(turn, "cluster bootstrap began with another data directory", { remedy });
   }
   const promises = new Map(joining.promises).set(from, directory);
   amend(turn, { promises });

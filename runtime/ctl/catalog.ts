@@ -10,9 +10,15 @@ import type { Damage } from "../../engine/storage/damage.ts";
 import type { DiskReader } from "../../engine/storage/disk.ts";
 import type { Recovered } from "../../engine/storage/types.ts";
 
-export function catalogDamage(reader: DiskReader, { groups, applyStates }: Recovered): Damage | undefined {
+export function catalogDamage(
+  reader: DiskReader,
+  { groups, applyStates }: Recovered,
+): Damage | undefined {
   const restored = groups.find(({ region }) => region === GROUP)?.restored;
-  const stored = restored === undefined ? applyStates.find(({ region }) => region === GROUP)?.meta : concatBytes(restored.chunks);
+  const stored =
+    restored === undefined
+      ? applyStates.find(({ region }) => region === GROUP)?.meta
+      : concatBytes(restored.chunks);
   const loaded = stored && loadCatalogFile(reader, stored, createWire());
   return loaded?.ok === false ? loaded : undefined;
 }

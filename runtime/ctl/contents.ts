@@ -29,11 +29,13 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
   const regions = (name: string, list: readonly number[]): string[] =>
     list.length === 0 ? [] : [`${name} regions ${list.join(" ")}`];
   const lines = [
-    `needs batch ${batch} of the log; the next table is ${nextNumber}`,
+    `log sequence number ${batch}; next file number ${nextNumber}`,
     ...added.map(
-      ({ level, table }) => `add to level ${level} ${table.number}: ${tableText(table)}`,
+      ({ level, table }) => `add file ${table.number} at level ${level}: ${tableText(table)}`,
     ),
-    ...removed.map(({ cf, level, number }) => `remove from level ${level} ${number} of ${cf}`),
+    ...removed.map(
+      ({ cf, level, number }) => `delete file ${number} at level ${level}, column family ${cf}`,
+    ),
     ...applyStates.map(
       ({ region, applied, appliedTerm, meta }) =>
         `apply state region=${region} applied=${applied} term=${appliedTerm} meta=${meta.length} bytes`,
@@ -63,7 +65,7 @@ export function tableText(meta: TableMeta): string {
   const tombstones = plural(meta.tombstones, "tombstone");
   const largest = meta.largestExclusive ? `before ${bound(meta.largest)}` : escaped(meta.largest);
   return (
-    `table of ${meta.cf}, ${sizeText(meta.size)}, ${entries} (${tombstones}), ` +
+    `table of column family ${meta.cf}, ${sizeText(meta.size)}, ${entries} (${tombstones}), ` +
     `${plural(meta.rangeTombstones.length, "range tombstone")}, keys ${escaped(meta.smallest)} to ${largest}`
   );
 }

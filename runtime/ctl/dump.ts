@@ -78,7 +78,7 @@ const FRAME_NAMES: Readonly<Record<Kind, string>> = {
 function headerText({ kind, number, identity, sequence, oldest }: FileHeader): string {
   const { cluster, store } = identity;
   const whose = `${kind} ${number} of store ${store} in cluster ${cluster}`;
-  const first = kind === "log" ? `; first batch ${sequence}; oldest segment needed ${oldest}` : "";
+  const first = kind === "log" ? `; first batch ${sequence}; oldest segment to keep ${oldest}` : "";
   return whose + first;
 }
 
@@ -155,7 +155,7 @@ const sound = ({ json }: DumpOptions, text: string, value: object): Line => ({
 });
 
 const damaged = ({ json }: DumpOptions, offset: number, detail: string): Line => ({
-  text: json ? stringify({ damage: detail, offset }) : `DAMAGED at byte ${offset}: ${detail}`,
+  text: json ? stringify({ damage: detail, offset }) : `CORRUPTION at byte ${offset}: ${detail}`,
   isDamage: true,
 });
 

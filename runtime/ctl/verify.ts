@@ -17,6 +17,8 @@ import { tableFile, tableNumber } from "../../engine/storage/table/file.ts";
 import type { TableDamage, TableMeta } from "../../engine/storage/table/types.ts";
 import { verifyTable } from "../../engine/storage/table/verify.ts";
 import type { ColumnFamily, Identity, Recovered } from "../../engine/storage/types.ts";
+import { isCatalogFile } from "../../engine/placement/snapshot/file.ts";
+import { catalogDamage } from "./catalog.ts";
 import { framesOf } from "./frames.ts";
 import { tableByItself } from "./table-file.ts";
 
@@ -60,7 +62,9 @@ const kindOf = (file: FileName): Kind | undefined =>
 
 /** Whether the file is one of a store's or a member's, whole or not. */
 export const isOurs = (file: FileName): boolean =>
-  tableNumber(file) !== undefined || kindOf(finalName(file) ?? file) !== undefined;
+  isCatalogFile(file) ||
+  tableNumber(file) !== undefined ||
+  kindOf(finalName(file) ?? file) !== undefined;
 
 /** Yields before each file that is read. */
 export function* verify(reader: DiskReader): Generator<Progress, Report> {
@@ -75,8 +79,10 @@ export function* verify(reader: DiskReader): Generator<Progress, Report> {
   };
   const findings: Finding[] = [];
   const opened = open(reader, UNUSED, createWire());
-  if (!opened.ok) {
-    const { file, offset, reason, detail } = opened;
+  for (const file of files.filter(isCatalogFile)) yield progress(file);
+  const damage = opened.ok ? catalogDamage(reader, opened.recovered) : opened;
+  if (damage !== undefined) {
+    const { file, offset, reason, detail } = damage;
     findings.push({ file, offset, reason, detail });
   }
   const logs = files.filter((file) => kindOf(file) === "log");

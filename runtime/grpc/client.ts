@@ -127,7 +127,8 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
           const [response] = answer;
           if (end.code !== status.OK) resolve({ ok: false, ...end });
           else if (response !== undefined) resolve({ ok: true, response });
-          else resolve({ ok: false, code: status.INTERNAL, message: "the answer has no message" });
+          else
+            resolve({ ok: false, code: status.INTERNAL, message: "the response has no message" });
         };
         const message = (response: Response): void => void answer.push(response);
         const call = open(method, { message, ended }, options);
@@ -299,7 +300,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
       // The server has ended the call and reads no more, so a large request would never drain.
       if (this.#status !== undefined) this.#abort(this.#status);
     } else if (httpStatus !== 200) {
-      const message = `the server answered with HTTP status ${httpStatus}`;
+      const message = `the server responded with HTTP status ${httpStatus}`;
       this.#status = { code: status.codeOfHttpStatus(httpStatus), message };
     }
   }
@@ -321,13 +322,13 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
         this.#abort({ code: status.RESOURCE_EXHAUSTED, message });
         return;
       }
-      if (next.type !== "message") {
-        this.#abort({ code: status.INTERNAL, message: `the answer is ${next.type}` });
+      if (next.type === "compressed") {
+        this.#abort({ code: status.INTERNAL, message: "compressed responses are not supported" });
         return;
       }
       const decoded = this.#method.response.decode(next.bytes);
       if (!decoded.ok) {
-        this.#abort({ code: status.INTERNAL, message: `malformed answer: ${decoded.reason}` });
+        this.#abort({ code: status.INTERNAL, message: `malformed response: ${decoded.reason}` });
         return;
       }
       this.#events.message(decoded.value);

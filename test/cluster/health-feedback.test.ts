@@ -1,6 +1,15 @@
 import * as assert from "uvu/assert";
-import { GetHealthFeedbackRequest, type HealthFeedback, RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { BatchCommandsRequest, type BatchCommandsRequest_Request, type BatchCommandsResponse, TIKV_SERVICE } from "../../engine/protocol/gen/tikvpb.ts";
+import {
+  GetHealthFeedbackRequest,
+  type HealthFeedback,
+  RawGetRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  BatchCommandsRequest,
+  type BatchCommandsRequest_Request,
+  type BatchCommandsResponse,
+  TIKV_SERVICE,
+} from "../../engine/protocol/gen/tikvpb.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
@@ -49,7 +58,10 @@ async function checkFeedback({ id, address }: StoreJson): Promise<void> {
     const startMs = performance.now();
     const first = await send(GET);
     assert.ok(first);
-    await eventually("newer feedback", async () => ((await send(GET))?.feedbackSeqNo ?? 0) > first.feedbackSeqNo);
+    await eventually(
+      "newer feedback",
+      async () => ((await send(GET))?.feedbackSeqNo ?? 0) > first.feedbackSeqNo,
+    );
     const count = replies.filter(({ healthFeedback }) => healthFeedback !== undefined).length;
     assert.ok(count <= 1 + (performance.now() - startMs) / 1000);
     const asked = await send(FEEDBACK);

@@ -33,7 +33,7 @@ test("members join, take over, and go on without the founder", () =>
       await audit();
 
       await pd3.stop();
-      assert.match(pd3.log, "leadership is lost", "a clean stop transfers leadership");
+      assert.match(pd3.log, "lost PD leadership", "a clean stop transfers leadership");
       await pd3.start();
       await transfer(pd2, pd1);
       await until("pd3 is back", async () => (await leaderAt(pd3)) === "pd1");

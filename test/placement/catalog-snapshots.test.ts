@@ -3,6 +3,7 @@ import * as assert from "uvu/assert";
 import { all } from "../../engine/placement/catalog/registry.ts";
 import { open } from "../../engine/placement/index.ts";
 import type { DiskReader } from "../../engine/storage/disk.ts";
+import { verify } from "../../runtime/ctl/verify.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, type Cluster, heartbeat } from "./cluster.ts";
 import { regionOf } from "./region-kit.ts";
@@ -78,6 +79,32 @@ test("a damaged catalog file is refused by name", () => {
   };
   const opened = open(damaged, cluster.config(leader), cluster.clock(node));
   assert.match(opened.ok ? "" : `${opened.reason} ${opened.file}`, "corrupt catalog-");
+  assert.equal(findingsOf(damaged), [opened.ok ? "" : opened.file]);
+});
+
+function findingsOf(reader: DiskReader): string[] {
+  const steps = verify(reader);
+  let step = steps.next();
+  while (step.done !== true) step = steps.next();
+  return step.value.findings.map(({ file }) => file);
+}
+
+test("ctl verify reports a truncated catalog file, but not one that is still being received", () => {
+  const { cluster, leader, follower } = midTransfer();
+  const check = (id: number): void => {
+    const disk = cluster.node(id).disk.observer();
+    assert.equal(findingsOf(disk), []);
+    const truncated: DiskReader = {
+      ...disk,
+      read: (file, offset, length) =>
+        disk.read(file, offset, file.startsWith("catalog-") ? length - 1 : length),
+    };
+    assert.match(findingsOf(truncated).join(), /^catalog-\d+$/);
+  };
+  check(leader);
+  assert.equal(findingsOf(cluster.node(follower).disk.observer()), []);
+  cluster.until(() => regionsAt(cluster, follower).length === REGIONS.length);
+  check(follower);
 });
 
 test.run();

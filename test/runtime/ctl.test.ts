@@ -316,7 +316,7 @@ test("a dump prints a segment's batches and records, and goes on behind damage",
     flip(path, 120);
     const damaged = dumped(path);
     assert.ok(damaged.bad);
-    assert.match(damaged.out, /\nDAMAGED at byte 87: the payload of the frame /);
+    assert.match(damaged.out, /\nCORRUPTION at byte 87: the payload of the frame /);
     assert.match(damaged.out, "entries=3..4");
     for (const line of dumped(path, { json: true }).out.trim().split("\n")) JSON.parse(line);
   }));
@@ -326,7 +326,7 @@ test("a dump prints the edits of a manifest", () =>
     const { out, bad } = dumped(join(directory, MANIFEST));
     assert.not(bad);
     assert.match(out, /^manifest 1 of store 3 in cluster 77\nedit 1 at byte 56: \d+ bytes\n/);
-    assert.match(out, "\n  add to level 0 1: table of default, ");
+    assert.match(out, "\n  add file 1 at level 0: table of column family default, ");
     assert.match(out, "\n  apply state region=2 applied=12 term=1 meta=4 bytes\n");
     const [, line] = dumped(join(directory, MANIFEST), { json: true }).out.split("\n");
     const { contents } = JSON.parse(line!) as { contents: { added: { smallest: string }[] } };
@@ -363,7 +363,7 @@ test("a dump prints a table whatever its file is called, and what damage leaves 
     flip(path, 300);
     const damaged = dumped(path);
     assert.ok(damaged.bad);
-    assert.match(damaged.out, /\nDAMAGED at byte \d+: /);
+    assert.match(damaged.out, /\nCORRUPTION at byte \d+: /);
     assert.match(damaged.out, "\nkey-000 = value 0\n");
     assert.match(damaged.out, "\nkey-099 = value 99\n");
   }));

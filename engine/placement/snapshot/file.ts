@@ -18,6 +18,10 @@ export type LoadedCatalog = { readonly ok: true; readonly catalog: Catalog } | D
 export const catalogFile = (number: number): FileName =>
   `catalog-${String(number).padStart(16, "0")}`;
 
+const FILE_NAME = /^catalog-(\d{16})$/;
+
+export const isCatalogFile = (file: FileName): boolean => FILE_NAME.test(file);
+
 export const encodeReference = ({ number, size }: PartialFile, wire: Wire): Uint8Array =>
   wire.encode([number, size]);
 
@@ -29,13 +33,25 @@ export function loadCatalog(
   wire: Wire,
   first: readonly MemberPeer[],
 ): LoadedCatalog {
+  const loaded = loadCatalogFile(reader, stored, wire);
+  if (loaded !== undefined) return loaded;
+  const decoded = decodeCatalog(stored, wire, first);
+  return decoded.ok ? { ok: true, catalog: decoded.value } : corrupt(source, 0, decoded.reason);
+}
+
+/** Undefined if `stored` does not refer to a file. */
+export function loadCatalogFile(
+  reader: DiskReader,
+  stored: Uint8Array,
+  wire: Wire,
+): LoadedCatalog | undefined {
   const reference = wire.decodeWith(stored, (value) => {
     const [number, size] = expectTuple(value, 2, "reference");
     return { number: expectCount(number, "file number"), size: expectCount(size, "file size") };
   });
-  if (reference.ok) return readFile(reader, reference.value.number, reference.value.size, wire);
-  const decoded = decodeCatalog(stored, wire, first);
-  return decoded.ok ? { ok: true, catalog: decoded.value } : corrupt(source, 0, decoded.reason);
+  return reference.ok
+    ? readFile(reader, reference.value.number, reference.value.size, wire)
+    : undefined;
 }
 
 function readFile(reader: DiskReader, number: number, size: number, wire: Wire): LoadedCatalog {
@@ -62,7 +78,7 @@ function readFile(reader: DiskReader, number: number, size: number, wire: Wire):
 export function recoverSnapshots(reader: DiskReader, index: number): Snapshots {
   const numbers = reader
     .list()
-    .flatMap((file) => /^catalog-(\d{16})$/.exec(file)?.[1] ?? [])
+    .flatMap((file) => FILE_NAME.exec(file)?.[1] ?? [])
     .map(Number);
   return {
     checkpoint: undefined,
