@@ -4,6 +4,7 @@
  * big-endian number of `size` bytes that exceeds the number of its predecessor by `step`.
  */
 import { brotliDecompressSync } from "node:zlib";
+import type { WeightTable } from "../../engine/coprocessor/expression/ports.ts";
 import type { Bytes } from "../../engine/coprocessor/types/value.ts";
 import { CHARACTER_TABLES } from "./gen/character-tables.ts";
 import type { TableName } from "./gen/character-tables.ts";
@@ -13,6 +14,17 @@ interface Run {
   readonly size: number;
   readonly first: bigint;
   readonly step: bigint;
+}
+
+/** In 0900_ai_ci, TiDB weighs every later character as an unassigned one (UTS #10, 10.1.3). */
+const LAST_ASSIGNED = 0x2cea1;
+
+/** MySQL's weights, with the two differences that TiDB has. */
+export function loadWeights(name: WeightTable): (codePoint: number) => Bytes {
+  const table = loadCharacterTable(name);
+  if (name === "gbk_chinese_ci") return (point) => (point === 0x5c ? "\\" : table(point));
+  if (name !== "0900_ai_ci") return table;
+  return (point) => point <= LAST_ASSIGNED ? table(point) : String.fromCharCode(0xfb, 0xc0 + (point >> 15), 0x80 | ((point >> 8) & 0x7f), point & 0xff);
 }
 
 export function loadCharacterTable(name: TableName): (codePoint: number) => Bytes {

@@ -5,6 +5,8 @@ import type { Bytes } from "../../engine/coprocessor/types/value.ts";
 /** Among the four-byte codes of GB18030: how many are below U+10000, and the index of U+10000. */
 const BASIC_CODES = 39_420;
 const FIRST_SUPPLEMENTARY_CODE = 189_000;
+/** Private use, and the two-byte codes that later editions of GB18030 took from it. */
+const NOT_IN_GBK = /[\p{Co}\u1e3f\u9fb4-\u9fbb\ufe10-\ufe19]/u;
 
 export function loadCharset(name: ChineseCharset): Charset {
   const decoder = new TextDecoder("gb18030", { fatal: true });
@@ -12,7 +14,7 @@ export function loadCharset(name: ChineseCharset): Charset {
     if (character.startsWith("\x80") || (name === "gbk" && character.length > 2)) return undefined;
     try {
       const text = decoder.decode(Buffer.from(character, "latin1"));
-      return name === "gbk" && /\p{Co}/u.test(text) ? undefined : text.codePointAt(0);
+      return name === "gbk" && NOT_IN_GBK.test(text) ? undefined : text.codePointAt(0);
     } catch {
       return undefined;
     }

@@ -3,7 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
 import { encodeCodePoint } from "../../engine/coprocessor/text/utf8.ts";
 import { bitsOf } from "../../engine/coprocessor/types/hybrid.ts";
-import { loadCharacterTable } from "./character-table.ts";
+import { loadCharacterTable, loadWeights } from "./character-table.ts";
 import { loadCharset } from "./charsets.ts";
 import { compileRegexp } from "./regexp.ts";
 import { platformZones } from "./zones.ts";
@@ -13,7 +13,7 @@ export const platformPorts: EvalPorts = {
   randomBytes: (count) => Uint8Array.from(randomBytes(count)),
   hash: (name, data) => createHash(name).update(data, "latin1").digest("hex"),
   charset: memoized(loadCharset),
-  weights: memoized(loadCharacterTable),
+  weights: memoized(loadWeights),
   gb18030Case: memoized((to) => {
     const table = loadCharacterTable(`gb18030_${to}`);
     return (point) => encodeCodePoint(Number(bitsOf(table(point))));

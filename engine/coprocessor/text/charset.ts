@@ -57,11 +57,11 @@ export function changeCase(s: Bytes, to: LetterCase, charset: string, ports: Eva
   return mapCharacters(s, (point) => {
     const other = simpleCase(point, to);
     // GBK has pinyin letters and two Roman numerals in one case only. TiDB leaves these alone,
-    // except for the two phonetic letters from U+0250 on.
+    // except for the three letters from U+01F9 on.
     const kept =
       gbk?.encode(point) !== undefined &&
       gbk.encode(other) === undefined &&
-      (point < 0x250 || point > 0x2af);
+      (point < 0x1f9 || point > 0x2af);
     return encodeCodePoint(kept ? point : other);
   });
 }
