@@ -13,6 +13,8 @@ import { runScript } from "./run.ts";
 
 /** These name files or services outside the test. */
 const LEFT_OUT = new Set(["executor/executor", "executor/explainfor", "executor/import_into", "executor/simple", "privilege/privileges"]);
+/** Dropped tables leave regions and old versions until GC, which slows later scripts. */
+const SCRIPTS_PER_CLUSTER = 12;
 
 const { values, positionals } = parseArgs({ options: { unistore: { type: "boolean" } }, allowPositionals: true });
 const { TIDB_SERVER, TIDB_SCRIPTS } = process.env;
@@ -24,8 +26,18 @@ async function main(binary: string, scripts: string): Promise<void> {
     .filter((file) => file.endsWith(".test"))
     .map((file) => file.slice(0, -".test".length));
   const names = (positionals.length > 0 ? positionals : all.sort()).filter((name) => !LEFT_OUT.has(name));
-  const config = readFileSync(join(scripts, "config.toml"), "utf8");
   process.env["TZ"] = "Asia/Shanghai";
+  let passed = 0;
+  for (let start = 0; start < names.length; start += SCRIPTS_PER_CLUSTER) {
+    passed += await runOnNewCluster(binary, scripts, names.slice(start, start + SCRIPTS_PER_CLUSTER));
+  }
+  console.log(`${passed} of ${names.length} scripts pass`);
+  if (passed < names.length) process.exitCode = 1;
+}
+
+/** Returns how many scripts pass. */
+async function runOnNewCluster(binary: string, scripts: string, names: readonly string[]): Promise<number> {
+  const config = readFileSync(join(scripts, "config.toml"), "utf8");
   const directory = mkdtempSync(join(tmpdir(), "rutile-scripts-"));
   const cluster = values.unistore ? undefined : await startCluster({ directory, pds: 1, stores: 1 });
   let passed = 0;
@@ -36,10 +48,9 @@ async function main(binary: string, scripts: string): Promise<void> {
   } finally {
     await cluster?.stop();
   }
-  console.log(`${passed} of ${names.length} scripts pass`);
-  if (passed === names.length) return rmSync(directory, { recursive: true, force: true });
-  console.log(`logs and data are kept in ${directory}`);
-  process.exitCode = 1;
+  if (passed === names.length) rmSync(directory, { recursive: true, force: true });
+  else console.log(`logs and data are kept in ${directory}`);
+  return passed;
 }
 
 async function passes(scripts: string, name: string, port: number): Promise<boolean> {
