@@ -2,9 +2,10 @@
 import { createRequire } from "node:module";
 import type { RE2JS } from "re2js";
 import type { EvalPorts, RegexpMatch } from "../../engine/coprocessor/expression/ports.ts";
+import { ErrorCode, SqlError } from "../../engine/coprocessor/types/errors.ts";
 
-/** A search costs at most this many steps per character. */
-const MAX_INSTRUCTIONS = 100_000;
+/** In the worst case, a search runs every instruction of the pattern for every character. */
+const MAX_STEPS = 200_000_000;
 const require = createRequire(import.meta.url);
 
 export const compileRegexp: EvalPorts["regexp"] = (pattern) => {
@@ -16,8 +17,11 @@ export const compileRegexp: EvalPorts["regexp"] = (pattern) => {
   } catch (error) {
     return { error: error instanceof Error ? error.message : String(error) };
   }
-  if (compiled.programSize() > MAX_INSTRUCTIONS) return { error: "expression too large" };
-  return { test: (text) => compiled.test(text), matches: (text) => matches(compiled, text) };
+  const bounded = (text: string): string => {
+if (text.length * compiled.programSize() <= MAX_STEPS) return text;
+throw new SqlError(ErrorCode.Regexp, "Got error 'Text too long for this pattern' from regexp");
+};
+  return { test: (text) => compiled.test(bounded(text)), matches: (text) => matches(compiled, bounded(text)) };
 };
 
 function* matches(compiled: RE2JS, text: string): Iterable<RegexpMatch> {

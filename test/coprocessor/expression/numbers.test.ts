@@ -53,7 +53,8 @@ assert.is(evaluate(call("Conv",TEXT,"-17",10n,-18n)), "-H");
 });
 
 test("elementary functions agree with TiDB in the last bit", () => {
-assert.is(evaluate(call("Log10",REAL,1000)), "2.9999999999999996");
+assert.is(evaluate(call("Log10",REAL,1e15)), "14.999999999999998");
+assert.is(evaluate(call("Cos", REAL, 1e22)), "0.5232147853951389");
 assert.is(evaluate(call("Cot",REAL,1)), "0.6420926159343308");
 assert.is(evaluate(call("Pow",REAL,-2,3)), "-8");
 assert.is(evaluate(call("Pow",REAL,-2,0.5)), "error 1690");

@@ -46,6 +46,7 @@ assert.is(evaluate(call("RegexpLikeSig",INT,"a","(")), "error 1139");
 });
 
 test("patterns and results have bounds", () => {
+assert.is(evaluate(call("RegexpLikeSig", INT, call("Space", TEXT, 1n << 20n), ".{1000}x")), "error 1139");
 assert.is(evaluate(call("RegexpLikeSig",INT,`${"a".repeat(5000)}!`,"^(a+)+$")), "0");
 assert.is(evaluate(call("LikeSig",INT,"a".repeat(5000),`${"%a".repeat(50)}b`,92n)), "0");
 assert.is(evaluate(call("LikeSig",INT,"a".repeat(20_000),`%${"a".repeat(10_000)}b`,92n)), "error 1105");
