@@ -14,7 +14,7 @@ import { runScript } from "./run.ts";
 /** These name files or services outside the test. */
 const LEFT_OUT = new Set(["executor/executor", "executor/explainfor", "executor/import_into", "executor/simple", "privilege/privileges"]);
 /** Dropped tables leave regions and old versions until GC, which slows later scripts. */
-const SCRIPTS_PER_CLUSTER = 12;
+const SCRIPTS_PER_CLUSTER = 30;
 
 const { values, positionals } = parseArgs({ options: { unistore: { type: "boolean" } }, allowPositionals: true });
 const { TIDB_SERVER, TIDB_SCRIPTS } = process.env;
