@@ -39,21 +39,25 @@ export async function runScript(directory: string, name: string, port: number): 
     return connection;
   };
 
-  const admin = await openConnection({ port, user: "root", password: "", database: "", readFile });
-  const databases = async (): Promise<string[]> => (await admin.query("show databases")).rows.flat();
+  // Each use has its own connection, because scripts look at the process list.
+  const administer = async (sql: string): Promise<string[]> => {
+    const connection = await openConnection({ port, user: "root", password: "", database: "", readFile });
+    await connection.query("set foreign_key_checks = 0");
+    const { rows } = await connection.query(sql).finally(() => connection.close());
+    return rows.flat();
+  };
   const database = name.replaceAll("/", "__");
   try {
-    const before = await databases();
-    await admin.query(`create database ${quoted(database)}`);
+    const before = await administer("show databases");
+    await administer(`create database ${quoted(database)}`);
     const outcome = await runSteps(steps, outputs, await open("root", "", database), open);
     for (const connection of opened) connection.close();
-    await admin.query("set foreign_key_checks = 0");
-    for (const other of await databases()) {
-      if (!before.includes(other)) await admin.query(`drop database ${quoted(other)}`);
+    for (const other of await administer("show databases")) {
+      if (!before.includes(other)) await administer(`drop database ${quoted(other)}`);
     }
     return outcome;
   } finally {
-    for (const connection of [admin, ...opened]) connection.close();
+    for (const connection of opened) connection.close();
   }
 }
 
@@ -127,8 +131,11 @@ async function outputOf(connection: Connection, sql: string, options: ReadonlyMa
 
 function table({ columns, rows }: Answer, options: ReadonlyMap<string, string>, sorted: boolean): string {
   if (columns.length === 0) return "";
+  const rules = options.get("replace_regex");
+  // Under `replace_regex`, the result files show empty values as NULL.
+  const replaced = (value: string): string => (rules === undefined ? value : replaceByRegex(value, rules) || "NULL");
   const shown = rows.map((row) =>
-    replaceColumns(row, options.get("replace_column") ?? "").map((value) => replaceByRegex(value, options.get("replace_regex") ?? "")),
+    replaceColumns(row, options.get("replace_column") ?? "").map(replaced),
   );
   if (sorted) shown.sort(compareRows);
   return [columns, ...shown].map((row) => `${row.join("\t")}\n`).join("");
