@@ -15,6 +15,8 @@ import { runScript } from "./run.ts";
 const LEFT_OUT = new Set(["executor/executor", "executor/explainfor", "executor/import_into", "executor/simple", "privilege/privileges"]);
 /** Dropped tables leave regions and old versions until GC, which slows later scripts. */
 const SCRIPTS_PER_CLUSTER = 30;
+/** A build without a version stamp reports 8.4.0, for which TiDB writes an old index format. */
+const SERVER_VERSION = 'server-version = "8.0.11-TiDB-v9.0.0"\n';
 
 const { values, positionals } = parseArgs({ options: { unistore: { type: "boolean" } }, allowPositionals: true });
 const { TIDB_SERVER, TIDB_SCRIPTS } = process.env;
@@ -37,7 +39,7 @@ async function main(binary: string, scripts: string): Promise<void> {
 
 /** Returns how many scripts pass. */
 async function runOnNewCluster(binary: string, scripts: string, names: readonly string[]): Promise<number> {
-  const config = readFileSync(join(scripts, "config.toml"), "utf8");
+  const config = SERVER_VERSION + readFileSync(join(scripts, "config.toml"), "utf8");
   const directory = mkdtempSync(join(tmpdir(), "rutile-scripts-"));
   const cluster = values.unistore ? undefined : await startCluster({ directory, pds: 1, stores: 1 });
   let passed = 0;
