@@ -24,7 +24,10 @@ export function loadWeights(name: WeightTable): (codePoint: number) => Bytes {
   const table = loadCharacterTable(name);
   if (name === "gbk_chinese_ci") return (point) => (point === 0x5c ? "\\" : table(point));
   if (name !== "0900_ai_ci") return table;
-  return (point) => point <= LAST_ASSIGNED ? table(point) : String.fromCharCode(0xfb, 0xc0 + (point >> 15), 0x80 | ((point >> 8) & 0x7f), point & 0xff);
+  return (point) =>
+    point <= LAST_ASSIGNED
+      ? table(point)
+      : String.fromCharCode(0xfb, 0xc0 + (point >> 15), 0x80 | ((point >> 8) & 0x7f), point & 0xff);
 }
 
 export function loadCharacterTable(name: TableName): (codePoint: number) => Bytes {

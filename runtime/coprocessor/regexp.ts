@@ -18,10 +18,13 @@ export const compileRegexp: EvalPorts["regexp"] = (pattern) => {
     return { error: error instanceof Error ? error.message : String(error) };
   }
   const bounded = (text: string): string => {
-if (text.length * compiled.programSize() <= MAX_STEPS) return text;
-throw new SqlError(ErrorCode.Regexp, "Got error 'Text too long for this pattern' from regexp");
-};
-  return { test: (text) => compiled.test(bounded(text)), matches: (text) => matches(compiled, bounded(text)) };
+    if (text.length * compiled.programSize() <= MAX_STEPS) return text;
+    throw new SqlError(ErrorCode.Regexp, "Got error 'Text too long for this pattern' from regexp");
+  };
+  return {
+    test: (text) => compiled.test(bounded(text)),
+    matches: (text) => matches(compiled, bounded(text)),
+  };
 };
 
 function* matches(compiled: RE2JS, text: string): Iterable<RegexpMatch> {

@@ -38,9 +38,14 @@ export async function openConnection(login: Login): Promise<Connection> {
   const { read, write, close } = packets(login.port);
   const greeting = await read();
   const at = greeting.indexOf("\0") + 5;
-  const proof = scramble(login.password, greeting.slice(at, at + 8) + greeting.slice(at + 27, at + 39));
+  const proof = scramble(
+    login.password,
+    greeting.slice(at, at + 8) + greeting.slice(at + 27, at + 39),
+  );
   const header = `${CAPABILITIES}\0\0\0\0${UTF8MB4_GENERAL_CI}`.padEnd(32, "\0");
-  write(`${header}${login.user}\0${String.fromCharCode(proof.length)}${proof}${login.database}\0mysql_native_password\0`);
+  write(
+    `${header}${login.user}\0${String.fromCharCode(proof.length)}${proof}${login.database}\0mysql_native_password\0`,
+  );
   let reply = await read();
   if (reply[0] === "\xfe") {
     write(proof);
@@ -54,7 +59,7 @@ export async function openConnection(login: Login): Promise<Connection> {
   async function query(sql: string): Promise<Answer> {
     write(`\x03${sql}`, 0);
     const answer: Answer = { columns: [], rows: [], affectedRows: 0, info: "", error: undefined };
-    for (let status = MORE_RESULTS; (status & MORE_RESULTS) !== 0; ) {
+    for (let status = MORE_RESULTS; (status & MORE_RESULTS) !== 0;) {
       let packet = await read();
       if (packet[0] === "\xfb") {
         const file = login.readFile(packet.slice(1));
@@ -118,9 +123,12 @@ function packets(port: number): Packets {
   return { read, write, close: () => void socket.destroy() };
 }
 
-const integer = (bytes: string): number => Buffer.from(bytes, "latin1").reduceRight((sum, byte) => sum * 256 + byte, 0);
-const isLast = (packet: string): boolean => packet[0] === "\xff" || (packet[0] === "\xfe" && packet.length < 9);
-const errorOf = (packet: string): string => `Error ${integer(packet.slice(1, 3))} (${packet.slice(4, 9)}): ${packet.slice(9)}`;
+const integer = (bytes: string): number =>
+  Buffer.from(bytes, "latin1").reduceRight((sum, byte) => sum * 256 + byte, 0);
+const isLast = (packet: string): boolean =>
+  packet[0] === "\xff" || (packet[0] === "\xfe" && packet.length < 9);
+const errorOf = (packet: string): string =>
+  `Error ${integer(packet.slice(1, 3))} (${packet.slice(4, 9)}): ${packet.slice(9)}`;
 
 function lengthAt(packet: string, at: number): [value: number, end: number] {
   const first = packet.charCodeAt(at);
@@ -131,7 +139,7 @@ function lengthAt(packet: string, at: number): [value: number, end: number] {
 
 function strings(packet: string): string[] {
   const values: string[] = [];
-  for (let at = 0; at < packet.length; ) {
+  for (let at = 0; at < packet.length;) {
     const isNull = packet[at] === "\xfb";
     const [size, start] = lengthAt(packet, at);
     at = isNull ? start : start + size;

@@ -12,13 +12,22 @@ import { startTidb } from "../../../bench/cluster/tidb.ts";
 import { runScript } from "./run.ts";
 
 /** These name files or services outside the test. */
-const LEFT_OUT = new Set(["executor/executor", "executor/explainfor", "executor/import_into", "executor/simple", "privilege/privileges"]);
+const LEFT_OUT = new Set([
+  "executor/executor",
+  "executor/explainfor",
+  "executor/import_into",
+  "executor/simple",
+  "privilege/privileges",
+]);
 /** Dropped tables leave regions and old versions until GC, which slows later scripts. */
 const SCRIPTS_PER_CLUSTER = 30;
 /** A build without a version stamp reports 8.4.0, for which TiDB writes an old index format. */
 const SERVER_VERSION = 'server-version = "8.0.11-TiDB-v9.0.0"\n';
 
-const { values, positionals } = parseArgs({ options: { unistore: { type: "boolean" } }, allowPositionals: true });
+const { values, positionals } = parseArgs({
+  options: { unistore: { type: "boolean" } },
+  allowPositionals: true,
+});
 const { TIDB_SERVER, TIDB_SCRIPTS } = process.env;
 if (TIDB_SERVER && TIDB_SCRIPTS) await main(TIDB_SERVER, TIDB_SCRIPTS);
 else console.log("skipped: TIDB_SERVER or TIDB_SCRIPTS is not set");
@@ -27,24 +36,41 @@ async function main(binary: string, scripts: string): Promise<void> {
   const all = readdirSync(join(scripts, "t"), { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".test"))
     .map((file) => file.slice(0, -".test".length));
-  const names = (positionals.length > 0 ? positionals : all.sort()).filter((name) => !LEFT_OUT.has(name));
+  const names = (positionals.length > 0 ? positionals : all.sort()).filter(
+    (name) => !LEFT_OUT.has(name),
+  );
   process.env["TZ"] = "Asia/Shanghai";
   let passed = 0;
   for (let start = 0; start < names.length; start += SCRIPTS_PER_CLUSTER) {
-    passed += await runOnNewCluster(binary, scripts, names.slice(start, start + SCRIPTS_PER_CLUSTER));
+    passed += await runOnNewCluster(
+      binary,
+      scripts,
+      names.slice(start, start + SCRIPTS_PER_CLUSTER),
+    );
   }
   console.log(`${passed} of ${names.length} scripts pass`);
   if (passed < names.length) process.exitCode = 1;
 }
 
 /** Returns how many scripts pass. */
-async function runOnNewCluster(binary: string, scripts: string, names: readonly string[]): Promise<number> {
+async function runOnNewCluster(
+  binary: string,
+  scripts: string,
+  names: readonly string[],
+): Promise<number> {
   const config = SERVER_VERSION + readFileSync(join(scripts, "config.toml"), "utf8");
   const directory = mkdtempSync(join(tmpdir(), "rutile-scripts-"));
-  const cluster = values.unistore ? undefined : await startCluster({ directory, pds: 1, stores: 1 });
+  const cluster = values.unistore
+    ? undefined
+    : await startCluster({ directory, pds: 1, stores: 1 });
   let passed = 0;
   try {
-    const tidb = await startTidb({ binary, directory: join(directory, "tidb"), config, ...(cluster && { endpoints: cluster.endpoints }) });
+    const tidb = await startTidb({
+      binary,
+      directory: join(directory, "tidb"),
+      config,
+      ...(cluster && { endpoints: cluster.endpoints }),
+    });
     for (const name of names) if (await passes(scripts, name, tidb.port)) passed += 1;
     await tidb.stop();
   } finally {
@@ -60,9 +86,14 @@ async function passes(scripts: string, name: string, port: number): Promise<bool
   try {
     const { statements, differences } = await runScript(scripts, name, port);
     const verdict = differences.length === 0 ? "PASS" : "FAIL";
-    console.log(`${verdict} ${name}: ${differences.length} of ${statements} differ, ${Date.now() - start} ms`);
+    console.log(
+      `${verdict} ${name}: ${differences.length} of ${statements} differ, ${Date.now() - start} ms`,
+    );
     for (const { step, expected, actual } of differences) {
-      const text = marked(`${name}:${step.line}`, `${step.text.replaceAll("\n", " ")}\n`) + marked("-", expected) + marked("+", actual);
+      const text =
+        marked(`${name}:${step.line}`, `${step.text.replaceAll("\n", " ")}\n`) +
+        marked("-", expected) +
+        marked("+", actual);
       process.stdout.write(text, "latin1");
     }
     return differences.length === 0;

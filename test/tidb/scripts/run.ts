@@ -27,10 +27,15 @@ const SCRIPT_MS = 900_000;
 export async function runScript(directory: string, name: string, port: number): Promise<Outcome> {
   const readFile = (file: string): string => {
     const path = resolve(directory, file);
-    return path.startsWith(resolve(directory) + sep) && existsSync(path) ? readFileSync(path, "latin1") : "";
+    return path.startsWith(resolve(directory) + sep) && existsSync(path)
+      ? readFileSync(path, "latin1")
+      : "";
   };
   const steps = parseScript(readFileSync(join(directory, `t/${name}.test`), "latin1"));
-  const outputs = expectedOutputs(steps, readFile(`r/${name}_enabled.result`) || readFile(`r/${name}.result`));
+  const outputs = expectedOutputs(
+    steps,
+    readFile(`r/${name}_enabled.result`) || readFile(`r/${name}.result`),
+  );
   const opened: Connection[] = [];
   const open = async (user: string, password: string, database: string): Promise<Connection> => {
     const connection = await openConnection({ port, user, password, database, readFile });
@@ -41,7 +46,13 @@ export async function runScript(directory: string, name: string, port: number): 
 
   // Each use has its own connection, because scripts look at the process list.
   const administer = async (sql: string): Promise<string[]> => {
-    const connection = await openConnection({ port, user: "root", password: "", database: "", readFile });
+    const connection = await openConnection({
+      port,
+      user: "root",
+      password: "",
+      database: "",
+      readFile,
+    });
     await connection.query("set foreign_key_checks = 0");
     const { rows } = await connection.query(sql).finally(() => connection.close());
     return rows.flat();
@@ -83,7 +94,10 @@ async function runSteps(
     }
     if (command === "connect") {
       // The host is ignored: every connection goes to the server under test.
-      const [name = "", , user = "", password = "", database = ""] = text.slice(1, -1).split(",").map((part) => part.trim());
+      const [name = "", , user = "", password = "", database = ""] = text
+        .slice(1, -1)
+        .split(",")
+        .map((part) => part.trim());
       connections.set(name, (current = await open(user, password, database)));
     } else if (command === "connection" || command === "disconnect") {
       const named = connections.get(text);
@@ -110,7 +124,11 @@ async function runSteps(
   return outcome;
 }
 
-async function outputOf(connection: Connection, sql: string, options: ReadonlyMap<string, string>): Promise<string> {
+async function outputOf(
+  connection: Connection,
+  sql: string,
+  options: ReadonlyMap<string, string>,
+): Promise<string> {
   const answer = await connection.query(sql);
   const { error } = answer;
   if (error !== undefined) {
@@ -120,8 +138,11 @@ async function outputOf(connection: Connection, sql: string, options: ReadonlyMa
     }
     return `${replaceByRegex(error, options.get("replace_regex") ?? "").replaceAll("\r", "")}\n`;
   }
-  let output = options.has("result_log") ? table(answer, options, options.has("sorted_result")) : "";
-  if (options.has("info")) output += `affected rows: ${answer.affectedRows}\ninfo: ${answer.info}\n`;
+  let output = options.has("result_log")
+    ? table(answer, options, options.has("sorted_result"))
+    : "";
+  if (options.has("info"))
+    output += `affected rows: ${answer.affectedRows}\ninfo: ${answer.info}\n`;
   if (options.has("warnings")) {
     const warnings = await connection.query("show warnings");
     if (warnings.rows.length > 0) output += table(warnings, options, true);
@@ -129,11 +150,16 @@ async function outputOf(connection: Connection, sql: string, options: ReadonlyMa
   return output;
 }
 
-function table({ columns, rows }: Answer, options: ReadonlyMap<string, string>, sorted: boolean): string {
+function table(
+  { columns, rows }: Answer,
+  options: ReadonlyMap<string, string>,
+  sorted: boolean,
+): string {
   if (columns.length === 0) return "";
   const rules = options.get("replace_regex");
   // Under `replace_regex`, the result files show empty values as NULL.
-  const replaced = (value: string): string => (rules === undefined ? value : replaceByRegex(value, rules) || "NULL");
+  const replaced = (value: string): string =>
+    rules === undefined ? value : replaceByRegex(value, rules) || "NULL";
   const shown = rows.map((row) =>
     replaceColumns(row, options.get("replace_column") ?? "").map(replaced),
   );

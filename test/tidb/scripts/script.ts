@@ -25,7 +25,8 @@ export function parseScript(source: string): Step[] {
     const end = pending.lastIndexOf(";") + 1;
     if (end === 0) continue;
     const statement = pending.slice(0, end);
-    const [, command = "query", rest = statement] = /^(connect|connection|disconnect)\b *(.*?) *;$/.exec(statement) ?? [];
+    const [, command = "query", rest = statement] =
+      /^(connect|connection|disconnect)\b *(.*?) *;$/.exec(statement) ?? [];
     if (statement !== ";") steps.push({ line, command, text: rest });
     pending = trim(pending.slice(end)).replace(/^#.*/, "");
   }
@@ -38,7 +39,8 @@ export function expectedOutputs(steps: readonly Step[], result: string): Map<Ste
   const outputs = new Map<Step, string>();
   let at = 0;
   for (const [i, step] of echoed.entries()) {
-    if (!result.startsWith(`${step.text}\n`, at)) throw new Error(`the result file lacks line ${step.line}`);
+    if (!result.startsWith(`${step.text}\n`, at))
+      throw new Error(`the result file lacks line ${step.line}`);
     const start = at + step.text.length + 1;
     const next = echoed[i + 1];
     at = next === undefined ? result.length : result.indexOf(`\n${next.text}\n`, start - 1) + 1;
@@ -50,15 +52,22 @@ export function expectedOutputs(steps: readonly Step[], result: string): Map<Ste
 /** Applies `replace_regex /pattern/replacement/ ...`. */
 export function replaceByRegex(value: string, rules: string): string {
   let result = value;
-  for (const [, pattern = "", replacement = ""] of rules.matchAll(/\/((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\//g)) {
+  for (const [, pattern = "", replacement = ""] of rules.matchAll(
+    /\/((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\//g,
+  )) {
     const regexp = new RegExp(pattern.replaceAll("(?P<", "(?<"), "g");
-    result = result.replace(regexp, replacement.replaceAll("\\/", "/").replace(/\$([a-z]+)/g, "$$<$1>"));
+    result = result.replace(
+      regexp,
+      replacement.replaceAll("\\/", "/").replace(/\$([a-z]+)/g, "$$<$1>"),
+    );
   }
   return result;
 }
 
 /** Applies `replace_column NUMBER TEXT ...`. */
 export function replaceColumns(row: readonly string[], rules: string): string[] {
-  const texts = new Map(Array.from(rules.matchAll(/(\d+) +(\S+)/g), ([, n, text]) => [Number(n), text]));
+  const texts = new Map(
+    Array.from(rules.matchAll(/(\d+) +(\S+)/g), ([, n, text]) => [Number(n), text]),
+  );
   return row.map((value, i) => texts.get(i + 1) ?? value);
 }
