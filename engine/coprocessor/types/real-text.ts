@@ -19,7 +19,8 @@ export function roundHalfEven(x: number): number {
 }
 
 function shortestFloat(x: number): number {
-  for (let digits = 1; digits <= 9 && x !== 0; digits++) {
+  if (x === 0) return x;
+  for (let digits = 1; digits <= 9; digits++) {
     // `toPrecision` rounds a tie away from zero; TiDB rounds it to the even digit.
     const longer = x.toExponential(digits);
     const tie = Number(longer) === x && /[02468]\.?5e/.test(longer);
