@@ -52,7 +52,7 @@ export async function probeRegions(
 /** Writes `key`, and gives the end of its region. */
 async function commitIn(ports: Ports, { cluster, txn }: Library, key: Key): Promise<Key> {
   await untilItSucceeds(ports, () =>
-    txn.transaction((transaction) => transaction.put(key, PROBE), PATIENCE),
+    txn.transaction((transaction) => transaction.put(keyToBytes(key), PROBE), PATIENCE),
   );
   const { end } = await untilItSucceeds(ports, () => cluster.locate(patience(ports), key));
   return end;
