@@ -20,7 +20,8 @@ export async function load(connection: Connection, rows: number): Promise<void> 
     `insert into numbers values ${Array.from({ length: LOAD_ROWS }, (_, n) => `(${n})`).join()}`,
   );
   for (let from = 0; from < rows; from += LOAD_ROWS) {
-    await sql(`insert into t select id, id * 7919 % 1000000, id % 100, left(sha2(id, 512), 119), left(sha2(id, 256), 59)
+    await sql(`insert into t select id, id * 7919 % 1000000, id % 100,
+      left(sha2(id, 512), 119), left(sha2(id, 256), 59)
       from (select n + ${from} as id from numbers where n < ${rows - from}) as ids`);
   }
   await sql("analyze table t");

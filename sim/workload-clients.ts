@@ -1,0 +1,149 @@
+/** Creates the clients that a scenario's workload names. */
+import type { Key } from "../engine/base/bytes.ts";
+import type { Client, World } from "./model.ts";
+import type { Scenario } from "./scenario.ts";
+import type { Inserts } from "./workloads/inserts.ts";
+import type { Registers } from "./workloads/registers.ts";
+import { type Random } from "./random.ts";
+import { type Bank, bankBorder, bankClient } from "./workloads/bank.ts";
+import { lockResolverClient } from "./workloads/lock-resolver.ts";
+import { collectorClient } from "./workloads/collector.ts";
+import { resurrectionClient } from "./workloads/resurrection.ts";
+import { insertClient } from "./workloads/inserts.ts";
+import { recordedClient } from "./workloads/isolation/client.ts";
+import { type WorkloadState, workloadStateBorder } from "./workloads/isolation/state.ts";
+import { membershipClient } from "./workloads/membership.ts";
+import { registerClient } from "./workloads/registers.ts";
+import { flashbackClient } from "./workloads/flashback.ts";
+import { splitClient } from "./workloads/splitter.ts";
+import { strayClient } from "./workloads/future-reads.ts";
+import { timestampClient } from "./workloads/timestamps.ts";
+import { transactionalSplitter } from "./workloads/transactional-splitter.ts";
+import { churnClient } from "./workloads/churn.ts";
+import { queueClient } from "./workloads/queue.ts";
+import { ETCD_CLIENTS } from "./workloads/etcd/workload.ts";
+import { tableBorder, tableClient } from "./workloads/table/client.ts";
+import { ingestionClient } from "./workloads/ingestion.ts";
+import { sharedLockClient } from "./workloads/shared-locks.ts";
+
+/** All clients of the workload, and the auditor. */
+export function clientCount({ workload }: Scenario): number {
+  const single = (workload.splits > 0 ? 1 : 0) + (workload.replicaCounts.length > 0 ? 1 : 0);
+  return (
+    workload.registers +
+    workload.inserts +
+    workload.timestamps +
+    workload.bank +
+    workload.recorded +
+    workload.collectors +
+    workload.lockResolvers +
+    workload.deleters +
+    (workload.etcd === true ? ETCD_CLIENTS : 0) +
+    (workload.queue === true ? 1 : 0) +
+    (workload.churn === undefined ? 0 : 1) +
+    (workload.importers ?? 0) +
+    (workload.sharedLockers ?? 0) +
+    workload.futureReaders +
+    (workload.tableUsers === undefined ? 0 : workload.tableUsers + 1) +
+    workload.flashbackUsers +
+    single +
+    1
+  );
+}
+
+export function addClients(
+  world: World,
+  { workload, safetyMs }: Scenario,
+  inserts: Inserts,
+  bank: Bank | undefined,
+  workloadState: WorkloadState | undefined,
+): void {
+  const { knobs } = world;
+  const clients = world.clients;
+  const add = (make: (node: number, name: string) => Client): void => {
+    clients.push(make(world.servers.length + clients.length, `client${clients.length + 1}`));
+  };
+  const thinkUs = workload.thinkMs * 1000;
+  const registers: Registers = {
+    slots: knobs.slots,
+    mix: workload.mix,
+    replicaReads: workload.replicaReads,
+    valueBytes: knobs.valueBytes,
+    thinkUs,
+    used: Array.from({ length: knobs.slots }, () => 0),
+  };
+  for (let i = 0; i < workload.registers; i++) {
+    add((node, name) => registerClient(world, node, name, registers));
+  }
+  for (let i = 0; i < workload.inserts; i++) {
+    add((node, name) => insertClient(world, node, name, inserts));
+  }
+  for (let i = 0; i < workload.timestamps; i++) {
+    add((node, name) => timestampClient(world, node, name, thinkUs));
+  }
+  if (bank !== undefined) {
+    for (let i = 0; i < workload.bank; i++) {
+      add((node, name) => bankClient(world, node, name, bank, thinkUs));
+    }
+  } else if (workloadState !== undefined) {
+    for (let i = 0; i < workload.recorded; i++) {
+      add((node, name) => recordedClient(node, name, workloadState, thinkUs));
+    }
+  }
+  const border = borderOf(bank, workloadState);
+  if (border !== undefined && workload.splits > 0) {
+    add((node, name) => transactionalSplitter(world, node, name, workload.splits, border));
+  } else if (workload.splits > 0) {
+    const options = { slots: knobs.slots, most: workload.splits, thinkUs: 1_500_000 };
+    add((node, name) => splitClient(world, node, name, options));
+  }
+  for (let i = 0; i < workload.collectors; i++) {
+    add((node, name) => collectorClient(world, node, name, workload.lifeTimesMs));
+  }
+  for (let i = 0; i < workload.lockResolvers; i++) {
+    add((node, name) => lockResolverClient(world, node, name));
+  }
+  for (let i = 0; i < workload.deleters; i++) {
+    add((node, name) => resurrectionClient(world, node, name, thinkUs));
+  }
+  if (workload.queue === true) add((node, name) => queueClient(world, node, name));
+  if (workload.tableUsers !== undefined) {
+    for (let i = 0; i < workload.tableUsers; i++)
+      add((node, name) => tableClient(world, node, name, thinkUs));
+    add((node, name) => transactionalSplitter(world, node, name, workload.splits, tableBorder));
+  }
+  for (let i = 0; i < (workload.importers ?? 0); i++) {
+    add((node, name) => ingestionClient(world, node, name, thinkUs));
+  }
+  for (let i = 0; i < (workload.sharedLockers ?? 0); i++) {
+    add((node, name) => sharedLockClient(world, node, name, thinkUs));
+  }
+  const { churn } = workload;
+  if (churn !== undefined) {
+    add((node, name) => churnClient(world, node, name, churn, (safetyMs / 2) * 1000));
+  }
+  for (let i = 0; i < workload.flashbackUsers; i++) {
+    add((node, name) => flashbackClient(world, node, name, thinkUs));
+  }
+  if (border !== undefined) {
+    for (let i = 0; i < workload.futureReaders; i++) {
+      add((node, name) => strayClient(world, node, name, border));
+    }
+  }
+  if (workload.replicaCounts.length > 0) {
+    const counts = workload.replicaCounts.filter((count) => count <= knobs.stores);
+    const options = { counts, thinkUs: 3_000_000 };
+    add((node, name) => membershipClient(world, node, name, options));
+  }
+}
+
+/** Keys of the transactional workload, as a splitter wants them; undefined where there is none. */
+function borderOf(
+  bank: Bank | undefined,
+  workloadState: WorkloadState | undefined,
+): ((random: Random) => Key) | undefined {
+  if (bank !== undefined) return (random) => bankBorder(bank, random);
+  return workloadState === undefined
+    ? undefined
+    : (random) => workloadStateBorder(workloadState, random);
+}
