@@ -18,7 +18,8 @@ export interface Outcome {
 }
 
 /** The settings with which the result files were recorded. */
-const SESSION = `set time_zone = 'Asia/Shanghai', tidb_init_chunk_size = 1, tidb_max_chunk_size = 32,
+const SESSION = `set time_zone = 'Asia/Shanghai',
+  tidb_init_chunk_size = 1, tidb_max_chunk_size = 32,
   tidb_multi_statement_mode = 1, tidb_hash_join_concurrency = 1, tidb_enable_analyze_snapshot = 1,
   tidb_enable_pseudo_for_outdated_stats = 0, tidb_enable_clustered_index = 'int_only'`;
 const FOR_NEXT_STATEMENT = new Set(["error", "sorted_result", "replace_regex", "replace_column"]);
