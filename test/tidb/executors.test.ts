@@ -89,7 +89,7 @@ async function record(): Promise<void> {
     end: keyToBytes(end),
   }))
     pairs.push([base64(key), base64(value)]);
-  await close();
+  close();
   await deployment.stop();
   writeFileSync(RECORDING, gzipSync(JSON.stringify({ pairs, exchanges })));
 }

@@ -141,7 +141,7 @@ export class Scanner {
   #readUp(bound: Key): boolean {
     const writes = this.#writes;
     const filter = this.#filter;
-    while (writes.valid && (bound === EMPTY_KEY || writes.key < bound)) {
+    while (writes.valid && (bound.length === 0 || writes.key < bound)) {
       if (!filter.hasRoom) return false;
       filter.workLeft -= ENTRY_WORK;
       writes.drain(filter, bound);

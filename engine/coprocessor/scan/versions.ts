@@ -88,7 +88,7 @@ export class VersionFilter extends EntrySink {
       at + 3 <= end &&
       bytes[start] === PUT &&
       bytes[at + 1] === SHORT_VALUE &&
-      at + 3 + bytes[at + 2]! === end
+      bytes[at + 2] === end - at - 3
     ) {
       this.#older = 0;
       this.#emit(bytes, at + 3, end);

@@ -69,7 +69,7 @@ export class MemtableEntries implements EntryCursor {
       sink.setKey(cursor.key);
       wantsMore = passEntry(this.arena, cursor.value, sink);
       cursor.next();
-    } while (wantsMore && cursor.valid && (bound === EMPTY_KEY || cursor.key < bound));
+    } while (wantsMore && cursor.valid && (bound.length === 0 || cursor.key < bound));
   }
 }
 
