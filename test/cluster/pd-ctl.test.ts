@@ -6,7 +6,7 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { skip, suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
-import { withApi } from "./pd-api-cluster.ts";
+import { type Api, withApi } from "./pd-api-cluster.ts";
 
 const test = suite("cluster/pd-ctl");
 const RULES = "config placement-rules";
@@ -80,7 +80,7 @@ test("pd-ctl shows and changes the cluster", async () => {
   const binary = process.env["PD_CTL"] ?? skip("PD_CTL is not set");
   const cwd = mkdtempSync(join(tmpdir(), "rutile-pd-ctl-"));
   writeFileSync(join(cwd, "bundle.json"), JSON.stringify(BUNDLE));
-  await withApi(async ({ follower, stores, regions }) => {
+  await withApi(async ({ follower, stores, regions, ok }) => {
     const run = (command: string): Promise<string> =>
       new Promise((resolve) => {
         const child = execFile(
@@ -111,7 +111,52 @@ test("pd-ctl shows and changes the cluster", async () => {
     assert.match(await run("store check offline"), "count:1");
     assert.match(await run(`store cancel-delete ${store}`), "Success");
     assert.match(await run("store check up"), "count:3");
+    await changeMembers(run, follower, ok);
   }).finally(() => rmSync(cwd, { recursive: true }));
 });
+
+interface MemberJson {
+  readonly name: string;
+  readonly member_id: number;
+  readonly client_urls: readonly string[];
+}
+
+async function changeMembers(
+  run: (command: string) => Promise<string>,
+  url: string,
+  ok: Api["ok"],
+): Promise<void> {
+  const list = async (): Promise<MemberJson[]> =>
+    (await ok<{ members: MemberJson[] }>("GET /members")).members;
+  const members = await list();
+  const own = members.find((member) => member.client_urls.includes(url))!;
+  const [second, third] = members.filter((member) => member !== own);
+  // Commands are refused while a leader change is in progress.
+  const prints = async (command: string, text: string): Promise<void> => {
+    const outputs = new Set<string>();
+    await eventually(command, async () => {
+      const output = await run(command);
+      outputs.add(output);
+      return output.includes(text);
+    }).catch(() => assert.unreachable(`${command}: ${[...outputs].join("; ")}`));
+  };
+  await prints(`member leader transfer ${own.name}`, "Success");
+  await prints("member leader show", `name:${own.name}`);
+  await prints("member leader resign", "Success");
+  assert.match(
+    await run("member leader show"),
+    new RegExp(`name:(${second!.name}|${third!.name})`),
+  );
+  await prints("member leader transfer nobody", "notfound");
+  await prints(`member leader_priority ${own.name} 5`, "notsupported");
+  await prints(`member leader transfer ${own.name}`, "Success");
+  await prints(`member delete name ${second!.name}`, "Success");
+  await prints(`member delete id ${third!.member_id}`, "Success");
+  assert.equal(
+    (await list()).map(({ name }) => name),
+    [own.name],
+  );
+  await prints(`member delete name ${own.name}`, "noothervoterwouldremain");
+}
 
 test.run();
