@@ -1,5 +1,6 @@
 /** A plugin's access to its region: raw requests to the local store, one at a time. */
 import { keyAfter } from "../base/bytes.ts";
+import { isEmptyRange } from "../base/range.ts";
 import { listOf, pairsOf } from "../client/arguments.ts";
 import {
   type BytesLike,
@@ -59,7 +60,7 @@ export class RegionStorage implements PluginStorage {
   async *scan(range?: PluginRange): AsyncGenerator<KeyValue, void, undefined> {
     for (const bounds of range === undefined ? this.#request.ranges : [boundsOf(range)]) {
       const { endKey } = bounds;
-      for (let { startKey } = bounds; endKey === "" || startKey < endKey;) {
+      for (let { startKey } = bounds; !isEmptyRange({ start: startKey, end: endKey });) {
         const limits = { limit: PAGE_PAIRS, pageBytes: PAGE_BYTES };
         const request = rpc.RawScanRequest.make({ startKey, endKey, ...limits });
         const { kvs, hasMore } = await this.#send({ method: "RawScan", request });

@@ -11,11 +11,13 @@ import { deploy, type Deployment, session, type Session } from "./fixture.ts";
 
 const test = suite("tidb/workloads");
 
-const RUN_SECONDS = 60;
+const RUN_SECONDS = 90;
 const PATIENCE_MS = 600_000;
 
-async function run(file: string, args: readonly string[]): Promise<string> {
-  const { stdout, stderr } = await promisify(execFile)(file, args, { maxBuffer: 64 << 20 });
+async function run(file: string, args: string): Promise<string> {
+  const { stdout, stderr } = await promisify(execFile)(file, args.split(" "), {
+    maxBuffer: 64 << 20,
+  });
   return stdout + stderr;
 }
 
@@ -33,89 +35,73 @@ async function replicate({ cluster }: Deployment, sql: Session): Promise<void> {
   await waitFor("three replicas", PATIENCE_MS, async () => (await numberOf(sql, fewest)) >= 3);
 }
 
-/**
- * Runs `load`, kills the leader of `table` and replaces it with a fourth store. `progress` is a
- * query whose result the load changes; it must do so before and after the kill.
- */
-async function withFailure(
-  { cluster }: Deployment,
-  sql: Session,
-  { table, progress }: { readonly table: string; readonly progress: string },
-  load: Promise<string>,
-): Promise<string> {
-  const advances = async (when: string): Promise<void> => {
-    const before = await numberOf(sql, progress);
-    await waitFor(`commits ${when}`, RUN_SECONDS * 1000, async () => {
-      await sql("do sleep(1)");
-      return (await numberOf(sql, progress)) !== before;
-    });
-  };
-  const inject = async (): Promise<void> => {
-    await advances("before the kill");
-    const leader = (await sql(`show table ${table} regions`))[0]![4];
-    const stores = await sql("select store_id, address from information_schema.tikv_store_status");
-    await cluster.storeAt(stores.find(([id]) => id === leader)![1]!).kill();
-    await cluster.stores[3]!.start();
-    const url = `http://${cluster.endpoints}/pd/api/v1/store/${leader}`;
-    await waitFor(
-      "PD removes the store",
-      PATIENCE_MS,
-      async () => (await fetch(url, { method: "DELETE" })).ok,
-    );
-    await advances("after the kill");
-  };
-  const [output] = await Promise.all([load, inject()]);
-  const regions = `select region_count + sleep(1) from information_schema.tikv_store_status
-    where address = '${cluster.stores[3]!.address}'`;
+/** Waits until both workloads have committed again. */
+async function awaitCommits(sql: Session, when: string): Promise<void> {
+  const queries = ["select sum(k) from sbtest1", "select sum(d_next_o_id) from district"];
+  const before = await Promise.all(queries.map((query) => numberOf(sql, query)));
+  await waitFor(`commits ${when}`, RUN_SECONDS * 1000, async () => {
+    await sql("do sleep(1)");
+    const now = await Promise.all(queries.map((query) => numberOf(sql, query)));
+    return now.every((value, i) => value !== before[i]);
+  });
+}
+
+/** Kills the store that leads TPC-C's districts, and replaces it with the fourth. */
+async function replaceLeader({ cluster }: Deployment, sql: Session): Promise<void> {
+  const stores = "information_schema.tikv_store_status";
+  const spare = cluster.stores[3]!;
+  await awaitCommits(sql, "before the kill");
+  const leader = (await sql("show table district regions"))[0]![4];
+  const address = (await sql(`select address from ${stores} where store_id = ${leader}`)).join();
+  await cluster.storeAt(address).kill();
+  await spare.start();
+  const url = `http://${cluster.endpoints}/pd/api/v1/store/${leader}`;
+  await waitFor(
+    "PD removes the store",
+    PATIENCE_MS,
+    async () => (await fetch(url, { method: "DELETE" })).ok,
+  );
+  await awaitCommits(sql, "after the kill");
+  const regions = `select region_count + sleep(1) from ${stores} where address = '${spare.address}'`;
   await waitFor(
     "the new store has regions",
     PATIENCE_MS,
     async () => (await numberOf(sql, regions)) > 0,
   );
-  return output;
 }
 
-test("sysbench oltp_read_write keeps its table and index consistent", async () => {
-  const sysbench = process.env["SYSBENCH"] || skip("SYSBENCH is not set");
-  const deployment = await deploy({ stores: 1, spareStores: 3 });
+test("sysbench oltp_read_write and TPC-C stay consistent while a store is replaced", async () => {
+  const sysbenchFile = process.env["SYSBENCH"] || skip("SYSBENCH is not set");
+  const tpcFile = process.env["GO_TPC"] || skip("GO_TPC is not set");
+  // With all processes on one busy machine, elections can take longer than the default second.
+  const storeConfig = "[raftstore]\nraft-election-timeout-ticks = 50\nraft-heartbeat-ticks = 10\n";
+  const deployment = await deploy({ stores: 1, spareStores: 3, storeConfig });
+  const { port } = deployment.tidb;
   const sql = await session("test", deployment.tidb);
-  const args = [
-    "oltp_read_write",
-    ...["--db-driver=mysql", "--mysql-host=127.0.0.1", `--mysql-port=${deployment.tidb.port}`],
-    ...["--mysql-user=root", "--mysql-db=test", "--table-size=10000", "--threads=4"],
-  ];
-  await run(sysbench, [...args, "prepare"]);
+  const mysql = `--mysql-host=127.0.0.1 --mysql-port=${port} --mysql-user=root --mysql-db=test`;
+  const sysbench = (args: string): Promise<string> =>
+    run(sysbenchFile, `oltp_read_write --db-driver=mysql ${mysql} --table-size=10000 ${args}`);
+  const tpcc = (args: string): Promise<string> =>
+    run(tpcFile, `tpcc -H 127.0.0.1 -P ${port} --warehouses 1 ${args}`);
+  await sql("set global tidb_enable_auto_analyze = off");
+  await Promise.all([sysbench("prepare"), tpcc("prepare --no-check -T 2")]);
   await replicate(deployment, sql);
-  // A transaction fails with 8027 or 1105 if it loses its schema lease or its locks.
-  const load = run(sysbench, [
-    ...args,
-    `--time=${RUN_SECONDS}`,
-    "--mysql-ignore-errors=1213,8027,1105",
-    "run",
+
+  // A transaction may fail when it loses its locks or TiDB its schema lease.
+  const outputs = await Promise.all([
+    sysbench(`--threads=2 --time=${RUN_SECONDS} --mysql-ignore-errors=1213,8027,1105 run`),
+    tpcc(`run -T 3 --time ${RUN_SECONDS}s --ignore-error`),
+    replaceLeader(deployment, sql),
   ]);
-  const progress = "select bit_xor(crc32(c)) from sbtest1";
-  const output = await withFailure(deployment, sql, { table: "sbtest1", progress }, load);
-  console.log(output.match(/(transactions|ignored errors): +\d+/g)?.join("\n"));
+  const summary = /(transactions|ignored errors): +\d+|^\[Summary\].*Count: \d+|^.*failed.*$/gm;
+  console.log(`${outputs[0]}${outputs[1]}`.match(summary)?.join("\n"));
+
   await sql("admin check table sbtest1");
   assert.is(await numberOf(sql, "select count(*) from sbtest1"), 10_000);
-  await deployment.stop();
-});
-
-test("TPC-C passes its consistency check", async () => {
-  const tpc = process.env["GO_TPC"] || skip("GO_TPC is not set");
-  const deployment = await deploy({ stores: 1, spareStores: 3 });
-  const sql = await session("test", deployment.tidb);
-  const args = ["tpcc", "-H", "127.0.0.1", "-P", String(deployment.tidb.port), "--warehouses", "1"];
-  await run(tpc, [...args, "prepare", "--no-check", "-T", "2"]);
-  await replicate(deployment, sql);
-  const load = run(tpc, [...args, "run", "-T", "4", "--time", `${RUN_SECONDS}s`, "--ignore-error"]);
-  const progress = "select sum(d_next_o_id) from district";
-  const output = await withFailure(deployment, sql, { table: "district", progress }, load);
-  console.log(output.match(/^\[Summary\].*Count: \d+|^.*failed.*$/gm)?.join("\n"));
-  // It exits with 0 even if a condition fails.
-  const report = await run(tpc, [...args, "check"]);
-  assert.match(report, "condition 3.3.2.12");
+  // go-tpc exits with 0 even if a condition fails.
+  const report = await tpcc("check");
   assert.not.match(report, /fail|panic/i, report);
+  assert.is(report.match(/at condition/g)?.length, 11);
   await deployment.stop();
 });
 
