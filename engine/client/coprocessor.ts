@@ -12,6 +12,7 @@ import type { RangeOptions } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import { eitherOf, Ending } from "./signals.ts";
 
+/** The key range of a plugin call, and how it is sent. */
 export interface CoprocessorOptions extends Pick<RangeOptions, "start" | "end" | "prefix"> {
   /** The plugin's argument. */
   readonly data?: BytesLike;
@@ -23,13 +24,17 @@ export interface CoprocessorOptions extends Pick<RangeOptions, "start" | "end" |
   readonly atMostOnce?: boolean;
   /** For all attempts in one region; 20,000 by default. */
   readonly timeoutMs?: number;
+  /** Cancels the calls. */
   readonly signal?: Signal;
 }
 
 /** The plugin's result for [start, end). An empty `end` is no bound. */
 export interface RegionResult {
+  /** Inclusive. */
   readonly start: Uint8Array;
+  /** Exclusive. */
   readonly end: Uint8Array;
+  /** What the plugin returned. */
   readonly data: Uint8Array;
 }
 

@@ -12,6 +12,7 @@ import * as deadlock from "../../engine/protocol/gen/deadlock.ts";
 import * as errorpb from "../../engine/protocol/gen/errorpb.ts";
 import * as etcdserverpb from "../../engine/protocol/gen/etcdserverpb.ts";
 import * as health from "../../engine/protocol/gen/health.ts";
+import * as importSst from "../../engine/protocol/gen/import_sstpb.ts";
 import * as keyspacepb from "../../engine/protocol/gen/keyspacepb.ts";
 import * as kvrpcpb from "../../engine/protocol/gen/kvrpcpb.ts";
 import * as metaStorage from "../../engine/protocol/gen/meta_storagepb.ts";
@@ -66,6 +67,7 @@ const codecs = new Map(
     errorpb,
     etcdserverpb,
     health,
+    importSst,
     keyspacepb,
     kvrpcpb,
     metaStorage,
