@@ -38,6 +38,10 @@ fn accounts() -> Vec<String> {
 
 /// A snapshot that breaks the bank's rules ends the program with an error.
 pub async fn bank(client: TransactionClient, path: &str) -> Result {
+    // The client keeps a dead leader in its cache if its first connection to that store fails.
+    // This call, on an unused range, connects to every store before one is killed.
+    let unused = "unused/".to_owned().."unused0".to_owned();
+    client.unsafe_destroy_range(unused).await?;
     let mut opening = begin(&client, MODES[0]).await?;
     for account in accounts() {
         opening.put(account, INITIAL_BALANCE.to_string()).await?;
