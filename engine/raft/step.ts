@@ -47,7 +47,7 @@ import {
   onSnapshotRequest,
   onSnapshotSent,
 } from "./snapshot.ts";
-import { continueTransfer, onTransfer } from "./transfer.ts";
+import { continueTransfer, needsHeartbeatTick, onTransfer } from "./transfer.ts";
 import { send, turnOf } from "./turn.ts";
 import { appendOwn, handOver, onDurable, supersedes } from "./writing.ts";
 
@@ -215,7 +215,9 @@ function lead(turn: Turn): void {
   if (turn.flush) flushPeers(turn);
   answerConfirmed(turn);
   if (!beginRound(turn, false)) return;
+  const { heartbeatAtMs } = turn.draft;
   sendHeartbeats(turn);
+  if (needsHeartbeatTick(turn)) turn.draft.heartbeatAtMs = heartbeatAtMs;
   // Where this member is the only voter, that was all there is to confirm.
   answerConfirmed(turn);
 }

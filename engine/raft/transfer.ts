@@ -71,6 +71,15 @@ export function continueTransfer(turn: Turn): void {
   if (at >= 0 && draft.peers[at]!.matched === draft.log.last) sendTimeoutNow(turn);
 }
 
+/**
+ * True if the heartbeat tick may have to start, retry or abort a transfer. The heartbeats of
+ * read-index rounds must then not postpone it, or steady reads would do so forever.
+ */
+export function needsHeartbeatTick(turn: Turn): boolean {
+  const { transfer, lacking, durable, commit } = turn.draft;
+  return transfer !== undefined || lacking || (durable < commit && isHeldUp(turn));
+}
+
 /** Keeps since when the disk has taken nothing, though others have more that is committed. */
 function watchDisk({ draft, now }: Turn): void {
   if (draft.durable >= draft.commit || draft.durable !== draft.heldUpAt) {

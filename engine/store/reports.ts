@@ -184,6 +184,7 @@ export function onRegionOrders(
   if (target !== undefined) {
     // PD repeats the order.
     if (mayVoidMemoryLocks(turn, replica)) return;
+    if (allows(turn.level, "scheduling") && !isReplicating(turn, replica, target)) return;
     const ready = proposeMemoryLocks(turn, replica);
     if (ready !== undefined) {
       drive(turn, ready, { type: "transfer_leader", to: target.id as PeerId });
@@ -203,6 +204,15 @@ export function onRegionOrders(
   const change = configurationChange(turn, acquainted, members);
   drive(turn, acquainted, { type: "propose_change", change });
 }
+
+/** A transfer to a peer that is down or needs a snapshot would only block writes. */
+const isReplicating = ({ now }: StoreTurn, { raft }: Replica, target: Peer): boolean =>
+  raft.peers.some(
+    ({ peer, state, heardMs }) =>
+      peer === target.id &&
+      state === "replicate" &&
+      now.monotonicMs - heardMs < raft.config.electionMs,
+  );
 
 const toList = <T>(item: T | undefined): readonly T[] => (item === undefined ? [] : [item]);
 

@@ -1,0 +1,50 @@
+import * as assert from "uvu/assert";
+import { suite } from "../harness.ts";
+import { MergeCluster } from "./merge-cluster.ts";
+
+const test = suite("store: leader transfer to a failed store");
+
+const isTransferring = (cluster: MergeCluster): boolean =>
+  cluster.leaderAt("a").replica.raft.transfer !== undefined;
+
+test("a transfer is aborted after an election timeout although reads keep coming", () => {
+  const cluster = new MergeCluster();
+  const target = cluster.follower();
+  const { region, raft } = cluster.leaderAt("a").replica;
+  // A restarted peer replicates at once, but does not campaign for an election timeout.
+  cluster.placement.leaders.set(region.id, target.state!.identity!.store);
+  cluster.until("the transfer begins", () => {
+    if (isTransferring(cluster)) return true;
+    cluster.crash(target);
+    cluster.start(target);
+    cluster.run(2 * raft.config.heartbeatMs);
+    return isTransferring(cluster);
+  });
+  cluster.crash(target);
+  cluster.placement.leaders.clear();
+  for (let ms = 0; ms < 2 * raft.config.electionMs; ms += 50) {
+    assert.is(cluster.get("a"), "left");
+    cluster.run(50);
+  }
+  assert.not(isTransferring(cluster));
+  cluster.put("a", "new");
+});
+
+test("an order waits until its target is back, and blocks no write", () => {
+  const cluster = new MergeCluster();
+  const target = cluster.follower();
+  const { store } = target.state!.identity!;
+  const { region, raft } = cluster.leaderAt("a").replica;
+  cluster.crash(target);
+  cluster.run(raft.config.electionMs);
+  cluster.placement.leaders.set(region.id, store);
+  for (let i = 0; i < 40; i++) {
+    cluster.run(100);
+    cluster.put("a", `${i}`);
+  }
+  cluster.start(target);
+  cluster.run(8000);
+  assert.ok(cluster.leaderAt("a").node === target);
+});
+
+test.run();
