@@ -15,8 +15,8 @@ type Proved = Extract<Reply, { type: "proved" }>;
 const WORKER = fileURLToPath(new URL("../../web/live-worker.js", import.meta.url));
 const SIDE_BY_SIDE = 2;
 
-/** Run in the page: gives `wishes` to so many workers, and what they proved in that order. */
-const PROVE = `async ({ text, wishes, count }) => {
+/** Run in the page: gives `requests` to so many workers, and what they proved in that order. */
+const PROVE = `async ({ text, requests, count }) => {
   const url = URL.createObjectURL(new Blob([text], { type: "text/javascript" }));
   const proved = [];
   let next = 0;
@@ -25,7 +25,7 @@ const PROVE = `async ({ text, wishes, count }) => {
     let at = 0;
     const go = () => {
       at = next++;
-      if (at < wishes.length) return worker.postMessage(wishes[at]);
+      if (at < requests.length) return worker.postMessage(requests[at]);
       worker.terminate();
       resolve();
     };
@@ -51,25 +51,25 @@ export async function inChromium(): Promise<Place | undefined> {
   const browser = await chromium.launch({ executablePath, args });
   const page = await browser.newPage();
   const text = readFileSync(WORKER, "utf8");
-  const prove = async (pendingChanges: readonly Proving[]): Promise<readonly Proved[]> => {
-    const told = JSON.stringify({ text, pendingChanges, count: SIDE_BY_SIDE });
+  const prove = async (requests: readonly Proving[]): Promise<readonly Proved[]> => {
+    const told = JSON.stringify({ text, requests, count: SIDE_BY_SIDE });
     return (await page.evaluate(`(${PROVE})(${told})`)) as readonly Proved[];
   };
   return {
     name: `in Chromium ${browser.version()}`,
     async traces() {
-      const proved = await prove(SMOKES.map((smoke) => pendingChangeOf(smoke, false)));
+      const proved = await prove(SMOKES.map((smoke) => requestOf(smoke, false)));
       return new Map(SMOKES.map((smoke, i) => [nameOf(smoke), proved[i]?.trace ?? "none"]));
     },
     async recording(smoke) {
-      const [proved] = await prove([pendingChangeOf(smoke, true)]);
+      const [proved] = await prove([requestOf(smoke, true)]);
       return proved?.recording ?? { hashes: [], labels: [] };
     },
     leave: () => browser.close(),
   };
 }
 
-const pendingChangeOf = ({ scenario, seed }: Smoke, recorded: boolean): Proving => {
+const requestOf = ({ scenario, seed }: Smoke, recorded: boolean): Proving => {
   const { name, safetyMs } = scenario;
   return { type: "prove", scenario: name, seed, safetyMs, recorded };
 };
