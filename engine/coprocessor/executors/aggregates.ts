@@ -110,9 +110,11 @@ function fold<K extends Kind>(
 function sum({ context }: Scope, arg: Expression, type: FieldType): Accumulator {
   const kind = kindOf(type);
   if (kind === "real") {
+    // A cast to FLOAT does not round. TiDB rounds when it stores the result for the sum.
+    const isFloat = arg.type.tp === MysqlType.Float;
     return fold<"real">(
       readAs(arg, "real", context),
-      (total, value) => (total ?? 0) + value,
+      (total, value) => (total ?? 0) + (isFloat ? Math.fround(value) : value),
       (total) => (Number.isFinite(total ?? 0) ? total : overflow("DOUBLE")),
     );
   }

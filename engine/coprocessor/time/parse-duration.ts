@@ -2,6 +2,7 @@
 import type { EvalContext } from "../expression/context.ts";
 import { trimWhiteSpace } from "../text/utf8.ts";
 import { ErrorCode } from "../types/errors.ts";
+import { INT64_MAX } from "../types/integer.ts";
 import type { Int } from "../types/integer.ts";
 import type { Bytes } from "../types/value.ts";
 import { hasZeroPart } from "./calendar.ts";
@@ -81,7 +82,7 @@ function readClock(text: Bytes): { fields: number[]; length: number } | undefine
   if (match === null) return undefined;
   const [all, days, hours = "", minutes, seconds, looseColon] = match;
   const first = days ?? hours;
-  if (Number(first) >= 2 ** 63) return undefined;
+  if (Number(first) > 1e19 || BigInt(first) > INT64_MAX) return undefined;
   if ((days ?? minutes) === undefined || (looseColon !== undefined && seconds === undefined)) {
     const fields = [first.slice(0, -4), first.slice(-4, -2), first.slice(-2)].map(Number);
     return { fields, length: first.length };

@@ -2,6 +2,9 @@
 import * as assert from "uvu/assert";
 import { ByteWriter } from "../../../engine/coprocessor/codec/byte-writer.ts";
 import { readOrderedFloat, writeOrderedFloat } from "../../../engine/coprocessor/codec/numbers.ts";
+import { aggregatesOf } from "../../../engine/coprocessor/executors/aggregates.ts";
+import { Batch } from "../../../engine/coprocessor/executors/batch.ts";
+import type { Scope } from "../../../engine/coprocessor/executors/scope.ts";
 import { readAs } from "../../../engine/coprocessor/expression/coercion.ts";
 import { compileExpression } from "../../../engine/coprocessor/expression/compile.ts";
 import { evalContext } from "../../../engine/coprocessor/expression/context.ts";
@@ -32,6 +35,30 @@ test("a cast to BINARY is binary although it carries the connection's collation"
   const { at, type } = compileExpression(cast, [], context);
   assert.is(at([], 0), "a\0\0");
   assert.ok(isBinaryString(type));
+});
+
+test("SUM rounds the result of a cast to FLOAT", () => {
+  const typed = (tp: number): FieldType => FieldType.make({ tp, flen: -1, decimal: -1 });
+  const text = Expr.make({
+    tp: ExprType.String,
+    val: Buffer.from("16777217"),
+    fieldType: typed(MysqlType.VarString),
+  });
+  const cast = Expr.make({
+    tp: ExprType.ScalarFunc,
+    sig: ScalarFuncSig.CastStringAsReal,
+    fieldType: typed(MysqlType.Float),
+    children: [text],
+  });
+  const expr = Expr.make({
+    tp: ExprType.Sum,
+    fieldType: typed(MysqlType.Double),
+    children: [cast],
+  });
+  const sum = aggregatesOf({ context } as Scope, expr)[0]!;
+  sum.addGroup();
+  sum.update(new Batch(0).reset(2), [0, 0]);
+  assert.is(sum.result(0), 2 * 16_777_216);
 });
 
 test("a datum keeps the sign of zero", () => {

@@ -22,6 +22,9 @@ function differsOnlyByNulls({ pushed, local }: Difference): boolean {
   );
 }
 
+const withoutZeroFractions = (outcome: Outcome): string =>
+  JSON.stringify(outcome).replace(/(:\d\d)\.0+"/g, '$1"');
+
 const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
   // ORDER BY a column and a vector distance. No request is sent.
   "TiDB fails to plan the query": ({ pushed }) => fails(pushed, /^Can't find column/),
@@ -56,6 +59,11 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
     /interval \+ .*(c_(u?big|whole|dec|wide|float|u?double|numeral|json)|\d{16}|e\d\d|~|<<).* (week|quarter|[a-z]+_[a-z]+)\)/.test(
       difference.query.pushed,
     ) && differsOnlyByNulls(difference),
+
+  // A zero date, or a TIME from a number with a date, keeps the precision of the argument.
+  "TiDB's cast to a time ignores the declared precision": ({ query, pushed, local }) =>
+    / as (date)?time/.test(query.pushed) &&
+    withoutZeroFractions(pushed) === withoutZeroFractions(local),
 
   // A bound such as '2024-02-00' has no UTC value, so TiDB scans another range than it compares.
   "an index range on TIMESTAMP has an invalid bound": ({ query }) =>
