@@ -39,10 +39,10 @@ test("push-down changes no result, error code or warning code", async () => {
   const functions = new Set(TEMPLATES.map(({ name }) => name));
   assert.is(functions.size, 149);
   const expected = [...functions, ...`${OPERATORS} ${AGGREGATES}`.split(" ")];
-  // TiDB folds PI() to a constant.
+  // TiDB folds PI() to a constant. It lists the period functions, but gives them no signature.
   assert.equal(
     expected.filter((name) => !report.pushed.has(name)),
-    ["pi"],
+    ["pi", "period_add", "period_diff"],
   );
 });
 
