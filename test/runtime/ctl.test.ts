@@ -381,7 +381,7 @@ test("a dump of a table whose last block is damaged ends, and one of another fil
     flip(path, Buffer.from(table).indexOf("value 99"));
     const { out, bad } = dumped(path, { limit: 1000 });
     assert.ok(bad);
-    assert.is(out.split("DAMAGED").length, 2);
+    assert.is(out.split("CORRUPTION").length, 2);
     writeFileSync(path, "valueOf what?");
     assert.is(dumped(path).out, "");
   }));
