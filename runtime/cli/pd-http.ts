@@ -1,0 +1,135 @@
+/** Calls PD's HTTP API for a command, and explains why a connection failed. */
+import { request as requestPlain } from "node:http";
+import type { IncomingMessage } from "node:http";
+import { request as requestSecure } from "node:https";
+import type { Connection } from "./connection.ts";
+import { CommandError, EXIT } from "./failure.ts";
+
+export interface PdRequest {
+  readonly method?: string;
+  /** Sent as JSON. */
+  readonly body?: unknown;
+  readonly signal?: AbortSignal;
+}
+
+const MAX_REPLY_BYTES = 64 << 20;
+
+/**
+ * Asks all endpoints once, in parallel, and moves the first that knows a leader to the front (or
+ * else any that replies). Fails without retries, with the cause for each endpoint.
+ */
+export async function reachCluster(connection: Connection): Promise<Connection> {
+  const done = new AbortController();
+  let withoutLeader: string | undefined;
+  const probe = async (endpoint: string): Promise<string> => {
+    const reply = await pdRequest<{ members?: unknown; leader?: unknown } | null>(
+      { ...connection, endpoints: [endpoint] },
+      "/pd/api/v1/members",
+      { signal: done.signal },
+    ).catch((error: unknown) => {
+      if (error instanceof CommandError && error.status === EXIT.refused) return undefined;
+      throw error;
+    });
+    if (!Array.isArray(reply?.members)) throw new Error(`${endpoint} is not a placement member`);
+    if (reply.leader instanceof Object) return endpoint;
+    withoutLeader = endpoint;
+    throw new Error(`${endpoint} knows no leader`);
+  };
+  const first = await Promise.any(connection.endpoints.map(probe)).catch((error: unknown) => {
+    if (withoutLeader !== undefined) return withoutLeader;
+    const causes = (error as AggregateError).errors.map((cause: Error) => cause.message);
+    throw new CommandError(EXIT.unavailable, causes.join("; "));
+  });
+  done.abort();
+  return { ...connection, endpoints: [...new Set([first, ...connection.endpoints])] };
+}
+
+/**
+ * The JSON reply of the first endpoint, with integers above 2^53 as decimal strings. Throws a
+ * `CommandError` unless the status is 200.
+ */
+export async function pdRequest<T>(
+  connection: Connection,
+  path: string,
+  request: PdRequest = {},
+): Promise<T> {
+  const [endpoint = ""] = connection.endpoints;
+  const { status, text } = await exchange(connection, path, request).catch((error: unknown) => {
+    const cause = explain(error as NodeJS.ErrnoException, connection);
+    throw new CommandError(EXIT.unavailable, `cannot reach ${endpoint}: ${cause}`);
+  });
+  const value = parseExact(text);
+  if (status === 200 && value !== undefined) return value as T;
+  const unexpected = `unexpected reply from ${endpoint} to ${path}: HTTP ${status}`;
+  throw new CommandError(
+    status === 503 ? EXIT.unavailable : EXIT.refused,
+    typeof value === "string" ? value : `${unexpected} ${text.slice(0, 100).trim()}`,
+  );
+}
+
+function exchange(
+  { endpoints: [endpoint = ""], options: { tls }, timeoutMs }: Connection,
+  path: string,
+  { method = "GET", body, signal }: PdRequest,
+): Promise<{ readonly status: number; readonly text: string }> {
+  return new Promise((resolve, reject) => {
+    const options = { method, path, signal, agent: false };
+    const outgoing =
+      tls === undefined
+        ? requestPlain(`http://${endpoint}`, options)
+        : requestSecure(`https://${endpoint}`, { ...options, ...tls });
+    const fail = (error: Error): void => {
+      reject(error);
+      outgoing.destroy();
+    };
+    const timer = setTimeout(() => fail(new Error(`no reply in ${timeoutMs} ms`)), timeoutMs);
+    outgoing.once("close", () => clearTimeout(timer)).on("error", fail);
+    outgoing.once("response", (response: IncomingMessage) => {
+      readText(response).then((text) => resolve({ status: response.statusCode ?? 0, text }), fail);
+    });
+    outgoing.end(body === undefined ? undefined : JSON.stringify(body));
+  });
+}
+
+async function readText(response: AsyncIterable<Buffer>): Promise<string> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response) {
+    bytes += chunk.length;
+    if (bytes > MAX_REPLY_BYTES) throw new Error(`the reply exceeds ${MAX_REPLY_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+function parseExact(text: string): unknown {
+  const quoted = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, (token) =>
+    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token,
+  );
+  try {
+    return JSON.parse(quoted);
+  } catch {
+    return undefined;
+  }
+}
+
+function explain({ code = "", message }: NodeJS.ErrnoException, { options }: Connection): string {
+  const { tls } = options;
+  if (code === "ECONNREFUSED") return "connection refused (is the cluster running? see --pd)";
+  if (code === "ENOTFOUND" || code === "EAI_AGAIN") return "the host name does not resolve";
+  const isClosed = /^(ECONNRESET|EPIPE|EPROTO|HPE_|ERR_SSL_)/.test(code);
+  if (!isClosed) {
+    if (!/CERT|SIGNATURE/.test(code)) return message || code;
+    const hint = code.includes("ALTNAME") ? "--pd" : "--cacert";
+    return `its certificate is not accepted: ${message} (check ${hint})`;
+  }
+  if (tls === undefined) {
+    return "connection closed: it requires TLS (--cacert, --cert, --key) or is not a placement member";
+  }
+  if (/before secure TLS|wrong version|packet length/.test(message)) {
+    return "the TLS handshake failed: the port may not use TLS";
+  }
+  return tls.cert === undefined
+    ? "it requires a client certificate (--cert, --key)"
+    : "connection closed: it rejects the client certificate or is not a placement member";
+}

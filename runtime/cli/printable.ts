@@ -1,0 +1,20 @@
+/** Makes text from users and servers safe to print on a terminal. */
+
+/** Controls, direction overrides, invisible characters, and all spaces but the ASCII one. */
+const UNPRINTABLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\ufffd]/gu;
+
+export const escapeAll = (bytes: Buffer): string => bytes.toString("hex").replace(/../g, "\\x$&");
+
+/** One line, with the UTF-8 bytes of each unprintable character as `\xNN`. */
+export const printable = (text: string): string =>
+  text.replace(UNPRINTABLE, (character) => escapeAll(Buffer.from(character)));
+
+/** One line of JSON. A bigint becomes a decimal string, which no parser rounds. */
+export function printableJson(value: unknown): string {
+  const text = JSON.stringify(value, (_, item: unknown) =>
+    typeof item === "bigint" ? String(item) : item,
+  );
+  return text.replace(UNPRINTABLE, (character) =>
+    Buffer.from(character, "utf16le").swap16().toString("hex").replace(/.{4}/g, "\\u$&"),
+  );
+}
