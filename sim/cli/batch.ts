@@ -14,8 +14,15 @@ import { progressOf } from "./progress.ts";
 import { replayCommand } from "./summary.ts";
 import { formatTable } from "./table.ts";
 
-/** Runs a batch; gives the exit status: 0 where every run passed, else 1. */
-export async function runBatch(command: Batch, host: Host): Promise<number> {
+/**
+ * Runs a batch; gives the exit status: 0 where every run passed, else 1. `report` may print more
+ * before the verdict, and returns false if it failed.
+ */
+export async function runBatch(
+  command: Batch,
+  host: Host,
+  report?: () => boolean,
+): Promise<number> {
   const summaries: Summary[] = [];
   const progress = progressOf(host, runsOf(command));
   const startMs = host.elapsedMs();
@@ -53,6 +60,7 @@ export async function runBatch(command: Batch, host: Host): Promise<number> {
       status = 1;
     }
   }
+  if (report?.() === false) status = 1;
   host.write(lastLine(ordered, differing, wallSeconds));
   return status;
 }

@@ -33,6 +33,7 @@ interface Flags extends Overrides {
   readonly jobs: number;
   readonly json?: string;
   readonly novelty?: true;
+  readonly neverRun?: string;
   /** In seconds, all three. */
   readonly hours?: number;
   readonly minutes?: number;
@@ -51,7 +52,7 @@ Strategies:
 
 /** The flags of each mode: single run, batch, campaign. */
 const ONE = ["seed", "verbose", "twice", "html", "save"];
-const BATCH = ["json", "novelty"];
+const BATCH = ["json", "novelty", "neverRun"];
 const MANY = ["seeds", "jobs", ...BATCH];
 const CAMPAIGN = ["hours", "minutes", "seconds", "dir", "shard"];
 
@@ -85,6 +86,7 @@ function declare(program: Command, names: readonly string[]): Command {
     )
     .option("--jobs <n>", "worker processes", jobs, 1)
     .option("--json <file>", "write all results")
+    .option("--never-run <file>", "list the engine functions that the batch never ran")
     .option("--novelty", "count the abstract states that the batch reaches");
   program
     .optionsGroup("A resumable campaign:")
@@ -122,7 +124,10 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       return runCampaign(campaignOf(chosen, flags, first, refuse), hostFor(host, loaded));
     }
     if (name === ALL || given(MANY) !== undefined) {
-      return runBatch(batchOf(chosen, flags, refuse), host);
+      const batch = batchOf(chosen, flags, refuse);
+      if (flags.neverRun === undefined) return runBatch(batch, host);
+      const { runWithCoverage } = await import("../coverage/never-run.ts");
+      return runWithCoverage(batch, flags.neverRun, host);
     }
     return runOne(oneOf(formatReference(name, flags), flags, refuse), loaded, host);
   };

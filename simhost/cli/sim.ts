@@ -10,7 +10,7 @@ import { CAMPAIGNS } from "../campaign/files.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { readLines } from "./lines.ts";
 import { main } from "./commands.ts";
-import { PATIENT, startWorkers, WORKER } from "./workers.ts";
+import { COVERAGE_FLAG, PATIENT, startWorkers, WORKER } from "./workers.ts";
 import { tinted, wantsColour } from "../../runtime/cli/tint.ts";
 import { hostFor, loadScenario } from "../scenarios/load.ts";
 import { withInvocation } from "./invocation.ts";
@@ -62,7 +62,10 @@ function work(): void {
   process.on("message", (job: Job) => {
     void loadScenario(job.scenario, SCENARIOS).then(async (scenario) => {
       const summary = await runJob(job, [scenario], hostFor(HOST, [scenario]));
-      process.send?.(summary);
+      const probe = process.execArgv.includes(COVERAGE_FLAG)
+        ? await import("../coverage/probe.ts")
+        : undefined;
+      process.send?.({ ...summary, functions: await probe?.takeFunctions() });
       giveMemoryBack();
     });
   });

@@ -5,12 +5,15 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { type Job, lostJob, type Summary, type Workers } from "../../sim/cli.ts";
+import type { RanFunction } from "../coverage/functions.ts";
 import { type Limits, LIMITS, Watchdog } from "./watchdog.ts";
 
 /** A worker's first argument. */
 export const WORKER = "--sim-worker";
 /** Optional second argument: the parent handles Ctrl-C, so the worker ignores it. */
 export const PATIENT = "--patient";
+/** A worker with this Node flag adds the functions that it ran to each summary. */
+export const COVERAGE_FLAG: string = `--import=${new URL("../coverage/probe.js", import.meta.url).href}`;
 /**
  * V8 flags of a worker. A young generation that holds most of a seed's garbage saves a tenth;
  * doubling it costs 125 MB for a few percent. Single-threaded GC (each core has a worker) and
@@ -34,6 +37,8 @@ const REMEMBERED = 32;
 /** Characters of a worker's stderr that are kept. */
 const LAST_WORDS = 8000;
 
+type WorkerReply = Summary & { readonly functions?: readonly RanFunction[] };
+
 interface Task {
   readonly job: Job;
   readonly done: (summary: Summary) => void;
@@ -52,9 +57,13 @@ interface Worker {
 
 /**
  * Starts up to `count` workers on demand. A worker that exceeds `limits` is killed and its job
- * fails.
+ * fails. With `onFunctions`, the workers record function coverage.
  */
-export function startWorkers(count: number, limits: Limits = LIMITS): Workers {
+export function startWorkers(
+  count: number,
+  limits: Limits = LIMITS,
+  onFunctions?: (functions: readonly RanFunction[]) => void,
+): Workers {
   const waiting: Task[] = [];
   const alive = new Set<Worker>();
   let ended = false;
@@ -78,7 +87,7 @@ export function startWorkers(count: number, limits: Limits = LIMITS): Workers {
   const start = (): void => {
     const manner = process.listenerCount("SIGINT") > 0 ? [PATIENT] : [];
     const child = fork(fileURLToPath(new URL("sim.js", import.meta.url)), [WORKER, ...manner], {
-      execArgv: [...WORKER_FLAGS],
+      execArgv: [...WORKER_FLAGS, ...(onFunctions === undefined ? [] : [COVERAGE_FLAG])],
       serialization: "advanced",
       stdio: ["ignore", "inherit", "pipe", "ipc"],
     });
@@ -93,7 +102,8 @@ export function startWorkers(count: number, limits: Limits = LIMITS): Workers {
     child.stderr?.on("data", (chunk: Buffer) => {
       worker.said = (worker.said + chunk.toString()).slice(-LAST_WORDS);
     });
-    child.on("message", (summary: Summary) => {
+    child.on("message", ({ functions = [], ...summary }: WorkerReply) => {
+      onFunctions?.(functions);
       // The worker is being killed; its replacement takes the queued jobs.
       if (end !== undefined) return;
       finish(worker, summary);
