@@ -2,12 +2,15 @@
  * Runs every `*.test.js` below this folder, or those whose path contains one of the arguments, and
  * ends with the line `N passed, N failed, N skipped`. The slow tests in `cluster/` and `tidb/` run
  * only with `--cluster` or `--tidb`, or when an argument selects them.
- * An argument that selects nothing is an error.
+ * An argument that selects nothing is an error. Without arguments the files run in `TEST_JOBS`
+ * processes, by default one per core and at most four.
  */
 import { readdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { run } from "uvu/run";
+import { runShards } from "./shards.ts";
 
 // Tells uvu, which the harness loads, that a runner will start the suites.
 Object.assign(globalThis, { UVU_DEFER: 1 });
@@ -16,10 +19,12 @@ const { cleanUp, counts, forgottenSuites } = await import("./harness.ts");
 const root = fileURLToPath(new URL(".", import.meta.url));
 const SLOW_FOLDERS = ["cluster", "tidb"];
 const only = SLOW_FOLDERS.find((folder) => process.argv.includes(`--${folder}`));
-const wanted = process.argv.slice(2).filter((argument) => argument !== `--${only}`);
+const [shardFlag, shard = 0, shards = 1] = /^--shard=(\d+)\/(\d+)$/.exec(process.argv.at(-1)!) ?? [];
+const wanted = process.argv.slice(2).filter((argument) => argument !== `--${only}` && argument !== shardFlag);
 const files = readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(".test.js") && isSelected(file))
-  .sort();
+  .sort()
+  .filter((_, index) => index % Number(shards) === Number(shard));
 
 function isSelected(file: string): boolean {
   const slow = SLOW_FOLDERS.find((folder) => file.startsWith(folder + sep));
@@ -48,8 +53,16 @@ process.on("exit", () => {
   );
 });
 
-await run(
-  files.map((file) => ({ name: relative(root, join(root, file)), file: join(root, file) })),
-);
-await cleanUp();
+const jobs = Number(process.env["TEST_JOBS"] ?? Math.min(4, availableParallelism()));
+// The TiDB tests share one cluster.
+if (jobs > 1 && shardFlag === undefined && wanted.length === 0 && only !== "tidb") {
+  process.on("SIGTERM", () => process.exit(1));
+  const totals = await runShards(process.argv.slice(1), files.length, jobs, console.log);
+  Object.assign(counts, totals, { suites: files.length });
+} else {
+  await run(
+    files.map((file) => ({ name: relative(root, join(root, file)), file: join(root, file) })),
+  );
+  await cleanUp();
+}
 done = true;
