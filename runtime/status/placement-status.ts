@@ -13,6 +13,7 @@ import type { Transport } from "../network/network.ts";
 import { registryOf } from "../pd-api/context.ts";
 import type { ApiContext } from "../pd-api/context.ts";
 import { pdApiRoutes } from "../pd-api/router.ts";
+import { metricsWithRegionStatus } from "./region-status.ts";
 
 export interface Observed extends ApiContext {
   readonly grpc: GrpcServer;
@@ -22,7 +23,7 @@ export interface Observed extends ApiContext {
 
 export function placementRoutes(observed: Observed): Routes {
   const metrics = placementMetrics(observed);
-  return new Map([...pdApiRoutes(observed), ["/metrics", () => metrics.page()]]);
+  return new Map([...pdApiRoutes(observed), ["/metrics", metricsWithRegionStatus(metrics, () => observed.driver.state)]]);
 }
 
 /** Only the leader gets heartbeats, so followers report no store states. */

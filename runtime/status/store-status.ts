@@ -116,6 +116,16 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
       ];
     },
   });
+  metrics.add({
+    name: "tikv_store_size_bytes",
+    help: "Disk space; writes are refused while less is available than is reserved",
+    type: "gauge",
+    read: () => [
+      { labels: { type: "capacity" }, value: driver.state.config.capacityBytes },
+      { labels: { type: "available" }, value: driver.state.disk.freeBytes },
+      { labels: { type: "reserved" }, value: driver.state.config.throttle.reserveBytes },
+    ],
+  });
   for (const [name, help, read] of [
     [
       "tikv_store_swept_records_total",

@@ -1,0 +1,37 @@
+/** PD's `pd_regions_status`: how many regions fail each replica check. */
+import { inspect } from "../../engine/placement/admin/queries.ts";
+import { matchesCheck } from "../../engine/placement/admin/region-queries.ts";
+import type { PlacementState } from "../../engine/placement/index.ts";
+import { readClocks } from "../clock.ts";
+import type { Answer } from "../http/server.ts";
+import type { Metrics, Sample } from "../metrics/registry.ts";
+import { scanRegions } from "../pd-api/region-json.ts";
+
+const CHECKS = ["miss-peer", "extra-peer", "down-peer", "pending-peer", "offline-peer"] as const;
+
+/** The route `/metrics`. It scans the regions between steps; concurrent scrapes share a scan. */
+export function metricsWithRegionStatus(metrics: Metrics, state: () => PlacementState): Answer {
+  let samples: readonly Sample[] = [];
+  let scan: Promise<readonly Sample[]> | undefined;
+  metrics.add({
+    name: "pd_regions_status",
+    help: "Regions that fail each replica check; only on the leader",
+    type: "gauge",
+    read: () => samples,
+  });
+  return async () => {
+    scan ??= countRegions(state()).finally(() => (scan = undefined));
+    samples = await scan;
+    return metrics.page();
+  };
+}
+
+async function countRegions(state: PlacementState): Promise<readonly Sample[]> {
+  const context = inspect(state, readClocks());
+  if (context === undefined) return [];
+  const counts = CHECKS.map((check) => ({ check, value: 0 }));
+  for await (const info of scanRegions(state)) {
+    for (const count of counts) if (matchesCheck(context, info, count.check)) count.value += 1;
+  }
+  return counts.map(({ check, value }) => ({ labels: { type: `${check}-region-count` }, value }));
+}
