@@ -19,8 +19,11 @@ const { cleanUp, counts, forgottenSuites } = await import("./harness.ts");
 const root = fileURLToPath(new URL(".", import.meta.url));
 const SLOW_FOLDERS = ["cluster", "tidb"];
 const only = SLOW_FOLDERS.find((folder) => process.argv.includes(`--${folder}`));
-const [shardFlag, shard = 0, shards = 1] = /^--shard=(\d+)\/(\d+)$/.exec(process.argv.at(-1)!) ?? [];
-const wanted = process.argv.slice(2).filter((argument) => argument !== `--${only}` && argument !== shardFlag);
+const [shardFlag, shard = 0, shards = 1] =
+  /^--shard=(\d+)\/(\d+)$/.exec(process.argv.at(-1)!) ?? [];
+const wanted = process.argv
+  .slice(2)
+  .filter((argument) => argument !== `--${only}` && argument !== shardFlag);
 const files = readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(".test.js") && isSelected(file))
   .sort()

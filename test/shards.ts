@@ -26,7 +26,9 @@ export async function runShards(
   const work = async (): Promise<void> => {
     while (next < count) {
       const shard = `--shard=${next++}/${count}`;
-      const child = spawn(process.execPath, [...args, shard], { stdio: ["ignore", "pipe", "inherit"] });
+      const child = spawn(process.execPath, [...args, shard], {
+        stdio: ["ignore", "pipe", "inherit"],
+      });
       const stop = (): boolean => child.kill();
       process.on("exit", stop);
       const [output] = await Promise.all([text(child.stdout), once(child, "exit")]);

@@ -23,7 +23,10 @@ export interface Observed extends ApiContext {
 
 export function placementRoutes(observed: Observed): Routes {
   const metrics = placementMetrics(observed);
-  return new Map([...pdApiRoutes(observed), ["/metrics", metricsWithRegionStatus(metrics, () => observed.driver.state)]]);
+  return new Map([
+    ...pdApiRoutes(observed),
+    ["/metrics", metricsWithRegionStatus(metrics, () => observed.driver.state)],
+  ]);
 }
 
 /** Only the leader gets heartbeats, so followers report no store states. */

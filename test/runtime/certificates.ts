@@ -16,11 +16,15 @@ export interface Certificates {
 /**
  * Writes `ca.pem`, `node.pem` and `node-key.pem` of a node at 127.0.0.1, and `client.pem` and
  * `client-key.pem` of a client called `client`. Each vouches for itself, and `ca.pem` holds both.
+ * The node's certificate is also valid for `hosts`.
  */
-export async function makeCertificates(client = "client"): Promise<Certificates> {
+export async function makeCertificates(
+  client = "client",
+  hosts: readonly string[] = [],
+): Promise<Certificates> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-tls-"));
   const file = (name: string): string => join(directory, name);
-  const node = await identityOf("127.0.0.1");
+  const node = await identityOf("127.0.0.1", hosts);
   const other = await identityOf(client);
   writeFileSync(file("ca.pem"), `${node.cert}\n${other.cert}`);
   writeFileSync(file("node.pem"), node.cert);
@@ -36,12 +40,21 @@ export async function makeCertificates(client = "client"): Promise<Certificates>
   };
 }
 
-const identityOf = (name: string): Promise<{ cert: string; private: string }> =>
+const identityOf = (
+  name: string,
+  hosts: readonly string[] = [],
+): Promise<{ cert: string; private: string }> =>
   generate([{ name: "commonName", value: name }], {
     keyType: "ec",
     algorithm: "sha256",
     extensions: [
       { name: "basicConstraints", cA: true },
-      { name: "subjectAltName", altNames: [{ type: 7, ip: "127.0.0.1" }] },
+      {
+        name: "subjectAltName",
+        altNames: [
+          { type: 7, ip: "127.0.0.1" },
+          ...hosts.map((value) => ({ type: 2 as const, value })),
+        ],
+      },
     ],
   });

@@ -1,0 +1,112 @@
+# The stores. Remove a store through the placement driver before you lower `replicas`.
+# See docs/deployment.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: rutile-store
+spec:
+  clusterIP: None
+  # Nodes must reach each other before they are ready.
+  publishNotReadyAddresses: true
+  selector: { app: rutile-store }
+  ports:
+    - { name: grpc, port: 20160 }
+    - { name: status, port: 20180 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: rutile-store
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: rutile-store }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: rutile-store
+spec:
+  serviceName: rutile-store
+  replicas: 3
+  # A quorum needs several pods, so none may wait for another to become ready.
+  podManagementPolicy: Parallel
+  # Gives a restarted node time to catch up before an update stops the next.
+  minReadySeconds: 30
+  selector:
+    matchLabels: { app: rutile-store }
+  template:
+    metadata:
+      labels: { app: rutile-store }
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "20180"
+    spec:
+      terminationGracePeriodSeconds: 30
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app: rutile-store }
+      containers:
+        - name: store
+          image: rutile
+          imagePullPolicy: IfNotPresent
+          env:
+            - name: POD
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: PD
+              value: rutile-pd.$(NAMESPACE).svc
+            - name: HOST
+              value: $(POD).rutile-store.$(NAMESPACE).svc
+          args:
+            - tikv-server
+            - --data-dir=/var/lib/rutile/store
+            - --pd-endpoints=rutile-pd-0.$(PD):2379,rutile-pd-1.$(PD):2379,rutile-pd-2.$(PD):2379
+            - --addr=0.0.0.0:20160
+            - --advertise-addr=$(HOST):20160
+            - --status-addr=0.0.0.0:20180
+            - --advertise-status-addr=$(HOST):20180
+          ports:
+            - { name: grpc, containerPort: 20160 }
+            - { name: status, containerPort: 20180 }
+          # Startup and liveness do not depend on other nodes: a restart cannot restore a quorum.
+          startupProbe:
+            httpGet: { path: /status, port: status }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            httpGet: { path: /status, port: status }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /ready, port: status }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            requests: { cpu: 1, memory: 4Gi }
+            limits: { memory: 4Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/rutile }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 100Gi }

@@ -1,0 +1,104 @@
+groups:
+  - name: rutile
+    rules:
+      - alert: RutileNodeDown
+        expr: up{job=~"rutile-.*"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} does not answer.
+          description: Start it, or replace it if its data is lost.
+
+      - alert: RutileNoPlacementLeader
+        expr: absent(pd_server_is_leader == 1)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The placement driver has no leader.
+          description: No transaction can begin. Start a majority of the members.
+
+      - alert: RutileStoreDisconnected
+        expr: sum(pd_cluster_status{type=~"store_disconnected_count|store_down_count"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The placement driver gets no heartbeats from {{ $value }} stores.
+          description: Find them with rutile ctl stores.
+
+      - alert: RutileDiskFailed
+        expr: tikv_store_disk_trouble > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Store {{ $labels.instance }} stopped after a disk error.
+          description: Its /status names the file. Check the disk and restart the store.
+
+      - alert: RutileDiskFull
+        expr: tikv_store_size_bytes{type="available"} < ignoring (type) tikv_store_size_bytes{type="reserved"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Store {{ $labels.instance }} refuses writes for lack of space.
+          description: Delete data, enlarge the disk or add stores.
+
+      - alert: RutileLowSpace
+        expr: tikv_store_size_bytes{type="available"} / ignoring (type) tikv_store_size_bytes{type="capacity"} < 0.2
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Store {{ $labels.instance }} has less than 20 % of its capacity free.
+          description: Enlarge the disk or add stores.
+
+      - alert: RutileDamagedReplicas
+        expr: tikv_store_damaged_regions > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Store {{ $labels.instance }} has {{ $value }} replicas with damaged data.
+          description: They wait for a snapshot from a healthy replica. Check the disk.
+
+      - alert: RutileUnderReplicated
+        expr: max by (type) (pd_regions_status{type=~"miss-peer-region-count|down-peer-region-count"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: There are {{ $value }} regions that lack a working replica.
+          description: Check that enough stores are up and match the placement rules.
+
+      - alert: RutileWritesQueued
+        expr: tikv_store_writes_waiting > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Flow control delays writes on {{ $labels.instance }}.
+          description: Flushes or compactions are behind, or memory is short.
+
+      - alert: RutileSlowPointReads
+        expr: histogram_quantile(0.99, sum by (instance, le) (rate(tikv_grpc_msg_duration_seconds_bucket{type=~"kv_get|raw_get"}[5m]))) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The p99 of point reads on {{ $labels.instance }} is above 250 ms.
+          description: Check its CPU and disk, and the heat map of the dashboard.
+
+      - alert: RutileStoreSaturated
+        expr: rate(tikv_raftstore_busy_seconds_total[5m]) > 0.8
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The main thread of {{ $labels.instance }} is saturated.
+          description: Add stores, or spread the hot keys.
+
+      - alert: RutileGcStalled
+        expr: time() - max(tikv_gcworker_autogc_safe_point > 0) / 2^18 / 1000 > 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The GC safe point is more than a day old.
+          description: Look for a GC barrier, a service safe point or a long transaction.
+
+      - alert: RutileNodeRestarting
+        expr: changes(process_start_time_seconds{job=~"rutile-.*"}[30m]) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} restarts repeatedly.
+          description: Read its log, and check its memory limit.
