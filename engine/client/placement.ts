@@ -27,17 +27,12 @@ const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented"
 const CALL_WITHIN_MS = 3000;
 /** TiDB keeps versions for ten minutes at least; stores that keep them for less say so. */
 const YOUNG_MS = 300_000;
-type ReplyTo<M extends PdCall["method"]> = Extract<PdReply, { readonly method: M }>["response"];
+export type ReplyTo<M extends PdCall["method"]> = Extract<
+  PdReply,
+  { readonly method: M }
+>["response"];
 
-type Method =
-  | "GetRegion"
-  | "GetPrevRegion"
-  | "GetStore"
-  | "Tso"
-  | "GetGCState"
-  | "GetGCSafePoint"
-  | "AdvanceTxnSafePoint"
-  | "AdvanceGCSafePoint";
+type Method = PdCall["method"];
 
 /** How far versions are collected. */
 export interface SafePoints {
@@ -47,7 +42,7 @@ export interface SafePoints {
   readonly garbage: Timestamp;
 }
 
-type Attempt<Response> =
+export type Attempt<Response> =
   | { readonly ok: true; readonly response: Response }
   /** `problem` is a phrase for people, `code` the gRPC status where there was one. */
   | { readonly ok: false; readonly problem: string; readonly code: number };
@@ -104,7 +99,7 @@ export class Placement {
   /** Undefined if the store is unknown or a tombstone. */
   async store(backoff: Backoff, storeId: number): Promise<Store | undefined> {
     for (;;) {
-      const attempt = await this.#attempt(backoff, "GetStore", (header) => ({
+      const attempt = await this.attempt(backoff, "GetStore", (header) => ({
         method: "GetStore",
         request: GetStoreRequest.make({ header, storeId }),
       }));
@@ -139,7 +134,7 @@ export class Placement {
   /** How far versions are collected. */
   async safePoints(backoff: Backoff): Promise<SafePoints> {
     for (;;) {
-      const attempt = await this.#attempt(backoff, "GetGCState", (header) => ({
+      const attempt = await this.attempt(backoff, "GetGCState", (header) => ({
         method: "GetGCState",
         request: GetGCStateRequest.make({ header, excludeGcBarriers: true }),
       }));
@@ -171,7 +166,7 @@ export class Placement {
     for (;;) {
       const { transaction } = await this.safePoints(backoff);
       if (transaction >= target) return transaction;
-      const attempt = await this.#attempt(backoff, "AdvanceTxnSafePoint", (header) => ({
+      const attempt = await this.attempt(backoff, "AdvanceTxnSafePoint", (header) => ({
         method: "AdvanceTxnSafePoint",
         request: AdvanceTxnSafePointRequest.make({ header, target }),
       }));
@@ -185,7 +180,7 @@ export class Placement {
     for (;;) {
       const { garbage } = await this.safePoints(backoff);
       if (garbage >= target) return garbage;
-      const attempt = await this.#attempt(backoff, "AdvanceGCSafePoint", (header) => ({
+      const attempt = await this.attempt(backoff, "AdvanceGCSafePoint", (header) => ({
         method: "AdvanceGCSafePoint",
         request: AdvanceGCSafePointRequest.make({ header, target }),
       }));
@@ -200,14 +195,14 @@ export class Placement {
     make: (header: RequestHeader) => PdCall,
   ): Promise<ReplyTo<M>> {
     for (;;) {
-      const attempt = await this.#attempt(backoff, method, make);
+      const attempt = await this.attempt(backoff, method, make);
       if (attempt.ok) return attempt.response;
       await backoff.wait("placement_rpc", attempt.problem);
     }
   }
 
   /** Asks the leader once, when it is known. */
-  async #attempt<M extends Method>(
+  async attempt<M extends Method>(
     backoff: Backoff,
     method: M,
     make: (header: RequestHeader) => PdCall,
@@ -224,7 +219,7 @@ export class Placement {
     let code = 0;
     if (answer.ok) {
       const response = answer.reply.response as ReplyTo<M>;
-      const header: ResponseHeader | undefined = response.header;
+      const { header } = response as { readonly header?: ResponseHeader };
       if (header?.error === undefined || header.error.type === 0) return { ok: true, response };
       problem = header.error.message;
     } else {

@@ -113,6 +113,12 @@ export function follow(oracle: Oracle, now: Now): Oracle {
   return oracleOf(oracle.physical + advance, 0, oracle.limit, oracle.wanted, now.monotonicMs);
 }
 
+/** Moves forward to `physical`. Grants wait until a window beyond it is stored. */
+export function advanceTo(oracle: Oracle, physical: number): Oracle {
+  if (physical <= oracle.physical) return oracle;
+  return oracleOf(physical, 0, oracle.limit, oracle.wanted, oracle.followedMs);
+}
+
 /** Grants `count` timestamps, or undefined where the stored window has no room for them yet. */
 export function grant(
   oracle: Oracle,

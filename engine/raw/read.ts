@@ -20,6 +20,8 @@ export interface RawView {
 export interface RawPair {
   readonly key: Key;
   readonly value: Uint8Array;
+  /** Set if the scan asks for it. */
+  readonly expiresAt?: number;
 }
 
 export interface RawScan {
@@ -29,6 +31,7 @@ export interface RawScan {
   readonly keyOnly: boolean;
   /** From the end of the range downwards. */
   readonly reverse: boolean;
+  readonly withExpiry?: boolean;
 }
 
 /** The user's value, or undefined. A view of what is stored. */
@@ -56,7 +59,9 @@ export function scan(view: RawView, what: RawScan): readonly RawPair[] {
   while (cursor.valid) {
     if (isLive(cursor.value, view.mode.ttlEnabled, view.nowSeconds)) {
       const value = what.keyOnly ? EMPTY_BYTES : userValue(cursor.value, view.mode.ttlEnabled);
-      pairs.push({ key: cursor.key, value });
+      const { key } = cursor;
+      if (what.withExpiry !== true) pairs.push({ key, value });
+      else pairs.push({ key, value, expiresAt: expiryOf(cursor.value, view.mode.ttlEnabled) });
       if (pairs.length === what.limit) break;
     }
     if (what.reverse) cursor.previous();

@@ -28,7 +28,15 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import type { ColumnFamily } from "../storage/types.ts";
-import { checksum, get, type RawPair, type RawView, scan, timeToLive } from "./read.ts";
+import {
+  checksum,
+  get,
+  type RawPair,
+  type RawScan,
+  type RawView,
+  scan,
+  timeToLive,
+} from "./read.ts";
 
 export type RawReadMethod =
   "RawGet" | "RawBatchGet" | "RawScan" | "RawBatchScan" | "RawGetKeyTTL" | "RawChecksum";
@@ -152,9 +160,11 @@ function batchPut(
   if (ttls.length > 1 && ttls.length !== pairs.length) {
     return { ok: false, reply: writeReply("RawBatchPut", TTL_COUNT) };
   }
-  if (!mode.ttlEnabled && ttls.some((ttl) => ttl !== 0n)) return ttlRefusal("RawBatchPut");
+  const hasTtl = ttls.some((ttl) => ttl !== 0n) || pairs.some(({ expiresAt }) => expiresAt !== 0);
+  if (!mode.ttlEnabled && hasTtl) return ttlRefusal("RawBatchPut");
   return commands(
-    pairs.map(({ key, value }, i) => {
+    pairs.map(({ key, value, expiresAt }, i) => {
+      if (expiresAt !== 0) return { type: "put", cf, key, value, expiresAt };
       const ttl = ttls.length === 1 ? ttls[0] : ttls[i];
       return { type: "put", cf, key, value, expiresAt: expiry(ttl ?? 0n, nowSeconds) };
     }),
@@ -321,17 +331,17 @@ function scanned(
   view: RawView,
   cf: ColumnFamily,
   { startKey, endKey }: { readonly startKey: Key; readonly endKey: Key },
-  { keyOnly, reverse }: { readonly keyOnly: boolean; readonly reverse: boolean },
+  { keyOnly, reverse, withExpiry = false }: Pick<RawScan, "keyOnly" | "reverse" | "withExpiry">,
   limit: number,
   bounds: KeyRange,
 ): KvPair[] {
   if (reverse && startKey === EMPTY_KEY) return [];
   const asked = reverse ? { start: endKey, end: startKey } : { start: startKey, end: endKey };
   const range = within(asked, bounds);
-  return scan(view, { cf, range, limit, keyOnly, reverse }).map(toKvPair);
+  return scan(view, { cf, range, limit, keyOnly, reverse, withExpiry }).map(toKvPair);
 }
 
-const toKvPair = ({ key, value }: RawPair): KvPair => KvPair.make({ key, value });
+const toKvPair = (pair: RawPair): KvPair => KvPair.make(pair);
 const errorPairs = (abort: string): readonly KvPair[] => [
   KvPair.make({ error: KeyError.make({ abort }) }),
 ];

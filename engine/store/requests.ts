@@ -37,6 +37,7 @@ import { onGetLockWaitInfo } from "./scheduler/lock-manager.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 import { healthFeedback } from "./load/health.ts";
+import { onImportCall } from "./import/direct.ts";
 import { onRawCoprocessor } from "./plugins.ts";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void {
@@ -91,6 +92,9 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
         { type: "transactional", ticket, call },
         deadlineOf(turn, call.request.context),
       );
+      return;
+    case "KvImport":
+      onImportCall(turn, ticket, call.request);
       return;
     case "KvCommit":
     case "KvBatchRollback":

@@ -4,7 +4,7 @@ import { suite } from "../harness.ts";
 import { open, regions } from "../../engine/placement/index.ts";
 import { bootstrapped, Cluster, heartbeat } from "./cluster.ts";
 import { key, regionOf, storeOf, voter } from "./region-kit.ts";
-import { SyncMaxTSRequest } from "../../engine/protocol/gen/pdpb.ts";
+import { GetDCLocationInfoRequest } from "../../engine/protocol/gen/pdpb.ts";
 
 const test = suite("placement/conversation");
 
@@ -250,8 +250,8 @@ test("every input and effect is described in one line", () => {
 
 test("what is not served is refused as unimplemented", () => {
   const cluster = bootstrapped();
-  const request = SyncMaxTSRequest.make({ header: cluster.header() });
-  const answer = cluster.ask(1, "SyncMaxTS", request);
+  const request = GetDCLocationInfoRequest.make({ header: cluster.header() });
+  const answer = cluster.ask(1, "GetDCLocationInfo", request);
   assert.ok(answer.type === "refuse" && answer.code === 12);
 });
 

@@ -40,6 +40,7 @@ type MovedReplies = {
 const HANDLERS: Handlers = {
   Tso: time.tso,
   GetMinTS: time.getMinTs,
+  SyncMaxTS: time.syncMaxTs,
   SetExternalTimestamp: time.setExternalTimestamp,
   GetExternalTimestamp: time.getExternalTimestamp,
 

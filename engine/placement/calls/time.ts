@@ -1,12 +1,19 @@
 /** Calls for timestamps. The caller has made sure that this member alone leads now. */
 import { GetMinTSResponse, Timestamp, TsoResponse } from "../../protocol/gen/pdpb.ts";
-import type { SetExternalTimestampRequest, TsoRequest } from "../../protocol/gen/pdpb.ts";
+import type {
+  SetExternalTimestampRequest,
+  SyncMaxTSRequest,
+  TsoRequest,
+} from "../../protocol/gen/pdpb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import { failure, header, LATER, propose, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import { withOracle } from "../leadership.ts";
-import { follow, grant, LOGICAL_END } from "../oracle.ts";
+import { advanceTo, follow, grant, LOGICAL_END } from "../oracle.ts";
+
+/** PD's default `max-gap-reset-ts`. The oracle cannot be moved back. */
+const MAX_ADVANCE_MS = 24 * 3_600_000;
 
 /** Grants `request.count` timestamps; the answer names the largest. */
 export function tso(context: CallContext, request: TsoRequest): Answer {
@@ -25,6 +32,19 @@ export function getMinTs(context: CallContext): Answer {
   const timestamp = granted(context, 1);
   if (timestamp === undefined) return LATER;
   return reply("GetMinTS", GetMinTSResponse.make({ header: header(context.catalog), timestamp }));
+}
+
+/** Moves the oracle past `max_ts`, and answers when that is durable. */
+export function syncMaxTs(context: CallContext, { maxTs }: SyncMaxTSRequest): Answer {
+  if (maxTs === undefined) return refuse(INVALID_ARGUMENT, "max_ts is missing");
+  const { catalog, leadership, now } = context;
+  if (maxTs.physical > Math.max(leadership.oracle.physical, now.wallMs + MAX_ADVANCE_MS)) {
+    return refuse(INVALID_ARGUMENT, "the timestamp is more than 24 hours ahead of PD's clock");
+  }
+  context.leadership = withOracle(leadership, advanceTo(leadership.oracle, maxTs.physical + 1));
+  const maxLocalTs = granted(context, 1);
+  if (maxLocalTs === undefined) return LATER;
+  return reply("SyncMaxTS", { header: header(catalog), maxLocalTs, syncedDcs: [] });
 }
 
 function granted(context: CallContext, count: number): Timestamp | undefined {

@@ -14,8 +14,8 @@ export function checkTimestamp(context: CallContext, call: PlacementCall): Answe
   const given = timestampOf(call);
   if (given === undefined) return undefined;
   const { catalog, leadership, now } = context;
-  // Until its first window is stored, a new leader's clock does not bind its successors.
-  if (leadership.oracle.limit === 0) {
+  // Until a window covers it, the time of a new or advanced oracle does not bind its successors.
+  if (leadership.oracle.physical >= leadership.oracle.limit) {
     return given < composeTimestamp(catalog.windowEnd, 0) ? undefined : LATER;
   }
   const oracle = follow(leadership.oracle, now);

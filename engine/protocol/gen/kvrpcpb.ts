@@ -4423,6 +4423,8 @@ export interface RawScanRequest {
   readonly endKey: Key;
   /** Not in TiKV. If set, the reply may end after about this many bytes, with `has_more`. */
   readonly pageBytes: number;
+  /** Not in TiKV. Fills `expires_at` of each pair. */
+  readonly withExpiry: boolean;
 }
 
 export const RawScanRequest: MessageCodec<RawScanRequest> = messageCodec(
@@ -4442,6 +4444,7 @@ function makeRawScanRequest(partial: Partial<RawScanRequest> = {}): RawScanReque
     reverse: partial.reverse ?? false,
     endKey: partial.endKey ?? EMPTY_KEY,
     pageBytes: partial.pageBytes ?? 0,
+    withExpiry: partial.withExpiry ?? false,
   };
 }
 
@@ -4454,6 +4457,7 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
   let reverse: boolean = false;
   let endKey: Key = EMPTY_KEY;
   let pageBytes: number = 0;
+  let withExpiry: boolean = false;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -4481,6 +4485,9 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
       case 8000:
         pageBytes = reader.uint32(r);
         break;
+      case 8008:
+        withExpiry = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -4495,10 +4502,14 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
     reverse,
     endKey,
     pageBytes,
+    withExpiry,
   };
 }
 
 export function writeRawScanRequest(w: Writer, m: RawScanRequest): void {
+  if (m.withExpiry) {
+    writer.boolField(w, 8008, m.withExpiry);
+  }
   if (m.pageBytes !== 0) {
     writer.uint32Field(w, 8000, m.pageBytes);
   }
@@ -7788,6 +7799,10 @@ export interface KvPair {
   readonly key: Key;
   readonly value: Uint8Array;
   readonly commitTs: bigint;
+  /**
+   * Not in TiKV. Unix seconds at which a raw pair expires. In `RawBatchPut` it replaces the TTL.
+   */
+  readonly expiresAt: number;
 }
 
 export const KvPair: MessageCodec<KvPair> = messageCodec(
@@ -7803,6 +7818,7 @@ function makeKvPair(partial: Partial<KvPair> = {}): KvPair {
     key: partial.key ?? EMPTY_KEY,
     value: partial.value ?? EMPTY_BYTES,
     commitTs: partial.commitTs ?? 0n,
+    expiresAt: partial.expiresAt ?? 0,
   };
 }
 
@@ -7811,6 +7827,7 @@ export function readKvPair(r: Reader, end: number): KvPair {
   let key: Key = EMPTY_KEY;
   let value: Uint8Array = EMPTY_BYTES;
   let commitTs: bigint = 0n;
+  let expiresAt: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -7826,6 +7843,9 @@ export function readKvPair(r: Reader, end: number): KvPair {
       case 32:
         commitTs = reader.uint64(r);
         break;
+      case 8000:
+        expiresAt = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -7836,10 +7856,14 @@ export function readKvPair(r: Reader, end: number): KvPair {
     key,
     value,
     commitTs,
+    expiresAt,
   };
 }
 
 export function writeKvPair(w: Writer, m: KvPair): void {
+  if (m.expiresAt !== 0) {
+    writer.safe64Field(w, 8000, m.expiresAt);
+  }
   if (m.commitTs !== 0n) {
     writer.big64Field(w, 32, m.commitTs);
   }
@@ -10323,7 +10347,7 @@ export function readBroadcastTxnStatusResponse(r: Reader, end: number): Broadcas
 
 export function writeBroadcastTxnStatusResponse(_w: Writer, _m: BroadcastTxnStatusResponse): void {}
 
-/** One batch of an ingestion, which a store submits to itself. Clients cannot call it. */
+/** One batch of an ingestion: committed versions of ascending keys in one region. */
 export interface ImportRequest {
   readonly mutations: readonly Mutation[];
   readonly commitVersion: bigint;

@@ -51,7 +51,7 @@ export function refuseInvalid(
     return refuseCall(method, { type: "invalid_request", detail });
   }
   const locks = method === "KvPrewrite" || method === "KvPessimisticLock" || method === "KvFlush";
-  if (!locks || footprint.type !== "keys") return undefined;
+  if (!(locks || method === "KvImport") || footprint.type !== "keys") return undefined;
   if (
     !allows(turn.level, "shared_locks") &&
     call.request.mutations.some(({ op }) => op === Op.SharedLock || op === Op.SharedPessimisticLock)
