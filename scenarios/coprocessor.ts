@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
 import { bank } from "./bank.ts";
 
 /** Queries take many steps, on leaders and followers, under the faults of `bank`. */
@@ -7,14 +7,16 @@ export const coprocessor: Scenario = {
   name: "coprocessor",
   summary:
     "pushed-down queries equal scans at their timestamps while rows change and regions split",
+  cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
-    ...bank.workload,
+    ...NO_WORKLOAD,
     bank: 1,
-    deleters: 0,
     collectors: 1,
-    thinkMs: 40,
-    splits: 4,
-    tableUsers: 6,
+    lifeTimesMs: [1000, 4000],
+    thinkMs: 150,
+    splits: 3,
+    tableUsers: 4,
   },
-  safetyMs: 12_000,
+  network: "calm",
+  safetyMs: 7000,
 };

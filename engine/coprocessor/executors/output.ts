@@ -127,7 +127,7 @@ export class Output {
   }
 }
 
-function fixedSizeOf(type: FieldType): number | undefined {
+export function fixedSizeOf(type: FieldType): number | undefined {
   const kind = kindOf(type);
   if (kind === "bytes" || kind === "json" || kind === "vector" || isHybrid(type)) return undefined;
   return kind === "decimal" ? CHUNK_DECIMAL_SIZE : type.tp === MysqlType.Float ? 4 : 8;

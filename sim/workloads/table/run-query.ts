@@ -11,7 +11,7 @@ import { LockResolver } from "../../../engine/client/resolver.ts";
 import { RequestType } from "../../../engine/coprocessor/handler.ts";
 import { Request } from "../../../engine/protocol/gen/coprocessor.ts";
 import { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import type { TableQuery } from "../../checkers/queries.ts";
+import type { Page, ScanRequest, TableQuery } from "../../checkers/queries.ts";
 import { PATIENCE } from "../library.ts";
 import { decodeResult, rowsOf } from "./plans.ts";
 
@@ -37,15 +37,25 @@ export async function runQuery(
   startTs: Timestamp,
   from: ReplicaOptions,
 ): Promise<number[][]> {
+  const pages = await fetchPages(cluster, { ...query, type: RequestType.Query }, startTs, from);
+  return pages.flatMap(({ data }) => rowsOf(decodeResult(data), query.width));
+}
+
+export async function fetchPages(
+  cluster: Cluster,
+  query: ScanRequest,
+  startTs: Timestamp,
+  from: ReplicaOptions,
+): Promise<readonly Page[]> {
   const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
   const resolver = new LockResolver(cluster);
   const fields = {
-    tp: RequestType.Query,
+    tp: query.type,
     data: query.plan,
     startTs,
     pagingSize: BigInt(query.pageRows),
   };
-  const rows: number[][] = [];
+  const pages: Page[] = [];
   let known: Record<"resolvedLocks" | "committedLocks", bigint[]> = {
     resolvedLocks: [],
     committedLocks: [],
@@ -74,7 +84,7 @@ export async function runQuery(
       throw failure;
     }
     if (locked === undefined) {
-      rows.push(...rowsOf(decodeResult(data), query.width));
+      pages.push({ ranges: clipped(left, range ?? located), data });
       left = rangesAfter(left, range ?? located, query.descending);
       continue;
     }
@@ -86,5 +96,5 @@ export async function runQuery(
     options = REPEATABLE;
     await backoff.wait("lock_fast", "a query met a lock");
   }
-  return rows;
+  return pages;
 }

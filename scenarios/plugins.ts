@@ -1,0 +1,12 @@
+import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import { merges } from "./merges.ts";
+
+export const plugins: Scenario = {
+  ...merges,
+  name: "plugins",
+  summary: "a coprocessor plugin reads and writes counters while regions split, merge and move",
+  workload: { ...NO_WORKLOAD, pluginUsers: 3, thinkMs: 100 },
+  network: "calm",
+  safetyMs: 7000,
+  extreme: [],
+};

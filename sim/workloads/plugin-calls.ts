@@ -1,0 +1,118 @@
+/**
+ * A client that keeps counters through a coprocessor plugin. Writes are sent `atMostOnce`, so an
+ * acknowledged one counts exactly once. After a failed write the client moves on to new keys.
+ */
+import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
+import { Backoff } from "../../engine/client/backoff.ts";
+import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { RawClient } from "../../engine/client/raw-client.ts";
+import type { LoadedPlugin, PluginCall } from "../../engine/plugin/types.ts";
+import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { pickNamed } from "../decisions/choices.ts";
+import type { Client, World } from "../model.ts";
+import { between, pick, type Random, sample } from "../random.ts";
+import { asyncClient, endpointsOf } from "./async-client.ts";
+import { countOutcome } from "./history.ts";
+import { failureOf, PATIENCE } from "./library.ts";
+import { valueBytes, valueId } from "./value.ts";
+
+const KINDS = [
+  [6, "increment"],
+  [1, "delete"],
+  [1, "delete-range"],
+  [5, "list"],
+  [1, "throw"],
+  [1, "split"],
+] as const;
+type Kind = (typeof KINDS)[number][1];
+
+/** Each has one key of every client. Regions split only between them. */
+const SLOTS = Array.from({ length: 6 }, (_, i) => Key(`p/${i}/`));
+const RANGE = { start: "p/", end: "p0" };
+
+/** Its argument is a kind of operation and keys, separated by spaces. */
+export const COUNTERS_PLUGIN: LoadedPlugin = { version: "1.0.0", satisfies: () => true, run };
+
+async function run({ ranges, data, storage }: PluginCall): Promise<string> {
+  const [kind, ...all] = keyFromBytes(data).split(" ");
+  if (kind === "throw") throw new Error("as requested");
+  let listed = "";
+  if (kind === "list") {
+    for await (const { key, value } of storage.scan()) {
+      if (all.includes(keyFromBytes(key))) listed += `${keyFromBytes(key)}=${valueId(value)} `;
+    }
+    return listed;
+  }
+  const [start, end] = [keyFromBytes(ranges[0]!.start), keyFromBytes(ranges[0]!.end)];
+  for (const key of all.filter((one) => inRange(Key(one), start, end))) {
+    if (kind === "delete") await storage.delete(key);
+    else if (kind === "delete-range") await storage.deleteRange({ start: key, end: `${key}\0` });
+    else {
+      const old = await storage.get(key);
+      await storage.put(key, valueBytes(old === undefined ? 1 : valueId(old)! + 1, 8));
+    }
+  }
+  return listed;
+}
+
+export function pluginClient(world: World, node: number, name: string, thinkUs: number): Client {
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const cluster = new Cluster(ports, endpointsOf(world), "raw");
+    const raw = new RawClient(cluster);
+    const { timeoutMs } = PATIENCE;
+    const counters = new Map<string, number>();
+    let generation = 0;
+
+    const expect = (what: string, found: string, expected: string): void => {
+      if (found === expected) return passed(world, "plugins");
+      violated(world, "plugins", `${name}: ${what} "${found}", not "${expected}"`, { nodes: [name] });
+    };
+
+    const call = async (kind: Kind, keys: readonly string[]): Promise<string> => {
+      const options = { data: [kind, ...keys].join(" "), atMostOnce: kind !== "list", timeoutMs };
+      let [covered, text] = [RANGE.start, ""];
+      for await (const { start, end, data } of raw.coprocessor("counters", { ...RANGE, ...options })) {
+        expect("a result starts at", keyFromBytes(start), covered);
+        covered = keyFromBytes(end);
+        text += keyFromBytes(data);
+      }
+      expect("the results end at", covered, RANGE.end);
+      return text;
+    };
+
+    const perform = async (kind: Kind, random: Random): Promise<void> => {
+      const keys = SLOTS.map((slot) => `${slot}${name}/${generation}`);
+      if (kind === "split") {
+        const key = pick(random, SLOTS);
+        await cluster.send(new Backoff(ports, timeoutMs, undefined), key, REPEATABLE, (context) => ({
+          method: "SplitRegion",
+          request: SplitRegionRequest.make({ context, splitKeys: [key], isRawKv: true }),
+        }));
+      } else if (kind === "throw") {
+        const failure = await failureOf(call(kind, []));
+        expect("a call that throws", failure === undefined ? "succeeds" : "fails", "fails");
+      } else if (kind === "list") {
+        const live = keys.filter((key) => counters.has(key));
+        const expected = live.map((key) => `${key}=${counters.get(key)} `).join("");
+        expect("the plugin lists", await call(kind, keys), expected);
+      } else {
+        const some = sample(random, keys, between(random, 1, keys.length));
+        await call(kind, some).catch((error: unknown) => {
+          generation += 1;
+          throw error;
+        });
+        for (const key of some) {
+          if (kind === "increment") counters.set(key, (counters.get(key) ?? 0) + 1);
+          else counters.delete(key);
+        }
+      }
+    };
+
+    await operate(thinkUs, async (random) => {
+      const kind = pickNamed<Kind>(random, "kind", KINDS, (one) => one);
+      const failure = await failureOf(perform(kind, random));
+      countOutcome(world, name, `plugin: ${kind}`, failure === undefined ? "ok" : "unknown");
+    });
+  });
+}

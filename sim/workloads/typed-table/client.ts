@@ -1,0 +1,73 @@
+/** Changes the typed table in transactions, and checks each page of its coprocessor requests. */
+import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import type { Transaction } from "../../../engine/client/transaction.ts";
+import { checkPages } from "../../checkers/queries.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
+import type { Client, World } from "../../model.ts";
+import { below, between, chance, pick, type Random, sample } from "../../random.ts";
+import { asyncClient } from "../async-client.ts";
+import { countOutcome } from "../history.ts";
+import { failureOf, libraryOf, mixOf, modeOf, PATIENCE, readerOf } from "../library.ts";
+import { fetchPages } from "../table/run-query.ts";
+import { drawTypedQuery } from "./queries.ts";
+import { IDS, type StoredPair, type TypedTable } from "./schema.ts";
+
+/** They share one timestamp and one scan. */
+const QUERIES_PER_READ = 4;
+const ALL_IDS = Array.from({ length: IDS }, (_, id) => id);
+
+export function typedTableBorder(table: TypedTable, random: Random): Key {
+  const [row, entry] = table.pairsOf(below(random, IDS), pick(random, [...table.contents.keys()]));
+  return pick(random, [row, row, entry]).key;
+}
+
+export function typedTableClient(world: World, node: number, name: string, table: TypedTable, thinkUs: number): Client {
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const { cluster, txn } = libraryOf(world, ports);
+    const mix = mixOf(seededDraws(world.decisions, `client/${name}/commits`));
+    const rows = { start: keyToBytes(table.keyOf(0)), end: keyToBytes(table.keyOf(IDS)) };
+
+    const write = (random: Random, count: number): Promise<void> =>
+      txn.transaction((transaction) => changeRows(transaction, table, random, count), {
+        ...modeOf(random, mix).options,
+        pessimistic: false,
+        ...PATIENCE,
+      });
+
+    const read = async (random: Random): Promise<void> => {
+      const [from, beginUs] = [readerOf(random), world.timeUs];
+      const queries = Array.from({ length: QUERIES_PER_READ }, () => drawTypedQuery(random, table));
+      const timestamp = await txn.timestamp(PATIENCE);
+      const pages = [];
+      for (const query of queries) pages.push(await fetchPages(cluster, query, timestamp, from));
+      const operation = { client: name, beginUs, endUs: world.timeUs };
+      const snapshot = await txn.snapshot(timestamp, PATIENCE);
+      const pairs: StoredPair[] = [];
+      for await (const { key, value } of snapshot.scan({ ...rows, ...PATIENCE }))
+        pairs.push(...table.pairsOf(key.at(-1)!, keyFromBytes(value)));
+      for (const [i, query] of queries.entries()) checkPages(world, operation, query, pages[i]!, pairs);
+    };
+
+    let hasWritten = false;
+    await operate(thinkUs, async (random) => {
+      const writes = chance(random, 400_000) || !hasWritten;
+      const count = hasWritten ? between(random, 1, 3) : IDS / 2;
+      const failure = await failureOf(writes ? write(random, count) : read(random));
+      hasWritten ||= failure === undefined;
+      const kind = writes ? "change typed rows" : "typed queries";
+      countOutcome(world, name, kind, failure === undefined ? "ok" : "unknown");
+    });
+  });
+}
+
+async function changeRows(transaction: Transaction, table: TypedTable, random: Random, count: number): Promise<void> {
+  const ids = sample(random, ALL_IDS, count);
+  const old = await transaction.batchGet(ids.map((id) => keyToBytes(table.keyOf(id))), PATIENCE);
+  for (const { key, value } of old) {
+    for (const pair of table.pairsOf(key.at(-1)!, keyFromBytes(value))) await transaction.delete(keyToBytes(pair.key));
+  }
+  for (const id of ids.filter(() => chance(random, 850_000))) {
+    for (const { key, value } of table.pairsOf(id, pick(random, [...table.contents.keys()])))
+      await transaction.put(keyToBytes(key), keyToBytes(value as Key));
+  }
+}
