@@ -46,6 +46,7 @@ import { etcdWatches } from "./etcd-watches.ts";
 import { coprocessor } from "./coprocessor.ts";
 import { ingestion } from "./ingestion.ts";
 import { sharedLocks } from "./shared-locks.ts";
+import { plugins } from "./plugins.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -88,6 +89,7 @@ export const SCENARIOS: readonly Scenario[] = [
   flashbacks,
   ingestion,
   sharedLocks,
+  plugins,
   isolation,
   isolationClocks,
   lastingLocks,

@@ -38,6 +38,7 @@ import { type WorkloadState, workloadStateOf } from "./workloads/isolation/state
 import { deployMember, firstLevel } from "./machines/first-start.ts";
 import { EtcdWorkload } from "./workloads/etcd/workload.ts";
 import { addClients, clientCount } from "./workload-clients.ts";
+import { installPlugins } from "./machines/plugins.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -139,6 +140,7 @@ export function build(scenario: Scenario, seed: string, drain: Drain, options: O
     eventLog: options.eventLog,
   };
   for (let i = 0; i < knobs.stores; i++) stores.push(storeMachine(world, i));
+  for (const store of stores) installPlugins(store, scenario.plugins ?? new Map());
   const all = Array.from({ length: knobs.members }, (_, i) => memberOf(i));
   for (let i = 0; i < knobs.members; i++) {
     members.push(placementMachine(world, knobs.stores + i, all, i));

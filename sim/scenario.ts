@@ -10,6 +10,7 @@ import type { FaultRule } from "./faults/rules.ts";
 import type { World } from "./model.ts";
 import type { Knobs } from "./knobs.ts";
 import type { Shape } from "./network/topology.ts";
+import type { Plugins } from "./machines/plugins.ts";
 
 export interface Scenario {
   /** What it is called on the command line. */
@@ -41,6 +42,8 @@ export interface Scenario {
   readonly faultRules?: readonly FaultRule[];
   /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */
   readonly seedName?: string;
+  /** Coprocessor plugins of all stores. */
+  readonly plugins?: Plugins;
   /** Hash of the file that defines the scenario. */
   readonly digest?: string;
   /** Creates the driver of a user's workload, once per run. */
@@ -98,6 +101,8 @@ export interface Workload {
   readonly sharedLockers?: number;
   /** Clients that change a table and query it by the coprocessor. One more splits its regions. */
   readonly tableUsers?: number;
+  /** Raw clients of a coprocessor plugin, which they install on the stores. */
+  readonly pluginUsers?: number;
   /** Adds writers, lease holders and watchers of the etcd services. */
   readonly etcd?: boolean;
   /** Clients that read as of timestamps that nobody gave. */

@@ -4,7 +4,7 @@ import type { Client, World } from "./model.ts";
 import type { Scenario } from "./scenario.ts";
 import type { Inserts } from "./workloads/inserts.ts";
 import type { Registers } from "./workloads/registers.ts";
-import { type Random } from "./random.ts";
+import { chance, type Random } from "./random.ts";
 import { type Bank, bankBorder, bankClient } from "./workloads/bank.ts";
 import { lockResolverClient } from "./workloads/lock-resolver.ts";
 import { collectorClient } from "./workloads/collector.ts";
@@ -25,6 +25,10 @@ import { ETCD_CLIENTS } from "./workloads/etcd/workload.ts";
 import { tableBorder, tableClient } from "./workloads/table/client.ts";
 import { ingestionClient } from "./workloads/ingestion.ts";
 import { sharedLockClient } from "./workloads/shared-locks.ts";
+import { seededDraws } from "./decisions/decisions.ts";
+import { pluginClient } from "./workloads/plugin-calls.ts";
+import { typedTableBorder, typedTableClient } from "./workloads/typed-table/client.ts";
+import { TypedTable } from "./workloads/typed-table/schema.ts";
 
 /** All clients of the workload, and the auditor. */
 export function clientCount({ workload }: Scenario): number {
@@ -43,6 +47,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.churn === undefined ? 0 : 1) +
     (workload.importers ?? 0) +
     (workload.sharedLockers ?? 0) +
+    (workload.pluginUsers ?? 0) +
     workload.futureReaders +
     (workload.tableUsers === undefined ? 0 : workload.tableUsers + 1) +
     workload.flashbackUsers +
@@ -107,10 +112,9 @@ export function addClients(
     add((node, name) => resurrectionClient(world, node, name, thinkUs));
   }
   if (workload.queue === true) add((node, name) => queueClient(world, node, name));
-  if (workload.tableUsers !== undefined) {
-    for (let i = 0; i < workload.tableUsers; i++)
-      add((node, name) => tableClient(world, node, name, thinkUs));
-    add((node, name) => transactionalSplitter(world, node, name, workload.splits, tableBorder));
+  if (workload.tableUsers !== undefined) addTableClients(world, workload, add);
+  for (let i = 0; i < (workload.pluginUsers ?? 0); i++) {
+    add((node, name) => pluginClient(world, node, name, thinkUs));
   }
   for (let i = 0; i < (workload.importers ?? 0); i++) {
     add((node, name) => ingestionClient(world, node, name, thinkUs));
@@ -146,4 +150,20 @@ function borderOf(
   return workloadState === undefined
     ? undefined
     : (random) => workloadStateBorder(workloadState, random);
+}
+
+/** Every second client uses the typed table. One more splits the regions of both tables. */
+function addTableClients(
+  world: World,
+  { tableUsers = 0, thinkMs, splits }: Scenario["workload"],
+  add: (make: (node: number, name: string) => Client) => void,
+): void {
+  const table = new TypedTable(seededDraws(world.decisions, "typed table"));
+  for (let i = 0; i < tableUsers; i++) {
+    if (i % 2 === 0) add((node, name) => tableClient(world, node, name, thinkMs * 1000));
+    else add((node, name) => typedTableClient(world, node, name, table, thinkMs * 1000));
+  }
+  const border = (random: Random): Key =>
+    chance(random, 500_000) ? tableBorder(random) : typedTableBorder(table, random);
+  add((node, name) => transactionalSplitter(world, node, name, splits, border));
 }

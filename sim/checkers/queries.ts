@@ -32,7 +32,10 @@ export interface Page {
 /** A request that is checked page by page. */
 export interface PagedQuery extends ScanRequest {
   /** `pairs` are those of the page's ranges, in the order of the scan. */
-  readonly compare: (data: Uint8Array, pairs: readonly StoredPair[]) => Readonly<Record<"found" | "expected", readonly string[]>>;
+  readonly compare: (
+    data: Uint8Array,
+    pairs: readonly StoredPair[],
+  ) => Readonly<Record<"found" | "expected", readonly string[]>>;
 }
 
 /** A query whose rows have `width` integers, and are checked as a whole. */
@@ -56,10 +59,18 @@ export function checkQuery(
   violated(world, "queries", text, { nodes: [operation.client], operations: [operation] });
 }
 
-export function checkPages(world: World, operation: ClientOperation, query: PagedQuery, pages: readonly Page[], table: readonly StoredPair[]): void {
+export function checkPages(
+  world: World,
+  operation: ClientOperation,
+  query: PagedQuery,
+  pages: readonly Page[],
+  table: readonly StoredPair[],
+): void {
   const ordered = table.toSorted((a, b) => (a.key < b.key === query.descending ? 1 : -1));
   for (const { ranges, data } of pages) {
-    const pairs = ordered.filter(({ key }) => ranges.some(({ start, end }) => inRange(key, start, end)));
+    const pairs = ordered.filter(({ key }) =>
+      ranges.some(({ start, end }) => inRange(key, start, end)),
+    );
     const { found, expected } = query.compare(data, pairs);
     const at = [...found, undefined].findIndex((line, i) => line !== expected[i]);
     if (at < 0) continue;

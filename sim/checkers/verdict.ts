@@ -80,6 +80,8 @@ export type CheckName =
   | "work per step"
   /** A coprocessor query agrees with a scan at its timestamp. */
   | "queries"
+  /** The results of a plugin cover their range once, and show each acknowledged write once. */
+  | "plugins"
   | "convergence"
   | "schedule limits"
   /** An idle cluster stops moving regions, and is then balanced. */

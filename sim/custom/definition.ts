@@ -1,6 +1,7 @@
 /** The public shape of a scenario file. See docs/scenarios.md. */
 import type { FaultName } from "../simulation/faults.ts";
 import type { SimulatedProcess } from "../simulation/process.ts";
+import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
 
 /** Virtual time with a unit: `"250ms"`, `"2s"`, `"1.5m"`, `"1h"`. */
 export type Duration = `${number}${"ms" | "s" | "m" | "h"}`;
@@ -90,6 +91,8 @@ export interface ScenarioDefinition<State = undefined> {
    */
   readonly settings?: "usual" | "drawn";
   readonly faults?: readonly (FaultName | FaultDefinition)[];
+  /** Coprocessor plugins of all stores, by name (docs/plugins.md). */
+  readonly plugins?: Readonly<Record<string, CoprocessorPlugin>>;
   /** Creates the bookkeeping of one run. Module variables would leak into the next run. */
   readonly state?: () => State;
   /** Default: `"registers"`. */

@@ -30,6 +30,7 @@ import { checkReadWork } from "../checkers/read-work.ts";
 import { checkFormat, isUpgrading } from "../checkers/feature-level.ts";
 import { performStream } from "../streams.ts";
 import { startPlugin } from "./plugins.ts";
+import { SIMULATED_PORTS } from "./eval-ports.ts";
 
 /** What the checkers remember of a store's tables. */
 const WATCHED_BYTES = 4 << 20;
@@ -64,7 +65,13 @@ export function turn(world: World, machine: StoreMachine): void {
   if (buggify(world, machine, "cold_cache")) {
     machine.tables = new TableCache(machine.disk, state.config.cacheBytes);
   }
-  const result = engine.step(state, readClock(machine.clock, world.timeUs), machine.tables, inbox);
+  const result = engine.step(
+    state,
+    readClock(machine.clock, world.timeUs),
+    machine.tables,
+    inbox,
+    SIMULATED_PORTS,
+  );
   machine.state = result.state;
   noteIdentity(machine);
   checkReadWork(world, machine, result.readWork);

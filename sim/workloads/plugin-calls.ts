@@ -16,6 +16,7 @@ import { asyncClient, endpointsOf } from "./async-client.ts";
 import { countOutcome } from "./history.ts";
 import { failureOf, PATIENCE } from "./library.ts";
 import { valueBytes, valueId } from "./value.ts";
+import { installPlugins } from "../machines/plugins.ts";
 
 const KINDS = [
   [6, "increment"],
@@ -32,7 +33,7 @@ const SLOTS = Array.from({ length: 6 }, (_, i) => Key(`p/${i}/`));
 const RANGE = { start: "p/", end: "p0" };
 
 /** Its argument is a kind of operation and keys, separated by spaces. */
-export const COUNTERS_PLUGIN: LoadedPlugin = { version: "1.0.0", satisfies: () => true, run };
+const COUNTERS_PLUGIN: LoadedPlugin = { version: "1.0.0", satisfies: () => true, run };
 
 async function run({ ranges, data, storage }: PluginCall): Promise<string> {
   const [kind, ...all] = keyFromBytes(data).split(" ");
@@ -57,6 +58,7 @@ async function run({ ranges, data, storage }: PluginCall): Promise<string> {
 }
 
 export function pluginClient(world: World, node: number, name: string, thinkUs: number): Client {
+  for (const store of world.stores) installPlugins(store, new Map([["counters", COUNTERS_PLUGIN]]));
   return asyncClient(world, node, name, async (ports, operate) => {
     const cluster = new Cluster(ports, endpointsOf(world), "raw");
     const raw = new RawClient(cluster);
@@ -66,13 +68,18 @@ export function pluginClient(world: World, node: number, name: string, thinkUs: 
 
     const expect = (what: string, found: string, expected: string): void => {
       if (found === expected) return passed(world, "plugins");
-      violated(world, "plugins", `${name}: ${what} "${found}", not "${expected}"`, { nodes: [name] });
+      violated(world, "plugins", `${name}: ${what} "${found}", not "${expected}"`, {
+        nodes: [name],
+      });
     };
 
     const call = async (kind: Kind, keys: readonly string[]): Promise<string> => {
       const options = { data: [kind, ...keys].join(" "), atMostOnce: kind !== "list", timeoutMs };
       let [covered, text] = [RANGE.start, ""];
-      for await (const { start, end, data } of raw.coprocessor("counters", { ...RANGE, ...options })) {
+      for await (const { start, end, data } of raw.coprocessor("counters", {
+        ...RANGE,
+        ...options,
+      })) {
         expect("a result starts at", keyFromBytes(start), covered);
         covered = keyFromBytes(end);
         text += keyFromBytes(data);
@@ -85,10 +92,15 @@ export function pluginClient(world: World, node: number, name: string, thinkUs: 
       const keys = SLOTS.map((slot) => `${slot}${name}/${generation}`);
       if (kind === "split") {
         const key = pick(random, SLOTS);
-        await cluster.send(new Backoff(ports, timeoutMs, undefined), key, REPEATABLE, (context) => ({
-          method: "SplitRegion",
-          request: SplitRegionRequest.make({ context, splitKeys: [key], isRawKv: true }),
-        }));
+        await cluster.send(
+          new Backoff(ports, timeoutMs, undefined),
+          key,
+          REPEATABLE,
+          (context) => ({
+            method: "SplitRegion",
+            request: SplitRegionRequest.make({ context, splitKeys: [key], isRawKv: true }),
+          }),
+        );
       } else if (kind === "throw") {
         const failure = await failureOf(call(kind, []));
         expect("a call that throws", failure === undefined ? "succeeds" : "fails", "fails");

@@ -15,6 +15,8 @@ import {
 import { readFaults } from "../../sim/custom/read-faults.ts";
 import { NO_WORKLOAD, type Scenario, type Workload } from "../../sim/scenario.ts";
 import { Guard } from "../simulation/guard.ts";
+import type { Plugins } from "../../sim/machines/plugins.ts";
+import { validatePlugin } from "../../runtime/plugins/validate.ts";
 
 export const MAX_STORES = 9;
 const MAX_CLIENTS = 100;
@@ -30,6 +32,7 @@ const FIELDS = [
   "state",
   "workload",
   "invariants",
+  "plugins",
 ];
 
 /**
@@ -70,6 +73,7 @@ export function compileScenario(definition: unknown): Scenario {
     summary: readString("summary", summary),
     cluster: { stores: [stores], members: [members], replicas: [replicas] },
     ...load,
+    plugins: readPlugins(fields["plugins"] ?? {}),
     ...readFaults(faults, { nodes, durationMs, hasCustomClients: load.driver !== undefined }),
     network: settings === "usual" ? "calm" : "any",
     safetyMs: durationMs,
@@ -153,3 +157,11 @@ const readInvariants = (value: unknown): Program["invariants"] =>
       everyMs: readDuration(`${path}.every`, every),
     };
   });
+
+const readPlugins = (value: unknown): Plugins =>
+  new Map(
+    Object.entries(readObject("plugins", value)).map(([name, one]) => [
+      name,
+      validatePlugin(`plugins.${name}`, one as object),
+    ]),
+  );

@@ -13,7 +13,7 @@ const test = suite("coprocessor: simulated calls");
 
 test("the simulator's arguments give every signature a result that is not NULL", () => {
   const random = randomOf("signatures");
-  const rows = [...new TypedTable(random).contents.values()];
+  const rows = [1, 2, 3].flatMap(() => [...new TypedTable(random).contents.values()]);
   const types = COLUMNS.map(({ type }) => type);
   const without = SIGNATURES.filter((signature) => {
     for (let attempt = 0; attempt < 500; attempt++) {
@@ -23,7 +23,10 @@ test("the simulator's arguments give every signature a result that is not NULL",
     }
     return true;
   });
-  assert.equal(without.map(({ name }) => name), []);
+  assert.equal(
+    without.map(({ name }) => name),
+    [],
+  );
   assert.ok(SIGNATURES.length > 350, `${SIGNATURES.length} signatures`);
 });
 

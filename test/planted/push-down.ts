@@ -11,7 +11,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
       {
         file: "engine/coprocessor/scan/scanner.ts",
         find: "    if (blocking !== undefined) this.#readCommitted(key, blocking);\n",
-        replace: "    if (blocking?.lock.type === \"delete\") this.#readCommitted(key, blocking);\n",
+        replace: '    if (blocking?.lock.type === "delete") this.#readCommitted(key, blocking);\n',
       },
     ],
     scenarios: ["coprocessor"],
@@ -21,7 +21,13 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
     name: "a table scan keeps the column offsets of the previous batch's rows",
     source: "design note 024",
     tier: 1,
-    edits: [{ file: "engine/coprocessor/executors/table-scan.ts", find: "    this.#offsets = [];\n", replace: "" }],
+    edits: [
+      {
+        file: "engine/coprocessor/executors/table-scan.ts",
+        find: "    this.#offsets = [];\n",
+        replace: "",
+      },
+    ],
     scenarios: ["coprocessor"],
   },
   {

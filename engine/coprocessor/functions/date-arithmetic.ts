@@ -80,7 +80,9 @@ const AMOUNTS: Readonly<Record<string, Reader<Bytes>>> = {
 const LITERAL_DATES: Readonly<Record<string, Reader<Time>>> = {
   Int: reader(0, "int", (value, { context }) => numericDate(context, asSigned(value), 0)),
   Real: reader(0, "real", (value, { context }) =>
-    numericDate(context, intOfReal(Math.trunc(value)), Math.round((value % 1) * SECOND)),
+    Number.isFinite(value)
+      ? numericDate(context, intOfReal(Math.trunc(value)), Math.round((value % 1) * SECOND))
+      : reject(context, incorrect("time", formatReal(value))),
   ),
   Decimal: reader(0, "decimal", (value, { context }) =>
     numericDate(

@@ -21,7 +21,13 @@ export function typedTableBorder(table: TypedTable, random: Random): Key {
   return pick(random, [row, row, entry]).key;
 }
 
-export function typedTableClient(world: World, node: number, name: string, table: TypedTable, thinkUs: number): Client {
+export function typedTableClient(
+  world: World,
+  node: number,
+  name: string,
+  table: TypedTable,
+  thinkUs: number,
+): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster, txn } = libraryOf(world, ports);
     const mix = mixOf(seededDraws(world.decisions, `client/${name}/commits`));
@@ -45,7 +51,8 @@ export function typedTableClient(world: World, node: number, name: string, table
       const pairs: StoredPair[] = [];
       for await (const { key, value } of snapshot.scan({ ...rows, ...PATIENCE }))
         pairs.push(...table.pairsOf(key.at(-1)!, keyFromBytes(value)));
-      for (const [i, query] of queries.entries()) checkPages(world, operation, query, pages[i]!, pairs);
+      for (const [i, query] of queries.entries())
+        checkPages(world, operation, query, pages[i]!, pairs);
     };
 
     let hasWritten = false;
@@ -60,11 +67,20 @@ export function typedTableClient(world: World, node: number, name: string, table
   });
 }
 
-async function changeRows(transaction: Transaction, table: TypedTable, random: Random, count: number): Promise<void> {
+async function changeRows(
+  transaction: Transaction,
+  table: TypedTable,
+  random: Random,
+  count: number,
+): Promise<void> {
   const ids = sample(random, ALL_IDS, count);
-  const old = await transaction.batchGet(ids.map((id) => keyToBytes(table.keyOf(id))), PATIENCE);
+  const old = await transaction.batchGet(
+    ids.map((id) => keyToBytes(table.keyOf(id))),
+    PATIENCE,
+  );
   for (const { key, value } of old) {
-    for (const pair of table.pairsOf(key.at(-1)!, keyFromBytes(value))) await transaction.delete(keyToBytes(pair.key));
+    for (const pair of table.pairsOf(key.at(-1)!, keyFromBytes(value)))
+      await transaction.delete(keyToBytes(pair.key));
   }
   for (const id of ids.filter(() => chance(random, 850_000))) {
     for (const { key, value } of table.pairsOf(id, pick(random, [...table.contents.keys()])))

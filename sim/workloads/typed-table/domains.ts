@@ -1,12 +1,22 @@
 /** The types and edge values of columns, literals and function results. */
-import { documentOf, durationNode, opaqueNode, timeNode } from "../../../engine/coprocessor/json/builder.ts";
+import {
+  documentOf,
+  durationNode,
+  opaqueNode,
+  timeNode,
+} from "../../../engine/coprocessor/json/builder.ts";
 import { parseJson } from "../../../engine/coprocessor/json/text.ts";
 import { bytesOf } from "../../../engine/coprocessor/text/utf8.ts";
 import { packDate } from "../../../engine/coprocessor/time/calendar.ts";
 import { DAY, HOUR, MAX_DURATION } from "../../../engine/coprocessor/time/duration.ts";
 import { makeTime, type Time } from "../../../engine/coprocessor/time/time.ts";
 import { parseDecimal } from "../../../engine/coprocessor/types/decimal-text.ts";
-import { FieldFlag, type FieldType, fieldType, MysqlType } from "../../../engine/coprocessor/types/field-type.ts";
+import {
+  FieldFlag,
+  type FieldType,
+  fieldType,
+  MysqlType,
+} from "../../../engine/coprocessor/types/field-type.ts";
 import type { Value } from "../../../engine/coprocessor/types/value.ts";
 
 export interface Domain {
@@ -16,14 +26,21 @@ export interface Domain {
   readonly values: readonly Value[];
 }
 
-const domain = (name: string, tp: number, values: readonly Value[], fields?: Partial<FieldType>): Domain => ({ name, type: fieldType(tp, fields), values });
+const domain = (
+  name: string,
+  tp: number,
+  values: readonly Value[],
+  fields?: Partial<FieldType>,
+): Domain => ({ name, type: fieldType(tp, fields), values });
 
 const split = (lists: readonly string[]): string[] => lists.join("|").split("|").map(bytesOf);
 
 const texts = (name: string, ...lists: string[]): Domain =>
   domain(name, MysqlType.VarString, split(lists), { collate: -46, charset: "utf8mb4" });
 
-const STRINGS = split(["|a|A |a |abc|aBc  |ß|É|é|中文|😀a|a%c|12|-1.5e1x|1e400|99999999999999999999"]);
+const STRINGS = split([
+  "|a|A |a |abc|aBc  |ß|É|é|中文|😀a|a%c|12|-1.5e1x|1e400|99999999999999999999",
+]);
 
 const collated = (collate: number, charset: string): Domain =>
   domain("String", MysqlType.Varchar, STRINGS, { collate: -collate, charset });
@@ -79,7 +96,9 @@ export const COLUMNS: readonly Domain[] = [
   domain("Real", MysqlType.Double, [0, 0.9, 1e-7, 20_240_229.5, 2 ** 63, -1e300, 1.7e308]),
   decimals(12, 2, "0.00|0.50|-2.50|1.00|20240229.00|1710054000.25"),
   decimals(65, 10, `0.0000000001|-9223372036854775808.5000000000|${"9".repeat(55)}.9999999999`),
-  domain("String", MysqlType.Blob, ["", "a\0", "\xff", "\xe4\xb8", "\x83\x69", "12345"], { charset: "binary" }),
+  domain("String", MysqlType.Blob, ["", "a\0", "\xff", "\xe4\xb8", "\x83\x69", "12345"], {
+    charset: "binary",
+  }),
   ...[46, 224, 255, 309].map((collate) => collated(collate, "utf8mb4")),
   collated(87, "gbk"),
   collated(248, "gb18030"),
@@ -89,7 +108,11 @@ export const COLUMNS: readonly Domain[] = [
   domain("Duration", MysqlType.Duration, [0, -500_000, DAY - 1, MAX_DURATION], { decimal: 6 }),
   domain("Json", MysqlType.Json, JSON_VALUES),
   domain("Json", MysqlType.Json, JSON_VALUES.slice(10)),
-  domain("VectorFloat32", MysqlType.VectorFloat32, [vector(0, 0), vector(1, 2), vector(0.1, -1e15)]),
+  domain("VectorFloat32", MysqlType.VectorFloat32, [
+    vector(0, 0),
+    vector(1, 2),
+    vector(0.1, -1e15),
+  ]),
   texts(
     "timeText",
     "x|240229|2402291030.5|24-2-9|2023-02-29|2024-02-29 10:30:59.5+05:30|2024-02-29T10:30:59Z",

@@ -14,11 +14,22 @@ import { convertZone, type Time } from "../../../engine/coprocessor/time/time.ts
 import { requestZone, UTC } from "../../../engine/coprocessor/time/zone.ts";
 import { SqlError } from "../../../engine/coprocessor/types/errors.ts";
 import { type FieldType, MysqlType } from "../../../engine/coprocessor/types/field-type.ts";
-import { type DAGRequest, EncodeType, type Executor, type IntermediateOutput } from "../../../engine/protocol/gen/tipb.ts";
+import {
+  type DAGRequest,
+  EncodeType,
+  type Executor,
+  type IntermediateOutput,
+} from "../../../engine/protocol/gen/tipb.ts";
 import { SIMULATED_PORTS } from "../../machines/eval-ports.ts";
 import type { Row } from "./schema.ts";
 
-export type Settings = Pick<DAGRequest, "flags" | "sqlMode" | "timeZoneName" | "timeZoneOffset" | "encodeType">;
+/** Any time well within the range of TIMESTAMP. Results do not depend on which. */
+const NOW_MS = 1_700_000_000_000;
+
+export type Settings = Pick<
+  DAGRequest,
+  "flags" | "sqlMode" | "timeZoneName" | "timeZoneOffset" | "encodeType"
+>;
 
 export interface Evaluated {
   readonly types: readonly FieldType[];
@@ -27,22 +38,36 @@ export interface Evaluated {
 }
 
 /** Undefined after an SQL error. Which row's error comes first depends on the batches. */
-export function evaluate(settings: Settings, types: readonly FieldType[], rows: readonly Row[], plan?: Executor): Evaluated | undefined {
+export function evaluate(
+  settings: Settings,
+  types: readonly FieldType[],
+  rows: readonly Row[],
+  plan?: Executor,
+): Evaluated | undefined {
   const zone = requestZone(settings.timeZoneName, settings.timeZoneOffset, SIMULATED_PORTS.zones)!;
-  const context = evalContext(SIMULATED_PORTS, { ...settings, zone });
+  const context = evalContext(SIMULATED_PORTS, { ...settings, zone, nowMs: NOW_MS });
   const scope: Scope = { types, context, meter: new Meter(Infinity) };
   const input = new Batch(0).reset(rows.length);
   for (const [i, { tp }] of types.entries()) {
     const values = rows.map((row) => row[i]!);
-    input.columns.push(tp === MysqlType.Timestamp ? values.map((time) => time && convertZone(time as Time, UTC, zone)) : values);
+    input.columns.push(
+      tp === MysqlType.Timestamp
+        ? values.map((time) => time && convertZone(time as Time, UTC, zone))
+        : values,
+    );
   }
   try {
     const executor = plan && executorOf(scope, plan);
     const result = { ...scope, types: executor?.types ?? types };
     const output = new Output(result, [...result.types.keys()], settings.encodeType);
     let batch = executor === undefined || rows.length === 0 ? input : executor.push(input);
-    for (batch ??= executor?.flush?.(); batch !== undefined; batch = executor?.flush?.()) output.add(batch);
-    return { types: result.types, rows: rowTexts(output, result.types), warningCount: context.warningCount };
+    for (batch ??= executor?.flush?.(); batch !== undefined; batch = executor?.flush?.())
+      output.add(batch);
+    return {
+      types: result.types,
+      rows: rowTexts(output, result.types),
+      warningCount: context.warningCount,
+    };
   } catch (error) {
     if (error instanceof SqlError) return undefined;
     throw error;
@@ -50,7 +75,10 @@ export function evaluate(settings: Settings, types: readonly FieldType[], rows: 
 }
 
 /** Each row as its cells in hexadecimal, separated by spaces. */
-export function rowTexts({ chunks, encodeType }: IntermediateOutput, types: readonly FieldType[]): string[] {
+export function rowTexts(
+  { chunks, encodeType }: IntermediateOutput,
+  types: readonly FieldType[],
+): string[] {
   const split = encodeType === EncodeType.TypeChunk ? splitColumns : splitDatums;
   return chunks.flatMap(({ rowsData }) => split(rowsData, types).map((cells) => cells.join(" ")));
 }
@@ -72,7 +100,10 @@ function splitColumns(bytes: Uint8Array, types: readonly FieldType[]): string[][
     const bitmap = at + 8;
     const offsets = bitmap + (hasNulls ? (rows.length + 7) >> 3 : 0);
     const startOf = (i: number): number =>
-      offsets + (size === undefined ? 8 * (rows.length + 1) + view.getUint32(offsets + 8 * i, true) : size * i);
+      offsets +
+      (size === undefined
+        ? 8 * (rows.length + 1) + view.getUint32(offsets + 8 * i, true)
+        : size * i);
     for (const [i, row] of rows.entries()) {
       const isNull = hasNulls && (bytes[bitmap + (i >> 3)]! & (1 << (i & 7))) === 0;
       row.push(isNull ? "NULL" : hex(bytes.subarray(startOf(i), startOf(i + 1))));

@@ -1,6 +1,12 @@
 /** Random executors over all columns of the table. */
 import { decimal } from "../../../engine/coprocessor/types/decimal.ts";
-import { FieldFlag, type FieldType, fieldType, kindOf, MysqlType } from "../../../engine/coprocessor/types/field-type.ts";
+import {
+  FieldFlag,
+  type FieldType,
+  fieldType,
+  kindOf,
+  MysqlType,
+} from "../../../engine/coprocessor/types/field-type.ts";
 import { type Int, intOf } from "../../../engine/coprocessor/types/integer.ts";
 import { ExecType, Executor, type Expr, ExprType } from "../../../engine/protocol/gen/tipb.ts";
 import { below, between, chance, pick, type Random } from "../../random.ts";
@@ -41,14 +47,21 @@ export const functions: Draw = (random, fails) => {
   const calls = Array.from({ length: CALLS }, () => anyCall(random));
   const failing = calls.filter((call) => fails(project([call])));
   if (failing.length > 0 && chance(random, 200_000)) return { plan: project(failing.slice(0, 1)) };
-  return { plan: project([columnAt(Column.Id), ...calls.filter((call) => !failing.includes(call))]) };
+  return {
+    plan: project([columnAt(Column.Id), ...calls.filter((call) => !failing.includes(call))]),
+  };
 };
 
-export const filter: Draw = (random) => ({ plan: where(pick(random, [anyColumn, anyCall])(random)) });
+export const filter: Draw = (random) => ({
+  plan: where(pick(random, [anyColumn, anyCall])(random)),
+});
 
 export const firstRows: Draw = (random) => {
   const count = between(random, 1, 5);
-  const keyOf = (expr: Expr): { expr: Expr; desc: boolean } => ({ expr, desc: chance(random, 500_000) });
+  const keyOf = (expr: Expr): { expr: Expr; desc: boolean } => ({
+    expr,
+    desc: chance(random, 500_000),
+  });
   const partitionBy = someColumns(random, 1).map(keyOf);
   if (chance(random, 400_000))
     return { plan: limit(count, { partitionBy, truncateKeyExpr: someColumns(random, 1) }) };
@@ -91,8 +104,10 @@ export const integerAggregates: Draw = () => {
 function aggregateInts(all: readonly (Int | null)[]): Row {
   type Combine = (a: bigint, b: bigint) => bigint;
   const values = all.filter((value) => value !== null).map(BigInt);
-  const fold = (combine: Combine): Int | null => values.length === 0 ? null : intOf(values.reduce(combine));
-  const bits = (combine: Combine, neutral: bigint): Int => intOf(BigInt.asUintN(64, values.reduce(combine, neutral)));
+  const fold = (combine: Combine): Int | null =>
+    values.length === 0 ? null : intOf(values.reduce(combine));
+  const bits = (combine: Combine, neutral: bigint): Int =>
+    intOf(BigInt.asUintN(64, values.reduce(combine, neutral)));
   const sum = fold((a, b) => a + b);
   return [
     values.length,

@@ -31,11 +31,18 @@ export const columnAt = (offset: number, type: FieldType = COLUMNS[offset]!.type
   typed(type, { tp: ExprType.ColumnRef, val: keyToBytes(orderedInt(offset) as Key) });
 
 /** Of a volatile function, the result is only whether it is NULL. */
-export function drawCall(random: Random, signature: FunctionSignature, nests: boolean = true): Expr {
+export function drawCall(
+  random: Random,
+  signature: FunctionSignature,
+  nests: boolean = true,
+): Expr {
   const { name, sig, result, args, isVolatile } = signature;
   assert(args !== undefined, `the arguments of ${name} are known`);
   const types = name.startsWith("Cast") ? [...RESULT_TYPES, ...CAST_TYPES] : RESULT_TYPES;
-  const type = pick(random, types.filter((one) => kindOf(one) === result));
+  const type = pick(
+    random,
+    types.filter((one) => kindOf(one) === result),
+  );
   const children = args.map((arg, i) => drawArgument(random, arg, i > 0, nests));
   const expr = typed(type, { tp: ExprType.ScalarFunc, sig, children });
   if (!isVolatile) return expr;
@@ -45,9 +52,16 @@ export function drawCall(random: Random, signature: FunctionSignature, nests: bo
 function drawArgument(random: Random, wanted: string, mayBeLiteral: boolean, nests: boolean): Expr {
   const fixed = LITERALS.find(({ name }) => name === wanted);
   if (fixed !== undefined) return literal(pick(random, fixed.values), fixed.type);
-  const others = wanted.endsWith("Text") ? ["String"] : COERCIBLE.includes(wanted) ? COERCIBLE : [wanted];
+  const others = wanted.endsWith("Text")
+    ? ["String"]
+    : COERCIBLE.includes(wanted)
+      ? COERCIBLE
+      : [wanted];
   const chosen = chance(random, 200_000) ? pick(random, others) : wanted;
-  const domain = pick(random, COLUMNS.filter(({ name }) => name === chosen));
+  const domain = pick(
+    random,
+    COLUMNS.filter(({ name }) => name === chosen),
+  );
   const { type, values } = domain;
   if (nests && isGeneral(chosen) && chance(random, 150_000)) {
     const kind = kindOf(type);
@@ -73,7 +87,10 @@ function literal(value: Value, type: FieldType): Expr {
     case "bytes":
       return of(ExprType.String, value as string);
     case "time":
-      return of(ExprType.MysqlTime, descendingSuffix(BigInt.asUintN(64, ~timeToPacked(value as Time, UTC))));
+      return of(
+        ExprType.MysqlTime,
+        descendingSuffix(BigInt.asUintN(64, ~timeToPacked(value as Time, UTC))),
+      );
     case "duration":
       return of(ExprType.MysqlDuration, orderedInt(durationToNanos(value as number)));
     case "json":

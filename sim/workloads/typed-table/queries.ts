@@ -17,7 +17,8 @@ import { analyzeIndex, analyzeTable, checksum } from "./statistics.ts";
 
 const TYPES = COLUMNS.map(({ type }) => type);
 const ID_TYPE = TYPES[Column.Id]!;
-const WARNS = EvalFlag.TruncateAsWarning | EvalFlag.IgnoreZeroInDate | EvalFlag.DivisionByZeroAsWarning;
+const WARNS =
+  EvalFlag.TruncateAsWarning | EvalFlag.IgnoreZeroInDate | EvalFlag.DivisionByZeroAsWarning;
 const SQL_ERROR = ["an SQL error"];
 
 type Draw = (random: Random, table: TypedTable) => PagedQuery;
@@ -41,20 +42,35 @@ function tableQuery(kind: string, drawExecutor: typeof functions): Draw {
   return (random, table) => {
     const [settings, scan] = [drawSettings(random), drawScan(random)];
     const contents = [...table.contents.values()];
-    const { plan, model } = drawExecutor(random, (one) => evaluate(settings, TYPES, contents, one) === undefined);
+    const { plan, model } = drawExecutor(
+      random,
+      (one) => evaluate(settings, TYPES, contents, one) === undefined,
+    );
     const types = evaluate(settings, TYPES, [], plan)?.types ?? [];
     return {
       ...scan,
       kind,
       ranges: drawRanges(random, table),
-      plan: encodePlan([tableScan(table, scan.descending), plan], types.length, settings),
+      plan: encodePlan([tableScan(table, scan.descending), plan], types.length, {
+        ...settings,
+        collectExecutionSummaries: true,
+      }),
       compare(data, pairs) {
         const rows = pairs.map(({ row }) => row);
         const result = decodeResult(data);
-        const expected = model === undefined ? evaluate(settings, TYPES, rows, plan) : evaluate(settings, types, model(rows));
+        const expected =
+          model === undefined
+            ? evaluate(settings, TYPES, rows, plan)
+            : evaluate(settings, types, model(rows));
         return {
-          found: result.error === undefined ? [...rowTexts(result, types), `${result.warningCount} warnings`] : SQL_ERROR,
-          expected: expected === undefined ? SQL_ERROR : [...expected.rows, `${expected.warningCount} warnings`],
+          found:
+            result.error === undefined
+              ? [...rowTexts(result, types), `${result.warningCount} warnings`]
+              : SQL_ERROR,
+          expected:
+            expected === undefined
+              ? SQL_ERROR
+              : [...expected.rows, `${expected.warningCount} warnings`],
         };
       },
     };
@@ -70,8 +86,16 @@ function indexEntries(random: Random, table: TypedTable): PagedQuery {
     ranges: [INDEX_RANGE],
     plan: encodePlan([indexScan(table, scan.descending)], types.length, settings),
     compare(data, pairs) {
-      const rows = pairs.map(({ row }) => [row[Column.Indexed]!, row[Column.Id]!, row[Column.Id]!, TABLE_ID]);
-      return { found: rowTexts(decodeResult(data), types), expected: evaluate(settings, types, rows)!.rows };
+      const rows = pairs.map(({ row }) => [
+        row[Column.Indexed]!,
+        row[Column.Id]!,
+        row[Column.Id]!,
+        TABLE_ID,
+      ]);
+      return {
+        found: rowTexts(decodeResult(data), types),
+        expected: evaluate(settings, types, rows)!.rows,
+      };
     },
   };
 }
@@ -79,7 +103,11 @@ function indexEntries(random: Random, table: TypedTable): PagedQuery {
 /** Each entry must come back once: as its row, or as a handle that the client has to look up. */
 function indexLookup(random: Random, table: TypedTable): PagedQuery {
   const [settings, scan] = [drawSettings(random), drawScan(random)];
-  const executors = [indexScan(table, scan.descending), tableScan(table, false), Executor.make({ tp: ExecType.TypeIndexLookUp })];
+  const executors = [
+    indexScan(table, scan.descending),
+    tableScan(table, false),
+    Executor.make({ tp: ExecType.TypeIndexLookUp }),
+  ];
   const intermediateOutputChannels = [{ executorIdx: 2, outputOffsets: [2] }];
   const sorted = (rows: readonly string[]): string[] => rows.toSorted((a, b) => (a < b ? -1 : 1));
   return {
@@ -89,7 +117,11 @@ function indexLookup(random: Random, table: TypedTable): PagedQuery {
     plan: encodePlan(executors, TYPES.length, { ...settings, intermediateOutputChannels }),
     compare(data, pairs) {
       const result = decodeResult(data);
-      const { rows } = evaluate(settings, TYPES, pairs.map(({ row }) => row))!;
+      const { rows } = evaluate(
+        settings,
+        TYPES,
+        pairs.map(({ row }) => row),
+      )!;
       const unresolved = result.intermediateOutputs
         .flatMap((output) => rowTexts(output, [ID_TYPE]))
         .map((id) => rows.find((row) => row.startsWith(`${id} `)) ?? id);
@@ -121,12 +153,17 @@ function drawRanges(random: Random, table: TypedTable): readonly KeyRange[] {
 }
 
 const tableScan = ({ columns, primaryColumnIds }: TypedTable, desc: boolean): Executor =>
-  Executor.make({ tblScan: tipb.TableScan.make({ tableId: TABLE_ID, columns, primaryColumnIds, desc }) });
+  Executor.make({
+    tblScan: tipb.TableScan.make({ tableId: TABLE_ID, columns, primaryColumnIds, desc }),
+  });
 
 /** Produces the string, the id as an indexed column and as the handle, and the table's id. */
 function indexScan({ columns: all, primaryColumnIds }: TypedTable, desc: boolean): Executor {
   const handle = all[Column.Id]!;
   const id = { ...handle, pkHandle: false };
   const columns = [all[Column.Indexed]!, id, handle, { ...id, columnId: ColumnId.PhysicalTable }];
-  return Executor.make({ tp: ExecType.TypeIndexScan, idxScan: tipb.IndexScan.make({ columns, primaryColumnIds, desc }) });
+  return Executor.make({
+    tp: ExecType.TypeIndexScan,
+    idxScan: tipb.IndexScan.make({ columns, primaryColumnIds, desc }),
+  });
 }

@@ -1,6 +1,7 @@
 /**
  * A table with a column of every type and an index on (a string, id), encoded as TiDB does. The
- * seed chooses the kind of handle, whether the index is unique, and the contents that rows can have.
+ * seed chooses the kind of handle, whether the index is unique, and the contents that rows can
+ * have.
  */
 import { type Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";

@@ -71,12 +71,15 @@ const RULES: readonly (readonly [RegExp, string])[] = Object.entries({
   FromUnixTime2Arg: "Decimal format",
 }).map(([pattern, args]) => [new RegExp(`^(?:${pattern.replace("@", KIND)})$`), args]);
 
-export const SIGNATURES: readonly FunctionSignature[] = Object.values(ScalarFuncSig).flatMap((sig) => {
-  const found = findSignature(sig);
-  if (found === undefined) return [];
-  const { name, kind } = found;
-  const rule = RULES.find(([pattern]) => pattern.test(name));
-  const args = rule && (name.replace(...rule).match(/\w+/g) ?? []).map((arg) => ALIASES[arg] ?? arg);
-  const isVolatile = /SysDate|UUID$|(Duration|Json)AsTime|Duration.*Datetime/.test(name);
-  return { name, sig, result: kind, args, isVolatile };
-});
+export const SIGNATURES: readonly FunctionSignature[] = Object.values(ScalarFuncSig).flatMap(
+  (sig) => {
+    const found = findSignature(sig);
+    if (found === undefined) return [];
+    const { name, kind } = found;
+    const rule = RULES.find(([pattern]) => pattern.test(name));
+    const args =
+      rule && (name.replace(...rule).match(/\w+/g) ?? []).map((arg) => ALIASES[arg] ?? arg);
+    const isVolatile = /SysDate|UUID$|(Duration|Json)AsTime|Duration.*Datetime/.test(name);
+    return { name, sig, result: kind, args, isVolatile };
+  },
+);

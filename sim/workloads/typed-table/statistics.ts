@@ -21,16 +21,23 @@ export function analyzeTable(random: Random, table: TypedTable): PagedQuery {
     columnGroups: [{ columnOffsets: [Column.Indexed, Column.Id] }],
   });
   const isSampleOf = (row: Row, sample: tipb.RowSample): boolean =>
-    Object.values(Column).every((i) => equalBytes(sample.row[i]!, datumOf(row[i]!, COLUMNS[i]!.type)));
+    Object.values(Column).every((i) =>
+      equalBytes(sample.row[i]!, datumOf(row[i]!, COLUMNS[i]!.type)),
+    );
   return {
     ...UNPAGED,
     kind: "table statistics",
     type: RequestType.Analyze,
     ranges: [{ start: table.keyOf(0), end: table.keyOf(IDS) }],
-    plan: tipb.AnalyzeReq.encode(tipb.AnalyzeReq.make({ tp: tipb.AnalyzeType.TypeFullSampling, colReq })),
+    plan: tipb.AnalyzeReq.encode(
+      tipb.AnalyzeReq.make({ tp: tipb.AnalyzeType.TypeFullSampling, colReq }),
+    ),
     compare(data, pairs) {
       const rows = pairs.map(({ row }) => row);
-      const { count, nullCounts, samples, fmSketch } = decodePlan(tipb.AnalyzeColumnsResp, data).rowCollector!;
+      const { count, nullCounts, samples, fmSketch } = decodePlan(
+        tipb.AnalyzeColumnsResp,
+        data,
+      ).rowCollector!;
       const sampled = rows.filter((row) => samples.some((sample) => isSampleOf(row, sample)));
       const wanted = Math.min(sampleSize || IDS, rows.length);
       const strings = new Set(rows.filter((row) => row[Column.Indexed] !== null).map(indexedDatum));
@@ -74,7 +81,11 @@ export function analyzeIndex(random: Random): PagedQuery {
         expected: [
           `${values.length} entries, ${distinct.length} distinct`,
           ...distinct.slice(0, topNSize).map((value) => `${countOf(value)} times ${hex(value)}`),
-          ...buckets.slice(0, bucketSize).map(({ upperBound: last }) => `bucket ${values.lastIndexOf(last) + 1},${countOf(last)}`),
+          ...buckets
+            .slice(0, bucketSize)
+            .map(
+              ({ upperBound: last }) => `bucket ${values.lastIndexOf(last) + 1},${countOf(last)}`,
+            ),
         ],
       };
     },

@@ -171,4 +171,8 @@ test("dates and times are built from parts", () => {
   check("MakeTime", [1, 60, real(1)], "NULL");
 });
 
+test("an infinite double, which DEGREES can return, is an invalid date", () => {
+  check("AddDateRealInt", [real(Infinity), 1, "DAY"], "NULL !1292");
+});
+
 test.run();
