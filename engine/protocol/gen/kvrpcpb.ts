@@ -7799,9 +7799,7 @@ export interface KvPair {
   readonly key: Key;
   readonly value: Uint8Array;
   readonly commitTs: bigint;
-  /**
-   * Not in TiKV. Unix seconds at which a raw pair expires. In `RawBatchPut` it replaces the TTL.
-   */
+  /** Not in TiKV. Expiry of a raw pair in Unix seconds; in `RawBatchPut` it replaces the TTL. */
   readonly expiresAt: number;
 }
 
