@@ -39,6 +39,8 @@ import { deployMember, firstLevel } from "./machines/first-start.ts";
 import { EtcdWorkload } from "./workloads/etcd/workload.ts";
 import { addClients, clientCount } from "./workload-clients.ts";
 import { installPlugins } from "./machines/plugins.ts";
+import { emptyArchive } from "./checkers/version-archive.ts";
+import { drawFeatures, type SwarmFeature, withFeatures } from "./swarm-features.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -82,18 +84,23 @@ export const DEFAULT_OPTIONS: Options = {
 /** A world at time 0, and what the run needs of it later. */
 export interface Built {
   readonly world: World;
+  /** The features that are on, and the scenario as they change it. */
+  readonly features: readonly SwarmFeature[];
+  readonly scenario: Scenario;
   readonly inserts: Inserts;
   readonly audit: Audit;
   readonly etcd: EtcdWorkload | undefined;
 }
 
-export function build(scenario: Scenario, seed: string, drain: Drain, options: Options): Built {
+export function build(written: Scenario, seed: string, drain: Drain, options: Options): Built {
   const { schedule, decisionLog } = options;
   const decisions = decisionsOf(
-    `${scenario.seedName ?? scenario.name}/${seed}`,
+    `${written.seedName ?? written.name}/${seed}`,
     schedule,
     decisionLog,
   );
+  const features = drawFeatures(decisions, written);
+  const scenario = withFeatures(written, features);
   const knobs = drawKnobs(decisions, scenario, schedule.byReference === true);
   const profile = drawProfile(decisions, scenario);
   const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests;
@@ -132,6 +139,7 @@ export function build(scenario: Scenario, seed: string, drain: Drain, options: O
     fewestReplicas: Math.min(knobs.replicas, ...scenario.workload.replicaCounts),
     losesGroups: scenario.faults.some((fault) => "regardless" in fault && fault.regardless),
     operationsInFlight: 0,
+    faultsSuspended: false,
     clientsActive: true,
     still: new Map(),
     stirred: false,
@@ -153,10 +161,20 @@ export function build(scenario: Scenario, seed: string, drain: Drain, options: O
     unknown: new Map(),
   };
   const bank = scenario.workload.bank > 0 ? bankOf(world) : undefined;
-  const workloadState = scenario.workload.recorded > 0 ? workloadStateOf(world) : undefined;
+  const workloadState =
+    scenario.workload.recorded > 0 ? workloadStateOf(world, scenario.workload) : undefined;
+  if (workloadState !== undefined && scenario.workload.collectors > 0)
+    world.checks.versionArchive = emptyArchive();
   addClients(world, scenario, inserts, bank, workloadState);
   const etcd = scenario.workload.etcd === true ? new EtcdWorkload(world) : undefined;
-  return { world, inserts, etcd, audit: auditFor(world, nodes - 1, bank, workloadState) };
+  return {
+    world,
+    features,
+    scenario,
+    inserts,
+    etcd,
+    audit: auditFor(world, nodes - 1, bank, workloadState),
+  };
 }
 
 function auditFor(

@@ -117,6 +117,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
    * about it.
    */
   const setting = <T extends Choice>(name: keyof Knobs, usual: T, extremes: readonly T[]): T => {
+    const fixed = scenario.knobs?.[name] as T | undefined;
+    if (fixed !== undefined) return settle(decisions, name, fixed, fixed);
     const random = seededDraws(decisions, `knob/${name}`);
     const extreme = pick(random, extremes);
     if (scenario.extreme.includes(name)) {
@@ -188,7 +190,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     maxUncommittedBytes: setting("maxUncommittedBytes", 16 << 20, [3000]),
     sweepRecords: setting("sweepRecords", 64, [1]),
     resolveMs: setting("resolveMs", 500, [50, 3000]),
-    pollMs: scenario.extreme.includes("pollMs") ? 8000 : 1000,
+    pollMs: scenario.knobs?.pollMs ?? (scenario.extreme.includes("pollMs") ? 8000 : 1000),
     regionHeartbeatMs: setting("regionHeartbeatMs", 1000, [200, 3000]),
     lineBytes: setting("lineBytes", 1 << 14, [0]),
     regionEntries: setting("regionEntries", 1_000_000, [40, 160]),

@@ -26,7 +26,8 @@ import type { Novelty } from "./search/novelty.ts";
 import { applyStrategy } from "./search/strategy.ts";
 import { close, traceText } from "./trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
-import { runUntil } from "./world.ts";
+import { type Progress, runSafetyPhase } from "./safety-phase.ts";
+import { featureUses, type FeatureUses } from "./swarm-features.ts";
 import { awaitReclamation } from "./liveness/reclamation.ts";
 import { allows } from "../engine/base/features.ts";
 import { awaitBalance } from "./liveness/balance.ts";
@@ -46,6 +47,8 @@ export interface RunResult {
   readonly lines: readonly Line[];
   readonly knobs: Knobs;
   readonly faults: readonly string[];
+  readonly features: FeatureUses;
+  readonly progress: Progress;
   /** By kind of operation, how often it ended in each way. */
   readonly operations: ReadonlyMap<string, { ok: number; refused: number; unknown: number }>;
   /** By check, how often it looked. */
@@ -82,14 +85,14 @@ export async function runSeed(
 }
 
 async function runPhases(
-  scenario: Scenario,
+  written: Scenario,
   seed: string,
   drain: Drain,
   options: Options,
   driver?: WorkloadDriver,
 ): Promise<RunResult> {
-  const built = build(scenario, seed, drain, options);
-  const { world } = built;
+  const built = build(written, seed, drain, options);
+  const { world, scenario } = built;
   startServers(world);
   if (driver !== undefined) await driver.start(world);
   const faults = unleash(world, scenario);
@@ -98,13 +101,7 @@ async function runPhases(
   if (scenario.hasLearners === true) setLearnerRule(world);
   if (scenario.scheduling === "data-centres") startDataCentres(world);
   if (driver === undefined) for (const client of world.clients) client.start();
-  const safetyUs = Math.min(
-    world.timeUs + scenario.safetyMs * 1000,
-    options.schedule.safetyUs ?? Infinity,
-  );
-  await runUntil(world, Math.min(safetyUs, options.untilUs ?? Infinity));
-  const brokenOff = options.untilUs !== undefined && options.untilUs <= safetyUs;
-  if (brokenOff) world.phase = "over";
+  const progress = await runSafetyPhase(world, scenario, options.untilUs);
   if (!over(world) && driver !== undefined) {
     await driver.finish(scenario.livenessMs);
     world.phase = "over";
@@ -146,6 +143,8 @@ async function runPhases(
     lines: world.trace.lines,
     knobs: world.knobs,
     faults,
+    features: featureUses(world, scenario, built.features),
+    progress,
     operations: world.checks.history.counts,
     checks: world.checks.looks,
     marks: world.coverage,

@@ -11,6 +11,7 @@ import type { World } from "./model.ts";
 import type { Knobs } from "./knobs.ts";
 import type { Shape } from "./network/topology.ts";
 import type { Plugins } from "./machines/plugins.ts";
+import type { SwarmFeature } from "./swarm-features.ts";
 
 export interface Scenario {
   /** What it is called on the command line. */
@@ -29,6 +30,12 @@ export interface Scenario {
   readonly settings: "usual" | "drawn" | "odd";
   /** Settings that are at one of their extremes in every seed. */
   readonly extreme: readonly (keyof Knobs)[];
+  /** Settings that have this value in every seed. */
+  readonly knobs?: Partial<Knobs>;
+  /** Features that each seed switches on or off independently. */
+  readonly features?: readonly SwarmFeature[];
+  /** A stalled run is not extended (`safety-phase.ts`). */
+  readonly hasFixedDuration?: boolean;
   /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
   readonly buggify?: boolean;
   /** Whether a placement rule gives every region a learner. It needs a store of its own. */
@@ -84,6 +91,11 @@ export interface Workload {
   readonly bank: number;
   /** Clients whose transactions are recorded. They have the same needs as those of the bank. */
   readonly recorded: number;
+  /** False keeps the recorded clients from that kind of read. */
+  readonly staleReads?: boolean;
+  readonly followerReads?: boolean;
+  /** Adds a client that splits the keys of the recorded clients into so many regions. */
+  readonly regions?: number;
   /** Clients that collect old versions, beside those of the bank. */
   readonly collectors: number;
   /** Versions are kept for so long: each collector has one of these times. */

@@ -29,6 +29,9 @@ import { seededDraws } from "./decisions/decisions.ts";
 import { pluginClient } from "./workloads/plugin-calls.ts";
 import { typedTableBorder, typedTableClient } from "./workloads/typed-table/client.ts";
 import { TypedTable } from "./workloads/typed-table/schema.ts";
+import { presplitClient } from "./workloads/presplit.ts";
+
+const MIN_IMPORT_THINK_US = 150_000;
 
 /** All clients of the workload, and the auditor. */
 export function clientCount({ workload }: Scenario): number {
@@ -39,6 +42,7 @@ export function clientCount({ workload }: Scenario): number {
     workload.timestamps +
     workload.bank +
     workload.recorded +
+    (workload.regions === undefined ? 0 : 1) +
     workload.collectors +
     workload.lockResolvers +
     workload.deleters +
@@ -94,6 +98,9 @@ export function addClients(
     for (let i = 0; i < workload.recorded; i++) {
       add((node, name) => recordedClient(node, name, workloadState, thinkUs));
     }
+    const { regions } = workload;
+    if (regions !== undefined)
+      add((node, name) => presplitClient(node, name, workloadState, regions));
   }
   const border = borderOf(bank, workloadState);
   if (border !== undefined && workload.splits > 0) {
@@ -117,7 +124,15 @@ export function addClients(
     add((node, name) => pluginClient(world, node, name, thinkUs));
   }
   for (let i = 0; i < (workload.importers ?? 0); i++) {
-    add((node, name) => ingestionClient(world, node, name, thinkUs));
+    add((node, name) =>
+      ingestionClient(
+        world,
+        node,
+        name,
+        Math.max(thinkUs, MIN_IMPORT_THINK_US),
+        workload.collectors > 0,
+      ),
+    );
   }
   for (let i = 0; i < (workload.sharedLockers ?? 0); i++) {
     add((node, name) => sharedLockClient(world, node, name, thinkUs));

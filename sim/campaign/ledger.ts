@@ -6,11 +6,13 @@ import { repeatsOne } from "../cli/determinism.ts";
 import { NOT_DETERMINISTIC } from "../cli/summary.ts";
 import { addFailure, type FailureGroup } from "./failures.ts";
 import type { Again, Line, Run } from "./journal.ts";
+import { STALLED } from "./tally.ts";
 
 export interface ScenarioTotals {
   runs: number;
   failed: number;
   excused: number;
+  stalled: number;
   events: number;
   operations: number;
   virtualSeconds: number;
@@ -107,6 +109,7 @@ export class Ledger {
     for (let i = 0; i < counts.length; i += 2) {
       const name = this.#names[counts[i] as number] as string;
       this.sum.set(name, (this.sum.get(name) ?? 0) + (counts[i + 1] as number));
+      if (name === STALLED) totals.stalled += 1;
       if (name.startsWith("mark/")) meet(totals, name);
     }
     if (run.failure !== undefined) {
@@ -169,6 +172,7 @@ const emptyTotals = (): ScenarioTotals => ({
   runs: 0,
   failed: 0,
   excused: 0,
+  stalled: 0,
   events: 0,
   operations: 0,
   virtualSeconds: 0,

@@ -42,13 +42,18 @@ function header({ failed, failures, runs, seconds, scenarios }: Report): string 
 
 function tiles(report: Report): string {
   const { runs, failed, excused, events, operations, virtualSeconds, workerSeconds } = report;
-  const { seconds } = report;
+  const { seconds, stalled } = report;
   const rate = seconds > 0 ? `${(runs / seconds).toFixed(2)} a second` : "";
   const pace = workerSeconds > 0 ? Math.round(events / workerSeconds) : 0;
   const all: readonly (readonly [name: string, value: string, more: string])[] = [
     ["runs", formatNumber(runs), rate],
     ["failed", formatNumber(failed), runs > 0 ? `${percent(failed / runs)} of the runs` : ""],
     ["unrecoverable", formatNumber(excused), "expected, with proof"],
+    [
+      "stalled",
+      stalled === undefined ? "unknown" : formatNumber(stalled),
+      "almost no operation succeeded",
+    ],
     ["simulated", durationText(virtualSeconds), "of simulated time"],
     ["events", formatNumber(events), `${formatNumber(pace)} a second, each worker`],
     ["operations", formatNumber(operations), "of clients"],

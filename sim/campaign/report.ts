@@ -8,7 +8,7 @@ import { type Example, inOrder } from "./failures.ts";
 import type { Header, Origin } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { type Plan, runNameIn, shardText } from "./plan.ts";
-import { partOf, UNDECIDED } from "./tally.ts";
+import { MEASURED, partOf, UNDECIDED } from "./tally.ts";
 
 export const REPORT_VERSION = 1;
 
@@ -26,6 +26,7 @@ export interface Report {
   /** Runs with a violation, and runs that went otherwise when they were repeated. */
   readonly failed: number;
   readonly excused: number;
+  readonly stalled?: number;
   readonly events: number;
   readonly operations: number;
   readonly virtualSeconds: number;
@@ -54,6 +55,7 @@ export interface ScenarioReport {
   readonly runs: number;
   readonly failed: number;
   readonly excused: number;
+  readonly stalled?: number;
   readonly events: number;
   readonly operations: number;
   readonly virtualSeconds: number;
@@ -90,6 +92,8 @@ export interface Coverage {
   readonly checks: Readonly<Record<string, number>>;
   /** Key histories whose linearizability could not be decided. */
   readonly undecided: number;
+  /** Runs by `FEATURE/USE` (`cli/features.ts`). */
+  readonly features?: Readonly<Record<string, number>>;
   /** In how many runs each kind of fault was. */
   readonly faults: Readonly<Record<string, number>>;
 }
@@ -98,6 +102,7 @@ export interface Coverage {
 export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger): Report {
   const [{ build, plan }] = headers;
   const { repeated, differing, toRepeat } = ledger;
+  const isMeasured = ledger.sum.has(MEASURED);
   return {
     version: REPORT_VERSION,
     build,
@@ -113,6 +118,7 @@ export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger
     runs: ledger.runs,
     failed: ledger.failed,
     excused: ledger.total(({ excused }) => excused),
+    ...(isMeasured && { stalled: ledger.total(({ stalled }) => stalled) }),
     events: ledger.total(({ events }) => events),
     operations: ledger.total(({ operations }) => operations),
     virtualSeconds: rounded(ledger.total(({ virtualSeconds }) => virtualSeconds)),
@@ -123,6 +129,7 @@ export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger
       runs: totals.runs,
       failed: totals.failed,
       excused: totals.excused,
+      ...(isMeasured && { stalled: totals.stalled }),
       events: totals.events,
       operations: totals.operations,
       virtualSeconds: rounded(totals.virtualSeconds),
@@ -164,6 +171,7 @@ function coverageOf({ sum }: Ledger): Coverage {
     operations: Object.fromEntries(operations),
     checks: Object.fromEntries(partOf(sum, "check")),
     undecided: sum.get(UNDECIDED) ?? 0,
+    ...(sum.has(MEASURED) && { features: Object.fromEntries(partOf(sum, "feature")) }),
     faults: Object.fromEntries(partOf(sum, "fault")),
   };
 }

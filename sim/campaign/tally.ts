@@ -4,6 +4,7 @@
  * `undecided/histories` (the search for an order was given up).
  */
 import type { RunResult } from "../run.ts";
+import { featureTally } from "../cli/features.ts";
 
 /** By name, how often. Only what has happened is in it. */
 export type Tally = readonly (readonly [name: string, times: number])[];
@@ -11,9 +12,14 @@ export type Tally = readonly (readonly [name: string, times: number])[];
 /** Key histories whose linearizability nobody knows. */
 export const UNDECIDED = "undecided/histories";
 
-type Met = Pick<RunResult, "marks" | "operations" | "checks" | "faults" | "undecided">;
+/** See `safety-phase.ts`. */
+export const STALLED = "runs/stalled";
+export const EXTENDED = "runs/extended";
+/** Absent from journals of release 0.1.0, which did not count stalled runs. */
+export const MEASURED = "runs/measured";
 
-export function tallyOf({ marks, operations, checks, faults, undecided }: Met): Tally {
+export function tallyOf(result: RunResult): Tally {
+  const { marks, operations, checks, faults, undecided, progress, features } = result;
   const all: (readonly [string, number])[] = [];
   for (const [name, times] of marks) all.push([`mark/${name}`, times]);
   for (const [kind, { ok, refused, unknown }] of operations) {
@@ -24,6 +30,8 @@ export function tallyOf({ marks, operations, checks, faults, undecided }: Met): 
   for (const [name, times] of checks) all.push([`check/${name}`, times]);
   for (const name of new Set(faults)) all.push([`fault/${name}`, 1]);
   all.push([UNDECIDED, undecided]);
+  all.push([STALLED, Number(progress.stalled)], [EXTENDED, Number(progress.extended)]);
+  all.push([MEASURED, 1], ...featureTally(features));
   return all.filter(([, times]) => times > 0);
 }
 

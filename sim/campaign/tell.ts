@@ -1,5 +1,5 @@
 /** What a campaign has done, for people at a terminal. */
-import { coverageText, undecidedText } from "../cli/coverage.ts";
+import { coverageText, stalledText, undecidedText } from "../cli/coverage.ts";
 import { commandsOf } from "../cli/summary.ts";
 import { formatTable } from "../cli/table.ts";
 import type { CoveragePoint } from "../search/coverage.ts";
@@ -7,8 +7,9 @@ import { runsText } from "./duration.ts";
 import { inOrder } from "./failures.ts";
 import type { Ledger, ScenarioTotals } from "./ledger.ts";
 import { type Plan, runNameIn } from "./plan.ts";
-import { partOf, UNDECIDED } from "./tally.ts";
+import { EXTENDED, partOf, STALLED, UNDECIDED } from "./tally.ts";
 import { displayName } from "../labels.ts";
+import { featuresText } from "../cli/features.ts";
 
 const HEADINGS = [
   "scenario",
@@ -27,6 +28,8 @@ export function tellLedger(ledger: Ledger, plan: Plan): string {
   const marks = new Map(partOf(ledger.sum, "mark")) as Map<CoveragePoint, number>;
   return (
     `\n${formatTable(HEADINGS, [...rows, ...all])}\n` +
+    featuresText([...ledger.sum]) +
+    stalledText(ledger.runs, ledger.sum.get(STALLED) ?? 0, ledger.sum.get(EXTENDED) ?? 0) +
     coverageText(marks) +
     undecidedText(ledger.sum.get(UNDECIDED) ?? 0) +
     tellRepeats(ledger) +

@@ -16,6 +16,7 @@ import { groupChecker } from "./group.ts";
 import { replicaChecker } from "./replicas.ts";
 import { timestampChecker } from "./timestamps.ts";
 import { type MergeChecker, mergeChecker } from "./merges.ts";
+import type { VersionArchive } from "./version-archive.ts";
 
 /** Mutable: one for each run. */
 export interface Checks {
@@ -39,6 +40,8 @@ export interface Checks {
   readonly hearts: HeartbeatChecker;
   /** Up to which the placement driver lets versions be collected. */
   safePoint: bigint;
+  /** Set where GC runs beside recorded transactions. */
+  versionArchive: VersionArchive | undefined;
   /** What the placement driver had committed a moment ago (`convergence.ts`). */
   placementCommit: number;
   /**
@@ -63,6 +66,7 @@ export const checksOf = (): Checks => ({
   peersAdded: new Map(),
   hearts: new Map(),
   safePoint: 0n,
+  versionArchive: undefined,
   placementCommit: 0,
   regionLogs: undefined,
 });

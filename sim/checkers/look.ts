@@ -20,6 +20,7 @@ import { collectedAt, replicaApplied } from "./replicas.ts";
 import { checkDamage } from "./tables.ts";
 import { checkRetainedLog } from "./space.ts";
 import { checkMergeState, checkRemoval } from "./merges.ts";
+import { archiveVersions } from "./version-archive.ts";
 
 /** The replicas of a store that is up, in order of region. */
 export function replicasOf(machine: StoreMachine): Replica[] {
@@ -95,6 +96,7 @@ export function lookAtStore(world: World, machine: StoreMachine): void {
       const store = machine.name;
       const tables = machine.watched;
       const index = replica.applied;
+      archiveVersions(world, replica, view);
       replicaApplied(world, { region, index, startKey, endKey, view, tables, store });
     }
   }

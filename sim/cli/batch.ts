@@ -6,6 +6,7 @@ import {
   coverageText,
   coverageCountsOf,
   noveltyText,
+  stalledText,
   undecidedText,
 } from "./coverage.ts";
 import { repeat } from "./determinism.ts";
@@ -13,6 +14,7 @@ import { type Batch, runRounds } from "./rounds.ts";
 import { progressOf } from "./progress.ts";
 import { replayCommand } from "./summary.ts";
 import { formatTable } from "./table.ts";
+import { featuresText, featureTally } from "./features.ts";
 
 /**
  * Runs a batch; gives the exit status: 0 where every run passed, else 1. `report` may print more
@@ -44,6 +46,8 @@ export async function runBatch(
   const wallSeconds = (host.elapsedMs() - startMs) / 1000;
   const ordered = inOrder(summaries, command.scenarios);
   host.write(`\n${summaryTable(ordered, command.scenarios)}\n`);
+  host.write(featuresText(ordered.flatMap(({ features }) => featureTally(features))));
+  host.write(stalledRuns(ordered));
   const undecided = ordered.reduce((sum, one) => sum + one.undecided, 0);
   host.write(
     coverageText(coverageCountsOf(ordered)) + undecidedText(undecided) + noveltyText(ordered),
@@ -63,6 +67,16 @@ export async function runBatch(
   if (report?.() === false) status = 1;
   host.write(lastLine(ordered, differing, wallSeconds));
   return status;
+}
+
+/** Stalled runs that are named. */
+const MAX_NAMED = 10;
+
+function stalledRuns(summaries: readonly Summary[]): string {
+  const stalled = summaries.filter((one) => one.stalled);
+  const extended = summaries.filter((one) => one.extended);
+  const named = stalled.slice(0, MAX_NAMED).map((one) => `     ${replayCommand(one)}\n`);
+  return stalledText(summaries.length, stalled.length, extended.length) + named.join("");
 }
 
 const repeatedText = (repeated: number): string =>
@@ -128,7 +142,8 @@ function jsonText(command: Batch, summaries: readonly Summary[], wallSeconds: nu
   const failed = summaries.filter(({ passed }) => !passed).length;
   const excused = summaries.filter(hasExemption).length;
   const { first, last, jobs } = command;
-  const head = { first, last, jobs, runs: summaries.length, failed, excused, wallSeconds };
+  const stalled = summaries.filter((one) => one.stalled).length;
+  const head = { first, last, jobs, runs: summaries.length, failed, excused, stalled, wallSeconds };
   const marks = coverageJson(coverageCountsOf(summaries));
   return `${JSON.stringify({ ...head, marks, results: runs }, undefined, 1)}\n`;
 }

@@ -43,6 +43,13 @@ export const undecidedText = (histories: number): string =>
     ? ""
     : `${formatNumber(histories)} key histories exceeded the linearizability search budget\n`;
 
+/** Says how many runs were stalled or extended (`safety-phase.ts`), if any were. */
+export const stalledText = (runs: number, stalled: number, extended: number): string =>
+  stalled + extended === 0
+    ? ""
+    : `${formatNumber(stalled)} of ${formatNumber(runs)} runs stalled (almost no operation succeeded); ` +
+      `${formatNumber(extended)} were extended to avoid that\n`;
+
 /** How many abstract states there were, where they were counted. */
 export function noveltyText(summaries: readonly Summary[]): string {
   const states = new Set<string>();

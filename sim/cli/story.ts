@@ -12,6 +12,7 @@ import { formatLine, type Line } from "../trace/trace.ts";
 import { undecidedText } from "./coverage.ts";
 import { formatTable } from "./table.ts";
 import { counted, displayName, operationName } from "../labels.ts";
+import { featuresLine } from "./features.ts";
 
 /** Commands that lead on from a run, by what they do. */
 export type Next = Readonly<Record<string, string>>;
@@ -21,15 +22,20 @@ const MOST_LINES = 200;
 const MOST_OPERATIONS = 50;
 
 export function tellStory(scenario: Scenario, result: RunResult, verbose: boolean): string {
-  const { knobs } = result;
+  const { knobs, progress } = result;
   const parts = [
     `${scenario.name}: ${scenario.summary}\n`,
     `${counted(knobs.stores, "store")}, ${counted(knobs.members, "placement member")}, ` +
       `${counted(knobs.replicas, "replica")}; ` +
-      `faults of this seed: ${[...new Set(result.faults.map(displayName))].join(", ") || "none"}\n\n`,
+      `faults of this seed: ${[...new Set(result.faults.map(displayName))].join(", ") || "none"}\n`,
+    featuresLine(result.features),
+    "\n",
     tellEvents(result, verbose),
     "\n",
     tellOperations(result),
+    progress.stalled
+      ? `stalled: ${counted(progress.succeeded, "operation")} on data succeeded before the faults ended\n`
+      : "",
     "\n",
     tellChecks(result),
   ];

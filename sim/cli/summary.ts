@@ -7,6 +7,8 @@ import type { RunResult } from "../run.ts";
 import { RANDOM, strategyText } from "../search/strategy.ts";
 import type { CoveragePoint } from "../search/coverage.ts";
 import type { Recording } from "../trace/trace.ts";
+import type { Progress } from "../safety-phase.ts";
+import type { FeatureUses } from "../swarm-features.ts";
 
 /** The check that fails where a run has ended its process, or has no end. */
 export const LOST = "worker";
@@ -41,7 +43,8 @@ export interface Job {
   readonly build?: string;
 }
 
-export interface Summary extends RunName {
+export interface Summary extends RunName, Progress {
+  readonly features: FeatureUses;
   readonly passed: boolean;
   readonly trace: string;
   readonly events: number;
@@ -85,6 +88,8 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
     operations,
     virtualSeconds: result.virtualUs / 1_000_000,
     wallSeconds,
+    ...result.progress,
+    features: result.features,
     excused: result.exemptions,
     undecided: result.undecided,
     marks: [...result.marks],
@@ -111,6 +116,10 @@ export const lostJob = (job: Job, text: string): Summary => ({
   operations: 0,
   virtualSeconds: 0,
   wallSeconds: 0,
+  succeeded: 0,
+  extended: false,
+  stalled: false,
+  features: {},
   excused: [],
   undecided: 0,
   marks: [],

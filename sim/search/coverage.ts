@@ -79,6 +79,13 @@ export const COVERAGE_POINTS = {
   "commit without a lock": "a commit finds its lock gone",
   "locks held in memory": "pessimistic locks are kept by the leader alone",
   "garbage collected": "a store removes versions below the safe point",
+  "old version removed": "the audit of recorded transactions finds that GC has removed a version",
+  "caught up by snapshot": "a replica that has data starts to restore a snapshot",
+  "stale read served": "a store serves a stale read before the faults end",
+  "follower read served": "a store serves a transaction's replica read before the faults end",
+  "balance operator finished": "a balance scheduler has moved a leader or a peer",
+  "prewrite between versions":
+    "a prewrite succeeds while some nodes run the old build and some the new",
   "window extended": "a leader of the placement driver persists a new TSO window",
   "oracle refused": "a member of the placement driver grants no timestamp",
   "operator begun": "the placement driver orders a region to change",

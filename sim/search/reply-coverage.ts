@@ -12,6 +12,7 @@ import {
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { World } from "../model.ts";
 import { type CoveragePoint, reached } from "./coverage.ts";
+import { isOldBuild, isUpgrading } from "../checkers/feature-level.ts";
 
 interface Failures {
   readonly regionError?: RegionError | undefined;
@@ -32,6 +33,13 @@ export function coverReply(
     for (const one of errors as readonly KeyError[]) coverKeyError(world, one, reply.method);
   }
   switch (reply.method) {
+    case "KvGet":
+    case "KvBatchGet":
+    case "KvScan":
+      if (call?.method !== reply.method || error !== undefined || world.phase !== "safety") return;
+      if (call.request.context?.staleRead === true) reached(world, "stale read served");
+      else if (call.request.context?.replicaRead === true) reached(world, "follower read served");
+      return;
     case "KvPrewrite":
       if (call?.method === "KvPrewrite") coverPrewrite(world, call.request, reply.response);
       return;
@@ -84,6 +92,8 @@ function coverPrewrite(
   { errors, minCommitTs, onePcCommitTs }: PrewriteResponse,
 ): void {
   if (errors.length > 0) return;
+  if (isUpgrading(world) && !world.servers.every(isOldBuild))
+    reached(world, "prewrite between versions");
   if (onePcCommitTs > 0n) reached(world, "one-phase commit");
   else if (useAsyncCommit || tryOnePc) {
     reached(world, minCommitTs > 0n ? "asynchronous commit" : "asynchronous commit given up");

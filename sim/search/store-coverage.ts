@@ -73,6 +73,13 @@ export function coverReplica(world: World, before: Replica, replica: Replica): v
   if (before.damaged !== undefined && replica.damaged === undefined) {
     reached(world, "replica rebuilt");
   }
+  if (
+    replica.raft.restoring !== undefined &&
+    before.raft.restoring === undefined &&
+    before.region.peers.length > 0
+  ) {
+    reached(world, "caught up by snapshot");
+  }
   if (before.incoming !== undefined && before.incoming !== replica.incoming) {
     const { incoming } = before;
     const goesOn = replica.incoming?.attempt === incoming.attempt || incoming.complete;
@@ -116,7 +123,14 @@ const SENTENCES: ReadonlyMap<string, CoveragePoint> = new Map([
   ],
 ]);
 
-export function coverLine(world: World, { message }: LogEffect): void {
+export function coverLine(world: World, { message, fields }: LogEffect): void {
+  if (
+    message === "operator finished" &&
+    fields["status"] === "success" &&
+    String(fields["operator"]).startsWith("balance-")
+  ) {
+    reached(world, "balance operator finished");
+  }
   const name = SENTENCES.get(message);
   if (name !== undefined) reached(world, name);
 }

@@ -16,6 +16,8 @@ import { Ending } from "../../engine/client/signals.ts";
 import { runsCollector } from "../../engine/placement/index.ts";
 import { replaysFirstRelease } from "../knobs.ts";
 
+const MAX_ROUNDS_PER_LIFE_TIME = 40;
+
 export function collectorClient(
   world: World,
   node: number,
@@ -23,9 +25,10 @@ export function collectorClient(
   lifeTimesMs: readonly number[],
 ): Client {
   const random = seededDraws(world.decisions, `client/${name}`);
+  const lifeTimeMs = pick(random, lifeTimesMs);
   const plan: CollectionPlan = {
-    lifeTimeMs: pick(random, lifeTimesMs),
-    intervalMs: pick(random, [100, 500, 2000]),
+    lifeTimeMs,
+    intervalMs: Math.max(lifeTimeMs / MAX_ROUNDS_PER_LIFE_TIME, pick(random, [100, 500, 2000])),
     longestMs: pick(random, [1000, 60_000]),
   };
   return asyncClient(world, node, name, async (ports, operate) => {

@@ -26,9 +26,18 @@ export interface History {
   /** How often each kind of operation ended in each way. */
   readonly counts: Map<string, { ok: number; refused: number; unknown: number }>;
   nextValue: number;
+  /** Successful operations on data, and when the last one ended. */
+  succeeded: number;
+  succeededUs: number;
 }
 
-export const emptyHistory = (): History => ({ keys: new Map(), counts: new Map(), nextValue: 1 });
+export const emptyHistory = (): History => ({
+  keys: new Map(),
+  counts: new Map(),
+  nextValue: 1,
+  succeeded: 0,
+  succeededUs: -1,
+});
 
 /** Notes that `client` asks for an operation on `key` at this place in the order of events. */
 export function invoke(
@@ -63,14 +72,31 @@ export function freshValue(history: History): number {
   return value;
 }
 
+/** Operations that can succeed although no data is read or written. */
+const WITHOUT_DATA: ReadonlySet<string> = new Set([
+  "timestamps",
+  "instants",
+  "replica_count",
+  "collect",
+  "sweep locks",
+  "ingestion: abandon",
+  "ingestion: detect",
+  "ingestion: split",
+]);
+
 /** Counts how something that `client` wanted has ended. */
 export function countOutcome(
-  { checks, decisions }: World,
+  { checks: { history }, decisions, timeUs }: World,
   client: string,
   kind: string,
   outcome: "ok" | "refused" | "unknown",
 ): void {
-  const { counts } = checks.history;
+  // A transaction is reported twice at one time: by its kind and by its commit mode.
+  if (outcome === "ok" && timeUs !== history.succeededUs && !WITHOUT_DATA.has(kind)) {
+    history.succeeded += 1;
+    history.succeededUs = timeUs;
+  }
+  const { counts } = history;
   let count = counts.get(kind);
   if (count === undefined) {
     count = { ok: 0, refused: 0, unknown: 0 };

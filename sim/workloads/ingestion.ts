@@ -17,6 +17,7 @@ import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "./history.ts";
 import { ImportCalls, type Target } from "./import-calls.ts";
 import { failureOf, type Library, libraryOf, PATIENCE } from "./library.ts";
+import { holdGc } from "./gc-hold.ts";
 
 const KEYS = 24;
 /** Values above 255 bytes are stored outside the write record. */
@@ -36,9 +37,15 @@ interface Version {
   readonly value: string | undefined;
 }
 
-export function ingestionClient(world: World, node: number, name: string, thinkUs: number): Client {
+export function ingestionClient(
+  world: World,
+  node: number,
+  name: string,
+  thinkUs: number,
+  hasGc: boolean,
+): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
-    const importer = new Importer(world, node, name, libraryOf(world, ports));
+    const importer = new Importer(world, node, name, libraryOf(world, ports), hasGc);
     await operate(thinkUs, async (random) => {
       const drawn = pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS, (kind) => kind);
       const kind = importer.pending === undefined ? drawn : "ingest";
@@ -62,8 +69,12 @@ class Importer {
   readonly #versions = new Map<Key, readonly Version[]>();
   /** A timestamp that was put aside for a later ingestion. */
   #oldTs: bigint | undefined;
+  readonly #hasGc: boolean;
+  /** The highest GC barrier that was requested. Versions up to it may be collected. */
+  #barrierTs = 0n;
 
-  constructor(world: World, node: number, name: string, library: Library) {
+  constructor(world: World, node: number, name: string, library: Library, hasGc: boolean) {
+    this.#hasGc = hasGc;
     this.#world = world;
     this.#name = name;
     this.#library = library;
@@ -121,7 +132,8 @@ class Importer {
 
   async detect(random: Random): Promise<void> {
     const some = pick(random, this.#keys);
-    const minCommitTs = this.#versions.get(some)?.[below(random, 4)]?.commitTs ?? 0n;
+    const drawnTs = this.#versions.get(some)?.[below(random, 4)]?.commitTs ?? 0n;
+    const minCommitTs = drawnTs > this.#barrierTs ? drawnTs : this.#barrierTs;
     const target = await this.#locate(some);
     if (target === undefined) return;
     const fields = { startKey: this.#prefix, endKey: prefixEnd(this.#prefix), minCommitTs };
@@ -157,6 +169,13 @@ class Importer {
   async #newBatch(random: Random): Promise<WriteBatch> {
     const { txn } = this.#library;
     this.#oldTs ??= await txn.timestamp(PATIENCE);
+    if (this.#hasGc && this.#barrierTs < this.#oldTs - 1n) {
+      const oldTs = this.#oldTs;
+      // The timestamp is dropped unless the barrier is confirmed.
+      [this.#barrierTs, this.#oldTs] = [oldTs - 1n, undefined];
+      await holdGc(this.#world, this.#library.cluster, this.#name, this.#barrierTs);
+      this.#oldTs = oldTs;
+    }
     let commitTs: bigint = await txn.timestamp(PATIENCE);
     if (below(random, 3) === 0) [commitTs, this.#oldTs] = [this.#oldTs, commitTs];
     const oneIn = between(random, 1, 8);

@@ -10,6 +10,7 @@ import { pickNamed } from "../decisions/choices.ts";
 import type { World } from "../model.ts";
 import { pick, pickWeighted, type Random } from "../random.ts";
 import { endpointsOf } from "./async-client.ts";
+import type { Workload } from "../scenario.ts";
 
 /** One way of running a transaction. */
 export interface Mode {
@@ -31,16 +32,24 @@ export const PATIENCE: { readonly timeoutMs: number; readonly attempts: number }
 const LOCK_TTLS_MS: readonly number[] = [300, 1000, 3000, 20_000];
 
 /** Who is asked to read a snapshot, or the snapshot of a transaction, by weight. */
-const READERS: readonly (readonly [weight: number, from: ReplicaOptions])[] = [
+export type Readers = readonly (readonly [weight: number, from: ReplicaOptions])[];
+
+const READERS: Readers = [
   [4, {}],
   [2, { replicaRead: "follower" }],
   [1, { replicaRead: "any" }],
   [3, { staleRead: true }],
 ];
 
+export const readersOf = ({ staleReads = true, followerReads = true }: Workload): Readers =>
+  READERS.filter(
+    ([, { staleRead, replicaRead }]) =>
+      (staleReads || staleRead !== true) && (followerReads || replicaRead === undefined),
+  );
+
 /** Who is asked by an operation. */
-export const readerOf = (random: Random): ReplicaOptions =>
-  pickNamed(random, "from", READERS, ({ staleRead, replicaRead = "leaders" }) =>
+export const readerOf = (random: Random, readers: Readers = READERS): ReplicaOptions =>
+  pickNamed(random, "from", readers, ({ staleRead, replicaRead = "leaders" }) =>
     staleRead === true ? "anywhere" : replicaRead,
   );
 
@@ -56,7 +65,7 @@ const COMMITS = [
   { commit: "async or one-phase", asyncCommit: true, onePC: true },
 ] as const;
 
-export function mixOf(random: Random): Mix {
+export function mixOf(random: Random, readers: Readers = READERS): Mix {
   const mix = [false, true].flatMap((pessimistic) =>
     COMMITS.map(({ commit, asyncCommit, onePC }) => {
       const options = {
@@ -65,7 +74,7 @@ export function mixOf(random: Random): Mix {
         onePC,
         lockTtlMs: pick(random, LOCK_TTLS_MS),
         isolation: "snapshot" as const,
-        ...pickWeighted(random, READERS),
+        ...pickWeighted(random, readers),
       };
       const how = `${pessimistic ? "pessimistic" : "optimistic"} ${commit}`;
       return [pick(random, [0, 1, 4]), { how, options }] as const;

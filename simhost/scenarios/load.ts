@@ -34,14 +34,15 @@ export async function loadScenario(
 function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Scenario {
   const safetyMs =
     duration === undefined ? scenario.safetyMs : readDuration("--duration", duration);
-  if (stores === undefined) return { ...scenario, safetyMs };
+  const timed: Scenario = { ...scenario, safetyMs, hasFixedDuration: duration !== undefined };
+  if (stores === undefined) return timed;
   const { cluster, workload, faultRules = [] } = scenario;
   const targeted = faultRules.flatMap(({ targets }) =>
     targets.map((target) => Number(/^store (\d+)$/.exec(target)?.[1] ?? 1)),
   );
   const replicas = workload.replicaCounts.length === 0 ? 1 : Math.min(...workload.replicaCounts);
   readInteger("--stores for this scenario", stores, Math.max(replicas, ...targeted), MAX_STORES);
-  return { ...scenario, safetyMs, cluster: { ...cluster, stores: [stores] } };
+  return { ...timed, cluster: { ...cluster, stores: [stores] } };
 }
 
 async function loadFile(path: string): Promise<Scenario> {

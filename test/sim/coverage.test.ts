@@ -36,6 +36,9 @@ const BATCH: readonly (readonly [scenario: string, seed: string])[] = [
 
 /** What this batch does not meet, and what would. */
 const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
+  "old version removed": "test/sim/swarm-features.test.ts",
+  "balance operator finished": "test/sim/swarm-features.test.ts",
+  "prewrite between versions": "test/sim/swarm-features.test.ts",
   "merge rolled back": "a batch of merges",
   "merge by snapshot": "test/store/merge.test.ts",
   "stale source removed": "a batch of swarm or missed-merges",

@@ -19,6 +19,8 @@ import { libraryOf, PATIENCE } from "../library.ts";
 import { probeRegions } from "../probes.ts";
 import { numbersIn } from "./cell.ts";
 import type { WorkloadState } from "./state.ts";
+import { collectedVersions } from "../../checkers/version-archive.ts";
+import { reached } from "../../search/coverage.ts";
 
 const REPEATABLE = { timeoutMs: 1000, repeatable: true } as const;
 
@@ -32,7 +34,11 @@ export function recordedAudit(world: World, node: number, workloadState: Workloa
     for (const key of workloadState.keys) {
       audit.doing = `reads the versions of ${key}`;
       const read = (): Promise<readonly StoredVersion[]> => versionsOf(world, ports, cluster, key);
-      versions.push(...(await untilItSucceeds(ports, read)));
+      const stored = await untilItSucceeds(ports, read);
+      const archived = world.checks.versionArchive?.versions.get(key)?.values() ?? [];
+      const collected = collectedVersions(archived, stored, world.checks.safePoint);
+      if (collected.length > 0) reached(world, "old version removed");
+      versions.push(...stored, ...collected);
     }
     passed(world, "leftover locks");
     checkRecorded(world, workloadState, versions);

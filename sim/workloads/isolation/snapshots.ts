@@ -25,7 +25,7 @@ export async function readSnapshot(writer: Writer): Promise<void> {
   let snapshot: Snapshot | undefined;
   const run = async (): Promise<void> => {
     snapshot = await txn.snapshot(at, {
-      ...readerOf(random),
+      ...readerOf(random, workloadState.readers),
       ...PATIENCE,
       isolation,
     });

@@ -9,7 +9,8 @@ import type { World } from "../../model.ts";
 import { decide } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import { below, pick, type Random } from "../../random.ts";
-import { boundOf, type Mix, mixOf } from "../library.ts";
+import { boundOf, type Mix, mixOf, type Readers, readersOf } from "../library.ts";
+import type { Workload } from "../../scenario.ts";
 
 /** What a client does in one transaction. */
 export type TransactionKind =
@@ -32,6 +33,7 @@ export type TransactionKind =
 export interface WorkloadState {
   readonly world: World;
   readonly mix: Mix;
+  readonly readers: Readers;
   readonly boundMs: number | undefined;
   readonly transactionKinds: readonly (readonly [
     weight: number,
@@ -86,7 +88,8 @@ export interface Pool {
   next: number;
 }
 
-export function workloadStateOf(world: World): WorkloadState {
+export function workloadStateOf(world: World, workload: Workload): WorkloadState {
+  const readers = readersOf(workload);
   const random = seededDraws(world.decisions, "desk");
   const weighted = (
     transactionKind: TransactionKind,
@@ -117,7 +120,8 @@ export function workloadStateOf(world: World): WorkloadState {
   };
   return {
     world,
-    mix: mixOf(random),
+    mix: mixOf(random, readers),
+    readers,
     boundMs: boundOf(random),
     transactionKinds: drawn ? transactionKinds : [[1, "lists"]],
     history: [],

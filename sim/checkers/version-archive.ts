@@ -1,0 +1,92 @@
+/**
+ * Keeps every version as it is first applied, so that the isolation checkers have the complete
+ * history after GC. The archive replaces only those missing versions that GC may remove.
+ */
+import type { Key } from "../../engine/base/bytes.ts";
+import type { LogIndex } from "../../engine/base/ids.ts";
+import { decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
+import { decodeWrite } from "../../engine/mvcc/record/write.ts";
+import { entryAt } from "../../engine/raft/log.ts";
+import { decodeEntry } from "../../engine/region/command.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import type { KvView } from "../../engine/storage/view.ts";
+import type { World } from "../model.ts";
+import { numbersIn } from "../workloads/isolation/cell.ts";
+import type { StoredVersion } from "./versions.ts";
+
+/** Mutable. */
+export interface VersionArchive {
+  /** By region, the last index that was archived. */
+  readonly applied: Map<number, number>;
+  /** Long values, by their key in the default family. */
+  readonly values: Map<Key, Uint8Array>;
+  /** By user key and commit timestamp. */
+  readonly versions: Map<string, Map<bigint, StoredVersion>>;
+}
+
+export const emptyArchive = (): VersionArchive => ({
+  applied: new Map(),
+  values: new Map(),
+  versions: new Map(),
+});
+
+/** Call when a replica has applied entries. */
+export function archiveVersions(
+  { checks, wire }: World,
+  { region, raft, applied }: Replica,
+  view: KvView,
+): void {
+  const archive = checks.versionArchive;
+  if (archive === undefined) return;
+  for (
+    let index = Math.max(archive.applied.get(region.id) ?? 0, raft.log.base) + 1;
+    index <= applied;
+    index++
+  ) {
+    archive.applied.set(region.id, index);
+    const { type, data } = entryAt(raft.log, index as LogIndex);
+    const entry = type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
+    if (entry?.type !== "write") continue;
+    const puts = entry.operations.filter((operation) => operation.type === "put");
+    for (const { cf, key, value } of puts) if (cf === "default") archive.values.set(key, value);
+    for (const { cf, key } of puts) if (cf === "write") archiveRecord(archive, view, key);
+  }
+}
+
+/** Reads the record from the store, because an entry with an old epoch is not applied. */
+function archiveRecord({ values, versions }: VersionArchive, view: KvView, stored: Key): void {
+  const encoded = keyOfVersion(stored);
+  const [key, commitTs, bytes] = [
+    decodeKey(encoded),
+    timestampOfVersion(stored),
+    view.get("write", stored),
+  ];
+  const decoded = bytes === undefined ? undefined : decodeWrite(bytes);
+  if (key === undefined || commitTs === undefined || decoded?.ok !== true) return;
+  const { type, startTs, shortValue } = decoded.write;
+  if (type === "rollback") return;
+  const numbers =
+    type === "put" ? numbersIn(shortValue ?? values.get(versionKey(encoded, startTs))) : [];
+  const known = versions.get(key) ?? new Map<bigint, StoredVersion>();
+  versions.set(key, known.set(commitTs, { key, type, startTs, commitTs, numbers }));
+}
+
+/** The `archived` versions of one key that are not `stored` and are garbage at `safePoint`. */
+export function collectedVersions(
+  archived: Iterable<StoredVersion>,
+  stored: readonly StoredVersion[],
+  safePoint: bigint,
+): readonly StoredVersion[] {
+  const old = [...archived]
+    .filter(({ commitTs }) => commitTs <= safePoint)
+    .sort((a, b) => Number(b.commitTs - a.commitTs));
+  const visible = old.find(({ type }) => type !== "lock");
+  // The newest change may go only if it is a delete, and only with the puts that it hides.
+  const isNeeded = (version: StoredVersion): boolean =>
+    version === visible &&
+    (version.type === "put" ||
+      stored.some(({ type, commitTs }) => type === "put" && commitTs < version.commitTs));
+  return old.filter(
+    (one) => !isNeeded(one) && !stored.some(({ commitTs }) => commitTs === one.commitTs),
+  );
+}

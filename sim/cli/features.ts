@@ -1,0 +1,44 @@
+/** Counts and prints which drawn features happened, alone and in pairs. */
+import type { Tally } from "../campaign/tally.ts";
+import { type FeatureUses, SWARM_FEATURES } from "../swarm-features.ts";
+import { formatTable } from "./table.ts";
+
+const pairsOf = (names: readonly string[]): readonly string[] =>
+  names.flatMap((first, i) => names.slice(i + 1).map((second) => `${first} + ${second}`));
+
+/** One run's counts: `feature/GC/happened`, `feature/GC + merges/happened`. */
+export const featureTally = (uses: FeatureUses): Tally =>
+  [
+    ...Object.entries(uses).map(([name, use]) => `feature/${name}/${use}`),
+    ...pairsOf(SWARM_FEATURES.filter((name) => uses[name] === "happened")).map(
+      (pair) => `feature/${pair}/happened`,
+    ),
+  ].map((name) => [name, 1]);
+
+/** The table of a batch or campaign, from the counts of its runs. */
+export function featuresText(tally: Tally): string {
+  const sum = new Map<string, number>();
+  for (const [name, runs] of tally) sum.set(name, (sum.get(name) ?? 0) + runs);
+  const count = (name: string, use: string): number => sum.get(`feature/${name}/${use}`) ?? 0;
+  const on = (name: string): number => count(name, "unused") + count(name, "happened");
+  const names = SWARM_FEATURES.filter((name) => on(name) + count(name, "off") > 0);
+  const pairs = pairsOf(names).toSorted((a, b) => count(a, "happened") - count(b, "happened"));
+  const [rarest] = pairs;
+  if (rarest === undefined) return "";
+  const rows = names.map((name) => [name, count(name, "off"), on(name), count(name, "happened")]);
+  const met = pairs.filter((pair) => count(pair, "happened") > 0).length;
+  return (
+    formatTable(["feature", "runs off", "runs on", "happened"], rows) +
+    `${met} of ${pairs.length} pairs of features happened in one run; ` +
+    `rarest: ${rarest} (${count(rarest, "happened")})\n\n`
+  );
+}
+
+/** The line of a single run. */
+export function featuresLine(uses: FeatureUses): string {
+  const all = Object.entries(uses);
+  const on = all
+    .filter(([, use]) => use !== "off")
+    .map(([name, use]) => (use === "unused" ? `${name} (did not happen)` : name));
+  return all.length === 0 ? "" : `features of this seed: ${on.join(", ") || "none"}\n`;
+}

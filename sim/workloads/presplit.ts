@@ -1,0 +1,71 @@
+/** Splits the keys of the recorded transactions into many regions, a batch per operation. */
+import { inRange, type Key } from "../../engine/base/bytes.ts";
+import { Backoff } from "../../engine/client/backoff.ts";
+import { type Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { Client } from "../model.ts";
+import { narrate } from "../trace/trace.ts";
+import { asyncClient } from "./async-client.ts";
+import { countOutcome } from "./history.ts";
+import type { WorkloadState } from "./isolation/state.ts";
+import { failureOf, libraryOf, PATIENCE } from "./library.ts";
+
+const BATCH = 32;
+const THINK_US = 400_000;
+
+export function presplitClient(
+  node: number,
+  name: string,
+  state: WorkloadState,
+  regions: number,
+): Client {
+  const { world } = state;
+  const borders = bordersOf(state, regions - 1);
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const { cluster } = libraryOf(world, ports);
+    await operate(THINK_US, async () => {
+      if (borders.length === 0) return;
+      const failure = await failureOf(splitNext(cluster, borders));
+      countOutcome(world, name, "split", failure === undefined ? "ok" : "unknown");
+      if (borders.length === 0)
+        narrate(world.trace, world.timeUs, "cluster", `the keys are split into ${regions} regions`);
+    });
+  });
+}
+
+/** Removes the borders that it has made from the start of `borders`. */
+async function splitNext(cluster: Cluster, borders: Key[]): Promise<void> {
+  const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
+  while (borders[0] !== undefined) {
+    const located = await cluster.locate(backoff, borders[0]);
+    if (located.start === borders[0]) {
+      borders.shift();
+      continue;
+    }
+    const splitKeys = borders
+      .slice(0, BATCH)
+      .filter((key) => inRange(key, located.start, located.end));
+    const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+      method: "SplitRegion",
+      request: SplitRegionRequest.make({ context, splitKeys }),
+    }));
+    if (sent.type === "moved") continue;
+    borders.splice(0, splitKeys.length);
+    return;
+  }
+}
+
+/** Sorted. Each name of a pool starts a region, and so does each key of the first large writes. */
+function bordersOf(
+  { lists, registers, counters, inserts, sets, forks, skews, many }: WorkloadState,
+  count: number,
+): Key[] {
+  const borders: string[] = [];
+  for (let n = 1; borders.length < count; n++) {
+    for (const { prefix } of [lists, registers, counters, inserts, forks, skews])
+      borders.push(`${prefix}/${String(n).padStart(4, "0")}`);
+    for (const { prefix } of [sets, many])
+      borders.push(`${prefix}/0001/${String(n).padStart(3, "0")}`);
+  }
+  return borders.slice(0, count).sort((a, b) => (a < b ? -1 : 1)) as Key[];
+}
