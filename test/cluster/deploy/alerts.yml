@@ -1,0 +1,36 @@
+# For `promtool test rules`: a cluster is healthy for 30 minutes, then has every problem.
+rule_files: [../../../deploy/prometheus/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="rutile-store"}', values: 1x30 0x30 }
+      - { series: pd_server_is_leader, values: 1x30 0x30 }
+      - { series: 'pd_cluster_status{type="store_down_count"}', values: 0x30 1x30 }
+      - { series: 'pd_regions_status{type="miss-peer-region-count"}', values: 0x30 1x30 }
+      - { series: tikv_store_disk_trouble, values: 0x30 1x30 }
+      - { series: 'tikv_store_size_bytes{type="capacity"}', values: 100x60 }
+      - { series: 'tikv_store_size_bytes{type="reserved"}', values: 5x60 }
+      - { series: 'tikv_store_size_bytes{type="available"}', values: 21x30 4x30 }
+      - { series: tikv_store_damaged_regions, values: 0x30 1x30 }
+      - { series: tikv_store_writes_waiting, values: 0x30 1x30 }
+      - series: tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="0.1"}
+        values: 0+10x30 300x30
+      - { series: 'tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="1"}', values: 0+10x60 }
+      - series: tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="+Inf"}
+        values: 0+10x60
+      - { series: tikv_raftstore_busy_seconds_total, values: 0+30x30 955+55x30 }
+      - { series: 'process_start_time_seconds{job="rutile-pd"}', values: 0x30 1800+60x30 }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
+      - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
+        eval_time: 60m
+        exp_samples: [{ labels: "{}", value: 12 }]
+  - interval: 1m
+    input_series:
+      # The timestamp of one hour after the epoch.
+      - { series: tikv_gcworker_autogc_safe_point, values: 943718400000x1560 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="RutileGcStalled"}', eval_time: 25h, exp_samples: [] }
+      - expr: count(ALERTS{alertname="RutileGcStalled",alertstate="firing"})
+        eval_time: 26h
+        exp_samples: [{ labels: "{}", value: 1 }]

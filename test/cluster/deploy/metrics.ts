@@ -1,0 +1,62 @@
+/** Compares the metrics and labels that the alerts and the board name with those that nodes serve. */
+import { parse } from "yaml";
+import { readDeployFile } from "./definitions.ts";
+
+interface ScrapeConfig {
+  job_name: string;
+  static_configs: { targets: string[] }[];
+}
+
+type Labels = ReadonlyMap<string, string>;
+
+export function alertExpressions(): string[] {
+  const { groups } = parse(readDeployFile("prometheus/alerts.yml")) as {
+    groups: { rules: { expr: string }[] }[];
+  };
+  return groups.flatMap(({ rules }) => rules.map(({ expr }) => expr));
+}
+
+export function boardExpressions(): string[] {
+  const { panels } = JSON.parse(readDeployFile("grafana/rutile.json")) as {
+    panels: { targets?: { expr: string }[] }[];
+  };
+  return panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
+}
+
+/** The series of all targets of `prometheus.yml`, with what Prometheus adds to them. */
+export async function scrape(): Promise<Labels[]> {
+  const config = parse(readDeployFile("prometheus/prometheus.yml")) as {
+    scrape_configs: ScrapeConfig[];
+  };
+  const series: Labels[] = [];
+  for (const { job_name, static_configs } of config.scrape_configs) {
+    for (const target of static_configs.flatMap(({ targets }) => targets)) {
+      const page = await (await fetch(`http://${target}/metrics`)).text();
+      for (const [, name, own] of `up 1\n${page}`.matchAll(/^(\w+)(.*)$/gm)) {
+        const all = `__name__="${name}" job="${job_name}" instance="${target}" ${own}`;
+        series.push(new Map(Array.from(all.matchAll(/(\w+)="(.*?)"/g), ([, k, v]) => [k!, v!])));
+      }
+    }
+  }
+  return series;
+}
+
+/** What `expression` selects or groups by, and no series has. Each alternative of a pattern counts. */
+export function missingFrom(series: readonly Labels[], expression: string): string[] {
+  const grouping = /\b(?:by|ignoring) \((.*?)\) /g;
+  const grouped = [...expression.matchAll(grouping)].flatMap(([, list]) => list!.split(", "));
+  const selectors = expression
+    .replace(grouping, "")
+    .replace(/\[.*?\]|\w+ ?\(/g, " ")
+    .matchAll(/\b([a-z]\w*)(?:\{(.*?)\})?/g);
+  return [...selectors].flatMap(([, name = "", matchers = ""]) => {
+    const family = series.filter((labels) => labels.get("__name__") === name);
+    if (family.length === 0) return [name];
+    const wanted = [...matchers.matchAll(/(\w+)=~?"(.*?)"/g)].flatMap(([, label, pattern]) =>
+      pattern!.split("|").map((value) => [label!, value] as const),
+    );
+    return [...wanted, ...grouped.map((label) => [label, ".+"] as const)]
+      .filter(([label, value]) => !family.some((one) => one.get(label)?.match(`^${value}$`)))
+      .map(([label, value]) => `${name}{${label}=${value}}`);
+  });
+}

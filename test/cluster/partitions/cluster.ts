@@ -1,0 +1,107 @@
+/** Three placement members and three stores with TLS and default settings, each on its own host. */
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { request } from "node:https";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { flags, type ServerProcess, waitFor } from "../../../bench/cluster/processes.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
+import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
+import type { Certificates } from "../../runtime/certificates.ts";
+import { Network } from "../namespaces/network.ts";
+import type { RegionJson } from "../pd-api-cluster.ts";
+
+export const MEMBERS: readonly string[] = ["pd1", "pd2", "pd3"];
+export const STORES: readonly string[] = ["store1", "store2", "store3"];
+export const HOSTS: readonly string[] = [...MEMBERS, ...STORES];
+export const ENDPOINTS: string = MEMBERS.map((host) => `${host}:2379`).join(",");
+
+export class TlsCluster {
+  readonly network: Network;
+  readonly processes: Map<string, ServerProcess> = new Map();
+  readonly tls: { ca: string; cert: string; key: string };
+  readonly #directory: string;
+
+  constructor(directory: string, certificates: Certificates) {
+    this.network = new Network(directory);
+    this.#directory = directory;
+    const pem = (name: string): string => readFileSync(join(certificates.directory, name), "utf8");
+    this.tls = { ca: pem("ca.pem"), cert: pem("client.pem"), key: pem("client-key.pem") };
+    const { ca, cert, key } = certificates;
+    const security = `[security]\ncert-path = "${cert}"\nkey-path = "${key}"\n`;
+    writeFileSync(join(directory, "pd.toml"), `${security}cacert-path = "${ca}"\n`);
+    writeFileSync(join(directory, "store.toml"), `${security}ca-path = "${ca}"\n`);
+  }
+
+  start(host: string): void {
+    const isMember = MEMBERS.includes(host);
+    const addresses = isMember
+      ? {
+          name: host,
+          "client-urls": `https://${host}:2379`,
+          "peer-urls": `https://${host}:2380`,
+          "initial-cluster": MEMBERS.map((name) => `${name}=https://${name}:2380`).join(","),
+        }
+      : { "pd-endpoints": ENDPOINTS, addr: `${host}:20160` };
+    const config = join(this.#directory, isMember ? "pd.toml" : "store.toml");
+    const args = flags({ ...addresses, config, "data-dir": join(this.#directory, host) });
+    this.processes.set(
+      host,
+      this.network.start(host, [isMember ? "pd-server" : "tikv-server", ...args]),
+    );
+  }
+
+  async split(keys: readonly string[]): Promise<void> {
+    await this.#api("/regions/split", { split_keys: keys.map(hexOf) });
+  }
+
+  /** Waits until every region has three voters, none of them behind. */
+  replicated(): Promise<void> {
+    return waitFor("every region has three current voters", 120_000, async () => {
+      const { regions } = await this.#api<{ regions: RegionJson[] }>("/regions");
+      const isWhole = ({ peers, pending_peers }: RegionJson): boolean =>
+        pending_peers.length === 0 &&
+        peers.filter((peer) => peer.role_name === "Voter").length === 3;
+      return regions.length > 0 && regions.every(isWhole);
+    });
+  }
+
+  async placementLeader(): Promise<string> {
+    return (await this.#api<{ name: string }>("/leader")).name;
+  }
+
+  /** The host that leads the region of `key`, as the placement driver last heard. */
+  async regionLeader(key: string): Promise<string> {
+    let id: number | undefined;
+    await waitFor(`the leader of ${key} is known`, 120_000, async () => {
+      const { regions } = await this.#api<{ regions: RegionJson[] }>("/regions");
+      id = regions.findLast(({ start_key }) => start_key <= hexOf(key))?.leader?.store_id;
+      return id !== undefined;
+    });
+    const { store } = await this.#api<{ store: { address: string } }>(`/store/${id}`);
+    return store.address.split(":")[0]!;
+  }
+
+  /** Tries the members in turn until one answers 200. */
+  async #api<T>(path: string, body?: object): Promise<T> {
+    let reply = "";
+    let attempt = 0;
+    await waitFor(`${path} answers`, 120_000, async () => {
+      const sent = request(`https://${MEMBERS[attempt++ % 3]}:2379/pd/api/v1${path}`, {
+        ...this.tls,
+        method: body === undefined ? "GET" : "POST",
+        signal: AbortSignal.timeout(20_000),
+      }).end(JSON.stringify(body));
+      const [response] = (await once(sent, "response")) as [IncomingMessage];
+      reply = await text(response);
+      return response.statusCode === 200;
+    });
+    return JSON.parse(reply) as T;
+  }
+}
+
+const hexOf = (key: string): string =>
+  Buffer.from(encodeMemcomparable(key as Key), "latin1")
+    .toString("hex")
+    .toUpperCase();
