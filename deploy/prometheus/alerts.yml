@@ -73,7 +73,7 @@ groups:
           description: Flushes or compactions are behind, or memory is short.
 
       - alert: RutileSlowPointReads
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(tikv_grpc_msg_duration_seconds_bucket{type=~"kv_get|raw_get"}[5m]))) > 0.25
+        expr: histogram_quantile(0.99, sum by (instance, le) (rate(tikv_grpc_msg_duration_seconds_bucket{type=~"KvGet|RawGet"}[5m]))) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:

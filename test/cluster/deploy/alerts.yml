@@ -13,10 +13,10 @@ tests:
       - { series: 'tikv_store_size_bytes{type="available"}', values: 21x30 4x30 }
       - { series: tikv_store_damaged_regions, values: 0x30 1x30 }
       - { series: tikv_store_writes_waiting, values: 0x30 1x30 }
-      - series: tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="0.1"}
+      - series: tikv_grpc_msg_duration_seconds_bucket{type="KvGet",le="0.1"}
         values: 0+10x30 300x30
-      - { series: 'tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="1"}', values: 0+10x60 }
-      - series: tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="+Inf"}
+      - { series: 'tikv_grpc_msg_duration_seconds_bucket{type="KvGet",le="1"}', values: 0+10x60 }
+      - series: tikv_grpc_msg_duration_seconds_bucket{type="KvGet",le="+Inf"}
         values: 0+10x60
       - { series: tikv_raftstore_busy_seconds_total, values: 0+30x30 955+55x30 }
       - { series: 'process_start_time_seconds{job="rutile-pd"}', values: 0x30 1800+60x30 }

@@ -1,4 +1,6 @@
-/** Compares the metrics and labels that the alerts and the board name with those that nodes serve. */
+/**
+ * Compares the metrics and labels that the alerts and the board name with those that nodes serve.
+ */
 import { parse } from "yaml";
 import { readDeployFile } from "./definitions.ts";
 
@@ -41,7 +43,9 @@ export async function scrape(): Promise<Labels[]> {
   return series;
 }
 
-/** What `expression` selects or groups by, and no series has. Each alternative of a pattern counts. */
+/**
+ * What `expression` selects or groups by, and no series has. Each alternative of a pattern counts.
+ */
 export function missingFrom(series: readonly Labels[], expression: string): string[] {
   const grouping = /\b(?:by|ignoring) \((.*?)\) /g;
   const grouped = [...expression.matchAll(grouping)].flatMap(([, list]) => list!.split(", "));

@@ -35,7 +35,10 @@ for (const node of [stores[0]!, members[0]!]) {
 }
 for (const node of nodes) if (!running.has(node)) start(node);
 for (const node of nodes) await until(`${node.host} is ready`, () => isReady(node));
-await until("three voters", async () => (await regionOf(endpoints[0]!, EMPTY_KEY))?.voters === 3);
+await until("three voters", async () => {
+  const views = await Promise.all(endpoints.map((member) => regionOf(member, EMPTY_KEY)));
+  return views.some((view) => view?.voters === 3);
+});
 
 const raw = connectRaw(endpoints).client;
 const txn = connectTxn(endpoints).client;

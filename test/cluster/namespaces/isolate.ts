@@ -13,7 +13,9 @@ import { skip } from "../../harness.ts";
 const UNSHARE = ["-Urnmpf", "--mount-proc", "--kill-child"];
 const PROBE = "ip link add type bridge && ip link add type veth && nft add table ip a";
 
-/** The script's first argument is a new directory, which is kept if it fails. Returns its output. */
+/**
+ * The script's first argument is a new directory, which is kept if it fails. Returns its output.
+ */
 export function runIsolated(script: URL, args: readonly string[], timeoutMs = 300_000): string {
   const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin:/sbin` };
   if (spawnSync("unshare", [...UNSHARE, "sh", "-c", PROBE], { env }).status !== 0) {

@@ -63,16 +63,21 @@ export class Lists {
   }
 
   /**
-   * Finds the commit timestamps that clients did not learn, by bisecting over snapshots. It must run
-   * before GC removes those.
+   * Finds the commit timestamps that clients did not learn, by bisecting over snapshots. It must
+   * run before GC removes those.
    */
   async findCommits(client: TxnClient): Promise<void> {
     for (const [index, one] of this.#history.entries()) {
       if (one.outcome !== "unknown" || one.commitTs !== undefined) continue;
       const { key, value } = one.accesses.find((access) => access.type === "append")!;
       const isVisible = async (at: bigint): Promise<boolean> =>
-        listOf(await (await client.snapshot(at as Timestamp)).get(key, FINAL_TIMEOUT)).includes(value);
-      let [before, commitTs]: [bigint, bigint] = [one.startTs!, await client.timestamp(FINAL_TIMEOUT)];
+        listOf(await (await client.snapshot(at as Timestamp)).get(key, FINAL_TIMEOUT)).includes(
+          value,
+        );
+      let [before, commitTs]: [bigint, bigint] = [
+        one.startTs!,
+        await client.timestamp(FINAL_TIMEOUT),
+      ];
       if (!(await isVisible(commitTs))) continue;
       while (commitTs - before > 1n) {
         const middle = (before + commitTs) / 2n;

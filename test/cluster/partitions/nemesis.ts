@@ -34,7 +34,11 @@ export function faultsOf(cluster: TlsCluster): readonly Fault[] {
     for (const host of [store, member]) process.kill(processes.get(host)!.pid, name);
   };
   return [
-    { name: "isolate a region leader", isTolerated: true, inject: ({ store }) => partition([store]) },
+    {
+      name: "isolate a region leader",
+      isTolerated: true,
+      inject: ({ store }) => partition([store]),
+    },
     {
       name: "partition both leaders from the majority",
       isTolerated: true,
@@ -61,7 +65,11 @@ export function faultsOf(cluster: TlsCluster): readonly Fault[] {
         return () => signal(leaders, "SIGCONT");
       },
     },
-    { name: "kill both leaders", isTolerated: true, inject: ({ store, member }) => kill([store, member]) },
+    {
+      name: "kill both leaders",
+      isTolerated: true,
+      inject: ({ store, member }) => kill([store, member]),
+    },
     { name: "kill all nodes", isTolerated: false, inject: () => kill(HOSTS) },
   ];
 }

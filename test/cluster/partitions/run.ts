@@ -88,7 +88,9 @@ async function progress(when: string): Promise<string> {
   const sinceUs = nowUs();
   for (const prefix of PREFIXES) {
     await waitFor(`a write to ${prefix} succeeds ${when}`, 60_000, () =>
-      Promise.resolve((registers.writtenUs.get(prefix) ?? lists.writtenUs.get(prefix) ?? 0) > sinceUs),
+      Promise.resolve(
+        (registers.writtenUs.get(prefix) ?? lists.writtenUs.get(prefix) ?? 0) > sinceUs,
+      ),
     );
   }
   return `${((nowUs() - sinceUs) / 1e6).toFixed(1)} s`;
