@@ -1,5 +1,6 @@
 /** What all our command lines have in common: one line for an error, and status 2 after it. */
 import { Command, CommanderError } from "commander";
+import { printable } from "./printable.ts";
 import { USAGE_STATUS } from "./serve.ts";
 
 export interface Output {
@@ -23,7 +24,8 @@ export const commandLine = (name: string, { write, writeError }: Output = STANDA
     .configureOutput({
       writeOut: write,
       writeErr: writeError,
-      outputError: (text, out) => out(text.replace(/\n\(Did/, " (did")),
+      outputError: (text, out) =>
+        out(text.replace(/\n\(Did/, " (did").replace(/[^\n]+/g, printable)),
     });
 
 /**

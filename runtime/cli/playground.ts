@@ -101,6 +101,7 @@ function sayPlan(playground: Playground): void {
   const shown = relative(".", directory);
   sayEntry("data, logs", `${shown}${playground.kept ? " (existing data)" : ""}`);
   sayEntry("placement", `http://${playground.pdAddress}`);
+  sayEntry("dashboard", `http://${playground.pdAddress}/dashboard`);
   sayEntry(stores === 1 ? "store" : "stores", playground.storeAddresses.join("  "));
   sayEntry("status", playground.statusAddresses.map((a) => `http://${a}/status`).join("  "));
   say("");

@@ -11,6 +11,7 @@ export interface Page {
   readonly status: number;
   readonly type: string;
   readonly body: string;
+  readonly headers?: Readonly<Record<string, string>>;
   /** What a JSON body was made from. */
   readonly value?: unknown;
   /** Replaces `body`, and is consumed only as fast as the client reads. */
@@ -159,7 +160,8 @@ const errorPage = (error: unknown): Page =>
   error instanceof HttpError ? json(error.message, error.status) : text(`${String(error)}\n`, 500);
 
 async function send(response: ServerResponse, page: Page): Promise<void> {
-  const { status, type, body, chunks } = page;
+  const { status, type, body, chunks, headers = {} } = page;
+  for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
   if (chunks === undefined) {
     response.writeHead(status, { "content-type": type, "content-length": Buffer.byteLength(body) });
     response.end(body);

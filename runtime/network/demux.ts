@@ -112,7 +112,8 @@ function serverOf(
       requestCert: true,
       rejectUnauthorized: true,
       handshakeTimeout: SILENCE_MS,
-      ALPNProtocols: ["h2", "http/1.1"],
+      // HTTP/2 serves only gRPC, so browsers and curl must get HTTP/1.1. The order is PD's.
+      ALPNProtocols: ["http/1.1", "h2"],
     },
     (socket) => {
       const reason = unwelcome(socket, tls);

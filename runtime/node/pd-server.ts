@@ -27,6 +27,7 @@ import { openDisk } from "../files/disk.ts";
 import type { FileDisk } from "../files/disk.ts";
 import { startCollector } from "./collector.ts";
 import type { Collector } from "./collector.ts";
+import { HeatRecorder } from "../dashboard/heat-recorder.ts";
 import { createDriver } from "../driver.ts";
 import type { Driver } from "../driver.ts";
 import { createGrpcServer } from "../grpc/server.ts";
@@ -156,6 +157,7 @@ class Member {
     (input) => this.#driver.push(input),
     methodOfPath,
   );
+  readonly #heat = new HeatRecorder(() => this.#driver.state);
   readonly #members: MemberDirectory;
   readonly #health: Health;
   readonly #forwarder: Forwarder;
@@ -188,9 +190,12 @@ class Member {
       failed: (error) => this.#failed(describeError(error)),
     });
     this.#requests = new Requests({
-      request: (ticket, method, request) =>
+      request: (ticket, method, request) => {
         // The service tables pair each method with its request.
-        this.#driver.push({ type: "request", ticket, call: { method, request } as PlacementCall }),
+        const call = { method, request } as PlacementCall;
+        this.#heat.observe(call);
+        this.#driver.push({ type: "request", ticket, call });
+      },
       cancelled: (ticket) => this.#driver.push({ type: "cancelled", ticket }),
     });
     this.#orders = new Requests({
@@ -224,6 +229,7 @@ class Member {
         members: this.#members,
         tls,
         calls,
+        heat: this.#heat,
         order: (order) => this.#orders.outcome(order.type, order),
         call: ({ method, request }) => this.#requests.outcome(method, request),
       }),
@@ -250,6 +256,7 @@ class Member {
   start(): void {
     this.#driver.start();
     this.#health.set(true);
+    this.#heat.start(this.#logger);
     this.#stopJoining = startJoining(this.#settings, this.#driver, this.#logger);
     const { collection: plan, clientUrls } = this.#settings;
     if (plan === undefined) return;
@@ -284,6 +291,7 @@ class Member {
     this.#forwarder.close();
     this.#driver.stop();
     this.#members.stop();
+    this.#heat.stop();
     this.#transport.close();
     this.#http.close();
     this.#peerHttp.close();

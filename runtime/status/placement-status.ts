@@ -1,9 +1,11 @@
-/** What a placement member serves over HTTP: its metrics, beside the routes of `pd-api/`. */
+/** What a placement member serves over HTTP: its metrics, `pd-api/` and `dashboard/`. */
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { inspect, operatorTotals, storeStatuses } from "../../engine/placement/admin/queries.ts";
 import { size } from "../../engine/placement/catalog/registry.ts";
 import { readClocks } from "../clock.ts";
+import type { HeatRecorder } from "../dashboard/heat-recorder.ts";
+import { dashboardRoutes } from "../dashboard/routes.ts";
 import type { GrpcServer } from "../grpc/server.ts";
 import type { Routes } from "../http/server.ts";
 import type { LatencyTable } from "../metrics/latency.ts";
@@ -19,12 +21,14 @@ export interface Observed extends ApiContext {
   readonly grpc: GrpcServer;
   readonly transport: Transport;
   readonly calls: LatencyTable;
+  readonly heat: HeatRecorder;
 }
 
 export function placementRoutes(observed: Observed): Routes {
   const metrics = placementMetrics(observed);
   return new Map([
     ...pdApiRoutes(observed),
+    ...dashboardRoutes(observed, observed.heat),
     ["/metrics", metricsWithRegionStatus(metrics, () => observed.driver.state)],
   ]);
 }

@@ -15,6 +15,8 @@ const PAGES = [
   ["dist/web/report/page.js", "report.js"],
   ["dist/web/live/page.js", "live.js"],
   ["dist/web/live/worker.js", "live-worker.js"],
+  ["dist/web/dashboard/page.js", "dashboard.js"],
+  ["web/dashboard/style.css", "dashboard.css"],
   ["web/picture/style.css", "picture.css"],
   ["web/report/style.css", "report.css"],
   ["web/live/style.css", "live.css"],

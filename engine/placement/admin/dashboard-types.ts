@@ -1,0 +1,142 @@
+/**
+ * The replies under `/dashboard/api`, which the page and `rutile ctl` read. They are declared here
+ * because `runtime/` and `web/` share only the engine.
+ */
+import type { StateName } from "../schedule/cluster-view.ts";
+
+export type HealthStatus = "healthy" | "degraded" | "unavailable";
+
+export interface Health {
+  readonly status: HealthStatus;
+  readonly problems: readonly string[];
+}
+
+export interface MemberRow {
+  readonly name: string;
+  readonly url: string;
+  readonly leader: boolean;
+  readonly reachable: boolean;
+}
+
+/** As seen by the member `self`. */
+export interface Members {
+  readonly self: string;
+  readonly members: readonly MemberRow[];
+}
+
+/** Per second. */
+export interface Traffic {
+  readonly reads: number;
+  readonly readBytes: number;
+  readonly writes: number;
+  readonly writeBytes: number;
+}
+
+export interface StoreRow extends Traffic {
+  readonly id: number;
+  readonly address: string;
+  readonly state: StateName;
+  readonly warnings: readonly string[];
+  readonly labels: readonly { readonly key: string; readonly value: string }[];
+  /** Absent until the store has reported to this leader. */
+  readonly heartbeatAgeMs: number | undefined;
+  readonly leaders: number;
+  readonly replicas: number;
+  readonly sizeBytes: number;
+  readonly capacityBytes: number;
+  readonly availableBytes: number;
+}
+
+export type RegionProblem =
+  | "no-quorum"
+  | "no-leader"
+  | "down-peer"
+  | "miss-peer"
+  | "pending-peer"
+  | "offline-peer"
+  | "extra-peer";
+
+export interface PeerRow {
+  readonly store: number;
+  readonly role: "leader" | "follower" | "learner";
+  readonly state: "up" | "pending" | "down";
+}
+
+export interface RegionRow {
+  readonly id: number;
+  /** Shortened text in an `Overview`, hex in a `RegionList`. Empty for no bound. */
+  readonly start: string;
+  readonly end: string;
+  readonly version: number;
+  readonly confVer: number;
+  readonly sizeBytes: number;
+  readonly keys: number;
+  readonly peers: readonly PeerRow[];
+  /** The worst first. */
+  readonly problems: readonly RegionProblem[];
+}
+
+export interface RegionList {
+  readonly regions: readonly RegionRow[];
+  /** The start key of the next matching region, in hex. */
+  readonly next: string | undefined;
+}
+
+export interface OperatorRow {
+  readonly region: number;
+  readonly description: string;
+  readonly status: string;
+  readonly step: string;
+  readonly stepsDone: number;
+  readonly stepCount: number;
+  /** Since it began or, if it has ended, since then. */
+  readonly ageMs: number;
+}
+
+/** The first rows of a list, and its whole length. */
+export interface Listing<Row> {
+  readonly count: number;
+  readonly rows: readonly Row[];
+}
+
+export interface Overview {
+  readonly clusterId: string;
+  readonly version: string;
+  readonly health: Health;
+  readonly members: readonly MemberRow[];
+  readonly stores: Listing<StoreRow> & { readonly up: number };
+  readonly traffic: Traffic;
+  readonly regions: {
+    readonly count: number;
+    readonly sizeBytes: number;
+    readonly problems: Readonly<Record<RegionProblem, number>>;
+  };
+  readonly unhealthyRegions: Listing<RegionRow>;
+  readonly operators: Listing<OperatorRow>;
+  readonly finishedOperators: readonly OperatorRow[];
+}
+
+export type HeatMetric = keyof Traffic | "size";
+export type HeatWindow = "10m" | "2h" | "24h";
+
+/** Adjacent regions. The keys are shortened text. */
+export interface HeatRow {
+  readonly start: string;
+  readonly end: string;
+  readonly regions: number;
+  readonly firstRegion: number;
+  readonly lastRegion: number;
+}
+
+export interface HeatColumn {
+  readonly startMs: number;
+  readonly endMs: number;
+  /** The sum over each row's regions. */
+  readonly values: readonly number[];
+}
+
+export interface HeatMap {
+  readonly metric: HeatMetric;
+  readonly rows: readonly HeatRow[];
+  readonly columns: readonly HeatColumn[];
+}

@@ -1,0 +1,119 @@
+/** Summarizes the cluster in one pass over its regions. The reply does not grow with them. */
+import { EMPTY_KEY } from "../../engine/base/bytes.ts";
+import type {
+  MemberRow,
+  OperatorRow,
+  Overview,
+  RegionProblem,
+  StoreRow,
+  Traffic,
+} from "../../engine/placement/admin/dashboard-types.ts";
+import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
+import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
+import { describeStep } from "../../engine/placement/schedule/operator.ts";
+import type { Operator } from "../../engine/placement/schedule/operator.ts";
+import { RUTILE_VERSION } from "../version.ts";
+import { healthOf, storeProblems } from "./health.ts";
+import { problemsOf, regionBatches, regionRow } from "./regions.ts";
+import { MIB, storeRows } from "./stores.ts";
+import { borderText, shortText } from "./text.ts";
+
+const MAX_STORES = 200;
+const MAX_LABELS = 8;
+const MAX_ROWS = 50;
+const MAX_FINISHED = 8;
+/** The worst first. */
+const NO_PROBLEMS: Readonly<Record<RegionProblem, number>> = {
+  "no-quorum": 0,
+  "no-leader": 0,
+  "down-peer": 0,
+  "miss-peer": 0,
+  "pending-peer": 0,
+  "offline-peer": 0,
+  "extra-peer": 0,
+};
+
+export async function overviewOf(
+  context: CallContext,
+  members: readonly MemberRow[],
+): Promise<Overview> {
+  const { regions, unhealthyRegions, holes } = await checkRegions(context);
+  const stores = storeRows(context).sort(
+    (a, b) => storeProblems(b).length - storeProblems(a).length,
+  );
+  const total = (field: keyof Traffic): number => stores.reduce((sum, row) => sum + row[field], 0);
+  const running = runningOperators(context).toSorted((a, b) => a.createdMs - b.createdMs);
+  const row = (operator: Operator): OperatorRow => operatorRow(operator, context.now.monotonicMs);
+  return {
+    clusterId: String(context.catalog.clusterId ?? 0n),
+    version: RUTILE_VERSION,
+    health: healthOf(members, stores, regions, holes),
+    members,
+    stores: {
+      count: stores.length,
+      up: stores.filter(({ state }) => state === "Up").length,
+      rows: stores.slice(0, MAX_STORES).map(shortened),
+    },
+    traffic: {
+      reads: total("reads"),
+      readBytes: total("readBytes"),
+      writes: total("writes"),
+      writeBytes: total("writeBytes"),
+    },
+    regions,
+    unhealthyRegions,
+    operators: { count: running.length, rows: running.slice(0, MAX_ROWS).map(row) },
+    finishedOperators: finishedOperators(context).slice(-MAX_FINISHED).reverse().map(row),
+  };
+}
+
+async function checkRegions(
+  context: CallContext,
+): Promise<Pick<Overview, "regions" | "unhealthyRegions"> & { readonly holes: number }> {
+  const regions = { count: 0, sizeBytes: 0, problems: { ...NO_PROBLEMS } };
+  const byWorst = new Map<string, RegionInfo[]>(Object.keys(NO_PROBLEMS).map((name) => [name, []]));
+  let unhealthy = 0;
+  let holes = 0;
+  let covered = EMPTY_KEY;
+  for await (const batch of regionBatches(context.leadership.registry)) {
+    for (const info of batch) {
+      regions.count += 1;
+      regions.sizeBytes += info.approximateSize * MIB;
+      if (info.region.startKey !== covered) holes += 1;
+      covered = info.region.endKey;
+      const problems = problemsOf(context, info);
+      const examples = byWorst.get(problems[0] ?? "");
+      if (examples === undefined) continue;
+      unhealthy += 1;
+      for (const problem of problems) regions.problems[problem] += 1;
+      if (examples.length < MAX_ROWS) examples.push(info);
+    }
+  }
+  if (covered !== EMPTY_KEY) holes += 1;
+  const worst = [...byWorst.values()].flat().slice(0, MAX_ROWS);
+  const rows = worst.map((info) => regionRow(context, info, borderText));
+  return { regions, unhealthyRegions: { count: unhealthy, rows }, holes };
+}
+
+const shortened = (store: StoreRow): StoreRow => ({
+  ...store,
+  address: shortText(store.address),
+  labels: store.labels
+    .slice(0, MAX_LABELS)
+    .map(({ key, value }) => ({ key: shortText(key), value: shortText(value) })),
+});
+
+function operatorRow(operator: Operator, nowMs: number): OperatorRow {
+  const { region, plan, status, current } = operator;
+  const step = plan.steps[current] ?? plan.steps.at(-1);
+  return {
+    region,
+    description: plan.description,
+    status,
+    step: step === undefined ? "" : describeStep(step),
+    stepsDone: current,
+    stepCount: plan.steps.length,
+    ageMs: Math.round(nowMs - (status === "running" ? operator.createdMs : operator.sinceMs)),
+  };
+}

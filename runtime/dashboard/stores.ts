@@ -1,0 +1,44 @@
+/** The state and load of each store, as the leader knows them from heartbeats. */
+import * as idMap from "../../engine/base/id-map.ts";
+import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
+import { storeStatuses } from "../../engine/placement/admin/queries.ts";
+import type { CallContext } from "../../engine/placement/calls/answer.ts";
+import { viewOf } from "../../engine/placement/schedule/cluster-view.ts";
+
+export const MIB: number = 2 ** 20;
+
+/** A store that is being removed stays `Offline` whether or not it sends heartbeats. */
+export function isStoreLive(context: CallContext, id: number): boolean {
+  const health = viewOf(context).stores.get(id)?.health;
+  if (health !== "offline") return health === "up";
+  const { leadership, now, config } = context;
+  const contactMs = idMap.get(leadership.lastContact, id)?.atMs ?? leadership.sinceMs;
+  return now.monotonicMs - contactMs < config.storeDisconnectedMs;
+}
+
+/** By id, without tombstones. */
+export function storeRows(context: CallContext): StoreRow[] {
+  const present = storeStatuses(context).filter(({ stateName }) => stateName !== "Tombstone");
+  return present.map(({ store, stateName, stats, lastHeartbeatMs, load, flow, isLowSpace }) => ({
+    id: store.id,
+    address: store.address,
+    state: stateName,
+    warnings: Object.entries({
+      "no heartbeat": stateName === "Offline" && !isStoreLive(context, store.id),
+      "low space": isLowSpace,
+      slow: context.leadership.scheduling.slowStore === store.id,
+      "damaged replicas": (stats?.damagedRegionsId.length ?? 0) > 0,
+    }).flatMap(([warning, holds]) => (holds ? [warning] : [])),
+    labels: store.labels,
+    heartbeatAgeMs: lastHeartbeatMs && Math.round(context.now.wallMs - lastHeartbeatMs),
+    leaders: load.leaders,
+    replicas: load.peers,
+    sizeBytes: load.size * MIB,
+    capacityBytes: stats?.capacity ?? 0,
+    availableBytes: stats?.available ?? 0,
+    reads: Math.round(flow?.read.queries ?? 0),
+    readBytes: Math.round(flow?.read.bytes ?? 0),
+    writes: Math.round(flow?.write.queries ?? 0),
+    writeBytes: Math.round(flow?.write.bytes ?? 0),
+  }));
+}

@@ -1,0 +1,25 @@
+/** Numbers, sizes, times and key ranges as text. */
+const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+
+export const count = (value: number): string =>
+  value.toLocaleString("en", { maximumFractionDigits: value < 1 ? 2 : Number(value < 10) });
+
+export const plural = (value: number, noun: string): string =>
+  `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+
+export function bytes(value: number): string {
+  const unit = Math.min(UNITS.length - 1, Math.floor(Math.log2(Math.max(1, value)) / 10));
+  return `${count(value / 1024 ** unit)} ${UNITS[unit]}`;
+}
+
+export const rate = (value: number): string => `${count(value)}/s`;
+export const byteRate = (value: number): string => `${bytes(value)}/s`;
+
+export function age(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
+}
+
+/** In the reader's time zone. */
+export const clock = (ms: number): string => new Date(ms).toLocaleTimeString("en-GB");
