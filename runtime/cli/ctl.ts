@@ -1,5 +1,5 @@
 /**
- * `rutile ctl`: looking into the files of a stopped node. Status 0 says that all is well, 1 that
+ * `rutile ctl`, and its commands for the files of a stopped node. For those, status 1 says that
  * something is damaged, 2 that the question could not be asked.
  */
 import { existsSync, statSync } from "node:fs";
@@ -13,13 +13,18 @@ import { escaped, keyToBytes } from "../../engine/base/bytes.ts";
 import { DirectoryReader } from "../files/reader.ts";
 import { lockDirectory } from "../files/lock.ts";
 import type { Lock } from "../files/lock.ts";
+import { addLiveCommands } from "./ctl-live.ts";
 import { as } from "./flags.ts";
 import { refuseUsage } from "./serve.ts";
 
 const DAMAGED_STATUS = 1;
 
 export function addCtl(program: Command): void {
-  const ctl = program.command("ctl").description("inspect the files of a stopped node");
+  const ctl = program
+    .command("ctl")
+    .description("operate a running cluster, or inspect a stopped node");
+  addLiveCommands(ctl);
+  ctl.commandsGroup("Offline and recovery:");
   ctl
     .command("verify")
     .description("check every checksum and every reference of a stopped store or member")

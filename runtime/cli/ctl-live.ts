@@ -1,0 +1,82 @@
+/** The subcommands of `rutile ctl` that talk to a running cluster. See docs/ctl.md. */
+import { Option } from "commander";
+import type { Command } from "commander";
+import { get, put, remove, scan, ttl } from "../ctl/live/data.ts";
+import { health } from "../ctl/live/health.ts";
+import { parseTimestamp, parseTtl } from "../ctl/live/input.ts";
+import { locks, versions } from "../ctl/live/mvcc.ts";
+import { MAX_LIMIT, parseCursor } from "../ctl/live/paging.ts";
+import { regions, stores } from "../ctl/live/topology.ts";
+import { encodingOption } from "./bytes.ts";
+import { addConnectionFlags } from "./connection.ts";
+import { runCommand } from "./failure.ts";
+import { whole } from "./numbers.ts";
+
+const KEYS = [encodingOption()];
+const RAW = new Option("--raw", "raw data instead of transactional data");
+const AT = new Option("--at <timestamp>", "read as of a timestamp or an ISO 8601 time")
+  .argParser(parseTimestamp)
+  .conflicts("raw");
+const RANGE = [
+  new Option("--prefix <key>", "only keys that begin with this"),
+  new Option("--start <key>", "lower bound, inclusive"),
+  new Option("--end <key>", "upper bound, exclusive"),
+];
+const PAGE = [
+  new Option("--limit <count>", "maximum rows").argParser(whole(1, MAX_LIMIT)).default(100),
+  new Option("--cursor <cursor>", "continue a listing that was cut").argParser(parseCursor),
+];
+const STATUSES = `
+Exit status: 0 success, 1 not found or degraded, 2 wrong usage, 3 unavailable,
+4 refused by the cluster, 5 a write whose outcome is unknown.`;
+
+export function addLiveCommands(ctl: Command): void {
+  const add = (
+    name: string,
+    description: string,
+    action: (...values: never[]) => Promise<void>,
+    options: readonly Option[] = [],
+  ): void => {
+    const command = ctl.command(name).description(description).helpGroup("On a running cluster:");
+    for (const option of options) command.addOption(option);
+    addConnectionFlags(command.option("--json", "print one JSON object"))
+      .addHelpText("after", STATUSES)
+      .action((...values: unknown[]) => runCommand(() => action(...(values as never[]))));
+  };
+  add("get <key>", "print the value of a key", get, [
+    RAW,
+    AT,
+    new Option("--binary", "write the value's bytes to a file or pipe").conflicts("json"),
+    ...KEYS,
+  ]);
+  add("put <key> [value]", "write a key", put, [
+    RAW,
+    new Option("--ttl <duration>", "time after which a raw key expires").argParser(parseTtl),
+    new Option("--value-file <file>", "take the value's bytes from a file; - is standard input"),
+    ...KEYS,
+  ]);
+  add("delete <key>", "delete a key", remove, [RAW, ...KEYS]);
+  add("scan", "list the keys and values of a range", scan, [
+    RAW,
+    AT,
+    ...RANGE,
+    new Option("--reverse", "in descending order"),
+    new Option("--keys-only", "one key per line, without values"),
+    ...PAGE,
+    ...KEYS,
+  ]);
+  const implied = new Option("--raw", "implied");
+  add("ttl <key>", "print the time until a raw key expires", ttl, [implied, ...KEYS]);
+  add("versions <key>", "list the versions and locks of a key", versions, [...PAGE, ...KEYS]);
+  add("locks [key]", "list the locks of a key or a range", locks, [...RANGE, ...PAGE, ...KEYS]);
+  add("stores", "list the stores", stores);
+  add("regions [key]", "list regions, or find the region of a key", regions, [
+    RAW,
+    new Option("--id <id>", "only this region").argParser(whole(1)),
+    new Option("--store <id>", "only regions with a replica on this store").argParser(whole(1)),
+    new Option("--unhealthy", "only regions with a problem"),
+    ...PAGE,
+    ...KEYS,
+  ]);
+  add("health", "check members, stores and regions", health);
+}

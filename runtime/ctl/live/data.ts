@@ -1,0 +1,168 @@
+/** `get`, `put`, `delete`, `ttl` and `scan`, on transactional or raw data. */
+import { keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import { RawClient } from "../../../engine/client/raw-client.ts";
+import type { Snapshot } from "../../../engine/client/snapshot.ts";
+import type { Transaction } from "../../../engine/client/transaction.ts";
+import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { parseBytes } from "../../cli/bytes.ts";
+import { CommandError, EXIT } from "../../cli/failure.ts";
+import { readKey, readRange, readValueFile, usage } from "./input.ts";
+import type { RangeFlags } from "./input.ts";
+import { note, print, shown, table } from "./output.ts";
+import { notePage, takePage } from "./paging.ts";
+import { withSession } from "./session.ts";
+import type { KeyFlags, Session } from "./session.ts";
+
+export interface ReadFlags extends KeyFlags {
+  readonly at?: bigint;
+  readonly binary?: true;
+  readonly keysOnly?: true;
+}
+
+export interface WriteFlags extends KeyFlags {
+  readonly ttl?: number;
+  readonly valueFile?: string;
+}
+
+const MAX_ATTEMPTS = 16;
+
+export async function get(text: string, flags: ReadFlags): Promise<void> {
+  const key = readKey(text, flags);
+  if (flags.binary && process.stdout.isTTY) usage("--binary needs a file or pipe, not a terminal");
+  await withSession(flags, async (session) => {
+    const snapshot = flags.raw ? undefined : await snapshotAt(session, flags.at);
+    const bytes = await (snapshot ?? new RawClient(session.cluster)).get(key, session.options);
+    if (bytes === undefined) reportNotFound(flags);
+    if (flags.binary) {
+      process.stdout.write(bytes ?? "");
+      return;
+    }
+    const value = bytes === undefined ? null : shown(bytes, flags);
+    const result = { key: shown(key, flags), value, readTs: snapshot?.timestamp };
+    print(flags, result, () => (value === null ? [] : [value]));
+  });
+}
+
+export async function ttl(text: string, flags: KeyFlags): Promise<void> {
+  const key = readKey(text, flags);
+  const raw = { ...flags, raw: true } as const;
+  const seconds = await withSession(raw, (s) => new RawClient(s.cluster).ttl(key, s.options));
+  if (seconds === undefined) reportNotFound(raw);
+  print(flags, { key: shown(key, flags), ttlSeconds: seconds ?? null }, () =>
+    seconds === undefined ? [] : [seconds === 0 ? "no expiry" : `${seconds}s`],
+  );
+}
+
+function reportNotFound(flags: KeyFlags): void {
+  note(flags, flags.raw ? "not found in raw data" : "not found (raw data needs --raw)");
+  process.exitCode = EXIT.negative;
+}
+
+export async function scan(flags: ReadFlags & RangeFlags): Promise<void> {
+  const { start, end } = readRange(flags);
+  const { limit, raw = false, reverse = false, keysOnly = false } = flags;
+  const at = flags.cursor?.ts ?? flags.at;
+  if (at !== undefined && (at !== (flags.at ?? at) || raw !== (at === 0n))) {
+    usage("--cursor is from a scan with another --raw or --at");
+  }
+  await withSession(flags, async (session) => {
+    const snapshot = raw ? undefined : await snapshotAt(session, at);
+    const range = { start: keyToBytes(start), end: keyToBytes(end), reverse, keysOnly };
+    const reader = snapshot ?? new RawClient(session.cluster);
+    const { rows, cursor } = await takePage(
+      reader.scan({ ...range, ...session.options, limit: limit + 1 }),
+      limit,
+      ({ key, value }) => key.length + value.length,
+      ({ key }) => ({ ts: snapshot?.timestamp ?? 0n, key: keyFromBytes(key) }),
+    );
+    const pairs = rows.map(({ key, value }) => ({
+      key: shown(key, flags),
+      value: keysOnly ? undefined : shown(value, flags),
+    }));
+    print(flags, { pairs, readTs: snapshot?.timestamp, cursor }, () =>
+      keysOnly
+        ? pairs.map(({ key }) => key)
+        : table(pairs, { KEY: ({ key }) => key, VALUE: ({ value = "" }) => value }),
+    );
+    notePage(flags, raw ? "raw keys" : "transactional keys", pairs.length, cursor);
+  });
+}
+
+async function snapshotAt({ cluster, options }: Session, at?: bigint): Promise<Snapshot> {
+  const client = new TxnClient(cluster);
+  const now = await client.timestamp(options);
+  // Such a read would not be repeatable, and would push the commits of others into the future.
+  if (at !== undefined && at > now) usage(`timestamp ${at} is ahead of the cluster's, ${now}`);
+  return client.snapshot(at ?? now, options);
+}
+
+export async function put(
+  text: string,
+  value: string | undefined,
+  flags: WriteFlags,
+): Promise<void> {
+  const key = readKey(text, flags);
+  const { valueFile, encoding } = flags;
+  if (flags.ttl !== undefined && !flags.raw) usage("--ttl needs --raw: only raw keys expire");
+  if ((value === undefined) === (valueFile === undefined)) {
+    usage("give either a value or --value-file");
+  }
+  const bytes =
+    value === undefined
+      ? await readValueFile(valueFile!)
+      : parseBytes(value, encoding, "the value");
+  await write(key, bytes, flags);
+}
+
+export const remove = (text: string, flags: KeyFlags): Promise<void> =>
+  write(readKey(text, flags), undefined, flags);
+
+/** Without a value, deletes the key. */
+async function write(
+  key: Uint8Array,
+  value: Uint8Array | undefined,
+  flags: WriteFlags,
+): Promise<void> {
+  const commitTs = await withSession(flags, async (session) => {
+    if (!flags.raw) return commit(session, (t) => (value ? t.put(key, value) : t.delete(key)));
+    const { cluster, options } = session;
+    // A failure up to here has certainly written nothing.
+    await cluster.locate(session.backoff(), keyFromBytes(key));
+    const [raw, ttlSeconds] = [new RawClient(cluster), flags.ttl ?? 0];
+    try {
+      await (value ? raw.put(key, value, { ...options, ttlSeconds }) : raw.delete(key, options));
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
+      throw new CommandError(EXIT.undetermined, `the write may still be applied: ${error.message}`);
+    }
+  });
+  print(flags, { key: shown(key, flags), commitTs }, () => [
+    commitTs === undefined ? "OK" : `OK, committed at ${commitTs}`,
+  ]);
+}
+
+/** `TxnClient.transaction` retries too, but does not return the commit timestamp. */
+async function commit(
+  { cluster, options }: Session,
+  body: (transaction: Transaction) => Promise<void>,
+): Promise<bigint | undefined> {
+  const client = new TxnClient(cluster);
+  const deadline = performance.now() + options.timeoutMs;
+  for (let attempt = 1; ; attempt++) {
+    const transaction = await client.begin(options);
+    try {
+      await body(transaction);
+      const commitTs = await transaction.commit(options);
+      await Promise.race([
+        transaction.settled(),
+        cluster.ports.clock.sleep(options.timeoutMs, undefined),
+      ]);
+      return commitTs;
+    } catch (error) {
+      const isConflict = error instanceof ClientError && error.reason === "conflict";
+      if (!isConflict || attempt === MAX_ATTEMPTS || performance.now() > deadline) throw error;
+    }
+  }
+}

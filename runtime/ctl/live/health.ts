@@ -1,0 +1,94 @@
+/**
+ * `health`: the placement leader's verdict, a timestamp, and a call to each store. The leader
+ * notices a dead store only after its heartbeats have been missing for a while.
+ */
+import { ClientError } from "../../../engine/client/errors.ts";
+import type {
+  Health,
+  Overview,
+  StoreRow,
+} from "../../../engine/placement/admin/dashboard-types.ts";
+import { HEALTH_SERVICE } from "../../../engine/protocol/services.ts";
+import type { Connection } from "../../cli/connection.ts";
+import { CommandError, EXIT } from "../../cli/failure.ts";
+import { pdRequest } from "../../cli/pd-http.ts";
+import { createGrpcClient } from "../../grpc/client.ts";
+import { print } from "./output.ts";
+import { withSession } from "./session.ts";
+import type { Session, SessionFlags } from "./session.ts";
+import { fetchStores } from "./topology.ts";
+
+interface Report extends Health {
+  /** Absent without a reply from a leader. */
+  readonly cluster?: Pick<Overview, "members" | "regions"> & {
+    readonly id: string;
+    readonly timestamp: bigint;
+    readonly stores: { readonly count: number; readonly serving: number };
+  };
+}
+
+const STATUSES = { healthy: 0, degraded: EXIT.negative, unavailable: EXIT.unavailable };
+const PARALLEL_PROBES = 128;
+/** `grpc.health.v1`'s status. */
+const SERVING = 1;
+
+export async function health(flags: SessionFlags): Promise<void> {
+  const report = await withSession(flags, check).catch((error: unknown): Report => {
+    const isUnavailable = error instanceof CommandError && error.status === EXIT.unavailable;
+    if (!isUnavailable && !(error instanceof ClientError)) throw error;
+    return { status: "unavailable", problems: [error.message] };
+  });
+  process.exitCode = STATUSES[report.status];
+  print(flags, report, () => linesOf(report));
+}
+
+async function check(session: Session): Promise<Report> {
+  const { connection, cluster } = session;
+  const overview = await pdRequest<Overview>(connection, "/dashboard/api/overview");
+  const timestamp = await cluster.placement.timestamp(session.backoff());
+  const all = await fetchStores(session);
+  const expected = all.filter(({ state }) => state === "Up" || state === "Offline");
+  const failures: string[] = [];
+  for (let at = 0; at < expected.length; at += PARALLEL_PROBES) {
+    const probes = expected.slice(at, at + PARALLEL_PROBES).map((one) => probe(one, connection));
+    failures.push(...(await Promise.all(probes)).filter((failure) => failure !== undefined));
+  }
+  const stores = { count: all.length, serving: expected.length - failures.length };
+  let { status } = overview.health;
+  if (status === "healthy" && failures.length > 0) status = "degraded";
+  if (stores.serving === 0) status = "unavailable";
+  const { clusterId: id, members, regions } = overview;
+  const problems = [...failures, ...overview.health.problems];
+  return { status, problems, cluster: { id, timestamp, members, stores, regions } };
+}
+
+/** The problem, if the store does not serve. */
+async function probe(
+  { id, address }: StoreRow,
+  { options, timeoutMs }: Connection,
+): Promise<string | undefined> {
+  const client = createGrpcClient(address, options.tls);
+  const result = await client.unary(HEALTH_SERVICE.methods.Check, { service: "" }, { timeoutMs });
+  client.close();
+  if (result.ok && result.response.status === SERVING) return undefined;
+  const cause = result.ok
+    ? "not serving"
+    : result.message.replace(/^.*\(caused by: (.*)\)$/s, "$1");
+  return `store ${id} at ${address}: ${cause}`;
+}
+
+function linesOf({ status, problems, cluster }: Report): readonly string[] {
+  const verdict = [status, ...problems.map((problem) => `  ${problem}`)];
+  if (cluster === undefined) return verdict;
+  const { id, members, stores, regions } = cluster;
+  const reachable = members.filter((member) => member.reachable).length;
+  const leader = members.find((member) => member.leader)?.name ?? "unknown";
+  return [
+    ...verdict,
+    "",
+    `cluster  ${id}`,
+    `members  ${reachable} of ${members.length} reachable, leader ${leader}`,
+    `stores   ${stores.serving} of ${stores.count} serving`,
+    `regions  ${regions.count}`,
+  ];
+}

@@ -1,0 +1,46 @@
+/** Prints a command's result, as tables for people or as one JSON object. */
+import { formatBytes } from "../../cli/bytes.ts";
+import type { EncodingFlags } from "../../cli/bytes.ts";
+import { printable, printableJson } from "../../cli/printable.ts";
+import { keyToBytes } from "../../../engine/base/bytes.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
+
+export interface OutputFlags {
+  readonly json?: true;
+}
+
+export type Columns<Row> = Readonly<Record<string, (row: Row) => string | number | bigint>>;
+
+/** A longer cell is printed whole, but does not widen its column. */
+const MAX_WIDTH = 48;
+
+export const shown = (bytes: Key | Uint8Array, { encoding }: EncodingFlags): string =>
+  formatBytes(typeof bytes === "string" ? keyToBytes(bytes) : bytes, encoding);
+
+export function print(flags: OutputFlags, result: object, lines: () => readonly string[]): void {
+  const output = flags.json === true ? [printableJson(result)] : lines().map(printable);
+  process.stdout.write(output.map((line) => `${line}\n`).join(""));
+}
+
+/** A remark for people, which a pipe does not get. */
+export function note(flags: OutputFlags, text: string): void {
+  if (flags.json !== true) process.stderr.write(`${text}\n`);
+}
+
+/** Empty without rows. */
+export function table<Row>(rows: readonly Row[], columns: Columns<Row>): readonly string[] {
+  if (rows.length === 0) return [];
+  const names = Object.keys(columns);
+  const cells = rows.map((row) => names.map((name) => printable(String(columns[name]!(row)))));
+  const widths = names.map((name, i) =>
+    cells
+      .map((line) => line[i]!.length)
+      .reduce((width, size) => (size > MAX_WIDTH ? width : Math.max(width, size)), name.length),
+  );
+  return [names, ...cells].map((line) =>
+    line
+      .map((cell, i) => cell.padEnd(widths[i]!))
+      .join("  ")
+      .trimEnd(),
+  );
+}

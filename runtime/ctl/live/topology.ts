@@ -1,0 +1,94 @@
+/** `stores` and `regions`, as the placement leader knows them. */
+import { keyFromBytes } from "../../../engine/base/bytes.ts";
+import type {
+  PeerRow,
+  RegionList,
+  StoreRow,
+} from "../../../engine/placement/admin/dashboard-types.ts";
+import { EXIT } from "../../cli/failure.ts";
+import { pdRequest } from "../../cli/pd-http.ts";
+import { decodeBorder } from "../../dashboard/text.ts";
+import { sizeText } from "../text.ts";
+import { readKey, usage } from "./input.ts";
+import { note, print, shown, table } from "./output.ts";
+import { formatCursor, keyFromHex, notePage } from "./paging.ts";
+import type { PageFlags } from "./paging.ts";
+import { withSession } from "./session.ts";
+import type { KeyFlags, Session, SessionFlags } from "./session.ts";
+
+export interface RegionFlags extends KeyFlags, PageFlags {
+  readonly id?: number;
+  readonly store?: number;
+  readonly unhealthy?: true;
+}
+
+export const fetchStores = ({ connection }: Session): Promise<readonly StoreRow[]> =>
+  pdRequest(connection, "/dashboard/api/stores");
+
+export async function stores(flags: SessionFlags): Promise<void> {
+  const rows = await withSession(flags, fetchStores);
+  print(flags, { stores: rows }, () =>
+    table(rows, {
+      ID: ({ id }) => id,
+      ADDRESS: ({ address }) => address,
+      STATE: ({ state, warnings }) => [state, ...warnings].join(", "),
+      HEARTBEAT: ({ heartbeatAgeMs: ms }) =>
+        ms === undefined ? "-" : `${Math.round(ms / 1000)}s ago`,
+      LEADERS: ({ leaders }) => leaders,
+      REPLICAS: ({ replicas }) => replicas,
+      SIZE: ({ sizeBytes }) => sizeText(sizeBytes),
+      FREE: (store) => (store.capacityBytes === 0 ? "-" : sizeText(store.availableBytes)),
+      LABELS: ({ labels }) => labels.map(({ key, value }) => `${key}=${value}`).join(",") || "-",
+    }),
+  );
+  if (rows.length === 0) note(flags, "no stores");
+}
+
+export async function regions(text: string | undefined, flags: RegionFlags): Promise<void> {
+  const list = await fetchRegions(text, flags);
+  const border = (digits: string): string => shown(decodeBorder(keyFromHex(digits)), flags);
+  const rows = list.regions.map((row) => ({
+    ...row,
+    start: border(row.start),
+    end: border(row.end),
+    startHex: row.start,
+    endHex: row.end,
+  }));
+  const cursor =
+    list.next === undefined ? null : formatCursor({ ts: 0n, key: keyFromHex(list.next) });
+  print(flags, { regions: rows, cursor }, () =>
+    table(rows, {
+      ID: ({ id }) => id,
+      START: ({ start }) => start || "(start)",
+      END: ({ end }) => end || "(end)",
+      LEADER: ({ peers }) => peers.find(({ role }) => role === "leader")?.store ?? "-",
+      STORES: ({ peers }) => peers.map(peerText).join(","),
+      SIZE: ({ sizeBytes }) => (sizeBytes === 0 ? "-" : sizeText(sizeBytes)),
+      KEYS: ({ keys }) => keys,
+      PROBLEMS: ({ problems }) => problems.join(",") || "-",
+    }),
+  );
+  notePage(flags, "regions", rows.length, cursor);
+  if (rows.length === 0 && (text ?? flags.id) !== undefined) process.exitCode = EXIT.negative;
+}
+
+function fetchRegions(text: string | undefined, flags: RegionFlags): Promise<RegionList> {
+  const key = text === undefined ? undefined : keyFromBytes(readKey(text, flags));
+  const { store, unhealthy, cursor, limit } = flags;
+  if ([key, flags.id, store ?? unhealthy ?? cursor].filter((one) => one !== undefined).length > 1) {
+    usage("a key or --id selects one region, and takes no other filter");
+  }
+  if (key === undefined && flags.raw !== undefined) usage("--raw needs a key");
+  return withSession(flags, async ({ connection, cluster, backoff }) => {
+    const id =
+      key === undefined ? flags.id : (await cluster.locate(backoff(), key)).route.region.id;
+    const start = cursor && Buffer.from(cursor.key, "latin1").toString("base64url");
+    const query = Object.entries({ id, store, unhealthy, start, limit })
+      .filter(([, value]) => value !== undefined)
+      .map(([name, value]) => `${name}=${value}`);
+    return pdRequest(connection, `/dashboard/api/regions?${query.join("&")}`);
+  });
+}
+
+const peerText = ({ store, role, state }: PeerRow): string =>
+  `${store}${role === "learner" ? "(learner)" : ""}${state === "up" ? "" : `(${state})`}`;
