@@ -5,6 +5,7 @@
  * `dist/runtime/cli.js`, the released path of the binary.
  * Its imports end in `.js` because the compiler does not rewrite them for another output folder.
  */
+import { addBackup, addRestore } from "../runtime/cli/backup.js";
 import { commandLine, endWithReader, statusOf } from "../runtime/cli/command-line.js";
 import { addCtl } from "../runtime/cli/ctl.js";
 import { addPdServer } from "../runtime/cli/pd-server.js";
@@ -21,6 +22,8 @@ addPdServer(program);
 addTikvServer(program);
 addPlayground(program);
 addCtl(program);
+addBackup(program);
+addRestore(program);
 program
   .command("sim")
   .description("run scenarios in the simulator; `rutile sim --help` says how")

@@ -111,6 +111,8 @@ export interface Workload {
   /** Clients that ingest, and clients that take shared locks. Both need a client of the bank. */
   readonly importers?: number;
   readonly sharedLockers?: number;
+  /** Clients that back up and restore the keys of the bank or of recorded transactions. */
+  readonly backups?: number;
   /** Clients that change a table and query it by the coprocessor. One more splits its regions. */
   readonly tableUsers?: number;
   /** Raw clients of a coprocessor plugin, which they install on the stores. */

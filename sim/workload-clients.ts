@@ -24,6 +24,7 @@ import { queueClient } from "./workloads/queue.ts";
 import { ETCD_CLIENTS } from "./workloads/etcd/workload.ts";
 import { tableBorder, tableClient } from "./workloads/table/client.ts";
 import { ingestionClient } from "./workloads/ingestion.ts";
+import { backupClient } from "./workloads/backup/client.ts";
 import { sharedLockClient } from "./workloads/shared-locks.ts";
 import { seededDraws } from "./decisions/decisions.ts";
 import { pluginClient } from "./workloads/plugin-calls.ts";
@@ -50,6 +51,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.queue === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +
     (workload.importers ?? 0) +
+    (workload.backups ?? 0) +
     (workload.sharedLockers ?? 0) +
     (workload.pluginUsers ?? 0) +
     workload.futureReaders +
@@ -62,11 +64,12 @@ export function clientCount({ workload }: Scenario): number {
 
 export function addClients(
   world: World,
-  { workload, safetyMs }: Scenario,
+  scenario: Scenario,
   inserts: Inserts,
   bank: Bank | undefined,
   workloadState: WorkloadState | undefined,
 ): void {
+  const { workload, safetyMs } = scenario;
   const { knobs } = world;
   const clients = world.clients;
   const add = (make: (node: number, name: string) => Client): void => {
@@ -136,6 +139,9 @@ export function addClients(
   }
   for (let i = 0; i < (workload.sharedLockers ?? 0); i++) {
     add((node, name) => sharedLockClient(world, node, name, thinkUs));
+  }
+  for (let i = 0; i < (workload.backups ?? 0); i++) {
+    add((node, name) => backupClient(world, node, name, scenario));
   }
   const { churn } = workload;
   if (churn !== undefined) {

@@ -52,6 +52,10 @@ export function noteCall(authors: Authors, client: string, call: TikvCall): void
   if (call.method === "KvPrewrite") notePrewrite(authors, client, call.request);
   else if (call.method === "KvPrepareFlashbackToVersion") {
     noteRewind(authors, client, call.request);
+  } else if (call.method === "KvImport") {
+    const { commitVersion: startVersion, mutations } = call.request;
+    notePrewrite(authors, client, { startVersion, mutations });
+    authorOf(authors, client, startVersion).isIngestion = true;
   }
 }
 
@@ -83,7 +87,11 @@ function noteRewind(
   };
 }
 
-function notePrewrite(authors: Authors, client: string, request: PrewriteRequest): void {
+function notePrewrite(
+  authors: Authors,
+  client: string,
+  request: Pick<PrewriteRequest, "startVersion" | "mutations">,
+): void {
   const { startVersion, mutations } = request;
   const author = authorOf(authors, client, startVersion);
   for (const { op, key, value } of mutations) {

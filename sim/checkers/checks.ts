@@ -6,6 +6,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import type { History } from "../workloads/history.ts";
 import type { Authors } from "./authors.ts";
+import type { BackupContents } from "./backups.ts";
 import type { GroupChecker } from "./group.ts";
 import type { HeartbeatChecker } from "./heartbeats.ts";
 import type { ReplicaChecker } from "./replicas.ts";
@@ -33,6 +34,7 @@ export interface Checks {
   readonly merges: MergeChecker;
   /** Empty where nobody runs transactions. */
   readonly authors: Authors;
+  readonly backups: BackupContents[];
   /** What the client library has written outside of transactions. */
   readonly rawKeys: Set<Key>;
   /** By placement term and store: when operators that add a peer there were started. */
@@ -62,6 +64,7 @@ export const checksOf = (): Checks => ({
   replicas: replicaChecker(),
   merges: mergeChecker(),
   authors: new Map(),
+  backups: [],
   rawKeys: new Set(),
   peersAdded: new Map(),
   hearts: new Map(),

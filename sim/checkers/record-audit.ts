@@ -11,6 +11,7 @@ import { view as viewOf } from "../../engine/store/query.ts";
 import { takesPart } from "../liveness/freeze.ts";
 import type { World } from "../model.ts";
 import type { Author, Authors } from "./authors.ts";
+import { checkBackups } from "./backups.ts";
 import { type Placed, placedReplicas, replicasOf } from "./look.ts";
 import { isExplained } from "./named-tables.ts";
 import { type KeyRecords, type Record, recordsOf } from "./records.ts";
@@ -36,7 +37,10 @@ export function checkRecords(world: World): void {
     }
   }
   const problem = judgeRecords(authors, keys, world.checks.replicas.safePoint);
-  if (problem === undefined) return passed(world, "records", keys.length);
+  if (problem === undefined) {
+    passed(world, "records", keys.length);
+    return checkBackups(world, keys);
+  }
   const named = [...authors.values()].filter(({ startTs }) => problem.includes(String(startTs)));
   const clients = new Set(named.map(({ client }) => client));
   violated(world, "records", problem, { nodes: [...clients] });

@@ -5,12 +5,13 @@
  * it by then; a rollback, or a record that is put again for one, changes nothing.
  */
 import type { LogIndex } from "../../engine/base/ids.ts";
-import { timestampOfVersion } from "../../engine/mvcc/keys.ts";
+import { decodeKey, keyOfVersion, timestampOfVersion } from "../../engine/mvcc/keys.ts";
 import { decodeWrite, isChange } from "../../engine/mvcc/record/write.ts";
 import { entryAt, termAt } from "../../engine/raft/log.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import { decodeEntry } from "../../engine/region/command.ts";
 import type { World } from "../model.ts";
+import { RESTORED_PREFIX } from "./backups.ts";
 import { type Group, type Member, nameOf } from "./group.ts";
 import { passed, violated } from "./verdict.ts";
 
@@ -59,6 +60,9 @@ function lateCommit(world: World, data: Uint8Array, safePoint: bigint): bigint |
     if (commitTs === undefined || commitTs > safePoint) continue;
     const decoded = decodeWrite(operation.value);
     if (!decoded.ok || !isChange(decoded.write) || decoded.write.overlappedRollback) continue;
+    // The last batches of an interrupted restore can outlive its barrier. Nobody uses those keys
+    // yet.
+    if (decodeKey(keyOfVersion(operation.key))?.startsWith(RESTORED_PREFIX) === true) continue;
     return commitTs;
   }
   return undefined;

@@ -57,6 +57,8 @@ export type CheckName =
   | "flashbacks"
   /** Reads and duplicate detection show exactly the acknowledged ingestions. */
   | "ingestion"
+  /** A backup and its restore hold what was committed at its timestamp. */
+  | "backups"
   /** A key does not change between a shared lock on it and its holder's commit. */
   | "shared locks"
   /** A client that runs prolongs the locks that it has taken. */

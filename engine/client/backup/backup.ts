@@ -1,0 +1,109 @@
+/**
+ * Takes a backup (docs/backup.md). An incremental backup compares the snapshot with the contents of
+ * its base, not with old versions in the cluster. So GC, range deletes and ingestion below the
+ * base's timestamp cannot hide a change from it.
+ */
+import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
+import { ClientError } from "../errors.ts";
+import { type Chain, checkFiles, readChain } from "./chain.ts";
+import { dataFileName, DataFileWriter, type FileInfo } from "./data-file.ts";
+import { changesBetween, counted, type Entries } from "./entries.ts";
+import { byStart, encodeManifest, gapsOf, MANIFEST, PLAN } from "./manifest.ts";
+import { GcBarrier } from "./pd-calls.ts";
+import { runPhase } from "./phase.ts";
+import { type BackupJob, type BackupRequest, planBackup, recoverFiles } from "./plan.ts";
+import { BackupError, damaged, type Run } from "./ports.ts";
+import { verifyRanges } from "./verify.ts";
+
+export async function takeBackup(run: Run, request: BackupRequest): Promise<Chain> {
+  const job = await planBackup(run, request);
+  const { plan, data, bases } = job;
+  const { directory, timestamp } = plan;
+  const barrier = data.isRaw
+    ? undefined
+    : new GcBarrier(run, data.cluster, `rutile-backup-${plan.id}`, timestamp);
+  let chain: Chain = [plan, ...bases];
+  let isResumable = job.state !== "new";
+  const work = async (): Promise<void> => {
+    if (!isResumable) {
+      // A store that does not serve this kind of data says so before anything is written.
+      await data.scan({ start: plan.start, end: `${plan.start}\0` as Key }, timestamp).next();
+      await directory.write(PLAN, encodeManifest(plan, run.digest));
+    }
+    isResumable = true;
+    chain = [{ ...plan, files: await writeMissingFiles(run, job) }, ...bases];
+    if (request.verify) await verify(run, job, chain);
+    await directory.write(MANIFEST, encodeManifest(chain[0], run.digest));
+  };
+  try {
+    if (job.state === "complete") await checkFiles(run, chain, plan);
+    else await (barrier === undefined ? work() : barrier.holdDuring(work));
+  } catch (error) {
+    if (!isResumable) await barrier?.release();
+    const isKnown = error instanceof ClientError || error instanceof BackupError;
+    if (!isKnown || error.reason !== "expired") throw error;
+    const advice = isResumable
+      ? ": its GC barrier has expired; start again in an empty directory"
+      : "";
+    const text = `the GC safe point has passed the backup's timestamp ${timestamp}${advice}`;
+    throw new BackupError("expired", text);
+  }
+  await barrier?.release();
+  await directory.remove(PLAN);
+  return chain;
+}
+
+async function writeMissingFiles(run: Run, job: BackupJob): Promise<readonly FileInfo[]> {
+  const { plan, data, bases } = job;
+  const files = job.state === "new" ? [] : await recoverFiles(run, plan);
+  const gaps = gapsOf(plan, files) ?? damaged(plan.directory, "*.data", "have overlapping ranges");
+  let number = files.reduce((last, { name }) => Math.max(last, Number.parseInt(name, 10)), 0);
+  const save = async (writer: DataFileWriter, range: KeyRange): Promise<void> => {
+    const { info, bytes } = writer.finish(dataFileName((number += 1)), plan.id, range, run.digest);
+    await plan.directory.write(info.name, bytes);
+    files.push(info);
+  };
+  await runPhase(run, "backing up", await data.byRegion(gaps), (range, progress) => {
+    const current = counted(data.scan(range, plan.timestamp), progress);
+    const entries =
+      bases.length === 0 ? current : changesBetween(readChain(bases, range, run.digest), current);
+    return cutIntoFiles(entries, range, run.sizes.fileBytes, save);
+  });
+  return files.sort(byStart);
+}
+
+/** One file is saved while the next is filled. */
+async function cutIntoFiles(
+  entries: Entries,
+  range: KeyRange,
+  fileBytes: number,
+  save: (writer: DataFileWriter, range: KeyRange) => Promise<void>,
+): Promise<void> {
+  let { start } = range;
+  let writer = new DataFileWriter();
+  let saving: Promise<void> | undefined;
+  try {
+    for await (const chunk of entries) {
+      for (const entry of chunk) {
+        if (writer.bytes >= fileBytes) {
+          await saving;
+          saving = save(writer, { start, end: entry.key });
+          saving.catch(() => undefined);
+          [writer, start] = [new DataFileWriter(), entry.key];
+        }
+        writer.add(entry);
+      }
+    }
+  } finally {
+    await saving;
+  }
+  await save(writer, { start, end: range.end });
+}
+
+/** Raw data may have changed since it was read, so only its files are checked. */
+async function verify(run: Run, { plan, data }: BackupJob, chain: Chain): Promise<void> {
+  if (data.isRaw) return checkFiles(run, chain, plan);
+  const read = (range: KeyRange): Entries => readChain(chain, range, run.digest);
+  return verifyRanges(data, await data.byRegion([plan]), plan.timestamp, read);
+}

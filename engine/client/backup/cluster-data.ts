@@ -1,0 +1,151 @@
+/** Scans and ingests the transactional or raw keys of a cluster. */
+import { EMPTY_BYTES, inRange, type Key } from "../../base/bytes.ts";
+import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import * as kvrpcpb from "../../protocol/gen/kvrpcpb.ts";
+import type { Backoff } from "../backoff.ts";
+import { type Cluster, type Located, REPEATABLE, type Sent } from "../cluster.ts";
+import { keyFailure } from "../key-errors.ts";
+import { pageOf, type PageRequest } from "../paging.ts";
+import { MessageTooLarge, ReplySizer, TARGET_BYTES } from "../reply-size.ts";
+import { LockResolver } from "../resolver.ts";
+import { Snapshot } from "../snapshot.ts";
+import { type Entries, type Entry, quoted } from "./entries.ts";
+import type { Scope } from "./manifest.ts";
+import { backoffOf, refuse, type Run } from "./ports.ts";
+
+interface EntryPage {
+  readonly entries: readonly Entry[];
+  readonly next: Key | undefined;
+}
+
+export class ClusterData {
+  readonly run: Run;
+  readonly cluster: Cluster;
+  readonly isRaw: boolean;
+  readonly #cf: string;
+
+  constructor(run: Run, { mode, keyspace, cf }: Scope) {
+    this.run = run;
+    this.cluster = run.connect(mode, keyspace);
+    this.isRaw = mode === "raw";
+    this.#cf = cf === "default" ? "" : cf;
+  }
+
+  backoff(): Backoff {
+    return backoffOf(this.run, this.cluster);
+  }
+
+  now(): Promise<Timestamp> {
+    return this.cluster.placement.timestamp(this.backoff());
+  }
+
+  /** Cuts ranges at the current region borders. This only divides work: they may change. */
+  async byRegion(ranges: readonly KeyRange[]): Promise<KeyRange[]> {
+    const parts: KeyRange[] = [];
+    for (const { start: first, end } of ranges) {
+      for (let start: Key | undefined = first; start !== undefined;) {
+        const located: Located = await this.cluster.locate(this.backoff(), start);
+        const part: KeyRange = within({ start, end }, located);
+        parts.push(part);
+        start = part.end === end ? undefined : part.end;
+      }
+    }
+    return parts;
+  }
+
+  /** Reads one page ahead. Raw data has no versions, and ignores `timestamp`. */
+  async *scan({ start, end }: KeyRange, timestamp: Timestamp): Entries {
+    const snapshot = new Snapshot(this.cluster, new LockResolver(this.cluster), timestamp, {});
+    const limit = this.run.sizes.pageKeys;
+    const common = { end, limit, reverse: false, keysOnly: false, sizer: new ReplySizer() };
+    const fetch = (from: Key | undefined): Promise<EntryPage> | undefined => {
+      if (from === undefined || isEmptyRange({ start: from, end })) return undefined;
+      const request = { ...common, start: from };
+      const page = this.isRaw ? this.#rawPage(request) : this.#snapshotPage(snapshot, request);
+      // The consumer may stop before it awaits this page.
+      page.catch(() => undefined);
+      return page;
+    };
+    for (let page = fetch(start); page !== undefined;) {
+      const { entries, next } = await page;
+      page = fetch(next);
+      if (entries.length > 0) yield entries;
+    }
+  }
+
+  /** Writes ascending puts. Repeating it is harmless. */
+  async ingest(entries: readonly Entry[], commitTs: Timestamp): Promise<void> {
+    let backoff = this.backoff();
+    for (let rest = entries, most = entries.length; rest.length > 0;) {
+      const first = rest[0]!.key;
+      const located = await this.cluster.locate(backoff, first);
+      const batch = rest.filter(({ key }, i) => i < most && inRange(key, first, located.end));
+      try {
+        const sent = await this.#send(backoff, located, batch, commitTs);
+        if (sent.type === "moved") continue;
+        if (sent.response.error !== "") refuse(`cannot ingest: ${sent.response.error}`);
+        rest = rest.slice(batch.length);
+        backoff = this.backoff();
+      } catch (error) {
+        if (!(error instanceof MessageTooLarge)) throw error;
+        most = Math.floor(batch.length / 2);
+        if (most > 0) continue;
+        refuse(`the value of ${quoted(first)} exceeds the target's raftstore.raft-entry-max-size`);
+      }
+    }
+  }
+
+  #send(
+    backoff: Backoff,
+    located: Located,
+    batch: readonly Entry[],
+    commitVersion: Timestamp,
+  ): Promise<Sent<"RawBatchPut" | "KvImport">> {
+    if (this.isRaw) {
+      const pairs = batch.map(({ key, value = EMPTY_BYTES, expiresAt }) =>
+        kvrpcpb.KvPair.make({ key, value, expiresAt }),
+      );
+      return this.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+        method: "RawBatchPut",
+        request: kvrpcpb.RawBatchPutRequest.make({ context, pairs, cf: this.#cf }),
+      }));
+    }
+    const mutations = batch.map(({ key, value = EMPTY_BYTES }) =>
+      kvrpcpb.Mutation.make({ key, value }),
+    );
+    return this.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+      method: "KvImport",
+      request: { mutations, commitVersion, context },
+    }));
+  }
+
+  async #snapshotPage(snapshot: Snapshot, request: PageRequest): Promise<EntryPage> {
+    const { pairs, next } = await snapshot.page(this.backoff(), request);
+    return { entries: pairs.map(([key, value]) => ({ key, value, expiresAt: 0 })), next };
+  }
+
+  async #rawPage(request: PageRequest): Promise<EntryPage> {
+    const { cluster } = this;
+    const backoff = this.backoff();
+    const common = { cf: this.#cf, pageBytes: TARGET_BYTES, withExpiry: true };
+    let entries: readonly Entry[] = [];
+    const page = await pageOf(
+      cluster,
+      backoff,
+      request,
+      async (located, startKey, endKey, limit) => {
+        const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+          method: "RawScan",
+          request: kvrpcpb.RawScanRequest.make({ context, startKey, endKey, limit, ...common }),
+        }));
+        if (sent.type === "moved") return undefined;
+        const { kvs, hasMore } = sent.response;
+        if (kvs[0]?.error !== undefined) throw keyFailure(kvs[0].error);
+        entries = kvs;
+        return { pairs: kvs, hasMore };
+      },
+    );
+    return { entries, next: page.next };
+  }
+}

@@ -1,0 +1,84 @@
+/** Sorted streams of entries, and their merge. They come in chunks, to save a promise per key. */
+import { equalBytes, escaped, type Key } from "../../base/bytes.ts";
+import type { Totals } from "./ports.ts";
+
+export interface Entry {
+  readonly key: Key;
+  /** Undefined for a delete. It may be a view of a whole page or file. */
+  readonly value: Uint8Array | undefined;
+  /** Unix seconds; 0 for never. */
+  readonly expiresAt: number;
+}
+
+/** Keys ascend strictly, and no chunk is empty. */
+export type Entries = AsyncGenerator<readonly Entry[], void, undefined>;
+
+/** A full outer join by key. It yields what `select` returns. */
+export async function* join(
+  left: Entries,
+  right: Entries,
+  select: (left: Entry | undefined, right: Entry | undefined) => Entry | undefined,
+): Entries {
+  let lefts: readonly Entry[] | undefined = [];
+  let rights: readonly Entry[] | undefined = [];
+  for (let i = 0, j = 0; ;) {
+    if (i === lefts?.length) [lefts, i] = [await nextChunk(left), 0];
+    if (j === rights?.length) [rights, j] = [await nextChunk(right), 0];
+    if (lefts === undefined && rights === undefined) return;
+    const chunk: Entry[] = [];
+    while (i !== lefts?.length && j !== rights?.length) {
+      let a: Entry | undefined = lefts?.[i];
+      let b: Entry | undefined = rights?.[j];
+      if (a !== undefined && b !== undefined && a.key !== b.key) {
+        if (a.key < b.key) b = undefined;
+        else a = undefined;
+      }
+      if (a !== undefined) i += 1;
+      if (b !== undefined) j += 1;
+      const selected = select(a, b);
+      if (selected !== undefined) chunk.push(selected);
+    }
+    if (chunk.length > 0) yield chunk;
+  }
+}
+
+export async function nextChunk(entries: Entries): Promise<readonly Entry[] | undefined> {
+  const next = await entries.next();
+  return next.done === true ? undefined : next.value;
+}
+
+/** The puts and deletes that turn `base` into `current`. */
+export const changesBetween = (base: Entries, current: Entries): Entries =>
+  join(base, current, (old, now) => {
+    if (now === undefined) return old && { key: old.key, value: undefined, expiresAt: 0 };
+    return isSame(old, now) ? undefined : now;
+  });
+
+export const withChanges = (base: Entries, changes: Entries): Entries =>
+  join(base, changes, (old, change) => {
+    if (change === undefined) return old;
+    return change.value === undefined ? undefined : change;
+  });
+
+export const isSame = (a: Entry | undefined, b: Entry | undefined): boolean =>
+  a?.value !== undefined &&
+  b?.value !== undefined &&
+  a.expiresAt === b.expiresAt &&
+  equalBytes(a.value, b.value);
+
+export async function* counted(entries: Entries, totals: Totals): Entries {
+  for await (const chunk of entries) {
+    count(chunk, totals);
+    yield chunk;
+  }
+}
+
+export function count(chunk: readonly Entry[], totals: Totals): void {
+  totals.keys += chunk.length;
+  for (const entry of chunk) totals.bytes += sizeOf(entry);
+}
+
+export const sizeOf = ({ key, value }: Entry): number => key.length + (value?.length ?? 0);
+
+export const quoted = (key: Key): string =>
+  `"${escaped(key.slice(0, 100) as Key)}${key.length > 100 ? "..." : ""}"`;

@@ -1,0 +1,143 @@
+/** What backup and restore ask of the placement driver: versions, a GC barrier and the oracle. */
+import { allows, levelOfTag } from "../../base/features.ts";
+import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
+import * as pdpb from "../../protocol/gen/pdpb.ts";
+import type { PdCall } from "../../protocol/services.ts";
+import { INVALID_ARGUMENT, UNIMPLEMENTED } from "../../protocol/status.ts";
+import { Backoff } from "../backoff.ts";
+import type { Cluster } from "../cluster.ts";
+import { ClientError } from "../errors.ts";
+import type { ReplyTo } from "../placement.ts";
+import { eitherOf, Ending } from "../signals.ts";
+import { BackupError, backoffOf, refuse, type Run } from "./ports.ts";
+
+const RELEASE_WITHIN_MS = 3000;
+const MAX_RENEWAL_MS = 60_000;
+
+export interface ClusterInfo {
+  readonly clusterId: bigint;
+  readonly apiVersion: number;
+  readonly stores: number;
+  /** False if a store runs release 0.1.0, which ignores expiry times and cannot ingest. */
+  readonly isUpgraded: boolean;
+}
+
+export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterInfo> {
+  const backoff = backoffOf(run, cluster);
+  const { stores } = await callPd(cluster, backoff, "GetAllStores", (header) =>
+    pdpb.GetAllStoresRequest.make({ header, excludeTombstoneStores: true }),
+  );
+  return {
+    clusterId: await cluster.placement.clusterId(backoff),
+    apiVersion: 1,
+    stores: stores.length,
+    isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
+  };
+}
+
+/** A new timestamp above `floor`. Moves the oracle if it is behind. */
+export async function timestampAbove(
+  run: Run,
+  cluster: Cluster,
+  floor: Timestamp,
+): Promise<Timestamp> {
+  const backoff = backoffOf(run, cluster);
+  const now = await cluster.placement.timestamp(backoff);
+  if (now > floor) return now;
+  const maxTs = pdpb.Timestamp.make({ physical: physicalOf(floor) });
+  await callPd(cluster, backoff, "SyncMaxTS", (header) =>
+    pdpb.SyncMaxTSRequest.make({ header, maxTs, skipCheck: true }),
+  );
+  return cluster.placement.timestamp(backoff);
+}
+
+/** Keeps the GC safe point at or below a timestamp. */
+export class GcBarrier {
+  readonly #run: Run;
+  readonly #cluster: Cluster;
+  readonly #id: string;
+  readonly #timestamp: bigint;
+
+  constructor(run: Run, cluster: Cluster, id: string, timestamp: bigint) {
+    this.#run = run;
+    this.#cluster = cluster;
+    this.#id = id;
+    this.#timestamp = timestamp;
+  }
+
+  /** Sets the barrier and renews it while `work` runs. It stays until released or expired. */
+  async holdDuring<T>(work: () => Promise<T>): Promise<T> {
+    await this.#set(backoffOf(this.#run, this.#cluster));
+    const done = new Ending();
+    const renewing = this.#renew(done);
+    try {
+      return await work();
+    } finally {
+      done.abort();
+      await renewing;
+    }
+  }
+
+  /** A barrier that cannot be removed expires. */
+  async release(): Promise<void> {
+    const cluster = this.#cluster;
+    const backoff = new Backoff(cluster.ports, RELEASE_WITHIN_MS, undefined);
+    await bestEffort(async () => {
+      await callPd(cluster, backoff, "DeleteGCBarrier", (header) =>
+        pdpb.DeleteGCBarrierRequest.make({ header, barrierId: this.#id }),
+      );
+    });
+  }
+
+  /** Failures are harmless: stores refuse reads and ingestions below their safe point. */
+  async #renew(done: Ending): Promise<void> {
+    const { ports } = this.#cluster;
+    const { gcTtlSeconds, timeoutMs, stop } = this.#run;
+    const signal = eitherOf(done, stop);
+    while (!signal.aborted) {
+      await ports.clock.sleep(Math.min((gcTtlSeconds * 1000) / 4, MAX_RENEWAL_MS), signal);
+      await bestEffort(() => this.#set(new Backoff(ports, timeoutMs, signal)));
+    }
+  }
+
+  async #set(backoff: Backoff): Promise<void> {
+    const fields = {
+      barrierId: this.#id,
+      barrierTs: this.#timestamp,
+      ttlSeconds: BigInt(this.#run.gcTtlSeconds),
+    };
+    await callPd(this.#cluster, backoff, "SetGCBarrier", (header) =>
+      pdpb.SetGCBarrierRequest.make({ header, ...fields }),
+    );
+  }
+}
+
+/** Ignores the failures that a cluster can cause. */
+export async function bestEffort(work: () => Promise<void>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    if (!(error instanceof ClientError || error instanceof BackupError)) throw error;
+  }
+}
+
+async function callPd<M extends PdCall["method"]>(
+  { placement }: Cluster,
+  backoff: Backoff,
+  method: M,
+  make: (header: pdpb.RequestHeader) => Extract<PdCall, { method: M }>["request"],
+): Promise<ReplyTo<M>> {
+  for (;;) {
+    const attempt = await placement.attempt(
+      backoff,
+      method,
+      (header) => ({ method, request: make(header) }) as PdCall,
+    );
+    if (attempt.ok) return attempt.response;
+    const { code, problem } = attempt;
+    // PD has no error type for this.
+    if (problem.includes("BarrierTSBehindTxnSafePoint")) throw new BackupError("expired", problem);
+    if (code === INVALID_ARGUMENT || code === UNIMPLEMENTED) refuse(problem);
+    await backoff.wait("placement_rpc", problem);
+  }
+}

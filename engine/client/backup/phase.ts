@@ -1,0 +1,44 @@
+/** Runs the parts of one phase on a bounded number of workers. */
+import { ClientError } from "../errors.ts";
+import type { Progress, Run } from "./ports.ts";
+
+export async function runPhase<Part>(
+  run: Run,
+  phase: Progress["phase"],
+  parts: readonly Part[],
+  work: (part: Part, progress: Progress) => Promise<void>,
+): Promise<Progress> {
+  const progress: Progress = { phase, parts: parts.length, partsDone: 0, keys: 0, bytes: 0 };
+  run.onPhase(progress);
+  await forEachConcurrently(run, run.concurrency, parts.values(), async (part) => {
+    await work(part, progress);
+    progress.partsDone += 1;
+  });
+  return progress;
+}
+
+/** A failure stops the run. It is thrown once all workers have ended. */
+export async function forEachConcurrently<Item>(
+  { stop }: Run,
+  workers: number,
+  items: Iterator<Item> | AsyncIterator<Item>,
+  work: (item: Item) => Promise<void>,
+): Promise<void> {
+  const errors: unknown[] = [];
+  const worker = async (): Promise<void> => {
+    try {
+      for (let next = await items.next(); next.done !== true; next = await items.next()) {
+        if (stop.aborted) throw new ClientError("cancelled", "cancelled");
+        await work(next.value);
+      }
+    } catch (error) {
+      errors.push(error);
+      stop.abort();
+    }
+  };
+  await Promise.all(Array.from({ length: workers }, worker));
+  if (errors.length > 0) throw errors.find((error) => !isCancellation(error)) ?? errors[0];
+}
+
+export const isCancellation = (error: unknown): boolean =>
+  error instanceof ClientError && error.reason === "cancelled";

@@ -1,0 +1,89 @@
+/** What backup and restore need from their host: the runtime or the simulator. */
+import { Backoff } from "../backoff.ts";
+import type { Cluster, KeySpace } from "../cluster.ts";
+import type { Ending } from "../signals.ts";
+
+/** Failures are `BackupError`s. The host keeps other writers out. */
+export interface Directory {
+  /** For messages. */
+  readonly path: string;
+  list(): Promise<readonly string[]>;
+  /** At most the first `maxBytes`; undefined if the file does not exist. */
+  read(name: string, maxBytes: number): Promise<Uint8Array | undefined>;
+  /** Atomic and durable. */
+  write(name: string, bytes: Uint8Array): Promise<void>;
+  remove(name: string): Promise<void>;
+  /** A relative path that `resolve` turns back into `other`. */
+  pathTo(other: Directory): string;
+  resolve(path: string): Directory;
+}
+
+export const DIGEST_BYTES = 32;
+/** SHA-256 in the runtime. */
+export type Digest = (bytes: Uint8Array) => Uint8Array;
+
+export interface Totals {
+  keys: number;
+  /** Of keys and values. */
+  bytes: number;
+}
+
+/** Updated in place while its phase runs. */
+export interface Progress extends Totals {
+  readonly phase: "checking files" | "checking target" | "backing up" | "restoring" | "verifying";
+  /** Files or key ranges. */
+  readonly parts: number;
+  partsDone: number;
+}
+
+/** One run of a command. */
+export interface Run {
+  readonly connect: (mode: KeySpace, keyspace: string | undefined) => Cluster;
+  readonly digest: Digest;
+  /** Aborted by the host to interrupt the run, and by the first worker that fails. */
+  readonly stop: Ending;
+  /** For each request, with its retries. */
+  readonly timeoutMs: number;
+  readonly concurrency: number;
+  /** How long the GC barrier outlives the run. */
+  readonly gcTtlSeconds: number;
+  readonly sizes: Sizes;
+  readonly onPhase: (progress: Readonly<Progress>) => void;
+}
+
+export interface Sizes {
+  readonly fileBytes: number;
+  readonly pageKeys: number;
+  readonly batchBytes: number;
+  /** Restore splits the target into regions of this size. */
+  readonly regionBytes: number;
+}
+
+export const DEFAULT_SIZES: Sizes = {
+  fileBytes: 4 << 20,
+  pageKeys: 2048,
+  batchBytes: 256 << 10,
+  regionBytes: 64 << 20,
+};
+
+export class BackupError extends Error {
+  /** `expired`: GC has passed the timestamp. `different`: a verification failed. */
+  readonly reason: "damaged" | "different" | "expired" | "io" | "refused";
+
+  constructor(reason: BackupError["reason"], message: string) {
+    super(message);
+    this.name = "BackupError";
+    this.reason = reason;
+  }
+}
+
+export function refuse(message: string): never {
+  throw new BackupError("refused", message);
+}
+
+export function damaged(directory: Directory, name: string, problem: string): never {
+  throw new BackupError("damaged", `the backup is damaged: ${directory.path}/${name} ${problem}`);
+}
+
+export const backoffOf = (run: Run, { ports }: Cluster): Backoff =>
+  new Backoff(ports, run.timeoutMs, run.stop);

@@ -1,0 +1,209 @@
+/**
+ * Restores a chain of backups (docs/backup.md). All checks come before the first write. A restore
+ * keeps no record of its progress: a resumed one writes the keys that the target lacks.
+ */
+import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
+import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
+import { type Chain, checkFiles, filesIn, readChain } from "./chain.ts";
+import { ClusterData } from "./cluster-data.ts";
+import {
+  count,
+  counted,
+  type Entries,
+  isSame,
+  join,
+  nextChunk,
+  quoted,
+  sizeOf,
+} from "./entries.ts";
+import { byStart } from "./manifest.ts";
+import { clusterInfo, GcBarrier, timestampAbove } from "./pd-calls.ts";
+import { forEachConcurrently, runPhase } from "./phase.ts";
+import { type Progress, refuse, type Run, type Totals } from "./ports.ts";
+import { requireNoLocks, requireTtl, splitAndScatter } from "./target.ts";
+import { verifyRanges } from "./verify.ts";
+
+const BATCH_KEYS = 1024;
+/** For each range that is being restored. */
+const BATCHES_IN_FLIGHT = 4;
+
+export interface RestoreRequest {
+  readonly chain: Chain;
+  /** In the backup's keys. */
+  readonly range?: KeyRange | undefined;
+  /** Put before every restored key. */
+  readonly addPrefix: Key;
+  /** By default that of the backup. */
+  readonly keyspace?: string | undefined;
+  readonly resume: boolean;
+  readonly verify: boolean;
+}
+
+export interface RestoreResult extends Totals {
+  /** Keys that an earlier run had restored. */
+  readonly present: number;
+  /** Those of `keys` whose TTL was over. */
+  readonly expired: number;
+  readonly commitTs: Timestamp;
+}
+
+/** A range of the target that becomes one region. */
+interface Part extends KeyRange {
+  state: "empty" | "partial" | "complete";
+}
+
+export async function restoreBackup(run: Run, request: RestoreRequest): Promise<RestoreResult> {
+  const restore = new Restore(run, request);
+  const { keys: present } = await restore.check();
+  return { ...(await restore.write()), present };
+}
+
+class Restore {
+  readonly #run: Run;
+  readonly #request: RestoreRequest;
+  readonly #data: ClusterData;
+  /** In the backup's keys. */
+  readonly #range: KeyRange;
+  readonly #parts: readonly Part[];
+  #expired = 0;
+
+  constructor(run: Run, request: RestoreRequest) {
+    const [backup] = request.chain;
+    const { addPrefix: prefix, keyspace = backup.keyspace } = request;
+    this.#run = run;
+    this.#request = request;
+    this.#data = new ClusterData(run, { ...backup, keyspace });
+    this.#range = within(request.range ?? EVERYWHERE, backup);
+    if (isEmptyRange(this.#range)) refuse("the key range lies outside that of the backup");
+    this.#parts = divide(request.chain, this.#range, run.sizes.regionBytes).map((range) => ({
+      start: (prefix + range.start) as Key,
+      end: range.end === EMPTY_KEY ? prefixEnd(prefix) : ((prefix + range.end) as Key),
+      state: "empty",
+    }));
+  }
+
+  /** Returns what the target already holds. */
+  async check(): Promise<Totals> {
+    const [run, data, { chain }] = [this.#run, this.#data, this.#request];
+    const { apiVersion, isUpgraded } = await clusterInfo(run, data.cluster);
+    if (apiVersion !== chain[0].apiVersion) {
+      refuse(
+        `the backup is of API V${chain[0].apiVersion}, but the target uses API V${apiVersion}`,
+      );
+    }
+    if (!isUpgraded) refuse("a restore needs feature level 2: upgrade all nodes");
+    if (chain.some((backup) => filesIn(backup, this.#range).some(({ expiring }) => expiring > 0))) {
+      await requireTtl(data, this.#parts[0]!.start);
+    }
+    await checkFiles(run, chain, this.#range);
+    return runPhase(run, "checking target", this.#parts, (part, progress) =>
+      this.#checkPart(part, progress),
+    );
+  }
+
+  async write(): Promise<Omit<RestoreResult, "present">> {
+    const [run, data, { chain, verify }] = [this.#run, this.#data, this.#request];
+    const commitTs = await (data.isRaw
+      ? data.now()
+      : timestampAbove(run, data.cluster, chain[0].timestamp));
+    const work = async (): Promise<Omit<RestoreResult, "present">> => {
+      const parts = this.#parts.filter(({ state }) => state !== "complete");
+      const borders = parts.slice(1).map(({ start }) => start);
+      await splitAndScatter(data, borders, await clusterInfo(run, data.cluster));
+      const { keys, bytes } = await runPhase(run, "restoring", parts, (part, progress) =>
+        this.#writePart(part, commitTs, progress),
+      );
+      if (verify)
+        await verifyRanges(data, this.#parts, await data.now(), (part) => this.#read(part));
+      return { keys, bytes, expired: this.#expired, commitTs };
+    };
+    if (data.isRaw) return work();
+    const barrier = new GcBarrier(run, data.cluster, `rutile-restore-${commitTs}`, commitTs - 1n);
+    return barrier.holdDuring(work).finally(() => barrier.release());
+  }
+
+  async #checkPart(part: Part, progress: Progress): Promise<void> {
+    const data = this.#data;
+    const now = await data.now();
+    if (!data.isRaw) await requireNoLocks(data, part, now);
+    const first = (await nextChunk(data.scan(part, now)))?.[0];
+    if (first === undefined) return;
+    if (!this.#request.resume) {
+      const advice = "to continue an interrupted restore, add --resume";
+      refuse(`the target is not empty: it holds key ${quoted(first.key)} (${advice})`);
+    }
+    part.state = "complete";
+    const missing = this.#missing(part, counted(data.scan(part, now), progress));
+    while ((await nextChunk(missing)) !== undefined) part.state = "partial";
+  }
+
+  async #writePart(part: Part, commitTs: Timestamp, progress: Progress): Promise<void> {
+    const [run, data] = [this.#run, this.#data];
+    const isEmpty = part.state === "empty";
+    const entries = isEmpty ? this.#read(part) : this.#missing(part, data.scan(part, commitTs));
+    const batches = batchesOf(entries, run.sizes.batchBytes);
+    const nowSeconds = physicalOf(commitTs) / 1000;
+    await forEachConcurrently(run, BATCHES_IN_FLIGHT, batches, async (batch) => {
+      // Expired values are written too: only the stores' clocks decide what is visible.
+      await data.ingest(batch, commitTs);
+      count(batch, progress);
+      for (const { expiresAt } of batch) {
+        if (expiresAt !== 0 && expiresAt <= nowSeconds) this.#expired += 1;
+      }
+    });
+  }
+
+  /** The entries that the target lacks. Refuses a target with anything that is not the backup's. */
+  #missing(part: Part, present: Entries): Entries {
+    return join(this.#read(part), present, (saved, found) => {
+      if (found === undefined) return saved;
+      if (isSame(saved, found)) return undefined;
+      return refuse(
+        `cannot resume: key ${quoted(found.key)} of the target is not from this backup`,
+      );
+    });
+  }
+
+  /** The entries for a range of the target. */
+  async *#read({ start, end }: KeyRange): Entries {
+    const { chain, addPrefix: prefix } = this.#request;
+    // The end of the prefix is never longer than the prefix, so it becomes the empty key.
+    const range = {
+      start: start.slice(prefix.length) as Key,
+      end: end.slice(prefix.length) as Key,
+    };
+    for await (const chunk of readChain(chain, range, this.#run.digest)) {
+      yield prefix === EMPTY_KEY
+        ? chunk
+        : chunk.map((entry) => ({ ...entry, key: (prefix + entry.key) as Key }));
+    }
+  }
+}
+
+/** Cuts `range` at file borders into ranges of about `partBytes`. */
+function divide(chain: Chain, range: KeyRange, partBytes: number): KeyRange[] {
+  const starts: Key[] = [range.start];
+  let bytes = 0;
+  for (const file of chain.flatMap((backup) => filesIn(backup, range)).sort(byStart)) {
+    if (bytes >= partBytes && file.start > starts.at(-1)!) {
+      starts.push(file.start);
+      bytes = 0;
+    }
+    bytes += file.bytes;
+  }
+  return starts.map((start, i) => ({ start, end: starts[i + 1] ?? range.end }));
+}
+
+/** A batch has at most `maxBytes`, or a single entry. */
+async function* batchesOf(entries: Entries, maxBytes: number): Entries {
+  for await (const chunk of entries) {
+    for (let start = 0, end = 0; start < chunk.length; start = end) {
+      for (let bytes = 0; end < chunk.length && end - start < BATCH_KEYS; end++) {
+        bytes += sizeOf(chunk[end]!);
+        if (bytes > maxBytes && end > start) break;
+      }
+      yield chunk.slice(start, end);
+    }
+  }
+}

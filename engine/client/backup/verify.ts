@@ -1,0 +1,34 @@
+/** Compares the contents of a backup with a cluster, key by key. */
+import type { KeyRange } from "../../base/range.ts";
+import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
+import type { ClusterData } from "./cluster-data.ts";
+import { counted, type Entries, isSame, join, quoted } from "./entries.ts";
+import { runPhase } from "./phase.ts";
+import { BackupError } from "./ports.ts";
+
+/** Values expire by a store's clock, which may be ahead of the oracle. */
+const CLOCK_SKEW_SECONDS = 10;
+
+export async function verifyRanges(
+  data: ClusterData,
+  ranges: readonly KeyRange[],
+  timestamp: Timestamp,
+  read: (range: KeyRange) => Entries,
+): Promise<void> {
+  const { clock } = data.cluster.ports;
+  const offsetMs = physicalOf(timestamp) - clock.nowMs();
+  const mayBeExpired = (expiresAt: number): boolean =>
+    expiresAt !== 0 && expiresAt <= (offsetMs + clock.nowMs()) / 1000 + CLOCK_SKEW_SECONDS;
+  await runPhase(data.run, "verifying", ranges, async (range, progress) => {
+    const actual = counted(data.scan(range, timestamp), progress);
+    await join(read(range), actual, (saved, found) => {
+      if (found === undefined ? mayBeExpired(saved!.expiresAt) : isSame(saved, found)) {
+        return undefined;
+      }
+      const side = saved === undefined ? "backup" : "cluster";
+      const problem = saved && found ? "has a different value" : `is missing from the ${side}`;
+      const key = quoted((saved ?? found)!.key);
+      throw new BackupError("different", `verification failed: key ${key} ${problem}`);
+    }).next();
+  });
+}

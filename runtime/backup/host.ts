@@ -1,0 +1,75 @@
+/** Runs a backup or restore with real connections, signals and exit statuses. */
+import { constants } from "node:os";
+import { isCancellation } from "../../engine/client/backup/phase.ts";
+import { BackupError, DEFAULT_SIZES, type Run } from "../../engine/client/backup/ports.ts";
+import { Cluster } from "../../engine/client/cluster.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { Ending } from "../../engine/client/signals.ts";
+import type { Connection } from "../cli/connection.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
+import { chance, GrpcTransport, MonotonicClock } from "../client/transport.ts";
+import { sha256 } from "./directory.ts";
+import { ProgressPrinter } from "./progress.ts";
+
+export interface HostOptions {
+  readonly concurrency: number;
+  readonly gcTtlSeconds: number;
+  readonly quiet: boolean;
+}
+
+const SIGNALS = ["SIGINT", "SIGTERM"] as const;
+
+export async function withRun<T>(
+  { endpoints, options, timeoutMs }: Connection,
+  { concurrency, gcTtlSeconds, quiet }: HostOptions,
+  work: (run: Run) => Promise<T>,
+): Promise<T> {
+  const [stop, closed] = [new Ending(), new Ending()];
+  const [transport, clock] = [new GrpcTransport(options.tls), new MonotonicClock()];
+  const ports = { transport, clock, random: chance, log: undefined, closed };
+  const printer = quiet ? undefined : new ProgressPrinter();
+  let received: NodeJS.Signals | undefined;
+  let advice = "";
+  const interrupt = (signal: NodeJS.Signals): void => {
+    received = signal;
+    stop.abort();
+  };
+  // A second signal ends the process at once, which is as safe.
+  for (const signal of SIGNALS) process.once(signal, interrupt);
+  try {
+    return await work({
+      connect: (mode) => new Cluster(ports, endpoints, mode),
+      digest: sha256,
+      stop,
+      timeoutMs,
+      concurrency,
+      gcTtlSeconds,
+      sizes: DEFAULT_SIZES,
+      onPhase(progress) {
+        const writes = progress.phase === "backing up" || progress.phase === "restoring";
+        if (writes) advice = "; to continue, repeat the command with --resume";
+        printer?.begin(progress);
+      },
+    });
+  } catch (error) {
+    if (received === undefined || !isCancellation(error)) throw commandError(error, advice);
+    throw new CommandError(128 + constants.signals[received], `interrupted${advice}`);
+  } finally {
+    printer?.end();
+    for (const signal of SIGNALS) process.off(signal, interrupt);
+    closed.abort();
+    transport.close();
+    clock.close();
+  }
+}
+
+function commandError(error: unknown, advice: string): unknown {
+  if (error instanceof ClientError && error.reason === "timeout") {
+    return new CommandError(EXIT.unavailable, error.message + advice);
+  }
+  if (!(error instanceof BackupError)) return error;
+  const { reason, message } = error;
+  if (reason === "damaged" || reason === "different")
+    return new CommandError(EXIT.negative, message);
+  return new CommandError(EXIT.refused, reason === "io" ? message + advice : message);
+}

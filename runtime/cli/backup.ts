@@ -1,0 +1,74 @@
+/** The flags of `rutile backup` and `rutile restore`. Nodes do not load the actions. */
+import { type Command, Option } from "commander";
+import { MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";
+import type { BackupFlags, RestoreFlags } from "../backup/commands.ts";
+import { encodingOption } from "./bytes.ts";
+import { addConnectionFlags } from "./connection.ts";
+import { runCommand } from "./failure.ts";
+import { as } from "./flags.ts";
+import { refuse, whole } from "./numbers.ts";
+
+const TIMEOUT_SECONDS = 120;
+const MAX_GC_TTL_SECONDS = 7 * 24 * 3600;
+
+export function addBackup(program: Command): void {
+  const cf = new Option("--cf <name>", "column family of raw data");
+  const gcTtl = new Option("--gc-ttl <duration>", "how long an interrupted backup holds back GC");
+  const verifyOnly = new Option("--verify-only", "check the files of a backup, without a cluster");
+  const selecting = ["raw", "cf", "timestamp", "resume", "keyspace", "prefix", "start", "end"];
+  const command = program
+    .command("backup")
+    .description("copy a snapshot of a running cluster into a directory")
+    .argument("<directory>", "new or empty")
+    .option("--raw", "back up raw data instead of transactional data")
+    .addOption(cf.choices(["default", "lock", "write"]))
+    .option("--keyspace <name>", "the keyspace to back up (API V2)")
+    .option("--base <directory>", "store only the changes since this backup", append)
+    .option("--timestamp <ts>", "of the snapshot (default: now)", timestampOf)
+    .option("--resume", "continue an interrupted backup")
+    .addOption(gcTtl.argParser(gcTtlOf).default(3600, "1h"))
+    .option("--verify", "read the files back and compare them with the snapshot")
+    .addOption(verifyOnly.conflicts(selecting));
+  addCommonFlags(command).action((directory: string, flags: BackupFlags) =>
+    runCommand(async () => (await import("../backup/commands.ts")).backup(directory, flags)),
+  );
+}
+
+export function addRestore(program: Command): void {
+  const command = program
+    .command("restore")
+    .description("load a backup into an empty key range of a running cluster")
+    .argument("<directory>", "a full or incremental backup")
+    .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
+    .option("--add-prefix <key>", "put this before every restored key")
+    .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
+    .option("--resume", "continue an interrupted restore")
+    .option("--verify", "afterwards, compare the cluster with the backup");
+  addCommonFlags(command).action((directory: string, flags: RestoreFlags) =>
+    runCommand(async () => (await import("../backup/commands.ts")).restore(directory, flags)),
+  );
+}
+
+function addCommonFlags(command: Command): Command {
+  command
+    .option("--prefix <key>", "only keys that begin with it")
+    .option("--start <key>", "only keys from it on")
+    .option("--end <key>", "only keys before it")
+    .addOption(encodingOption())
+    .option("--concurrency <n>", "key ranges in progress at once", whole(1, 64), 4)
+    .option("--json", "print the result as JSON")
+    .option("--quiet", "print no progress");
+  return addConnectionFlags(command, TIMEOUT_SECONDS);
+}
+
+const append = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
+
+const timestampOf = (text: string): Timestamp =>
+  /^[1-9]\d{16,19}$/.test(text) && BigInt(text) < MAX_TIMESTAMP
+    ? Timestamp(BigInt(text))
+    : refuse("a timestamp of the cluster's oracle, such as 445644800199491586");
+
+function gcTtlOf(text: string): number {
+  const seconds = Math.floor(Number(as("duration")(text)) / 1000);
+  return seconds >= 2 && seconds <= MAX_GC_TTL_SECONDS ? seconds : refuse("from 2s to 168h");
+}

@@ -1,0 +1,80 @@
+/**
+ * Each backup, and each restore of one, must hold exactly what the transactions of the run had
+ * committed at its timestamp. The history is what clients sent and were told. The final records
+ * decide the transactions whose clients were told nothing, unless GC may have removed them.
+ */
+import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
+import type { World } from "../model.ts";
+import type { KeyRecords } from "./records.ts";
+import { passed, violated } from "./verdict.ts";
+
+/** Backups are restored below it. */
+export const RESTORED_PREFIX = "restored/";
+
+export interface BackupContents extends KeyRange {
+  readonly client: string;
+  readonly what: string;
+  readonly timestamp: bigint;
+  readonly values: ReadonlyMap<Key, Uint8Array>;
+}
+
+interface Change {
+  readonly startTs: bigint;
+  /** Undefined if the outcome is unknown. */
+  readonly commitTs: bigint | undefined;
+  readonly value: Uint8Array | undefined;
+}
+
+export function checkBackups(world: World, records: readonly KeyRecords[]): void {
+  const { backups } = world.checks;
+  if (backups.length === 0) return;
+  const history = historyOf(world, records);
+  for (const { client, what, start, end, timestamp, values } of backups) {
+    const written = [...history.keys()].filter((key) => inRange(key, start, end));
+    for (const key of new Set([...written, ...values.keys()])) {
+      const found = values.get(key);
+      const possible = valuesAt(history.get(key) ?? [], timestamp);
+      if (possible.some((one) => (one && found ? equalBytes(one, found) : one === found))) continue;
+      const text = `${what} has ${describe(found)} for key "${escaped(key)}", which held ${possible.map(describe).join(" or ")} at ${timestamp}`;
+      return violated(world, "backups", text, { nodes: [client] });
+    }
+    passed(world, "backups");
+  }
+}
+
+/** The changes of each key, without those that were certainly rolled back. */
+function historyOf({ checks }: World, records: readonly KeyRecords[]): Map<Key, Change[]> {
+  const commits = new Map<bigint, bigint>();
+  for (const { commitTs, write } of records.flatMap(({ versions }) => versions)) {
+    if (write.type !== "rollback") commits.set(write.startTs, commitTs);
+  }
+  const history = new Map<Key, Change[]>();
+  for (const { startTs, writes, told } of checks.authors.values()) {
+    const commitTs = told.type === "committed" ? told.commitTs : commits.get(startTs);
+    const mayBeCollected = told.type === "nothing" && startTs <= checks.replicas.safePoint;
+    if (commitTs === undefined && !mayBeCollected) continue;
+    for (const [key, { type, value }] of writes) {
+      if (type === "lock") continue;
+      const changes = history.get(key) ?? [];
+      changes.push({ startTs, commitTs, value: type === "put" ? value : undefined });
+      history.set(key, changes);
+    }
+  }
+  return history;
+}
+
+function valuesAt(changes: readonly Change[], timestamp: bigint): (Uint8Array | undefined)[] {
+  let newest: Change | undefined;
+  const undecided: Change[] = [];
+  for (const change of changes) {
+    const { startTs, commitTs } = change;
+    if (startTs >= timestamp) continue;
+    if (commitTs === undefined) undecided.push(change);
+    else if (commitTs <= timestamp && commitTs > (newest?.commitTs ?? 0n)) newest = change;
+  }
+  return [newest, ...undecided].map((change) => change?.value);
+}
+
+const describe = (value: Uint8Array | undefined): string =>
+  value === undefined ? "nothing" : `"${escaped(value.subarray(0, 24)).trimEnd()}"`;

@@ -1,0 +1,36 @@
+/** Backup directories in memory, whose writes take time and can fail. */
+import { writeU32 } from "../../../engine/base/big-endian.ts";
+import { crc32 } from "../../../engine/base/checksum.ts";
+import { type Digest, DIGEST_BYTES, type Directory } from "../../../engine/client/backup/ports.ts";
+
+/** Stands in for SHA-256, which needs the host. */
+export const crcDigest: Digest = (bytes) => {
+  const digest = new Uint8Array(DIGEST_BYTES);
+  writeU32(crc32(bytes, 0, bytes.length), digest, 0);
+  return digest;
+};
+
+export class Volume {
+  /** Called before each write or removal. It may wait or throw. */
+  beforeChange: () => Promise<void> = () => Promise.resolve();
+  readonly #directories = new Map<string, Map<string, Uint8Array>>();
+
+  files(path: string): Map<string, Uint8Array> {
+    const files = this.#directories.get(path) ?? new Map<string, Uint8Array>();
+    this.#directories.set(path, files);
+    return files;
+  }
+
+  directory(path: string): Directory {
+    const files = this.files(path);
+    return {
+      path,
+      list: () => Promise.resolve([...files.keys()]),
+      read: (name, maxBytes) => Promise.resolve(files.get(name)?.slice(0, maxBytes)),
+      write: (name, bytes) => this.beforeChange().then(() => void files.set(name, bytes)),
+      remove: (name) => this.beforeChange().then(() => void files.delete(name)),
+      pathTo: (other) => other.path,
+      resolve: (other) => this.directory(other),
+    };
+  }
+}

@@ -1,0 +1,61 @@
+/** Runs a backup or restore in the simulator, with small files and sometimes an interruption. */
+import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
+import { Cluster } from "../../../engine/client/cluster.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
+import { Ending } from "../../../engine/client/signals.ts";
+import type { World } from "../../model.ts";
+import { below, pick, type Random } from "../../random.ts";
+import { endpointsOf } from "../async-client.ts";
+import { PATIENCE } from "../library.ts";
+import { crcDigest, type Volume } from "./directory.ts";
+
+const INTERRUPTIONS = ["none", "none", "none", "signal", "kill", "full disk"] as const;
+
+export function simulatedRun(
+  world: World,
+  ports: Ports,
+  volume: Volume,
+  random: Random,
+  gcTtlSeconds: number,
+): Run {
+  const [stop, killed] = [new Ending(), new Ending()];
+  const interruption = pick(random, INTERRUPTIONS);
+  const writeMs = pick(random, [1, 10, 100]);
+  let stepsLeft = below(random, 16);
+  /** Counts a call to a store or a change of a file. */
+  const step = (): void => {
+    stepsLeft -= 1;
+    if (stepsLeft < 0 && interruption === "kill") killed.abort();
+    const isSignalled = stepsLeft < 0 && interruption === "signal";
+    if (isSignalled || killed.aborted || !world.clientsActive) stop.abort();
+  };
+  volume.beforeChange = async () => {
+    await ports.clock.sleep(writeMs, undefined);
+    step();
+    if (killed.aborted || (stepsLeft < 0 && interruption === "full disk")) {
+      throw new BackupError("io", interruption);
+    }
+  };
+  const tikv: Ports["transport"]["tikv"] = (address, call, options) => {
+    // The last call of an interrupted run is still delivered.
+    const answer = ports.transport.tikv(address, call, options);
+    step();
+    return answer;
+  };
+  const own: Ports = { ...ports, transport: { ...ports.transport, tikv }, closed: killed };
+  return {
+    connect: (mode) => new Cluster(own, endpointsOf(world), mode),
+    digest: crcDigest,
+    stop,
+    timeoutMs: PATIENCE.timeoutMs,
+    concurrency: pick(random, [1, 3]),
+    gcTtlSeconds,
+    sizes: {
+      fileBytes: pick(random, [200, 2000]),
+      pageKeys: pick(random, [4, 16, 256]),
+      batchBytes: pick(random, [200, 4000]),
+      regionBytes: pick(random, [1000, 1 << 20, 1 << 20, 1 << 20]),
+    },
+    onPhase: () => undefined,
+  };
+}
