@@ -139,7 +139,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     fewestReplicas: Math.min(knobs.replicas, ...scenario.workload.replicaCounts),
     losesGroups: scenario.faults.some((fault) => "regardless" in fault && fault.regardless),
     operationsInFlight: 0,
-    faultsSuspended: false,
+    allowedFaults: "all",
     clientsActive: true,
     still: new Map(),
     stirred: false,

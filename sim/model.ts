@@ -84,8 +84,8 @@ export interface World {
   readonly losesGroups: boolean;
   /** Client operations that have started and not ended. */
   operationsInFlight: number;
-  /** While true, no new fault starts (`safety-phase.ts`). */
-  faultsSuspended: boolean;
+  /** Which faults may start (`faults/suspension.ts`). */
+  allowedFaults: "all" | "mild" | "none";
   /** Whether clients begin new operations. */
   clientsActive: boolean;
   /** Clients that stand still, and until when: what comes for them waits. */

@@ -1,12 +1,12 @@
 /**
  * Runs clients and faults for the scenario's time. A run is *stalled* if almost no operation
- * succeeded by then, so that its checks have little to judge. Such a run keeps all its faults and
- * is extended: in each round no new fault starts until clients make progress, then the faults
- * resume.
+ * succeeds, so that its checks have little to judge. To avoid that, faults are suspended until
+ * clients make progress: in an extension of any stalled run, and throughout a run with `bursts`.
  */
-import { isDrawn } from "./decisions/decisions.ts";
+import { isDrawn, seededDraws } from "./decisions/decisions.ts";
 import { replaysFirstRelease, settle } from "./knobs.ts";
 import type { World } from "./model.ts";
+import { chance, pick } from "./random.ts";
 import type { Scenario } from "./scenario.ts";
 import { narrate } from "./trace/trace.ts";
 import { runUntil } from "./world.ts";
@@ -18,59 +18,95 @@ export interface Progress {
   readonly stalled: boolean;
 }
 
-const MIN_OPERATIONS = 50;
+const SECOND_US = 1_000_000;
+const MIN_OPERATIONS = 20;
 /** In a shorter run, the start of the cluster and one fault can take all the time. */
 const MIN_JUDGED_MS = 10_000;
-const ROUNDS = 3;
+/** A seed has bursts of one of these lengths. The last outlasts PD's timeout for a down store. */
+const BURSTS_US: readonly number[] = [2, 3, 5, 10].map((seconds) => seconds * SECOND_US);
+/** Faults are suspended after a burst with fewer successes, until there are so many more. */
+const OPERATIONS_PER_BURST = 8;
+const MILD_FAULTS_US = 5 * SECOND_US;
 /** Longer than the longest lock TTL of the workloads. */
-const MAX_SUSPENSION_US = 30_000_000;
-const FAULTS_US = 4_000_000;
+const MAX_EXTENSION_US = 30 * SECOND_US;
 const POLL_US = 100_000;
-/** The setting in which a schedule records the extension. */
+/** The setting in which a schedule records how much later (or earlier) the phase ended. */
 const EXTENSION = "extensionUs";
 
-/** Ends the run at `untilUs` if that comes first. */
+/** Ends the whole run at `untilUs` if that comes first. */
 export async function runSafetyPhase(
   world: World,
   scenario: Scenario,
   untilUs: number = Infinity,
 ): Promise<Progress> {
   const { decisions, checks } = world;
-  const recordedUs = settle<number>(decisions, EXTENSION, 0, 0);
-  const endUs = world.timeUs + scenario.safetyMs * 1000 + recordedUs;
+  const endUs =
+    world.timeUs + scenario.safetyMs * 1000 + settle<number>(decisions, EXTENSION, 0, 0);
   const limitUs = Math.min(decisions.schedule.safetyUs ?? Infinity, untilUs);
-  const isRunning = (): boolean =>
-    checks.violation === undefined && world.phase === "safety" && world.timeUs < limitUs;
-  const runFor = (us: number): Promise<void> =>
-    runUntil(world, Math.min(world.timeUs + us, limitUs));
-  await runFor(endUs - world.timeUs);
-
   const wanted = wantedOperations(world, scenario);
-  const isStalled = (): boolean => isRunning() && checks.history.succeeded < wanted;
-  const extended = isStalled() && isExtensible(world, scenario);
-  for (let round = 0; extended && round < ROUNDS && isRunning(); round++) {
-    const before = checks.history.succeeded;
-    const deadlineUs = world.timeUs + MAX_SUSPENSION_US;
-    narrate(
-      world.trace,
-      world.timeUs,
-      "phase",
-      `${before} operations succeeded so far; no new faults until more do`,
-    );
-    world.faultsSuspended = true;
-    while (isRunning() && world.timeUs < deadlineUs && checks.history.succeeded < before + wanted)
-      await runFor(POLL_US);
-    world.faultsSuspended = false;
-    if (!isRunning() || checks.history.succeeded === before) break;
-    narrate(world.trace, world.timeUs, "phase", "faults resume");
-    await runFor(FAULTS_US);
+  if (wanted === 0 || !hasDrawnFaults(world, scenario))
+    await runUntil(world, Math.min(endUs, limitUs));
+  else {
+    await runAdaptively(world, scenario, wanted, endUs, limitUs);
+    const isMoved = world.timeUs > endUs || (world.timeUs < endUs && isRunning(world, limitUs));
+    if (isMoved && decisions.decisionLog !== undefined)
+      decisions.decisionLog.settings[EXTENSION] = world.timeUs - endUs;
   }
-  if (extended && decisions.decisionLog !== undefined)
-    decisions.decisionLog.settings[EXTENSION] = world.timeUs - endUs;
-  const progress = { succeeded: checks.history.succeeded, extended, stalled: isStalled() };
+  const { succeeded } = checks.history;
+  const stalled = isRunning(world, limitUs) && succeeded < wanted;
   if (world.timeUs >= untilUs) world.phase = "over";
-  return progress;
+  return { succeeded, extended: world.timeUs > endUs, stalled };
 }
+
+async function runAdaptively(
+  world: World,
+  scenario: Scenario,
+  wanted: number,
+  endUs: number,
+  limitUs: number,
+): Promise<void> {
+  const { history } = world.checks;
+  const { bursts, hasFixedDuration = false } = scenario;
+  const earliestUs = endUs - scenario.safetyMs * 500;
+  const goesOn = (): boolean => {
+    if (!isRunning(world, limitUs)) return false;
+    if (hasFixedDuration) return world.timeUs < endUs;
+    if (history.succeeded < wanted) return world.timeUs < endUs + MAX_EXTENSION_US;
+    return world.timeUs < (world.events < (bursts?.maxEvents ?? Infinity) ? endUs : earliestUs);
+  };
+  /** Runs for `us`, or until `goal` operations have succeeded. */
+  const run = async (us: number, goal: number = Infinity): Promise<void> => {
+    const toUs = Math.min(world.timeUs + us, limitUs);
+    while (goesOn() && world.timeUs < toUs && history.succeeded < goal) {
+      await runUntil(
+        world,
+        Math.min(world.timeUs + POLL_US, toUs, world.timeUs < endUs ? endUs : Infinity),
+      );
+    }
+  };
+  const random = seededDraws(world.decisions, "bursts");
+  const burstUs = pick(random, BURSTS_US);
+  if (bursts === undefined) await run(endUs - world.timeUs);
+  // Most seeds let the cluster start and get data first. The others have faults during bootstrap.
+  for (let suspends = bursts === undefined || chance(random, 700_000); goesOn();) {
+    if (suspends) {
+      const goal = history.succeeded + OPERATIONS_PER_BURST;
+      narrate(world.trace, world.timeUs, "phase", "faults are suspended until operations succeed");
+      world.allowedFaults = "mild";
+      await run(MILD_FAULTS_US, goal);
+      world.allowedFaults = "none";
+      await run(Infinity, goal);
+      world.allowedFaults = "all";
+      if (goesOn()) narrate(world.trace, world.timeUs, "phase", "faults resume");
+    }
+    const before = history.succeeded;
+    await run(world.timeUs < endUs ? burstUs : SECOND_US);
+    suspends = history.succeeded < before + OPERATIONS_PER_BURST;
+  }
+}
+
+const isRunning = ({ checks, phase, timeUs }: World, limitUs: number): boolean =>
+  checks.violation === undefined && phase === "safety" && timeUs < limitUs;
 
 /** For slow clients, a tenth of what one of them starts. 0 if the operations are not drawn. */
 function wantedOperations(
@@ -87,10 +123,9 @@ function wantedOperations(
   return Math.min(MIN_OPERATIONS, Math.floor(safetyMs / workload.thinkMs / 10));
 }
 
-/** A duration or a list of faults that the user chose is kept. */
-const isExtensible = ({ decisions, knobs }: World, scenario: Scenario): boolean =>
-  scenario.hasFixedDuration !== true &&
-  scenario.digest === undefined &&
-  scenario.faultRules === undefined &&
+/** The faults of a script, a user's file or a schedule are never suspended. */
+const hasDrawnFaults = ({ decisions, knobs }: World, { digest, faultRules }: Scenario): boolean =>
+  digest === undefined &&
+  faultRules === undefined &&
   isDrawn(decisions, "fault") &&
   !replaysFirstRelease(knobs);

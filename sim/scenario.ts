@@ -34,7 +34,12 @@ export interface Scenario {
   readonly knobs?: Partial<Knobs>;
   /** Features that each seed switches on or off independently. */
   readonly features?: readonly SwarmFeature[];
-  /** A stalled run is not extended (`safety-phase.ts`). */
+  /**
+   * Suspends the faults whenever they have stopped the clients (`safety-phase.ts`). After
+   * `maxEvents` and half of `safetyMs`, the faults end early.
+   */
+  readonly bursts?: { readonly maxEvents: number };
+  /** The faults end neither early nor late. */
   readonly hasFixedDuration?: boolean;
   /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
   readonly buggify?: boolean;

@@ -170,7 +170,6 @@ export function drawFaultEvent(
  * false if it had no target.
  */
 export function deal(world: World, name: string, faultEvent: FaultEvent, lastsUs: number): boolean {
-  if (world.faultsSuspended) return false;
   const { timeUs, trace } = world;
   const struck = affectedBy(world, faultEvent, lastsUs);
   if (struck === undefined) return false;

@@ -13,6 +13,7 @@ import { watchTransferees } from "./transfer-stall.ts";
 import { startFaultRules } from "./rules.ts";
 import { later } from "./later.ts";
 import { deal, drawFaultEvent } from "./fault-event.ts";
+import { isSuspended } from "./suspension.ts";
 
 /** How much more often than its scenario says a fault of this seed strikes, in quarters. */
 const HASTE: readonly (readonly [weight: number, quarters: number])[] = [
@@ -61,7 +62,9 @@ function plan(world: World, fault: TimedFault, name: string, quarters: number, n
   const waitUs = isFirst ? usualUs >> below(random, 12) : Math.floor((usualUs * 4) / quarters);
   later(world, Math.max(1000, waitUs), fault.type, () => {
     const lastsUs = drawUs(fault.lasts, random);
-    const faultEvent = drawFaultEvent(world, fault, lastsUs, random);
+    const faultEvent = isSuspended(world, fault)
+      ? undefined
+      : drawFaultEvent(world, fault, lastsUs, random);
     if (faultEvent !== undefined) deal(world, decision, faultEvent, lastsUs);
     plan(world, fault, name, quarters, nth + 1);
   });

@@ -9,6 +9,7 @@ import { isAlive } from "../machines/inbox.ts";
 import { between, chance, type Random } from "../random.ts";
 import { later } from "./later.ts";
 import { deal } from "./fault-event.ts";
+import { isSuspended } from "./suspension.ts";
 
 type TransferStall = Extract<Fault, { type: "detain" }>;
 
@@ -21,6 +22,7 @@ export function watchTransferees(world: World, fault: TransferStall, name: strin
   /** Transfers per target machine. */
   const told = new Map<Machine, number>();
   world.successorWatchers.push((leader, successor) => {
+    if (isSuspended(world, fault)) return;
     const nth = (told.get(successor) ?? 0) + 1;
     told.set(successor, nth);
     const decision = `${name}/${successor.name}/${nth}`;

@@ -11,6 +11,7 @@ import { below, between, chance, pick } from "../random.ts";
 import { later } from "./later.ts";
 import { deal, type FaultEvent } from "./fault-event.ts";
 import { namedLinks } from "./targets.ts";
+import { isSuspended } from "./suspension.ts";
 
 /** The triggers. */
 export const MOMENTS = ["elections", "changes", "snapshots", "merges", "sealed_merges"] as const;
@@ -44,7 +45,7 @@ export function lieInWait(
     // Log-uniform, to cover both message latencies and heartbeat intervals.
     const delayUs = (between(random, fault.every[0], fault.every[1]) * 1000) >> below(random, 12);
     later(world, delayUs, "ambush", () => {
-      if (!isAlive(machine)) return;
+      if (!isAlive(machine) || isSuspended(world, fault)) return;
       const lastsUs = between(random, fault.lasts[0], fault.lasts[1]) * 1000;
       deal(
         world,
