@@ -4,11 +4,6 @@
  */
 import { assert } from "../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
-import {
-  ceilMemcomparable,
-  decodeMemcomparable,
-  encodeMemcomparable,
-} from "../base/memcomparable.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import { Context } from "../protocol/gen/kvrpcpb.ts";
@@ -23,6 +18,7 @@ import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { RegionCache, type Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
 import { StoreCache } from "./stores.ts";
+import { KeyFormat } from "./key-format.ts";
 
 /**
  * How keys stand in the placement driver's ranges: raw ones as they are, transactional ones
@@ -79,28 +75,31 @@ export class Cluster {
   readonly ports: Ports;
   readonly placement: Placement;
   readonly options: OptionChecker;
-  readonly #space: KeySpace;
+  readonly #keys: KeyFormat;
   readonly #regions = new RegionCache();
   readonly #stores: StoreCache;
 
-  constructor(ports: Ports, endpoints: readonly string[], space: KeySpace) {
+  /** With the name of a `keyspace`, requests use API version 2. */
+  constructor(ports: Ports, endpoints: readonly string[], space: KeySpace, keyspace?: string) {
     this.ports = ports;
-    this.placement = new Placement(ports, endpoints);
+    this.placement = new Placement(ports, endpoints, keyspace);
     this.options = new OptionChecker(
       space === "raw" ? RAW_CLIENT_RULES : TXN_CLIENT_RULES,
       ports.warn,
     );
     this.#stores = new StoreCache(ports, this.placement);
-    this.#space = space;
+    this.#keys = new KeyFormat(space, this.placement);
   }
 
   /** The region that holds `key`. */
   async locate(backoff: Backoff, key: Key): Promise<Located> {
-    return this.locatePlace(backoff, this.#space === "raw" ? key : encodeMemcomparable(key));
+    if (!this.#keys.isLoaded) await this.#keys.load(backoff);
+    return this.locatePlace(backoff, this.#keys.regionKey(key));
   }
 
   /** The region that holds `place`: a key, or a bound, as the placement driver knows it. */
   async locatePlace(backoff: Backoff, place: Key): Promise<Located> {
+    if (!this.#keys.isLoaded) await this.#keys.load(backoff);
     let route = this.#regions.get(place);
     while (route === undefined) {
       const found = await this.placement.region(backoff, place);
@@ -186,14 +185,14 @@ export class Cluster {
         await backoff.wait("region_miss", `store ${route.peer.storeId} was removed`);
         return { type: "moved" };
       }
-      const call = make(await this.#context(backoff, route));
+      const call = this.#keys.call(make, await this.#context(backoff, route));
       const timeoutMs = backoff.timeoutMs(options.timeoutMs);
       const { signal } = backoff;
       const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
       backoff.reached = true;
       if (answer.ok) {
         assert(answer.reply.method === call.method, "an answer is to the call that was made");
-        const response = answer.reply.response as ResponseOf<M>;
+        const response = this.#keys.response(answer.reply) as ResponseOf<M>;
         const { regionError } = response as { readonly regionError?: RegionError | undefined };
         if (regionError === undefined) return { type: "reply", response };
         if (await this.#moved(backoff, route, regionError, options)) return { type: "moved" };
@@ -235,7 +234,7 @@ export class Cluster {
     if (address === undefined) return undefined;
     const context = await this.#context(backoff, { region: route.region, peer });
     const { stale } = readFrom;
-    const call = make({
+    const call = this.#keys.call(make, {
       ...context,
       staleRead: stale,
       replicaRead: !stale && peer.id !== route.peer.id,
@@ -251,7 +250,7 @@ export class Cluster {
       return undefined;
     }
     assert(answer.reply.method === call.method, "an answer is to the call that was made");
-    const response = answer.reply.response as ResponseOf<M>;
+    const response = this.#keys.response(answer.reply) as ResponseOf<M>;
     const { regionError } = response as { readonly regionError?: RegionError | undefined };
     if (regionError?.raftEntryTooLarge !== undefined)
       throw new MessageTooLarge(regionError.message);
@@ -263,15 +262,7 @@ export class Cluster {
 
   #located(route: Route): Located {
     const { startKey, endKey } = route.region;
-    return { route, start: this.#userKey(startKey), end: this.#userKey(endKey) };
-  }
-
-  /** The first user's key that is not before `bound`, which may be a raw key. */
-  #userKey(bound: Key): Key {
-    if (this.#space === "raw" || bound === EMPTY_KEY) return bound;
-    const decoded = decodeMemcomparable(ceilMemcomparable(bound));
-    assert(decoded.ok, "an encoded key is one");
-    return decoded.key;
+    return { route, start: this.#keys.userKey(startKey), end: this.#keys.userKey(endKey) };
   }
 
   async #context(

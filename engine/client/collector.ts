@@ -23,6 +23,8 @@ import { keyFailure } from "./key-errors.ts";
 import type { SafePoints } from "./placement.ts";
 import type { Signal } from "./ports.ts";
 import { LockResolver } from "./resolver.ts";
+import { encodedKeyspaceRange, keyspaceOf, NULL_KEYSPACE_ID } from "../base/keyspace.ts";
+import type { KeyRange } from "../base/range.ts";
 
 /** When to collect, and what. The defaults and their names are TiDB's. */
 export interface CollectionPlan {
@@ -41,6 +43,12 @@ export const DEFAULT_PLAN: CollectionPlan = {
   intervalMs: 10 * MINUTE_MS,
   longestMs: 24 * 60 * MINUTE_MS,
 };
+
+/** What a round collects: one keyspace, or all keys outside the `excluded` keyspaces. */
+export interface GcScope {
+  readonly keyspace?: number;
+  readonly excluded?: ReadonlySet<number>;
+}
 
 /** What a round has come to. */
 export interface Round {
@@ -76,16 +84,22 @@ export async function collect(
   cluster: Cluster,
   plan: CollectionPlan,
   signal: Signal | undefined,
+  { keyspace, excluded }: GcScope = {},
 ): Promise<Round | undefined> {
   const step = (): Backoff => new Backoff(cluster.ports, STEP_MS, signal);
-  const points = await cluster.placement.safePoints(step());
+  const points = await cluster.placement.safePoints(step(), keyspace);
   const now = await cluster.placement.timestamp(step());
   const target = targetOf(now, points, plan);
   if (target === undefined) return undefined;
-  const { oldest, cleared } = await clearLocks(cluster, target, step);
+  const range = keyspace === undefined ? undefined : rangeOf(keyspace);
+  const selects = ({ key }: LockInfo): boolean => {
+    const id = keyspaceOf("transactional", key) ?? NULL_KEYSPACE_ID;
+    return keyspace === undefined ? excluded?.has(id) !== true : id === keyspace;
+  };
+  const { oldest, cleared } = await clearLocks(cluster, target, step, range, selects);
   const bound = oldest === undefined ? target : Timestamp(oldest - 1n);
   const longest = composeTimestamp(Math.max(0, Math.floor(physicalOf(target) - plan.longestMs)), 0);
-  const moved = await advance(cluster, points, maxTimestamp(bound, longest), bound, step);
+  const moved = await advance(cluster, points, maxTimestamp(bound, longest), bound, step, keyspace);
   return { points: moved, target, oldest, cleared };
 }
 
@@ -96,14 +110,17 @@ async function advance(
   wanted: Timestamp,
   bound: Timestamp,
   step: () => Backoff,
+  keyspace: number | undefined,
 ): Promise<SafePoints> {
   const transaction =
     wanted > points.transaction
-      ? await placement.advanceTransactions(step(), wanted)
+      ? await placement.advanceTransactions(step(), wanted, keyspace)
       : points.transaction;
   const allowed = bound < transaction ? bound : transaction;
   const garbage =
-    allowed > points.garbage ? await placement.advanceGarbage(step(), allowed) : points.garbage;
+    allowed > points.garbage
+      ? await placement.advanceGarbage(step(), allowed, keyspace)
+      : points.garbage;
   return { transaction, garbage };
 }
 
@@ -114,6 +131,9 @@ interface Clearing {
 
 const EVERYWHERE = { start: EMPTY_KEY, end: EMPTY_KEY } as const;
 
+const rangeOf = (keyspace: number | undefined): KeyRange =>
+  keyspace === undefined ? EVERYWHERE : encodedKeyspaceRange("transactional", keyspace);
+
 /**
  * Clears away what is over of all locks up to `target`, region by region, in those that lie between
  * two places (`Cluster.locatePlace`).
@@ -122,8 +142,12 @@ export async function clearLocks(
   cluster: Cluster,
   target: Timestamp,
   step: () => Backoff,
-  { start, end }: { readonly start: Key; readonly end: Key } = EVERYWHERE,
+  places?: KeyRange,
+  selects: (lock: LockInfo) => boolean = () => true,
 ): Promise<Clearing> {
+  const { placement } = cluster;
+  const own = placement.keyspaceName === undefined ? undefined : await placement.keyspace(step());
+  const { start, end } = places ?? rangeOf(own);
   const resolver = new LockResolver(cluster);
   let oldest: Timestamp | undefined;
   let cleared = 0;
@@ -131,7 +155,7 @@ export async function clearLocks(
   for (;;) {
     const backoff = step();
     const located = await cluster.locatePlace(backoff, place);
-    const region = await clearRegion(cluster, resolver, target, located, backoff);
+    const region = await clearRegion(cluster, resolver, target, located, backoff, selects);
     if (region === undefined) continue;
     cleared += region.cleared;
     oldest = older(oldest, region.oldest);
@@ -150,6 +174,7 @@ async function clearRegion(
   target: Timestamp,
   located: Located,
   backoff: Backoff,
+  selects: (lock: LockInfo) => boolean,
 ): Promise<Clearing | undefined> {
   /** An empty start is that of the region: its bounds need not be keys of transactions. */
   const page = async (startKey: Key): Promise<readonly LockInfo[] | undefined> => {
@@ -173,12 +198,13 @@ async function clearRegion(
     if (locks === undefined) return undefined;
     const last = locks.at(-1);
     if (last === undefined) return { oldest, cleared };
-    const waitMs = await resolver.resolve(backoff, locks, ZERO_TIMESTAMP);
+    const selected = locks.filter(selects);
+    const waitMs = await resolver.resolve(backoff, selected, ZERO_TIMESTAMP);
     const left = waitMs === 0 ? [] : await page(startKey);
     if (left === undefined) return undefined;
-    const alive = left.filter(({ key }) => key <= last.key);
+    const alive = left.filter((lock) => lock.key <= last.key && selects(lock));
     for (const { lockVersion } of alive) oldest = older(oldest, Timestamp(lockVersion));
-    cleared += Math.max(0, locks.length - alive.length);
+    cleared += Math.max(0, selected.length - alive.length);
     if (locks.length < PAGE) return { oldest, cleared };
     startKey = keyAfter(last.key);
   }

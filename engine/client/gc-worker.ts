@@ -3,7 +3,7 @@
  * when the member loses leadership; the next leader starts its own.
  */
 import type { Cluster } from "./cluster.ts";
-import { collect, type CollectionPlan, type Round } from "./collector.ts";
+import { collect, type CollectionPlan, type Round, type GcScope } from "./collector.ts";
 import { ClientError } from "./errors.ts";
 import type { Signal } from "./ports.ts";
 import { eitherOf, Ending } from "./signals.ts";
@@ -13,7 +13,9 @@ export interface GcWorker {
   readonly plan: CollectionPlan;
   /** `runsCollector` of the member's current state. */
   readonly leads: () => boolean;
-  readonly report: (result: Round | ClientError) => void;
+  /** `collectorScopes` of the member's current state. */
+  readonly scopes: () => readonly GcScope[];
+  readonly report: (result: Round | ClientError, scope: GcScope) => void;
 }
 
 const CHECKS_PER_INTERVAL = 20;
@@ -26,11 +28,17 @@ export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void>
   for (;;) {
     await worker.cluster.ports.clock.sleep(waitMs, stop);
     if (stop.aborted) return;
-    if (worker.leads()) await runRound(worker, stop);
+    for (const scope of worker.leads() ? worker.scopes() : []) {
+      if (worker.leads() && !stop.aborted) await runRound(worker, scope, stop);
+    }
   }
 }
 
-async function runRound({ cluster, plan, leads, report }: GcWorker, stop: Signal): Promise<void> {
+async function runRound(
+  { cluster, plan, leads, report }: GcWorker,
+  scope: GcScope,
+  stop: Signal,
+): Promise<void> {
   const round = new Ending();
   const watchLeadership = async (): Promise<void> => {
     while (!round.aborted) {
@@ -40,11 +48,11 @@ async function runRound({ cluster, plan, leads, report }: GcWorker, stop: Signal
   };
   const watching = watchLeadership();
   try {
-    const result = await collect(cluster, plan, eitherOf(round, stop));
-    if (result !== undefined) report(result);
+    const result = await collect(cluster, plan, eitherOf(round, stop), scope);
+    if (result !== undefined) report(result, scope);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    if (error.reason !== "cancelled") report(error);
+    if (error.reason !== "cancelled") report(error, scope);
   } finally {
     round.abort();
     await watching;

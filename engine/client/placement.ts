@@ -15,6 +15,8 @@ import {
   RequestHeader,
   type ResponseHeader,
   TsoRequest,
+  ErrorType,
+  type KeyspaceScope,
 } from "../protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../protocol/services.ts";
 import { UNIMPLEMENTED } from "../protocol/status.ts";
@@ -22,6 +24,7 @@ import { composeTimestamp, physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import type { Ports } from "./ports.ts";
+import { KeyspaceState, KeyspaceStateName } from "../protocol/gen/keyspacepb.ts";
 
 const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
 const CALL_WITHIN_MS = 3000;
@@ -45,7 +48,12 @@ export interface SafePoints {
 export type Attempt<Response> =
   | { readonly ok: true; readonly response: Response }
   /** `problem` is a phrase for people, `code` the gRPC status where there was one. */
-  | { readonly ok: false; readonly problem: string; readonly code: number };
+  | {
+      readonly ok: false;
+      readonly problem: string;
+      readonly code: number;
+      readonly type: ErrorType;
+    };
 
 /** A region as the placement driver knows it. */
 export interface RegionRoute {
@@ -54,6 +62,8 @@ export interface RegionRoute {
 }
 
 export class Placement {
+  readonly keyspaceName: string | undefined;
+  #keyspace: number | undefined;
   readonly #ports: Ports;
   /** Where members may be found; those that are learned of are added. */
   readonly #endpoints: Set<string>;
@@ -64,7 +74,8 @@ export class Placement {
   /** The oracle's time as last heard, and when that was here. */
   #oracle: { readonly ms: number; readonly heardMs: number } | undefined;
 
-  constructor(ports: Ports, endpoints: readonly string[]) {
+  constructor(ports: Ports, endpoints: readonly string[], keyspace?: string) {
+    this.keyspaceName = keyspace;
     this.#ports = ports;
     this.#endpoints = new Set(endpoints);
   }
@@ -76,6 +87,28 @@ export class Placement {
         await backoff.wait("placement_rpc", this.#noLeader());
     }
     return this.#cluster;
+  }
+
+  /** The id of the client's keyspace, which must be enabled when it is first looked up. */
+  async keyspace(backoff: Backoff): Promise<number | undefined> {
+    const name = this.keyspaceName;
+    if (name === undefined) return undefined;
+    while (this.#keyspace === undefined) {
+      const attempt = await this.attempt(backoff, "LoadKeyspace", (header) => ({
+        method: "LoadKeyspace",
+        request: { header, name },
+      }));
+      if (attempt.ok) this.#keyspace = enabledId(attempt.response);
+      else if (attempt.type === ErrorType.ENTRY_NOT_FOUND)
+        throw new ClientError("refused", `keyspace ${name} does not exist`);
+      else await backoff.wait("placement_rpc", attempt.problem);
+    }
+    return this.#keyspace;
+  }
+
+  /** Names the client's keyspace in calls about safe points and barriers. */
+  async gcScope(backoff: Backoff): Promise<KeyspaceScope | undefined> {
+    return scopeField(await this.keyspace(backoff));
   }
 
   /** The region that holds `key`; undefined while none is known. */
@@ -131,12 +164,14 @@ export class Placement {
     return physicalOf(timestamp) > ms + this.#ports.clock.nowMs() - heardMs - YOUNG_MS;
   }
 
-  /** How far versions are collected. */
-  async safePoints(backoff: Backoff): Promise<SafePoints> {
+  /** How far versions are collected in `keyspace`, by default the client's own. */
+  async safePoints(backoff: Backoff, keyspace?: number): Promise<SafePoints> {
+    if (this.keyspaceName !== undefined) await this.keyspace(backoff);
+    const keyspaceScope = scopeField(keyspace ?? this.#keyspace);
     for (;;) {
       const attempt = await this.attempt(backoff, "GetGCState", (header) => ({
         method: "GetGCState",
-        request: GetGCStateRequest.make({ header, excludeGcBarriers: true }),
+        request: GetGCStateRequest.make({ header, keyspaceScope, excludeGcBarriers: true }),
       }));
       if (attempt.ok) {
         const { gcState } = attempt.response;
@@ -162,13 +197,18 @@ export class Placement {
    * Moves the transaction safe point to `target`, or as far as barriers let it; returns where it is
    * then, which is beyond where another has moved it further.
    */
-  async advanceTransactions(backoff: Backoff, target: Timestamp): Promise<Timestamp> {
+  async advanceTransactions(
+    backoff: Backoff,
+    target: Timestamp,
+    keyspace?: number,
+  ): Promise<Timestamp> {
     for (;;) {
-      const { transaction } = await this.safePoints(backoff);
+      const { transaction } = await this.safePoints(backoff, keyspace);
+      const keyspaceScope = scopeField(keyspace ?? this.#keyspace);
       if (transaction >= target) return transaction;
       const attempt = await this.attempt(backoff, "AdvanceTxnSafePoint", (header) => ({
         method: "AdvanceTxnSafePoint",
-        request: AdvanceTxnSafePointRequest.make({ header, target }),
+        request: AdvanceTxnSafePointRequest.make({ header, keyspaceScope, target }),
       }));
       if (attempt.ok) return Timestamp(attempt.response.newTxnSafePoint);
       await backoff.wait("placement_rpc", attempt.problem);
@@ -176,13 +216,14 @@ export class Placement {
   }
 
   /** Declares garbage below `target`, which is at most the transaction safe point. */
-  async advanceGarbage(backoff: Backoff, target: Timestamp): Promise<Timestamp> {
+  async advanceGarbage(backoff: Backoff, target: Timestamp, keyspace?: number): Promise<Timestamp> {
     for (;;) {
-      const { garbage } = await this.safePoints(backoff);
+      const { garbage } = await this.safePoints(backoff, keyspace);
+      const keyspaceScope = scopeField(keyspace ?? this.#keyspace);
       if (garbage >= target) return garbage;
       const attempt = await this.attempt(backoff, "AdvanceGCSafePoint", (header) => ({
         method: "AdvanceGCSafePoint",
-        request: AdvanceGCSafePointRequest.make({ header, target }),
+        request: AdvanceGCSafePointRequest.make({ header, keyspaceScope, target }),
       }));
       if (attempt.ok) return Timestamp(attempt.response.newGcSafePoint);
       await backoff.wait("placement_rpc", attempt.problem);
@@ -217,11 +258,12 @@ export class Placement {
     const answer = await this.#ports.transport.pd(leader, call, options);
     let problem: string;
     let code = 0;
+    let type: ErrorType = ErrorType.OK;
     if (answer.ok) {
       const response = answer.reply.response as ReplyTo<M>;
       const { header } = response as { readonly header?: ResponseHeader };
       if (header?.error === undefined || header.error.type === 0) return { ok: true, response };
-      problem = header.error.message;
+      ({ message: problem, type } = header.error);
     } else {
       ({ message: problem, code } = answer);
     }
@@ -229,7 +271,7 @@ export class Placement {
     // same.
     const isTold = code === UNIMPLEMENTED || (!answer.ok && answer.reason === "cancelled");
     if (!isTold) this.#leader = undefined;
-    return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code };
+    return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code, type };
   }
 
   /** Asks every member it knows, one after another, until one names the leader. */
@@ -271,3 +313,15 @@ export class Placement {
 
 /** `host:port` of a URL or of an address. */
 const endpointOf = (url: string): string => url.replace(/^https?:\/\//, "").replace(/\/$/, "");
+
+const scopeField = (id: number | undefined): KeyspaceScope | undefined =>
+  id === undefined ? undefined : { keyspace: { case: "keyspaceId", value: id } };
+
+function enabledId({ keyspace: meta }: ReplyTo<"LoadKeyspace">): number {
+  if (meta === undefined || meta.keyspace?.case === "keyspaceIdentity") {
+    throw new ClientError("refused", "PD's reply has no keyspace of API version 2");
+  }
+  // Older versions of PD leave out an id of 0.
+  if (meta.state === KeyspaceState.ENABLED) return meta.keyspace?.value ?? 0;
+  throw new ClientError("refused", `keyspace ${meta.name} is ${KeyspaceStateName(meta.state)}`);
+}

@@ -5,6 +5,7 @@ import { BatchRollbackRequest, CheckTxnStatusRequest } from "../protocol/gen/kvr
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
+import { API_MISMATCH } from "../base/keyspace.ts";
 
 /** How long the placement driver is asked what may have been collected. */
 const SAFE_POINT_WITHIN_MS = 5000;
@@ -37,6 +38,8 @@ export class Verdict {
    */
   async of(backoff: Backoff, error: unknown): Promise<Timestamp> {
     if (!(error instanceof ClientError)) throw error;
+    // No store has accepted this request, and none would accept a rollback.
+    if (error.reason === "refused" && error.message.includes(API_MISMATCH)) throw error;
     const isDenied = !UNTOLD.has(error.reason);
     if (isDenied && !(backoff.uncertain && (await this.#mayBeForgotten()))) throw error;
     if (!isDenied && !backoff.reached) throw error;

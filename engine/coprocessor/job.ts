@@ -4,13 +4,13 @@
  * is a function of the request and the environment.
  */
 import { AssertionError } from "../base/assert.ts";
-import { EMPTY_KEY, hex, keyAfter } from "../base/bytes.ts";
+import { EMPTY_KEY, hex, keyAfter, type Key } from "../base/bytes.ts";
 import { hullOf, isEmptyRange, type KeyRange } from "../base/range.ts";
 import { REFUSE } from "../mvcc/command/refuse.ts";
 import { encodeBound } from "../mvcc/keys.ts";
 import { keyErrorOf } from "../mvcc/refusal.ts";
 import { type Request, Response } from "../protocol/gen/coprocessor.ts";
-import { ExecDetailsV2, ScanDetailV2, TimeDetailV2 } from "../protocol/gen/kvrpcpb.ts";
+import { ExecDetailsV2, ScanDetailV2, TimeDetailV2, APIVersion } from "../protocol/gen/kvrpcpb.ts";
 import { SelectResponse } from "../protocol/gen/tipb.ts";
 import { LOOKUP_WORK } from "../storage/read-budget.ts";
 import { analyze } from "./analyze/analyze.ts";
@@ -21,6 +21,7 @@ import { type Environment, type Handler, RequestType } from "./handler.ts";
 import { Meter } from "./meter.ts";
 import { Query, wireError } from "./query.ts";
 import { SqlError } from "./types/errors.ts";
+import { PREFIX_BYTES } from "../base/keyspace.ts";
 
 /** Batches double from here, so that a small LIMIT reads little. */
 const FIRST_BATCH_ROWS = 32;
@@ -33,6 +34,8 @@ export class Job {
   readonly #meter: Meter;
   readonly request: Request;
   readonly #environment: Environment;
+  /** Of a keyspace. Handlers get table keys without it, except for checksums, which cover it. */
+  readonly #prefixBytes: number;
   #handler: Handler | undefined;
   #batchRows = FIRST_BATCH_ROWS;
   #rows = 0;
@@ -42,7 +45,10 @@ export class Job {
 
   constructor(request: Request, environment: Environment) {
     this.request = request;
-    this.#environment = environment;
+    const hasKeyspace = request.context?.apiVersion === APIVersion.V2;
+    this.#prefixBytes = hasKeyspace && request.tp !== RequestType.Checksum ? PREFIX_BYTES : 0;
+    // Index lookups build keys without a prefix. TiDB reads the rows that they leave out.
+    this.#environment = hasKeyspace ? { ...environment, mayLookUp: () => false } : environment;
     this.#meter = new Meter(environment.maxBytes);
   }
 
@@ -109,10 +115,11 @@ export class Job {
     this.#rows += pairs.count;
     this.#rowBytes += pairs.keys.length + pairs.valueBytes;
     meter.work += pairs.count * rowWork + (pairs.valueBytes >> 1);
+    if (this.#prefixBytes > 0) pairs.stripPrefixes(this.#prefixBytes);
     handler.consume();
     if (!this.#wantsRows(handler) || !this.#isPageFull(handler)) return;
     const { start, end } = hullOf(this.request.ranges);
-    const last = pairs.key(pairs.count - 1);
+    const last = (start.slice(0, this.#prefixBytes) + pairs.key(pairs.count - 1)) as Key;
     this.#page = scanner.isDescending ? { start: last, end } : { start, end: keyAfter(last) };
   }
 

@@ -14,30 +14,36 @@ import { GcJudge } from "./gc.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion } from "./keys.ts";
 import { hasLongValue } from "./record/fields.ts";
 import { decodeWrite } from "./record/write.ts";
+import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from "../base/keyspace.ts";
 
 /** The filter of one compaction at `safePoint`. */
-export const garbageFilter = (safePoint: bigint): EntryFilter =>
-  new VersionFilter(Timestamp(safePoint));
+export const garbageFilter = (
+  safePoint: bigint,
+  keyspaces: KeyspaceSafePoints = NO_KEYSPACE_SAFE_POINTS,
+): EntryFilter => new VersionFilter(Timestamp(safePoint), keyspaces);
 
 class VersionFilter implements EntryFilter {
   private readonly safePoint: Timestamp;
+  private readonly keyspaces: KeyspaceSafePoints;
   /** The encoded key whose versions come at the moment. */
   private key: Key = EMPTY_KEY;
   /** Of that key; undefined once something of it could not be read. */
   private judge: GcJudge | undefined;
 
-  constructor(safePoint: Timestamp) {
+  constructor(safePoint: Timestamp, keyspaces: KeyspaceSafePoints) {
+    this.keyspaces = keyspaces;
     this.safePoint = safePoint;
   }
 
   leavesOut(stored: Key, record: Uint8Array): boolean {
+    const safePoint = safePointOf(stored, this.safePoint, this.keyspaces);
     const commitTs = timestampOfVersion(stored);
-    if (commitTs === undefined || commitTs > this.safePoint) return false;
+    if (commitTs === undefined || commitTs > safePoint) return false;
     const key = keyOfVersion(stored);
     if (key !== this.key) {
       this.key = key;
       // What is no version of a transactional key is not for this filter to judge.
-      this.judge = decodeKey(key) === undefined ? undefined : new GcJudge(this.safePoint);
+      this.judge = decodeKey(key) === undefined ? undefined : new GcJudge(safePoint);
     }
     if (this.judge === undefined) return false;
     const decoded = decodeWrite(record);

@@ -10,6 +10,7 @@ import type { KvCursor, KvView } from "../storage/view.ts";
 import { collectGarbage, GcJudge } from "./gc.ts";
 import { afterVersions, decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "./keys.ts";
 import { decodeWrite } from "./record/write.ts";
+import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from "../base/keyspace.ts";
 
 /** So many versions newer than the safe point are stepped over before the rest is leapt over. */
 const NEAR_STEPS = 8;
@@ -32,9 +33,10 @@ export interface Swept {
 export function sweep(
   view: KvView,
   { start, end }: KeyRange,
-  safePoint: Timestamp,
+  unified: Timestamp,
   limit: number,
   scanView: KvView = view,
+  keyspaces: KeyspaceSafePoints = NO_KEYSPACE_SAFE_POINTS,
 ): Swept {
   const cursor = scanView.cursor("write", { lower: start, upper: end });
   const operations: KvOperation[] = [];
@@ -49,6 +51,7 @@ export function sweep(
       cursor.next();
       continue;
     }
+    const safePoint = safePointOf(key, unified, keyspaces);
     const seen = look(cursor, key, safePoint);
     looked += seen.looked;
     newer ||= seen.newer;
@@ -65,7 +68,7 @@ export function sweep(
   if (decodeKey(key) === undefined) return { operations, next: cursor.stoppedAt, looked, newer };
   if (key > start) return { operations, next: key, looked, newer };
   // One key has more tombstones than the budget allows: starting at it again would never end.
-  const rest = collectGarbage(view, key, safePoint, limit);
+  const rest = collectGarbage(view, key, safePointOf(key, unified, keyspaces), limit);
   const next = rest.complete ? afterVersions(key) : key;
   return { operations: rest.operations, next, looked, newer: true };
 }

@@ -53,6 +53,8 @@ export interface PlacementConfig {
   readonly schedule?: Partial<Settings>;
   /** The schedulers that run unless they were removed online; none if absent. */
   readonly schedulers?: readonly SchedulerName[];
+  /** Keyspaces that the leader creates if they are missing. */
+  readonly keyspaces?: readonly string[] | undefined;
   /** The longest that a step of an operator may take. */
   readonly operatorMs: number;
   /** How many applied entries make a checkpoint worth its while. */

@@ -9,6 +9,9 @@ import { resolvedOf } from "./resolved.ts";
 import type { Resolved } from "./resolved.ts";
 import type { Member } from "./types.ts";
 import { isUsedByTidb } from "./etcd/gc-keys.ts";
+import { keyspaceScopes, safePointsOf } from "./keyspaces/gc.ts";
+import { isApiV2 } from "./catalog/stores.ts";
+import { physicalOf, Timestamp } from "../base/timestamp.ts";
 
 export { open } from "./state.ts";
 export type { Opened, PlacementState } from "./state.ts";
@@ -55,4 +58,24 @@ export const resolved = ({ leadership, catalog }: PlacementState): Resolved | un
 
 /** Whether this member runs garbage collection now. TiDB has its own worker. */
 export const runsCollector = (state: PlacementState): boolean =>
-  isLeader(state) && state.catalog.bootstrapped && !isUsedByTidb(state.catalog);
+  isLeader(state) &&
+  state.catalog.bootstrapped &&
+  (isApiV2(state.catalog.stores) || !isUsedByTidb(state.catalog));
+
+/**
+ * What the built-in collector looks at now: no scope of a TiDB, and no keyspace that is not due.
+ */
+export function collectorScopes(
+  { catalog }: PlacementState,
+  plan: { readonly lifeTimeMs: number; readonly intervalMs: number },
+): readonly { readonly keyspace?: number; readonly excluded?: ReadonlySet<number> }[] {
+  const keyspaces = keyspaceScopes(catalog);
+  const dueMs = catalog.windowEnd - plan.lifeTimeMs - plan.intervalMs;
+  const due = keyspaces
+    .filter(
+      (id) =>
+        physicalOf(Timestamp(safePointsOf(catalog, id).gc)) <= dueMs && !isUsedByTidb(catalog, id),
+    )
+    .map((keyspace) => ({ keyspace }));
+  return isUsedByTidb(catalog) ? due : [{ excluded: new Set(keyspaces) }, ...due];
+}

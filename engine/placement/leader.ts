@@ -131,6 +131,7 @@ function withdraw(turn: Turn, leadership: Leadership, purpose: Purpose): void {
     case "burial":
     case "label_expiry":
     case "lease_expiry":
+    case "pre_alloc":
     case "membership":
       return undefined;
     default:
@@ -181,6 +182,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
     case "burial":
     case "label_expiry":
     case "lease_expiry":
+    case "pre_alloc":
     case "membership":
       return undefined;
     case "cluster":

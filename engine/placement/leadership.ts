@@ -52,6 +52,7 @@ export type Purpose =
   | { readonly type: "burial" }
   | { readonly type: "label_expiry" }
   | { readonly type: "lease_expiry" }
+  | { readonly type: "pre_alloc" }
   /** A directory takes the place of a lost one. */
   | { readonly type: "membership" }
   | { readonly type: "cluster" }

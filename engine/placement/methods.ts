@@ -9,4 +9,7 @@ export function methodOfPath(path: string): string {
 
 /** Whether the method is a `stream` input. All others are a `request` per message. */
 export const isWatch = (method: string): boolean =>
-  method === "EtcdWatch" || method === "Watch" || method === "WatchGlobalConfig";
+  method === "EtcdWatch" ||
+  method === "Watch" ||
+  method === "WatchGlobalConfig" ||
+  method === "WatchKeyspaces";

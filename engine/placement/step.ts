@@ -36,6 +36,7 @@ import { tickSending } from "./snapshot/send.ts";
 import { cancelBulkJob } from "./schedule/bulk-jobs.ts";
 import { expireLeases } from "./etcd/leases.ts";
 import { notifyWatches, onStream, tickWatches } from "./etcd/watch-streams.ts";
+import { onKeyspaceOrder, preAllocate } from "./keyspaces/admin.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -72,6 +73,7 @@ function handle(turn: Turn, input: PlacementInput): void {
       buryDrained(turn);
       onScheduleTick(turn);
       expireLeases(turn);
+      preAllocate(turn);
       tickWatches(turn);
       return expireHeld(turn);
     case "received":
@@ -199,6 +201,8 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
     case "cancel_operator":
     case "split_regions":
       return onScheduleOrder(turn, ticket, order);
+    case "keyspace":
+      return onKeyspaceOrder(turn, ticket, order.command);
     case "transfer_region_leader":
       return done(
         withContext(turn, (context) => orderTransfer(context, order.region, order.store)) ?? "",

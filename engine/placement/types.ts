@@ -19,6 +19,7 @@ import type { PeerLevels } from "../base/features.ts";
 import type { ScheduleOrder } from "./admin/types.ts";
 import type { ResourceManagerMethods } from "../protocol/gen/resource_manager.ts";
 import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
+import type { KeyspaceCommand } from "./keyspaces/keyspaces.ts";
 
 /**
  * What members say to each other. Encoded by `placement/codec.ts`; may be lost, late, repeated,
@@ -83,7 +84,7 @@ type Methods = PdMethods &
     readonly EtcdPut: EtcdMethods["Put"];
     readonly EtcdWatch: EtcdMethods["Watch"];
   };
-type WatchMethods = Pick<Methods, "EtcdWatch" | "Watch" | "WatchGlobalConfig">;
+type WatchMethods = Pick<Methods, "EtcdWatch" | "Watch" | "WatchGlobalConfig" | "WatchKeyspaces">;
 
 export type PlacementCall = CallOf<Methods>;
 export type PlacementReply = ReplyOf<Methods>;
@@ -93,6 +94,7 @@ export type WatchReply = ReplyOf<WatchMethods>;
 /** What an operator of the cluster may order, beyond the calls that clients and stores make. */
 export type AdminOrder =
   | ScheduleOrder
+  | { readonly type: "keyspace"; readonly command: KeyspaceCommand }
   /**
    * `offline` drains the store of its peers; `up` takes that back; `tombstone` is for ever, and
    * only for an empty store. A store that is offline and `destroyed` will not come back, so that

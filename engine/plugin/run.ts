@@ -1,10 +1,16 @@
 /** Runs one `RawCoprocessor` call. Workers and the simulator share this code. */
 import { EMPTY_BYTES, keyToBytes } from "../base/bytes.ts";
 import { bytesOf } from "../client/bytes.ts";
-import { type RawCoprocessorRequest, RawCoprocessorResponse } from "../protocol/gen/kvrpcpb.ts";
+import {
+  type RawCoprocessorRequest,
+  RawCoprocessorResponse,
+  APIVersion,
+} from "../protocol/gen/kvrpcpb.ts";
 import { undetermined } from "../region/errors.ts";
 import { RegionStorage, type StoragePort } from "./storage.ts";
 import type { LoadedPlugin } from "./types.ts";
+import { KeyspaceCodec } from "../client/keyspace-codec.ts";
+import { mapRequestKeys } from "../protocol/message-keys.ts";
 
 export const DEFAULT_TIME_LIMIT_MS = 10_000;
 const MAX_RESULT_BYTES = 4 << 20;
@@ -13,9 +19,10 @@ const MAX_ERROR_LENGTH = 2000;
 /** Never rejects. The caller enforces the time limit. */
 export async function runPlugin(
   plugin: LoadedPlugin,
-  request: RawCoprocessorRequest,
-  port: StoragePort,
+  given: RawCoprocessorRequest,
+  store: StoragePort,
 ): Promise<RawCoprocessorResponse> {
+  const [request, port] = inKeyspace(given, store);
   const { coprVersionReq } = request;
   if (!plugin.satisfies(coprVersionReq)) {
     return pluginFailure(request, `version ${plugin.version} does not satisfy "${coprVersionReq}"`);
@@ -38,6 +45,23 @@ export async function runPlugin(
   if (regionError === undefined) return response;
   const partial = undetermined(`the plugin was interrupted after a write: ${regionError.message}`);
   return RawCoprocessorResponse.make({ regionError: hasWritten ? partial : regionError });
+}
+
+/** A plugin sees the keys of its caller's keyspace, without their prefix. */
+function inKeyspace(
+  request: RawCoprocessorRequest,
+  port: StoragePort,
+): readonly [RawCoprocessorRequest, StoragePort] {
+  const { context } = request;
+  if (context?.apiVersion !== APIVersion.V2) return [request, port];
+  const codec = new KeyspaceCodec(
+    "raw",
+    context.keyspace?.case === "keyspaceId" ? context.keyspace.value : 0,
+  );
+  return [
+    mapRequestKeys({ method: "RawCoprocessor", request }, codec.decode).request,
+    async (call) => codec.decodeResponse(await port(codec.encodeCall(call))),
+  ];
 }
 
 export const pluginFailure = (

@@ -12,9 +12,9 @@ import type {
   WatchMethods as EtcdWatchMethods,
 } from "./gen/etcdserverpb.ts";
 import type { HealthMethods } from "./gen/health.ts";
-import type { KeyspaceMethods } from "./gen/keyspacepb.ts";
+import { KEYSPACE_SERVICE, type KeyspaceMethods } from "./gen/keyspacepb.ts";
 import type { MetaStorageMethods } from "./gen/meta_storagepb.ts";
-import type { PdMethods } from "./gen/pdpb.ts";
+import { PD_SERVICE, type PdMethods } from "./gen/pdpb.ts";
 import type {
   BatchCommandsRequest_Request,
   BatchCommandsResponse_Response,
@@ -60,8 +60,13 @@ export type ImportReply = ReplyOf<ImportSstMethods>;
 /**
  * A call of the placement driver, or one message of a stream to it (`Tso`, `RegionHeartbeat`, ...).
  */
-export type PdCall = CallOf<PdMethods>;
-export type PdReply = ReplyOf<PdMethods>;
+export type PdCall = CallOf<PdMethods & Pick<KeyspaceMethods, "LoadKeyspace">>;
+export type PdReply = ReplyOf<PdMethods & Pick<KeyspaceMethods, "LoadKeyspace">>;
+
+export const PD_METHODS: typeof PD_SERVICE.methods & typeof KEYSPACE_SERVICE.methods = {
+  ...PD_SERVICE.methods,
+  ...KEYSPACE_SERVICE.methods,
+};
 
 export type KeyspaceCall = CallOf<KeyspaceMethods>;
 export type KeyspaceReply = ReplyOf<KeyspaceMethods>;

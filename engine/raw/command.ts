@@ -55,6 +55,8 @@ export interface RawTarget {
 /** How a store keeps raw values. */
 export interface RawMode {
   readonly ttlEnabled: boolean;
+  /** API version 2 (`keys.ts`). It implies `ttlEnabled`. */
+  readonly apiV2?: boolean;
 }
 
 /** Evaluates `command` on `target` as of `nowSeconds`, and changes `target` accordingly. */

@@ -9,6 +9,7 @@ import type { ColumnFamily } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
 import type { RawMode } from "./command.ts";
 import { expiryOf, isLive, userValue } from "./value.ts";
+import { wireKey } from "./keys.ts";
 
 /** What a read looks at: an instant, and the reader's clock in seconds of the Unix epoch. */
 export interface RawView {
@@ -59,7 +60,7 @@ export function scan(view: RawView, what: RawScan): readonly RawPair[] {
   while (cursor.valid) {
     if (isLive(cursor.value, view.mode.ttlEnabled, view.nowSeconds)) {
       const value = what.keyOnly ? EMPTY_BYTES : userValue(cursor.value, view.mode.ttlEnabled);
-      const { key } = cursor;
+      const key = wireKey(view.mode, cursor.key);
       if (what.withExpiry !== true) pairs.push({ key, value });
       else pairs.push({ key, value, expiresAt: expiryOf(cursor.value, view.mode.ttlEnabled) });
       if (pairs.length === what.limit) break;
@@ -84,9 +85,10 @@ export function checksum(view: RawView, range: KeyRange, sum: RawSum): RawSum {
   for (cursor.seek(range.start); cursor.valid; cursor.next()) {
     if (!isLive(cursor.value, view.mode.ttlEnabled, view.nowSeconds)) continue;
     const value = userValue(cursor.value, view.mode.ttlEnabled);
-    digest ^= crc64(value, 0, value.length, crc64(keyToBytes(cursor.key)));
+    const key = wireKey(view.mode, cursor.key);
+    digest ^= crc64(value, 0, value.length, crc64(keyToBytes(key)));
     pairs += 1;
-    bytes += cursor.key.length + value.length;
+    bytes += key.length + value.length;
   }
   return { checksum: digest, pairs, bytes };
 }

@@ -37,6 +37,7 @@ import {
   scan,
   timeToLive,
 } from "./read.ts";
+import { wireKey } from "./keys.ts";
 
 export type RawReadMethod =
   "RawGet" | "RawBatchGet" | "RawScan" | "RawBatchScan" | "RawGetKeyTTL" | "RawChecksum";
@@ -286,7 +287,7 @@ export function batchGet(keys: Iterable<Key>, family: string, view: RawView): Ra
   const pairs: KvPair[] = [];
   for (const key of keys) {
     const value = get(view, cf, key);
-    if (value !== undefined) pairs.push(KvPair.make({ key, value }));
+    if (value !== undefined) pairs.push(KvPair.make({ key: wireKey(view.mode, key), value }));
   }
   return RawBatchGetResponse.make({ pairs });
 }

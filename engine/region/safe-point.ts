@@ -12,6 +12,7 @@ import { type MvccCall, oldestOf, refuseCall } from "../mvcc/calls.ts";
 import type { TikvReply } from "../protocol/services.ts";
 import { readIndexNotReady, regionErrorReply } from "./errors.ts";
 import type { Turn } from "./turn.ts";
+import { APIVersion } from "../protocol/gen/kvrpcpb.ts";
 
 /** Data have come in that were collected at `safePoint`, or at one that is not known. */
 export function learnSafePoint(turn: Turn, safePoint: Timestamp | undefined): void {
@@ -20,9 +21,10 @@ export function learnSafePoint(turn: Turn, safePoint: Timestamp | undefined): vo
 }
 
 /** The answer to `call` where it comes too late for this store's data, or too early to know. */
-export function tooOld({ safePoint }: Turn, region: number, call: MvccCall): TikvReply | undefined {
+export function tooOld(turn: Turn, region: number, call: MvccCall): TikvReply | undefined {
   const startTs = oldestOf(call);
   if (startTs === undefined) return undefined;
+  const safePoint = safePointFor(turn, call);
   if (safePoint === undefined) {
     return regionErrorReply(
       call.method,
@@ -31,4 +33,16 @@ export function tooOld({ safePoint }: Turn, region: number, call: MvccCall): Tik
   }
   if (startTs >= safePoint) return undefined;
   return refuseCall(call.method, { type: "too_old", startTs, safePoint });
+}
+
+/** Admission has put the keyspace of the keys into the context. */
+export function safePointFor(
+  { safePoint, keyspaceSafePoints }: Turn,
+  call: MvccCall,
+): Timestamp | undefined {
+  if (keyspaceSafePoints.size === 0 || safePoint === undefined) return safePoint;
+  const { context } = call.request;
+  if (context?.apiVersion !== APIVersion.V2 || context.keyspace?.case !== "keyspaceId")
+    return safePoint;
+  return keyspaceSafePoints.get(context.keyspace.value) ?? safePoint;
 }

@@ -18,6 +18,7 @@ import type { RegionConfig, RegionEffect } from "./types.ts";
 import type { FeatureLevel } from "../base/features.ts";
 import type { MvccRead } from "../mvcc/calls.ts";
 import type { RawRead } from "../raw/request.ts";
+import type { KeyspaceSafePoints } from "../base/keyspace.ts";
 
 export interface Turn {
   readonly now: Now;
@@ -32,6 +33,8 @@ export interface Turn {
    * Undefined while unknown, as after a restart.
    */
   safePoint: Timestamp | undefined;
+  /** They replace `safePoint` for their keyspaces, once that is known. */
+  keyspaceSafePoints: KeyspaceSafePoints;
   /** Mixed into the seed of each Raft group. */
   readonly seed: number;
   readonly wire: Wire;

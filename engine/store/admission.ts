@@ -27,6 +27,7 @@ import { reply } from "../region/turn.ts";
 import type { StoreTurn } from "./turn.ts";
 import { refusedByMerge } from "../region/merge/propose.ts";
 import { wakeForRequest } from "../region/wake.ts";
+import { apiVersionOf, refuseVersion } from "./api-version.ts";
 
 /**
  * Returns the replica for a request, or answers with an error and returns undefined. With
@@ -53,9 +54,8 @@ export function admit(
     refuse(turn, ticket, INVALID_ARGUMENT, text);
     return undefined;
   }
-  if (context.apiVersion !== 0) {
-    const text = `api version ${context.apiVersion} in the request does not match the store's, V1`;
-    refuse(turn, ticket, INVALID_ARGUMENT, text);
+  if (context.apiVersion !== 0 && context.apiVersion !== apiVersionOf(turn)) {
+    refuseVersion(turn, ticket, call.method, context.apiVersion);
     return undefined;
   }
   const found = turn.replicas.get(context.regionId as RegionId);

@@ -43,6 +43,7 @@ import { initialHibernation } from "./hibernation/state.ts";
 import { noPdCalls } from "./pd-calls.ts";
 import { noLoad } from "./load/state.ts";
 import { NO_IMPORTS } from "./import/state.ts";
+import { NO_KEYSPACE_SAFE_POINTS } from "../base/keyspace.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -83,6 +84,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     },
     transactions: noTransactions(),
     safePoint: undefined,
+    keyspaceSafePoints: NO_KEYSPACE_SAFE_POINTS,
     space: initialSpaceState(now.monotonicMs),
     gc: initialGcState(),
     sizes: noSizes(),

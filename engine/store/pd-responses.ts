@@ -1,7 +1,7 @@
 /** Dispatches PD's responses by the purpose of their calls. */
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
-import { onSafePoints } from "./gc/safe-points.ts";
+import { onSafePoints, onAllSafePoints } from "./gc/safe-points.ts";
 import { onRegistrationAnswer } from "./registration.ts";
 import { onMembership, onRegionOrders, reportRequested } from "./reports.ts";
 import { onSplitIds } from "./splits.ts";
@@ -41,6 +41,7 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
       return;
     case "safe_points":
       if (reply?.method === "GetGCState") onSafePoints(turn, reply.response);
+      if (reply?.method === "GetAllKeyspacesGCStates") onAllSafePoints(turn, reply.response);
       return;
     case "region_heartbeat":
       if (reply?.method !== "RegionHeartbeat" || reply.response.header?.error !== undefined) {

@@ -7,6 +7,7 @@ import { keyNotInRegion } from "../region/errors.ts";
 import { reply } from "../region/turn.ts";
 import { admit, answerError } from "./admission.ts";
 import type { StoreTurn } from "./turn.ts";
+import { storedKey, wireKey } from "../raw/keys.ts";
 
 export function onRawCoprocessor(
   turn: StoreTurn,
@@ -20,9 +21,14 @@ export function onRawCoprocessor(
   }
   const region = admit(turn, ticket, call, request.context, true)?.region;
   if (region === undefined) return;
+  const { raw } = turn.config;
   for (const { startKey, endKey } of request.ranges) {
-    const stray = strayRange(startKey, endKey, { start: region.startKey, end: region.endKey });
-    if (stray !== undefined) return answerError(turn, ticket, call, keyNotInRegion(stray, region));
+    const stray = strayRange(storedKey(raw, startKey), storedKey(raw, endKey), {
+      start: region.startKey,
+      end: region.endKey,
+    });
+    if (stray !== undefined)
+      return answerError(turn, ticket, call, keyNotInRegion(wireKey(raw, stray), region));
   }
   turn.effects.push({ type: "run_plugin", ticket, request });
 }

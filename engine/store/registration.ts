@@ -33,7 +33,8 @@ import type { PlacementAnswer } from "./types.ts";
 import { logRecords, stepDisk } from "./disk.ts";
 import { callPdOnce } from "./pd-calls.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
-import { buildTag, LATEST_LEVEL } from "../base/features.ts";
+import { buildTag, LATEST_LEVEL, allows } from "../base/features.ts";
+import { APIVersion } from "../protocol/gen/kvrpcpb.ts";
 
 /**
  * Makes the current stage's call unless it is in flight. Runs at every tick until registration
@@ -97,6 +98,7 @@ function describeStore({ before: { config, startedSeconds }, store }: StoreTurn)
     gitHash: buildTag(config.maxLevel ?? LATEST_LEVEL),
     labels: config.labels.map((label) => StoreLabel.make(label)),
     startTimestamp: startedSeconds,
+    apiVersion: config.region.raw.apiV2 === true ? APIVersion.V2 : APIVersion.V1,
   });
 }
 
@@ -126,6 +128,9 @@ function afterAnswer(
         : undefined;
     case "check_bootstrap":
       if (method !== "IsBootstrapped" || !isGood(response.header)) return undefined;
+      if (turn.config.raw.apiV2 === true && !allows(response.featureLevel, "keyspaces")) {
+        return awaitLevel(turn, response.bootstrapped, stage.hasWarned === true);
+      }
       return afterCheck(turn, response.bootstrapped);
     case "get_first_ids":
       return method === "AllocID" && isGood(response.header)
@@ -181,6 +186,20 @@ function identify(turn: StoreTurn, cluster: bigint, store: StoreId): Registratio
   const salt = turn.before.config.seed;
   stepDisk(turn, { type: "identify", identity: turn.identity, salt, ticket });
   return { type: "identify", ticket };
+}
+
+/** A new cluster reaches the level of API version 2 when all its members are up and support it. */
+function awaitLevel(
+  turn: StoreTurn,
+  bootstrapped: boolean,
+  hasWarned: boolean,
+): Registration | undefined {
+  if (bootstrapped)
+    stop(turn, "API version mismatch: the store has storage.api-version = 2, the cluster has 1");
+  if (bootstrapped || hasWarned) return undefined;
+  const message = "storage.api-version = 2 needs feature level 2: waiting for all PD members";
+  turn.effects.push({ type: "log", level: "warn", message, fields: {} });
+  return { type: "check_bootstrap", hasWarned: true };
 }
 
 function afterCheck(turn: StoreTurn, bootstrapped: boolean): Registration {

@@ -39,11 +39,15 @@ import { type StoreTurn, takeTicket } from "./turn.ts";
 import { healthFeedback } from "./load/health.ts";
 import { onImportCall } from "./import/direct.ts";
 import { onRawCoprocessor } from "./plugins.ts";
+import { admitKeys, apiVersionOf, refuseVersion } from "./api-version.ts";
+import { isRawOnly, wireKey } from "../raw/keys.ts";
 
-export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void {
+export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): void {
+  const call = turn.config.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
+  if (call === undefined) return;
   const { method } = call;
   // Transactional values lack the expiry suffix of raw values.
-  if (turn.config.raw.ttlEnabled && (isMvccRead(method) || isMvccWrite(method))) {
+  if (isRawOnly(turn.config.raw) && (isMvccRead(method) || isMvccWrite(method))) {
     // GC scans all regions for locks, and there are none.
     if (method === "KvScanLock") {
       reply(turn, ticket, { method, response: ScanLockResponse.make() });
@@ -114,9 +118,13 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, call: TikvCall): void
       if (replica !== undefined) onSplitCall(turn, replica, ticket, call.request);
       return;
     }
-    case "UnsafeDestroyRange":
-      onUnsafeDestroyRange(turn, ticket, call.request);
+    case "UnsafeDestroyRange": {
+      const version = call.request.context?.apiVersion ?? 0;
+      if (version !== 0 && version !== apiVersionOf(turn))
+        refuseVersion(turn, ticket, method, version);
+      else onUnsafeDestroyRange(turn, ticket, call.request);
       return;
+    }
     case "GetStoreSafeTS":
       onGetStoreSafeTs(turn, ticket, call.request);
       return;
@@ -151,7 +159,12 @@ function onRead(turn: StoreTurn, ticket: Ticket, call: RawRead): void {
   const { startKey: start, endKey: end } = replica.region;
   const stray = strayKey(call, { start, end });
   if (stray !== undefined) {
-    answerError(turn, ticket, call, keyNotInRegion(stray, replica.region));
+    answerError(
+      turn,
+      ticket,
+      call,
+      keyNotInRegion(wireKey(turn.config.raw, stray), replica.region),
+    );
   } else {
     read(turn, replica, { ticket, call });
   }
@@ -173,7 +186,12 @@ function onWrite(turn: StoreTurn, ticket: Ticket, call: RawWrite): void {
   const { startKey: start, endKey: end } = replica.region;
   const stray = strayKey(call, { start, end });
   if (stray !== undefined) {
-    answerError(turn, ticket, call, keyNotInRegion(stray, replica.region));
+    answerError(
+      turn,
+      ticket,
+      call,
+      keyNotInRegion(wireKey(turn.config.raw, stray), replica.region),
+    );
     return;
   }
   const translated = commandsOf(call, turn.config.raw, Math.floor(turn.now.wallMs / 1000));
@@ -184,7 +202,9 @@ function onWrite(turn: StoreTurn, ticket: Ticket, call: RawWrite): void {
   const { maxKeyBytes } = turn.config;
   for (const command of translated.commands) {
     if (command.type !== "delete_range" && command.key.length > maxKeyBytes) {
-      const text = `max key size exceeded, size: ${command.key.length}, limit: ${maxKeyBytes}`;
+      const { length } = wireKey(turn.config.raw, command.key);
+      if (length <= maxKeyBytes) continue;
+      const text = `max key size exceeded, size: ${length}, limit: ${maxKeyBytes}`;
       reply(turn, ticket, writeReply(call.method, text));
       return;
     }

@@ -3,7 +3,7 @@
  * gives the new ids, then the leader proposes.
  */
 import type { Key } from "../base/bytes.ts";
-import { encodeMemcomparable } from "../base/memcomparable.ts";
+import { encodeMemcomparable, ceilMemcomparable } from "../base/memcomparable.ts";
 import type { Ticket } from "../base/ids.ts";
 import { type SplitRegionRequest, SplitRegionResponse } from "../protocol/gen/kvrpcpb.ts";
 import { type AskBatchSplitResponse, AskBatchSplitRequest } from "../protocol/gen/pdpb.ts";
@@ -27,6 +27,7 @@ import type { Purpose } from "./state.ts";
 import { callPd, isPdCallPending } from "./pd-calls.ts";
 import type { StoreTurn } from "./turn.ts";
 import { bordersFor } from "../region/borders.ts";
+import { storedKey } from "../raw/keys.ts";
 
 type SplitPurpose = Extract<Purpose, { type: "split" }>;
 
@@ -37,7 +38,9 @@ export function onSplitCall(
   request: SplitRegionRequest,
 ): void {
   const named = request.splitKeys.length > 0 ? request.splitKeys : [request.splitKey];
-  const wanted = request.isRawKv ? named : named.map(encodeMemcomparable);
+  const wanted = request.isRawKv
+    ? named.map((key) => storedKey(turn.config.raw, key))
+    : named.map(encodeMemcomparable);
   const stray = wanted.find((key) => !containsKey(replica.region, key));
   if (stray !== undefined) {
     failSplit(turn, ticket, keyNotInRegion(stray, replica.region));
@@ -63,7 +66,12 @@ export function askForIds(
   wanted: readonly Key[],
   isExact = false,
 ): void {
-  const keys = isExact ? splitKeys(replica.region, wanted) : bordersIn(turn, replica, wanted);
+  // Clients of API version 2 decode every border.
+  const valid =
+    turn.config.raw.apiV2 === true
+      ? splitKeys(replica.region, wanted).map(ceilMemcomparable)
+      : wanted;
+  const keys = isExact ? splitKeys(replica.region, valid) : bordersIn(turn, replica, valid);
   if (keys.length === 0) return;
   const { version, confVer } = epochOf(replica.region);
   callPd(
@@ -86,9 +94,9 @@ function bordersIn(turn: StoreTurn, { region }: Replica, wanted: readonly Key[])
   return keepsRawBorders(turn) ? keys : splitKeys(region, keys.flatMap(bordersFor));
 }
 
-/** A store with TTL has no transactions. */
+/** With API version 1, a store with TTL has no transactions. */
 export const keepsRawBorders = ({ before, config }: StoreTurn): boolean =>
-  before.config.split.rawBorders === true || config.raw.ttlEnabled;
+  config.raw.apiV2 !== true && (before.config.split.rawBorders === true || config.raw.ttlEnabled);
 
 /** `response` is undefined if the call failed. */
 export function onSplitIds(

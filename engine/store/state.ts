@@ -26,6 +26,7 @@ import type { HibernationState } from "./hibernation/state.ts";
 import type { Tree } from "../base/tree.ts";
 import type { Load } from "./load/state.ts";
 import type { Imports } from "./import/state.ts";
+import type { KeyspaceSafePoints } from "../base/keyspace.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -41,6 +42,7 @@ export interface StoreState {
   readonly transactions: Transactions;
   /** See `Turn.safePoint`. */
   readonly safePoint: Timestamp | undefined;
+  readonly keyspaceSafePoints: KeyspaceSafePoints;
   readonly space: SpaceState;
   readonly gc: GcState;
   readonly sizes: Sizes;
@@ -135,7 +137,7 @@ export type Registration =
   | { readonly type: "get_store_id"; readonly cluster: bigint }
   /** Waits for the identity to be durable. */
   | { readonly type: "identify"; readonly ticket: Ticket }
-  | { readonly type: "check_bootstrap" }
+  | { readonly type: "check_bootstrap"; readonly hasWarned?: boolean }
   /** Collects ids for the first region and its peer. */
   | { readonly type: "get_first_ids" }
   /** Waits for the first region to be durable here. */

@@ -14,6 +14,7 @@ import type { TlsOptions } from "../grpc/client.ts";
 import { ClientMetrics } from "./metrics.ts";
 import { overriddenClients } from "./override.ts";
 import { chance, GrpcTransport, MonotonicClock } from "./transport.ts";
+import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.ts";
 
 export { ClientError, ClientMetrics, RawClient, TxnClient };
 export type { ClientEvent, CommitMode } from "../../engine/client/events.ts";
@@ -48,6 +49,8 @@ export type { ReplicaOptions } from "../../engine/client/reading.ts";
 
 /** How a client is connected, and who is told what it does. */
 export interface ConnectOptions {
+  /** The keyspace to use in a cluster with API version 2. Every such cluster has `DEFAULT`. */
+  readonly keyspace?: string | undefined;
   /** Told what the client does, for debugging. */
   readonly log?: (event: ClientEvent) => void;
   /** Counts what the client does. */
@@ -102,6 +105,7 @@ export function connectTxn(
 const lent = <Client>(client: Client): Connected<Client> => ({ client, close: () => undefined });
 
 const CONNECT_RULES: OptionRules = {
+  keyspace: rule(`a name of ${KEYSPACE_NAME_RULE}`, isKeyspaceName, "keyspaceName namespace"),
   log: rule("a function", (value) => typeof value === "function"),
   metrics: rule("a ClientMetrics", (value) => isObject(value) && "measured" in value),
   tls: rule(
@@ -144,6 +148,7 @@ function connect(
     ports,
     endpoints.map(({ address }) => address),
     space,
+    options.keyspace ?? undefined,
   );
   const close = (): void => {
     ending.abort();

@@ -6,7 +6,7 @@ import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
 import type { CallOptions, Clock, Transport } from "../../engine/client/ports.ts";
 import type { Answer, Random, Signal } from "../../engine/client/ports.ts";
 import type { BatchCommandsRequest_Request } from "../../engine/protocol/gen/tikvpb.ts";
-import { PD_SERVICE, replyOfBatchResponse, TIKV_SERVICE } from "../../engine/protocol/services.ts";
+import { PD_METHODS, replyOfBatchResponse, TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { createGrpcClient } from "../grpc/client.ts";
 import type { GrpcClient, TlsOptions } from "../grpc/client.ts";
@@ -42,7 +42,7 @@ export class GrpcTransport implements Transport {
 
   async pd(endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
     if (call.method === "Tso") return this.#timestamp(endpoint, call.request, options);
-    const method = PD_SERVICE.methods[call.method];
+    const method = PD_METHODS[call.method];
     return this.#unary(endpoint, method, call, options) as Promise<Answer<PdReply>>;
   }
 

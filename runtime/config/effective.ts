@@ -101,6 +101,7 @@ function storageValues(config: StoreConfig): KeyValues {
   const { lsm } = storage;
   return {
     "memory-usage-limit": throttle.memoryBytes,
+    "storage.api-version": config.region.raw.apiV2 === true ? 2 : 1,
     "storage.enable-ttl": config.region.raw.ttlEnabled,
     "storage.max-key-size": config.region.maxKeyBytes,
     "storage.block-cache.capacity": config.cacheBytes,

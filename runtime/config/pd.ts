@@ -20,6 +20,7 @@ import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
 import { SCHEDULE_SCHEMA, scheduleProblem, scheduleSettings } from "./schedule.ts";
+import { preAllocProblem } from "./keyspaces.ts";
 
 const MEMBER_SCHEMA = {
   name: "text",
@@ -37,6 +38,7 @@ const MEMBER_SCHEMA = {
   "gc.enable": "flag",
   "gc.run-interval": "duration",
   "gc.life-time": "duration",
+  "keyspace.pre-alloc": "texts",
   "replication.max-replicas": "count",
   "replication.location-labels": "texts",
   "schedule.max-store-down-time": "duration",
@@ -111,7 +113,9 @@ export interface Seeds {
 /** Settings, or one line that says what is wrong with them. */
 export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<PdSettings> {
   const problem =
-    boundsProblem(file, BOUNDS) ?? scheduleProblem(file, file["replication.location-labels"]);
+    boundsProblem(file, BOUNDS) ??
+    preAllocProblem(file["keyspace.pre-alloc"]) ??
+    scheduleProblem(file, file["replication.location-labels"]);
   if (problem !== undefined) return { ok: false, detail: problem };
   const name = flags.name ?? file["name"] ?? "pd";
   const security = securityOf(flags, file);
@@ -171,6 +175,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
         maxReplicas: file["replication.max-replicas"] ?? DEFAULT_CONFIG.maxReplicas,
         locationLabels: file["replication.location-labels"] ?? [],
         schedule: scheduleSettings(file),
+        keyspaces: file["keyspace.pre-alloc"],
         storeDownMs: file["schedule.max-store-down-time"] ?? DEFAULT_CONFIG.storeDownMs,
       },
       collection: file["gc.enable"] === false ? undefined : collectionOf(file),

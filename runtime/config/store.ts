@@ -35,6 +35,7 @@ const LEASE_PERCENT = 80;
  * segments when it starts.
  */
 const BOUNDS: readonly Bound<keyof TikvFile>[] = [
+  ["storage.api-version", 1, 2, "1 or 2"],
   ["memory-usage-limit", 16 * MIB, Infinity, "at least 16MiB"],
   ["rocksdb.defaultcf.write-buffer-size", 64 * KIB, Infinity, "at least 64KiB"],
   ["storage.flow-control.l0-files-threshold", 1, Infinity, "at least 1"],
@@ -61,6 +62,9 @@ export function storeProblem(file: TikvFile): string | undefined {
 }
 
 function consistencyProblem(file: TikvFile): string | undefined {
+  if (file["storage.api-version"] === 2 && file["storage.enable-ttl"] === false) {
+    return "storage.enable-ttl must be true when storage.api-version is 2";
+  }
   const heartbeatTicks = file["raftstore.raft-heartbeat-ticks"] ?? DEFAULT_HEARTBEAT_TICKS;
   const electionTicks = file["raftstore.raft-election-timeout-ticks"] ?? DEFAULT_ELECTION_TICKS;
   if (electionTicks < 2 * heartbeatTicks) {
@@ -184,7 +188,10 @@ export function storeSettings(file: TikvFile): StoreSettings {
         maxInflightBytes: 16 * MIB,
         maxUncommittedBytes: 64 * MIB,
       },
-      raw: { ttlEnabled: file["storage.enable-ttl"] ?? false },
+      raw:
+        file["storage.api-version"] === 2
+          ? { ttlEnabled: true, apiV2: true }
+          : { ttlEnabled: file["storage.enable-ttl"] ?? false },
       maxKeyBytes: file["storage.max-key-size"] ?? 8 * KIB,
       maxEntryBytes,
       batchBytes: 256 * KIB,

@@ -13,6 +13,7 @@ const STORE_SCHEMA = {
   "server.advertise-status-addr": "address",
   "server.labels": "labels",
   "storage.data-dir": "text",
+  "storage.api-version": "count",
   "storage.enable-ttl": "flag",
   "storage.max-key-size": "size",
   "storage.block-cache.capacity": "size",

@@ -47,7 +47,6 @@ export const TIKV_UPSTREAM: Upstream = {
   keys: new Set([...pathsOf(TIKV_KEYS), ...pathsOf(RETIRED_TIKV_KEYS)]),
   restricted: new Map<string, Restriction>([
     ...SECURITY,
-    ["storage.api-version", [[1], "only API version 1 is implemented"]],
     ["dfs", [[{}], "data is stored on the local disk only"]],
   ]),
   translate(key, value) {
@@ -72,7 +71,6 @@ export const PD_UPSTREAM: Upstream = {
     ["join", [[""], "the members are fixed by initial-cluster"]],
     ["force-new-cluster", [[false], "a member cannot drop the others without a quorum"]],
     ["initial-cluster-state", [["new", ""], "initial-cluster only creates a new cluster"]],
-    ["keyspace.pre-alloc", [[[]], "keyspaces need API version 2, which is not implemented"]],
     ["replication.isolation-level", [[""], "replicas are isolated only where that is possible"]],
     ["replication-mode.replication-mode", [["majority", ""], "writes always commit on a majority"]],
   ]),

@@ -9,7 +9,7 @@ import type {
   RegionHeartbeatRequest,
   RegionHeartbeatResponse,
 } from "../../engine/protocol/gen/pdpb.ts";
-import { PD_SERVICE } from "../../engine/protocol/services.ts";
+import { PD_METHODS } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import type { PlacementAnswer } from "../../engine/store/types.ts";
 import { createGrpcClient } from "../grpc/client.ts";
@@ -50,7 +50,7 @@ export function createPlacementClient(
       return heartbeats.beat(call.request);
     }
     // The table pairs each method with its messages; here the types are erased.
-    const method = PD_SERVICE.methods[call.method] as unknown as Method;
+    const method = PD_METHODS[call.method] as unknown as Method;
     const result = await client.unary(method, call.request, { timeoutMs });
     if (!result.ok) return failed(result, undefined);
     return { ok: true, reply: { method: call.method, response: result.response } as PdReply };
@@ -93,7 +93,7 @@ class HeartbeatStream {
   constructor(address: string, client: GrpcClient, timeoutMs: number) {
     this.#timeoutMs = timeoutMs;
     this.address = address;
-    this.#stream = client.stream(PD_SERVICE.methods.RegionHeartbeat, {
+    this.#stream = client.stream(PD_METHODS.RegionHeartbeat, {
       message: (response) => this.#answered(response),
       ended: () => this.#end(),
     });

@@ -1,7 +1,7 @@
 /** Gives the engine's garbage collection worker its connections, clock and log. */
 import { Cluster } from "../../engine/client/cluster.ts";
 import { runGcWorker } from "../../engine/client/gc-worker.ts";
-import type { CollectionPlan, Round } from "../../engine/client/collector.ts";
+import type { CollectionPlan, GcScope, Round } from "../../engine/client/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../client/transport.ts";
 import type { Logger } from "../log.ts";
@@ -11,6 +11,7 @@ import type { NodeTls } from "../network/tls.ts";
 export interface CollectorHost {
   /** Whether this member leads a cluster that there is something to collect in. */
   readonly leads: () => boolean;
+  readonly scopes: () => readonly GcScope[];
   /** Where this member serves clients, as `host:port`. */
   readonly endpoints: readonly string[];
   /** Undefined where nothing is encrypted. */
@@ -25,14 +26,14 @@ export interface Collector {
 
 /** Collects while this member leads, until it is stopped. */
 export function startCollector(host: CollectorHost): Collector {
-  const { leads, endpoints, tls, plan, logger } = host;
+  const { leads, scopes, endpoints, tls, plan, logger } = host;
   const transport = new GrpcTransport(tls && clientTls(tls));
   const clock = new MonotonicClock();
   const ports = { transport, clock, random: chance, log: undefined };
   const cluster = new Cluster(ports, endpoints, "transactional");
   const stopping = new AbortController();
   const running = runGcWorker(
-    { cluster, plan, leads, report: (result) => report(logger, result) },
+    { cluster, plan, leads, scopes, report: (result, scope) => report(logger, result, scope) },
     stopping.signal,
   );
   return {
@@ -44,13 +45,15 @@ export function startCollector(host: CollectorHost): Collector {
   };
 }
 
-function report(logger: Logger, result: Round | ClientError): void {
+function report(logger: Logger, result: Round | ClientError, { keyspace }: GcScope): void {
+  const scope = keyspace === undefined ? {} : { keyspace };
   if (result instanceof ClientError) {
-    logger.log("warn", "garbage was not collected", { because: result.message });
+    logger.log("warn", "garbage was not collected", { ...scope, because: result.message });
     return;
   }
   const { points, target, oldest, cleared } = result;
   logger.log("info", "moved the safe points", {
+    ...scope,
     transactions: points.transaction,
     garbage: points.garbage,
     target,

@@ -262,6 +262,7 @@ class Member {
     if (plan === undefined) return;
     this.#collector = startCollector({
       leads: () => engine.runsCollector(this.#driver.state),
+      scopes: () => engine.collectorScopes(this.#driver.state, plan),
       endpoints: clientUrls.map((url) => url.replace(/^https?:\/\//, "")),
       tls: this.#settings.tls,
       plan,

@@ -26,7 +26,7 @@ import { rejectionLog } from "../network/rejection-log.ts";
 import { storeAddresses } from "../network/store-addresses.ts";
 import { listen, type Protocols } from "../network/demux.ts";
 import { openDisk, type FileDisk } from "../files/disk.ts";
-import { ttlProblem } from "../files/raw-ttl.ts";
+import { ttlProblem, apiVersionProblem } from "../files/raw-ttl.ts";
 import { createDriver, type Driver } from "../driver.ts";
 import { choosing } from "../grpc/server-call.ts";
 import { createGrpcServer, limitsFor, type GrpcServer } from "../grpc/server.ts";
@@ -104,7 +104,9 @@ async function startOnDisk(
     return { ok: false, detail };
   };
   const config = settings.store(client.listener.address, status.listener.address);
-  const problem = ttlProblem(settings.dataDir, config.region.raw.ttlEnabled);
+  const problem =
+    apiVersionProblem(settings.dataDir, config.region.raw.apiV2 === true) ??
+    ttlProblem(settings.dataDir, config.region.raw.ttlEnabled);
   if (problem !== undefined) return refused(problem);
   const tables = new TableCache(disk, config.cacheBytes);
   const machine = engine.open(

@@ -19,6 +19,7 @@ import { schedulerRoutes } from "./schedulers.ts";
 import { storePolicyRoutes } from "./store-policy.ts";
 import { storeRoutes } from "./stores.ts";
 import { affinityRoutes } from "./affinity.ts";
+import { keyspaceRoutes } from "./keyspaces.ts";
 
 type Resources = readonly ((api: ApiContext) => Resource)[];
 
@@ -29,6 +30,7 @@ const ON_LEADER: Resources = [
   affinityRoutes,
   configRoutes,
   gcRoutes,
+  keyspaceRoutes,
   memberChangeRoutes,
   regionRoutes,
   regionStatsRoutes,
@@ -49,7 +51,7 @@ export function pdApiRoutes(api: ApiContext): Routes {
   const routes = new Map<string, Answer>([["/health", () => healthPage(api.driver.state)]]);
   for (const resource of [...LOCAL, ...ON_LEADER]) {
     for (const [route, answer] of Object.entries(resource(api))) {
-      const version = resource === affinityRoutes ? "v2" : "v1";
+      const version = resource === affinityRoutes || resource === keyspaceRoutes ? "v2" : "v1";
       const key = route.replace(" /", ` /pd/api/${version}/`).replace(/^GET /, "");
       const isFollowerRead = route.startsWith("GET") && FOLLOWER_READS.includes(resource);
       routes.set(

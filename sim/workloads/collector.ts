@@ -13,7 +13,7 @@ import type { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
 import { Ending } from "../../engine/client/signals.ts";
-import { runsCollector } from "../../engine/placement/index.ts";
+import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
 import { replaysFirstRelease } from "../knobs.ts";
 
 const MAX_ROUNDS_PER_LIFE_TIME = 40;
@@ -45,7 +45,7 @@ export function collectorClient(
 const WORKERS_MS = 2000;
 
 /** Runs the GC worker of every placement member, until one has finished a round or time is up. */
-async function runWorkers(
+export async function runWorkers(
   world: World,
   name: string,
   cluster: Cluster,
@@ -58,7 +58,8 @@ async function runWorkers(
   };
   const workers = world.members.map((member) => {
     const leads = (): boolean => member.state !== undefined && runsCollector(member.state);
-    return runGcWorker({ cluster, plan, leads, report }, stop);
+    const scopes: GcWorker["scopes"] = () => collectorScopes(member.state!, plan);
+    return runGcWorker({ cluster, plan, leads, scopes, report }, stop);
   });
   const timeout = cluster.ports.clock.sleep(WORKERS_MS, stop).then(() => stop.abort());
   await Promise.all([...workers, timeout]);

@@ -31,6 +31,18 @@ export class Pairs {
     this.valueBytes += end - start;
   }
 
+  /** Removes the first `length` bytes of each key. */
+  stripPrefixes(length: number): void {
+    const { keys, keyOffsets, count } = this;
+    for (let row = 0, start = 0; row < count; row++) {
+      const end = keyOffsets[row + 1]!;
+      keys.bytes.copyWithin(keyOffsets[row]!, start + length, end);
+      keyOffsets[row + 1] = end - (row + 1) * length;
+      start = end;
+    }
+    keys.length = keyOffsets[count]!;
+  }
+
   key(row: number): Key {
     return keyFromRange(this.keys.bytes, this.keyOffsets[row]!, this.keyOffsets[row + 1]!);
   }

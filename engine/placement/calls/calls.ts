@@ -22,6 +22,7 @@ import { checkTimestamp } from "./timestamp-check.ts";
 import { proposeEtcd, startKeyCall } from "../etcd/key-call.ts";
 import * as leases from "../etcd/leases.ts";
 import { acquireTokenBuckets } from "../resource-groups/calls.ts";
+import { checkScope } from "./gc-scope.ts";
 
 type Method = PlacementCall["method"];
 type RequestOf<M extends Method> = Extract<PlacementCall, { readonly method: M }>["request"];
@@ -80,12 +81,12 @@ const HANDLERS: Handlers = {
   GetGCSafePoint: safePoint.getGcSafePoint,
   UpdateGCSafePoint: safePoint.updateGcSafePoint,
   UpdateServiceGCSafePoint: safePoint.updateServiceGcSafePoint,
-  AdvanceGCSafePoint: (_, request) => safePoint.advanceGcSafePoint(request),
+  AdvanceGCSafePoint: safePoint.advanceGcSafePoint,
   AdvanceTxnSafePoint: safePoint.advanceTxnSafePoint,
   SetGCBarrier: (context, request) => safePoint.setGcBarrier(context, request, false),
-  DeleteGCBarrier: (_, request) => safePoint.deleteGcBarrier(request, false),
+  DeleteGCBarrier: (context, request) => safePoint.deleteGcBarrier(context, request, false),
   SetGlobalGCBarrier: (context, request) => safePoint.setGcBarrier(context, request, true),
-  DeleteGlobalGCBarrier: (_, request) => safePoint.deleteGcBarrier(request, true),
+  DeleteGlobalGCBarrier: (context, request) => safePoint.deleteGcBarrier(context, request, true),
   GetGCState: safePoint.getGcState,
   GetAllKeyspacesGCStates: safePoint.getAllGcStates,
   GetGCSafePointV2: safePoint.getGcSafePointV2,
@@ -93,7 +94,8 @@ const HANDLERS: Handlers = {
   UpdateServiceSafePointV2: safePoint.updateServiceGcSafePoint,
   GetAllGCSafePointV2: safePoint.getAllGcSafePointV2,
 
-  LoadKeyspace: ({ catalog }, { name }) => keyspace.loadKeyspace(catalog, name),
+  LoadKeyspace: (context, { name }) => keyspace.loadKeyspace(context, name),
+  UpdateKeyspaceState: keyspace.updateKeyspaceState,
   LoadKeyspaceByID: ({ catalog }, request) => keyspace.loadKeyspaceById(catalog, request),
   GetAllKeyspaces: ({ catalog }, request) => keyspace.getAllKeyspaces(catalog, request),
 
@@ -118,6 +120,7 @@ const BEFORE_BOOTSTRAP: ReadonlySet<Method> = new Set<Method>([
   "LoadKeyspace",
   "LoadKeyspaceByID",
   "GetAllKeyspaces",
+  "UpdateKeyspaceState",
   "Compact",
   "LeaseGrant",
   "LeaseRevoke",
@@ -152,7 +155,11 @@ export function answer(context: CallContext, call: PlacementCall): Answer {
     const message = "cluster is not bootstrapped";
     return failure(context.catalog, method as keyof PdMethods, "not_bootstrapped", message);
   }
-  return checkTimestamp(context, call) ?? handler(context, call.request);
+  return (
+    checkTimestamp(context, call) ??
+    checkScope(context.catalog, call) ??
+    handler(context, call.request)
+  );
 }
 
 /** The answers to calls that have moved a safe point or a barrier. */
@@ -161,10 +168,10 @@ const MOVED_REPLIES: MovedReplies = {
     reply("UpdateGCSafePoint", { header: header(catalog), newSafePoint: after }),
   UpdateGCSafePointV2: ({ catalog }, { after }) =>
     reply("UpdateGCSafePointV2", { header: header(catalog), newSafePoint: after }),
-  UpdateServiceGCSafePoint: (context) =>
-    safePoint.serviceSafePointReply(context, "UpdateServiceGCSafePoint"),
-  UpdateServiceSafePointV2: (context) =>
-    safePoint.serviceSafePointReply(context, "UpdateServiceSafePointV2"),
+  UpdateServiceGCSafePoint: (context, _, request) =>
+    safePoint.serviceSafePointReply(context, request, "UpdateServiceGCSafePoint"),
+  UpdateServiceSafePointV2: (context, _, request) =>
+    safePoint.serviceSafePointReply(context, request, "UpdateServiceSafePointV2"),
   AdvanceGCSafePoint: ({ catalog }, { before, after }) =>
     reply("AdvanceGCSafePoint", {
       header: header(catalog),
@@ -205,6 +212,8 @@ export function answerApplied(context: CallContext, call: PlacementCall, outcome
   const { catalog } = context;
   const { method } = call;
   if (outcome.type === "etcd") return etcd.answerResult(context, call, outcome.result);
+  if (call.method === "UpdateKeyspaceState")
+    return keyspace.stateUpdated(catalog, call.request, outcome);
   if (outcome.type === "refused") {
     return failure(catalog, method as keyof PdMethods, outcome.reason, outcome.message);
   }

@@ -112,7 +112,11 @@ function checkFirstRegion(store: Store, region: Region): string | undefined {
 
 export function isBootstrapped(context: CallContext): Answer {
   const { bootstrapped } = context.catalog;
-  return reply("IsBootstrapped", { header: header(context.catalog), bootstrapped });
+  return reply("IsBootstrapped", {
+    header: header(context.catalog),
+    featureLevel: levelField(context.catalog),
+    bootstrapped,
+  });
 }
 
 export function putStore(request: PutStoreRequest): Answer {

@@ -1,4 +1,4 @@
-/** Calls about garbage collection. All keyspaces share one collection: the unified manner. */
+/** Calls about garbage collection, for the unified scope or for one keyspace. */
 import type { Now } from "../../base/time.ts";
 import {
   GCBarrierInfo,
@@ -24,12 +24,15 @@ import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { header, propose, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import { expire, GC_WORKER, lowestService, NEVER } from "../catalog/safe-point.ts";
-import type { Barrier } from "../catalog/safe-point.ts";
+import type { Barrier, SafePointCommand, SafePoints } from "../catalog/safe-point.ts";
+import { requestedScope, type ScopedRequest } from "./gc-scope.ts";
+import { keyspaceScopes, safePointsOf, type Scope } from "../keyspaces/gc.ts";
+import { NULL_KEYSPACE_ID } from "../../base/keyspace.ts";
+import { isApiV2 } from "../catalog/stores.ts";
+import { listKeyspaces } from "../keyspaces/keyspaces.ts";
 
 /** "For ever" on the wire. */
 const ENDLESS = 2n ** 63n - 1n;
-/** The keyspace of clients that use none. */
-const NO_KEYSPACE = 0xffff_ffff;
 
 /** Whole seconds of the leader's wall clock: times to live are dates. */
 export const secondsOf = (now: Now): number => Math.max(Math.floor(now.wallMs / 1_000), 0);
@@ -40,16 +43,21 @@ export const getGcSafePoint = (context: CallContext): Answer =>
     safePoint: context.catalog.safePoints.gc,
   });
 
-/** The oldest manner of keyspaces, which share the safe point. */
-export const getGcSafePointV2 = (context: CallContext): Answer =>
+export const getGcSafePointV2 = (context: CallContext, request: ScopedRequest): Answer =>
   reply("GetGCSafePointV2", {
     header: header(context.catalog),
-    safePoint: context.catalog.safePoints.gc,
+    safePoint: pointsFor(context, request).gc,
   });
 
-/** Of keyspaces with a safe point of their own, of which there are none. */
-export const getAllGcSafePointV2 = (context: CallContext): Answer =>
-  reply("GetAllGCSafePointV2", { header: header(context.catalog), gcSafePoints: [], revision: 0 });
+export const getAllGcSafePointV2 = ({ catalog }: CallContext): Answer =>
+  reply("GetAllGCSafePointV2", {
+    header: header(catalog),
+    gcSafePoints: keyspaceScopes(catalog).map((id) => ({
+      keyspace: { case: "keyspaceId", value: id },
+      gcSafePoint: safePointsOf(catalog, id).gc,
+    })),
+    revision: 0,
+  });
 
 /**
  * PD refuses a target beyond the transaction safe point; but the `GC` of tagged releases of
@@ -59,9 +67,10 @@ export const updateGcSafePoint = (
   context: CallContext,
   request: UpdateGCSafePointRequest | UpdateGCSafePointV2Request,
 ): Answer =>
-  propose({
-    type: "safe_point",
-    command: { type: "advance_both", target: request.safePoint, now: secondsOf(context.now) },
+  proposeFor(context, request, {
+    type: "advance_both",
+    target: request.safePoint,
+    now: secondsOf(context.now),
   });
 
 /**
@@ -81,23 +90,24 @@ export function updateServiceGcSafePoint(
     }
     const target = request.safePoint;
     const command = { type: "advance_transaction", target, lenient: true, now } as const;
-    return propose({ type: "safe_point", command });
+    return proposeFor(context, request, command);
   }
   if (request.ttl <= 0n) {
-    return propose({ type: "safe_point", command: { type: "delete_barrier", id, global: false } });
+    return proposeFor(context, request, { type: "delete_barrier", id, global: false });
   }
   const expiresAt = expiry(request.ttl, now);
   const barrier = { id, timestamp: request.safePoint, expiresAt, global: false };
-  return propose({ type: "safe_point", command: { type: "set_barrier", barrier, lenient: true } });
+  return proposeFor(context, request, { type: "set_barrier", barrier, lenient: true });
 }
 
 /** The service that holds the collection back most, once the call has been applied. */
 export function serviceSafePointReply(
   context: CallContext,
+  request: ScopedRequest,
   method: "UpdateServiceGCSafePoint" | "UpdateServiceSafePointV2",
 ): Answer {
   const now = secondsOf(context.now);
-  const lowest = lowestService(context.catalog.safePoints, now);
+  const lowest = lowestService(pointsFor(context, request), now);
   const serviceId = new Uint8Array(utf8Size(lowest.id));
   writeUtf8(lowest.id, serviceId, 0);
   return reply(method, {
@@ -108,24 +118,20 @@ export function serviceSafePointReply(
   });
 }
 
-export const advanceGcSafePoint = (request: AdvanceGCSafePointRequest): Answer =>
-  propose({
-    type: "safe_point",
-    command: { type: "advance_gc", target: request.target },
-  });
+export const advanceGcSafePoint = (
+  context: CallContext,
+  request: AdvanceGCSafePointRequest,
+): Answer => proposeFor(context, request, { type: "advance_gc", target: request.target });
 
 export const advanceTxnSafePoint = (
   context: CallContext,
   request: AdvanceTxnSafePointRequest,
 ): Answer =>
-  propose({
-    type: "safe_point",
-    command: {
-      type: "advance_transaction",
-      target: request.target,
-      lenient: false,
-      now: secondsOf(context.now),
-    },
+  proposeFor(context, request, {
+    type: "advance_transaction",
+    target: request.target,
+    lenient: false,
+    now: secondsOf(context.now),
   });
 
 export function setGcBarrier(
@@ -139,22 +145,20 @@ export function setGcBarrier(
   }
   const expiresAt = expiry(ttlSeconds, secondsOf(context.now));
   const barrier = { id: barrierId, timestamp: barrierTs, expiresAt, global };
-  return propose({ type: "safe_point", command: { type: "set_barrier", barrier, lenient: false } });
+  return proposeFor(context, request, { type: "set_barrier", barrier, lenient: false });
 }
 
 export const deleteGcBarrier = (
+  context: CallContext,
   request: DeleteGCBarrierRequest | DeleteGlobalGCBarrierRequest,
   global: boolean,
 ): Answer =>
-  propose({
-    type: "safe_point",
-    command: { type: "delete_barrier", id: request.barrierId, global },
-  });
+  proposeFor(context, request, { type: "delete_barrier", id: request.barrierId, global });
 
 export const getGcState = (context: CallContext, request: GetGCStateRequest): Answer =>
   reply("GetGCState", {
     header: header(context.catalog),
-    gcState: stateOf(context, request.excludeGcBarriers),
+    gcState: stateOf(context, requestedScope(context.catalog, request), request.excludeGcBarriers),
     globalGcBarriers: request.includeGlobalGcBarriers
       ? { barriers: globalBarriers(context) }
       : undefined,
@@ -166,9 +170,21 @@ export const getAllGcStates = (
 ): Answer =>
   reply("GetAllKeyspacesGCStates", {
     header: header(context.catalog),
-    gcStates: [stateOf(context, request.excludeGcBarriers)],
+    gcStates: [
+      stateOf(context, undefined, request.excludeGcBarriers),
+      ...keyspaceStates(context, request.excludeGcBarriers),
+    ],
     globalGcBarriers: request.excludeGlobalGcBarriers ? [] : globalBarriers(context),
   });
+
+/** As in PD, a keyspace with unified GC is listed without safe points. */
+const keyspaceStates = (context: CallContext, excludeBarriers: boolean): readonly GCState[] =>
+  (isApiV2(context.catalog.stores) ? listKeyspaces(context.catalog.keyspaces) : []).map(
+    ({ id, safePoints }) =>
+      safePoints === undefined
+        ? GCState.make({ keyspaceScope: { keyspace: { case: "keyspaceId", value: id } } })
+        : stateOf(context, id, excludeBarriers),
+  );
 
 function globalBarriers(context: CallContext): GlobalGCBarrierInfo[] {
   const now = secondsOf(context.now);
@@ -176,12 +192,14 @@ function globalBarriers(context: CallContext): GlobalGCBarrierInfo[] {
   return barriers.filter(({ global }) => global).map((barrier) => barrierInfo(barrier, now));
 }
 
-function stateOf(context: CallContext, excludeBarriers: boolean): GCState {
+function stateOf(context: CallContext, scope: Scope, excludeBarriers: boolean): GCState {
   const now = secondsOf(context.now);
-  const { gc, transaction, barriers } = expire(context.catalog.safePoints, now);
+  const { gc, transaction, barriers } = expire(safePointsOf(context.catalog, scope), now);
   return GCState.make({
-    keyspaceScope: KeyspaceScope.make({ keyspace: { case: "keyspaceId", value: NO_KEYSPACE } }),
-    isKeyspaceLevelGc: false,
+    keyspaceScope: KeyspaceScope.make({
+      keyspace: { case: "keyspaceId", value: scope ?? NULL_KEYSPACE_ID },
+    }),
+    isKeyspaceLevelGc: scope !== undefined,
     txnSafePoint: transaction,
     gcSafePoint: gc,
     gcBarriers: excludeBarriers
@@ -210,3 +228,15 @@ const expiry = (ttl: bigint, now: number): number =>
 
 const remaining = (barrier: Barrier, now: number): bigint =>
   barrier.expiresAt === NEVER ? ENDLESS : BigInt(Math.max(barrier.expiresAt - now, 0));
+
+const pointsFor = ({ catalog }: CallContext, request: ScopedRequest): SafePoints =>
+  safePointsOf(catalog, requestedScope(catalog, request));
+
+function proposeFor(
+  { catalog }: CallContext,
+  request: ScopedRequest,
+  command: SafePointCommand,
+): Answer {
+  const keyspace = requestedScope(catalog, request);
+  return propose({ type: "safe_point", command, ...(keyspace === undefined ? {} : { keyspace }) });
+}

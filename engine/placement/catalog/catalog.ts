@@ -24,8 +24,16 @@ import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
 import { applyPolicy, withOnlineLabels } from "../policy/apply.ts";
 import { DEFAULT_POLICY, type Policy } from "../policy/policy.ts";
 import { applyEtcd } from "../etcd/apply.ts";
-import { etcdOf, oldestTransaction, publishSafePoint } from "../etcd/gc-keys.ts";
+import { etcdOf } from "../etcd/gc-keys.ts";
 import type { EtcdStore } from "../etcd/store.ts";
+import { applyKeyspace, initialKeyspaces, type Keyspaces } from "../keyspaces/keyspaces.ts";
+import {
+  globalBarrierProblem,
+  oldestIn,
+  safePointsOf,
+  type Scope,
+  withSafePoints,
+} from "../keyspaces/gc.ts";
 
 export interface Catalog {
   /** Propose a new command only where `allows` says so for this level. */
@@ -55,6 +63,7 @@ export interface Catalog {
   /** Undefined until the first etcd command. Read it with `etcdOf`. */
   readonly etcd: EtcdStore | undefined;
   readonly safePoints: SafePoints;
+  readonly keyspaces: Keyspaces;
   readonly externalTimestamp: bigint;
   /**
    * The driver's own group, a peer for each member. Changed by entries of Raft, not by commands.
@@ -85,6 +94,7 @@ export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
   policy: DEFAULT_POLICY,
   etcd: undefined,
   safePoints: NO_SAFE_POINTS,
+  keyspaces: initialKeyspaces(),
   externalTimestamp: 0n,
   peers,
 });
@@ -111,6 +121,7 @@ const shaped = (catalog: Catalog): Catalog => ({
   policy: catalog.policy,
   etcd: catalog.etcd,
   safePoints: catalog.safePoints,
+  keyspaces: catalog.keyspaces,
   externalTimestamp: catalog.externalTimestamp,
   peers: catalog.peers,
 });
@@ -153,7 +164,13 @@ function applied(catalog: Catalog, command: Command): Applied {
     case "set_external_timestamp":
       return setExternalTimestamp(catalog, command.timestamp);
     case "safe_point":
-      return safePoint(catalog, command.command);
+      return safePoint(catalog, command.command, command.keyspace);
+    case "keyspace": {
+      const keyspaces = applyKeyspace(catalog.keyspaces, catalog.safePoints, command.command);
+      return typeof keyspaces === "string"
+        ? refused(catalog, "invalid_value", keyspaces)
+        : done({ ...catalog, keyspaces });
+    }
     default:
       return unreachable(command);
   }
@@ -246,16 +263,14 @@ function setExternalTimestamp(catalog: Catalog, timestamp: bigint): Applied {
   return done({ ...catalog, externalTimestamp: timestamp });
 }
 
-function safePoint(catalog: Catalog, command: SafePointCommand): Applied {
-  const result = applySafePoint(catalog.safePoints, command, oldestTransaction(catalog));
+function safePoint(catalog: Catalog, command: SafePointCommand, scope: Scope): Applied {
+  const problem = globalBarrierProblem(catalog, command);
+  if (problem !== undefined) return refused(catalog, "unknown", problem);
+  const result = applySafePoint(safePointsOf(catalog, scope), command, oldestIn(catalog, scope));
   if (!result.ok) return refused(catalog, "unknown", result.message);
   const { before, after, blocker, removed } = result;
   return {
-    catalog: {
-      ...catalog,
-      safePoints: result.points,
-      etcd: publishSafePoint(catalog, result.points),
-    },
+    catalog: withSafePoints(catalog, scope, result.points),
     outcome: { type: "moved", before, after, blocker, removed },
   };
 }

@@ -17,6 +17,8 @@
  *   raise_level             [17, level]
  *   change_policy           [20, [change, …]]       see `policy/codec.ts`
  *   etcd                    [21, command]           see `etcd/codec.ts`
+ *   keyspace                [26, command]           see `keyspaces/codec.ts`
+ *   safe_point, keyspace    [27, id, one of 9 to 15]
  */
 import { unreachable } from "../../base/assert.ts";
 import {
@@ -36,6 +38,7 @@ import type { Command } from "./command.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 import { changesTuple, readChanges } from "../policy/codec.ts";
 import { etcdCommandTuple, readEtcdCommand } from "../etcd/codec.ts";
+import { keyspaceCommandTuple, readKeyspaceCommand } from "../keyspaces/codec.ts";
 
 export const encodeCommand = (command: Command, wire: Wire): Uint8Array =>
   wire.encode(commandTuple(command));
@@ -71,7 +74,11 @@ function commandTuple(command: Command): readonly unknown[] {
     case "set_external_timestamp":
       return [8, command.timestamp];
     case "safe_point":
-      return safePointTuple(command.command);
+      return command.keyspace === undefined
+        ? safePointTuple(command.command)
+        : [27, command.keyspace, safePointTuple(command.command)];
+    case "keyspace":
+      return [26, keyspaceCommandTuple(command.command)];
     default:
       return unreachable(command);
   }
@@ -104,6 +111,9 @@ const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 0, 0, 2, 
 
 function readCommand(value: unknown): Command {
   const tag = Array.isArray(value) ? expectCount(value[0], "command") : -1;
+  if (tag === 26)
+    return { type: "keyspace", command: readKeyspaceCommand(expectTuple(value, 2, "command")[1]) };
+  if (tag === 27) return readKeyspaceSafePoint(value);
   const [, a, b, c, d] = expectTuple(value, LENGTHS[tag] ?? 0, "command");
   switch (tag) {
     case 0:
@@ -139,6 +149,13 @@ function readCommand(value: unknown): Command {
     default:
       return { type: "safe_point", command: readSafePoint(tag, a, b, c, d) };
   }
+}
+
+function readKeyspaceSafePoint(value: unknown): Command {
+  const [, keyspace, inner] = expectTuple(value, 3, "command");
+  const command = readCommand(inner);
+  if (command.type !== "safe_point") return malformed("not a safe point command");
+  return { ...command, keyspace: expectCount(keyspace, "keyspace id") };
 }
 
 function readSafePoint(

@@ -5,6 +5,7 @@ import type { Region, Store, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 import type { PolicyChange } from "../policy/policy.ts";
 import type { EtcdCommand, EtcdResult } from "../etcd/apply.ts";
+import type { KeyspaceCommand } from "../keyspaces/keyspaces.ts";
 
 export type Command =
   /** The first one wins. */
@@ -26,7 +27,9 @@ export type Command =
   | { readonly type: "etcd"; readonly command: EtcdCommand }
   | { readonly type: "set_max_peers"; readonly count: number }
   | { readonly type: "set_external_timestamp"; readonly timestamp: bigint }
-  | { readonly type: "safe_point"; readonly command: SafePointCommand };
+  | { readonly type: "keyspace"; readonly command: KeyspaceCommand }
+  /** Without a keyspace, for the unified safe points. */
+  | { readonly type: "safe_point"; readonly command: SafePointCommand; readonly keyspace?: number };
 
 /** Why a command changed nothing. The words stand for `pdpb.ErrorType`. */
 export type Refusal =

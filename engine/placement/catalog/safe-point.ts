@@ -20,10 +20,7 @@ export interface Barrier {
   readonly timestamp: bigint;
   /** Seconds since the Unix epoch. */
   readonly expiresAt: number;
-  /**
-   * Of all keyspaces rather than of one. As they share one collection it holds back the same; but
-   * it is listed apart, and its name is another than the same one of a keyspace's barrier.
-   */
+  /** Holds the safe points of all keyspaces. Global barriers have a namespace of their own. */
   readonly global: boolean;
 }
 

@@ -15,6 +15,7 @@ import { put, unreported } from "./registry.ts";
 import { policyTuple, readPolicy } from "../policy/codec.ts";
 import { DEFAULT_POLICY } from "../policy/policy.ts";
 import { ETCD_SECTIONS } from "../etcd/codec.ts";
+import { keyspacesPage, loadKeyspaces } from "../keyspaces/codec.ts";
 
 export interface Section {
   /** Stored with each page. It never changes. */
@@ -72,4 +73,10 @@ const ETCD = ETCD_SECTIONS.map(({ name, page, load }): Section => ({
   load: (catalog, data) => ({ ...catalog, etcd: load(catalog.etcd, data) }),
 }));
 
-export const SECTIONS: readonly Section[] = [POLICY, REGIONS, ...ETCD];
+const KEYSPACES: Section = {
+  name: "keyspaces",
+  page: ({ keyspaces }, from, maxBytes) => keyspacesPage(keyspaces, from, maxBytes),
+  load: (catalog, data) => ({ ...catalog, keyspaces: loadKeyspaces(catalog.keyspaces, data) }),
+};
+
+export const SECTIONS: readonly Section[] = [POLICY, REGIONS, ...ETCD, KEYSPACES];

@@ -10,6 +10,7 @@ import type { Refusal } from "./command.ts";
 import { compareVersions, formatVersion, isCompatible, parseVersion } from "./version.ts";
 import type { Version } from "./version.ts";
 import { type FeatureLevel, levelOfTag } from "../../base/features.ts";
+import { APIVersion } from "../../protocol/gen/kvrpcpb.ts";
 
 /** `stores` are in ascending order of id. */
 export function storeById(stores: readonly Store[], id: number): Store | undefined {
@@ -63,6 +64,13 @@ export function checkNewStore(
   }
   const invalid = checkStore(store);
   if (invalid !== undefined) return { reason: "unknown", message: invalid };
+  if (stores.length > 0 && isApiV2([store]) !== isApiV2(stores)) {
+    const [own, cluster] = isApiV2(stores) ? [1, 2] : [2, 1];
+    return {
+      reason: "incompatible_version",
+      message: `API version mismatch: the store has storage.api-version = ${own}, the cluster has ${cluster}; change the setting and use an empty data directory`,
+    };
+  }
   for (const other of stores) {
     const isGone = other.state === StoreState.Tombstone || other.physicallyDestroyed;
     if (other.id !== store.id && !isGone && other.address === store.address) {
@@ -124,3 +132,7 @@ function versionOf(text: string): Version {
   assert(version !== undefined, "versions are checked before they are stored");
   return version;
 }
+
+/** The first store decides the API version of a cluster, and the others must match it. */
+export const isApiV2 = (stores: readonly Store[]): boolean =>
+  stores.some(({ apiVersion }) => apiVersion === APIVersion.V2);

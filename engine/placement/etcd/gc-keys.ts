@@ -41,18 +41,26 @@ export function etcdOf({ etcd, safePoints }: Source): EtcdStore {
 export function publishSafePoint(
   { etcd, safePoints }: Source,
   next: SafePoints,
+  keyspace?: number,
 ): EtcdStore | undefined {
   if (etcd === undefined || next.transaction === safePoints.transaction) return etcd;
-  const pair = { key: SAFE_POINT_KEY, value: decimal(next.transaction), lease: 0n };
+  const pair = {
+    key: keyIn(keyspace, SAFE_POINT_KEY),
+    value: decimal(next.transaction),
+    lease: 0n,
+  };
   return boundHistory(putKey(etcd, etcd.revision + 1, pair));
 }
 
 /** A value that is no timestamp counts as 0 and stops collection, which loses nothing. */
-export function oldestTransaction({ etcd }: Source): RunningTransaction | undefined {
+export function oldestTransaction(
+  { etcd }: Source,
+  keyspace?: number,
+): RunningTransaction | undefined {
   if (etcd === undefined) return undefined;
   let oldest: RunningTransaction | undefined;
-  const end = prefixEnd(MIN_START_PREFIX);
-  for (const [key, { value }] of tree.entries(etcd.keys, MIN_START_PREFIX, end)) {
+  const prefix = keyIn(keyspace, MIN_START_PREFIX);
+  for (const [key, { value }] of tree.entries(etcd.keys, prefix, prefixEnd(prefix))) {
     const text = value.length > MAX_TIMESTAMP_DIGITS ? "" : keyFromBytes(value);
     const startTs = /^\d+$/.test(text) ? BigInt(text) : 0n;
     if (oldest === undefined || startTs < oldest.startTs) oldest = { key, startTs };
@@ -61,7 +69,11 @@ export function oldestTransaction({ etcd }: Source): RunningTransaction | undefi
 }
 
 /** Stays true while TiDB is stopped: its retention settings must hold then too. */
-export const isUsedByTidb = ({ etcd }: Source): boolean =>
-  etcd !== undefined && tree.has(etcd.keys, SCHEMA_VERSION_KEY);
+export const isUsedByTidb = ({ etcd }: Source, keyspace?: number): boolean =>
+  etcd !== undefined && tree.has(etcd.keys, keyIn(keyspace, SCHEMA_VERSION_KEY));
 
 const decimal = (value: bigint): Uint8Array => keyToBytes(value.toString() as Key);
+
+/** A TiDB with a keyspace keeps its keys below a prefix. */
+const keyIn = (keyspace: number | undefined, key: Key): Key =>
+  keyspace === undefined ? key : (`/keyspaces/tidb/${keyspace}${key}` as Key);

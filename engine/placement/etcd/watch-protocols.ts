@@ -10,7 +10,9 @@ import { textOfKey } from "./key-call.ts";
 import { configSpan, metaHeader } from "./meta-storage.ts";
 import type { Notification } from "./watch.ts";
 
-export function watchRequestOf({ method, request }: WatchCall): WatchRequest {
+type KeyWatchCall = Exclude<WatchCall, { readonly method: "WatchKeyspaces" }>;
+
+export function watchRequestOf({ method, request }: KeyWatchCall): WatchRequest {
   if (method === "EtcdWatch") return request;
   const fields =
     method === "Watch"
@@ -20,7 +22,7 @@ export function watchRequestOf({ method, request }: WatchCall): WatchRequest {
 }
 
 export function watchReplyOf(
-  method: WatchCall["method"],
+  method: KeyWatchCall["method"],
   member: ResponseHeader,
   notification: Notification,
 ): WatchReply {

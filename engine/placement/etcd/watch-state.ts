@@ -9,13 +9,15 @@ export interface WatchStream {
   readonly method: WatchCall["method"];
   readonly set: WatchSet;
   readonly writable: boolean;
+  /** For `WatchKeyspaces`: the keyspace revision that has been sent. */
+  readonly sent?: number;
 }
 
 export interface Watching {
   /** By ticket. */
   readonly streams: tree.Tree<WatchStream>;
   readonly watchCount: number;
-  /** The revision at which all writable streams were last polled. */
+  /** The etcd revision plus the keyspace revision when all writable streams were last polled. */
   readonly revision: number;
   readonly leaderlessSinceMs: number | undefined;
   readonly nextProgressMs: number;

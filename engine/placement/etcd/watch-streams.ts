@@ -17,6 +17,7 @@ import { MAX_WATCHES } from "./limits.ts";
 import { watchReplyOf, watchRequestOf } from "./watch-protocols.ts";
 import { initialWatching, type WatchStream } from "./watch-state.ts";
 import { NO_WATCHES, onWatchRequest, poll, withProgressDue } from "./watch.ts";
+import { pollKeyspaces } from "../keyspaces/watch.ts";
 
 const PROGRESS_INTERVAL_MS = 5000;
 const LEADERLESS_ELECTIONS = 3;
@@ -39,7 +40,7 @@ export function onStream(turn: Turn, input: StreamInput<WatchCall>): void {
 export function notifyWatches(turn: Turn): void {
   const { watching, catalog } = turn.draft;
   if (watching.streams.size === 0) return;
-  const { revision } = etcdOf(catalog);
+  const revision = etcdOf(catalog).revision + catalog.keyspaces.revision;
   if (revision === watching.revision) return;
   turn.draft.watching = { ...watching, revision };
   for (const [, stream] of tree.entries(watching.streams)) sendNext(turn, stream);
@@ -67,6 +68,11 @@ export function tickWatches(turn: Turn): void {
 
 function onRequest(turn: Turn, stream: WatchStream, call: WatchCall): void {
   const { catalog, watching } = turn.draft;
+  if (call.method === "WatchKeyspaces") {
+    if (watching.streams.size < MAX_WATCHES) sendNext(turn, stream);
+    else end(turn, stream.ticket, INVALID_ARGUMENT, "too many watches");
+    return;
+  }
   const isFull = watching.watchCount >= MAX_WATCHES;
   const set = onWatchRequest(stream.set, watchRequestOf(call), etcdOf(catalog).revision, isFull);
   if (stream.method === "EtcdWatch") {
@@ -84,6 +90,12 @@ function sendNext(turn: Turn, stream: WatchStream): void {
   const { catalog, config, raft } = turn.draft;
   const { ticket, method } = stream;
   if (!stream.writable) return replaceStream(turn, ticket, stream);
+  if (method === "WatchKeyspaces") {
+    const next = pollKeyspaces(catalog, stream.sent ?? 0);
+    if (next === undefined) return replaceStream(turn, ticket, stream);
+    turn.effects.push(sendStream(ticket, { method, response: next.response }));
+    return replaceStream(turn, ticket, { ...stream, sent: next.revision, writable: false });
+  }
   const [set, notification] = poll(stream.set, etcdOf(catalog));
   replaceStream(turn, ticket, { ticket, method, set, writable: notification === undefined });
   if (notification === undefined) return;

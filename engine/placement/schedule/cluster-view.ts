@@ -18,6 +18,7 @@ import type { StoreHealth } from "./checker.ts";
 import { log, updateScheduling } from "./state.ts";
 import type { StorePool } from "./store-pool.ts";
 import { healthOf } from "../leadership.ts";
+import { isApiV2 } from "../catalog/stores.ts";
 
 export interface StoreInfo {
   readonly id: number;
@@ -59,7 +60,7 @@ export function settingsOf({
   readonly config: PlacementConfig;
   readonly catalog: Catalog;
 }): Settings {
-  return {
+  const settings: Settings = {
     ...DEFAULT_SETTINGS,
     "location-labels": config.locationLabels,
     "max-store-down-time": config.storeDownMs,
@@ -67,6 +68,9 @@ export function settingsOf({
     ...catalog.policy.settings,
     "max-replicas": catalog.maxPeerCount > 0 ? catalog.maxPeerCount : config.maxReplicas,
   };
+  // With API version 2 the borders of raw regions are encoded too.
+  const isEncoded = settings["key-type"] === "raw" && isApiV2(catalog.stores);
+  return isEncoded ? { ...settings, "key-type": "txn" } : settings;
 }
 
 export function viewOf(context: CallContext): ClusterView {

@@ -166,6 +166,8 @@ export interface Store {
   /** Its data is known to be lost, so nobody waits for it. */
   readonly physicallyDestroyed: boolean;
   readonly nodeState: NodeState;
+  /** Not in kvproto: 2 for API version 2, otherwise 0. */
+  readonly apiVersion: number;
 }
 
 export const Store: MessageCodec<Store> = messageCodec(
@@ -190,6 +192,7 @@ function makeStore(partial: Partial<Store> = {}): Store {
     lastHeartbeat: partial.lastHeartbeat ?? 0n,
     physicallyDestroyed: partial.physicallyDestroyed ?? false,
     nodeState: partial.nodeState ?? 0,
+    apiVersion: partial.apiVersion ?? 0,
   };
 }
 
@@ -207,6 +210,7 @@ export function readStore(r: Reader, end: number): Store {
   let lastHeartbeat: bigint = 0n;
   let physicallyDestroyed: boolean = false;
   let nodeState: NodeState = 0;
+  let apiVersion: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -249,6 +253,9 @@ export function readStore(r: Reader, end: number): Store {
       case 104:
         nodeState = reader.int32(r);
         break;
+      case 8000:
+        apiVersion = reader.uint32(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -268,10 +275,14 @@ export function readStore(r: Reader, end: number): Store {
     lastHeartbeat,
     physicallyDestroyed,
     nodeState,
+    apiVersion,
   };
 }
 
 export function writeStore(w: Writer, m: Store): void {
+  if (m.apiVersion !== 0) {
+    writer.uint32Field(w, 8000, m.apiVersion);
+  }
   if (m.nodeState !== 0) {
     writer.int32Field(w, 104, m.nodeState);
   }

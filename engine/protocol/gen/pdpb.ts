@@ -1080,6 +1080,8 @@ export function writeIsBootstrappedRequest(w: Writer, m: IsBootstrappedRequest):
 export interface IsBootstrappedResponse {
   readonly header: ResponseHeader | undefined;
   readonly bootstrapped: boolean;
+  /** Not in kvproto: the cluster's feature level, or 0 at the base level. */
+  readonly featureLevel: number;
 }
 
 export const IsBootstrappedResponse: MessageCodec<IsBootstrappedResponse> = messageCodec(
@@ -1095,12 +1097,14 @@ function makeIsBootstrappedResponse(
   return {
     header: partial.header,
     bootstrapped: partial.bootstrapped ?? false,
+    featureLevel: partial.featureLevel ?? 0,
   };
 }
 
 export function readIsBootstrappedResponse(r: Reader, end: number): IsBootstrappedResponse {
   let header: ResponseHeader | undefined;
   let bootstrapped: boolean = false;
+  let featureLevel: number = 0;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -1110,6 +1114,9 @@ export function readIsBootstrappedResponse(r: Reader, end: number): IsBootstrapp
       case 16:
         bootstrapped = reader.bool(r);
         break;
+      case 8000:
+        featureLevel = reader.uint32(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -1118,10 +1125,14 @@ export function readIsBootstrappedResponse(r: Reader, end: number): IsBootstrapp
   return {
     header,
     bootstrapped,
+    featureLevel,
   };
 }
 
 export function writeIsBootstrappedResponse(w: Writer, m: IsBootstrappedResponse): void {
+  if (m.featureLevel !== 0) {
+    writer.uint32Field(w, 8000, m.featureLevel);
+  }
   if (m.bootstrapped) {
     writer.boolField(w, 16, m.bootstrapped);
   }

@@ -107,7 +107,14 @@ export function onExtracted(
   const { region } = meta;
   const configuration = configurationOf(region);
   const metadata = { index: applyState.applied, term: applyState.appliedTerm, configuration };
-  const made = { region, metadata, tables, safePoint: turn.safePoint, merge: meta.merge };
+  const made = {
+    region,
+    metadata,
+    tables,
+    safePoint: turn.safePoint,
+    keyspaceSafePoints: turn.keyspaceSafePoints,
+    merge: meta.merge,
+  };
   const usedAt = turn.now.monotonicMs;
   return withExtraction(replica, { ...extraction, made, usedAt });
 }

@@ -3,6 +3,7 @@
  *
  *   piece 0          [descriptor (metapb.Region bytes), snapshot metadata, [table, …],
  *                     safe point | nil, merge state?]
+ *   safe point       a timestamp, or [timestamp, [[keyspace id, timestamp], …]]
  *   every other one  bytes of one table; the tables follow one another in the order of the head
  *
  * A table is the tuple of `storage/lsm/manifest/table-codec.ts`; its number means nothing here. The
@@ -12,12 +13,13 @@
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { Wire } from "../../base/wire.ts";
 import {
-  expectBigint,
   expectBytes,
   expectList,
   expectOptional,
   expectTuple,
   malformed,
+  expectCount,
+  expectTimestamp,
 } from "../../base/wire.ts";
 import { Region } from "../../protocol/gen/metapb.ts";
 import { snapshotMetadataFromTuple, snapshotMetadataToTuple } from "../../raft/codec.ts";
@@ -26,6 +28,7 @@ import { readTable, tableToTuple } from "../../storage/lsm/manifest/table-codec.
 import { liesWithin } from "../../storage/lsm/version.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import { mergeFields, type MergeState, readMergeState } from "../merge/state.ts";
+import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
 
 export interface SnapshotHead {
   readonly region: Region;
@@ -36,6 +39,7 @@ export interface SnapshotHead {
    * how far versions had been collected.
    */
   readonly safePoint: Timestamp | undefined;
+  readonly keyspaceSafePoints?: KeyspaceSafePoints;
   readonly merge?: MergeState | undefined;
 }
 
@@ -44,7 +48,7 @@ export const encodeHead = (head: SnapshotHead, wire: Wire): Uint8Array =>
     Region.encode(head.region),
     snapshotMetadataToTuple(head.metadata),
     head.tables.map(tableToTuple),
-    head.safePoint,
+    safePointsField(head),
     ...mergeFields(head.merge),
   ]);
 
@@ -60,14 +64,33 @@ function headFrom(value: unknown): SnapshotHead {
   const region = Region.decode(expectBytes(tuple[0], "descriptor"));
   if (!region.ok) return malformed("descriptor: not a region");
   const metadata = snapshotMetadataFromTuple(tuple[1]) ?? malformed("metadata: malformed");
-  const safePoint = expectOptional(tuple[3], expectBigint, "safe point");
   return {
     region: region.value,
     metadata,
     tables: expectList(tuple[2], readTable, "tables"),
-    safePoint: safePoint as Timestamp | undefined,
+    ...readSafePoints(tuple[3]),
     ...(isMerging ? { merge: readMergeState(tuple[4]) } : {}),
   };
+}
+
+const safePointsField = ({ safePoint, keyspaceSafePoints: keyspaces }: SnapshotHead): unknown =>
+  safePoint === undefined || keyspaces === undefined || keyspaces.size === 0
+    ? safePoint
+    : [safePoint, [...keyspaces]];
+
+function readSafePoints(value: unknown): Pick<SnapshotHead, "safePoint" | "keyspaceSafePoints"> {
+  if (!Array.isArray(value))
+    return { safePoint: expectOptional(value, expectTimestamp, "safe point") };
+  const [unified, keyspaces] = expectTuple(value, 2, "safe points");
+  return {
+    safePoint: expectTimestamp(unified, "safe point"),
+    keyspaceSafePoints: new Map(expectList(keyspaces, readKeyspacePoint, "keyspaces")),
+  };
+}
+
+function readKeyspacePoint(value: unknown): [number, Timestamp] {
+  const [id, safePoint] = expectTuple(value, 2, "keyspace");
+  return [expectCount(id, "keyspace id"), expectTimestamp(safePoint, "safe point")];
 }
 
 /**

@@ -18,6 +18,7 @@ import { learnSafePoint } from "../safe-point.ts";
 import { markChanged, type Turn } from "../turn.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
 import { mergingFrom } from "../merge/state.ts";
+import { mergeSafePoints } from "../../base/keyspace.ts";
 
 /** Whether the data of this snapshot is here and its range is still free. */
 export function canRestore(turn: Turn, replica: Replica, metadata: SnapshotMetadata): boolean {
@@ -76,6 +77,10 @@ export function install(
   });
   turn.tree.ingest(tables, applyStateOf(turn, restored));
   learnSafePoint(turn, incoming.head.safePoint);
+  turn.keyspaceSafePoints = mergeSafePoints(
+    turn.keyspaceSafePoints,
+    incoming.head.keyspaceSafePoints ?? [],
+  );
   inputs.push({ type: "applied", index: metadata.index });
   markChanged(turn, region);
   return restored;

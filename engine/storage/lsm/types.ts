@@ -12,6 +12,7 @@ import type { Tree } from "../../base/tree.ts";
 import type { Arena, Slot } from "./memtable/arena.ts";
 import type { Newest } from "./memtable/newest.ts";
 import type { BloomFilter } from "./memtable/bloom-filter.ts";
+import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
 
 type OfFamily<T> = { readonly [F in ColumnFamily]: T };
 
@@ -140,7 +141,11 @@ export interface Overlaps {
 export type CompactionFilter =
   | { readonly type: "none" }
   /** Versions that nobody who reads at `safePoint` or later can see, as `GarbageFilter` judges. */
-  | { readonly type: "garbage"; readonly safePoint: bigint };
+  | {
+      readonly type: "garbage";
+      readonly safePoint: bigint;
+      readonly keyspaces?: KeyspaceSafePoints;
+    };
 
 /**
  * Copies [start, end) as the tables have it into new ones. There is one of each family at least,

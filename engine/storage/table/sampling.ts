@@ -26,7 +26,7 @@ export function readSample(
   ahead: ReadAhead,
   table: TableMeta,
   i: number,
-  expiryOf: (entry: Entry) => number,
+  expiryOf: (entry: Entry, key: Key) => number,
 ): Sample | undefined {
   const index = tables.table(table)?.index;
   if (index === undefined) return undefined;
@@ -44,7 +44,7 @@ export function readSample(
     if (end !== undefined && key >= end) break;
     const isTombstone = entry === TOMBSTONE;
     const bytes = 1 + key.length + (isTombstone ? 0 : entry.length);
-    entries.push({ key, isTombstone, bytes, expiresAt: expiryOf(entry) });
+    entries.push({ key, isTombstone, bytes, expiresAt: expiryOf(entry, key) });
     total += bytes;
     // A large value ends its block: another step would read the next block.
     if (bytes > LARGE_BYTES && total > 0.99 * blockBytes) break;

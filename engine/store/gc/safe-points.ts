@@ -1,11 +1,17 @@
 /** Polls PD for the transaction safe point and the GC safe point. */
 import { maxTimestamp, Timestamp } from "../../base/timestamp.ts";
-import { GetGCStateRequest, type GetGCStateResponse } from "../../protocol/gen/pdpb.ts";
+import {
+  GetGCStateRequest,
+  type GetGCStateResponse,
+  type GCState,
+  type GetAllKeyspacesGCStatesResponse,
+} from "../../protocol/gen/pdpb.ts";
 import { header } from "../header.ts";
 import { stepDisk } from "../disk.ts";
 import { callPd, isPdCallPending } from "../pd-calls.ts";
 import type { StoreTurn } from "../turn.ts";
 import { startGcRound } from "./worker.ts";
+import { type KeyspaceSafePoints, mergeSafePoints } from "../../base/keyspace.ts";
 
 /** Polls every `pollMs`, and at every tick until the first response. */
 export function pollSafePoints(turn: StoreTurn): void {
@@ -14,20 +20,49 @@ export function pollSafePoints(turn: StoreTurn): void {
   if (turn.safePoint !== undefined && now - turn.gc.polledAt < pollMs) return;
   if (isPdCallPending(turn, { type: "safe_points" })) return;
   turn.gc = { ...turn.gc, polledAt: now };
+  if (turn.config.raw.apiV2 === true) {
+    const request = {
+      header: header(turn),
+      excludeGcBarriers: true,
+      excludeGlobalGcBarriers: true,
+    };
+    callPd(turn, { type: "safe_points" }, { method: "GetAllKeyspacesGCStates", request });
+    return;
+  }
   const request = GetGCStateRequest.make({ header: header(turn), excludeGcBarriers: true });
   callPd(turn, { type: "safe_points" }, { method: "GetGCState", request });
 }
 
 export function onSafePoints(turn: StoreTurn, { header: head, gcState }: GetGCStateResponse): void {
-  if (head?.error !== undefined || gcState === undefined) return;
+  if (head?.error === undefined && gcState !== undefined) advance(turn, gcState, turn.gc.keyspaces);
+}
+
+export function onAllSafePoints(
+  turn: StoreTurn,
+  { gcStates }: GetAllKeyspacesGCStatesResponse,
+): void {
+  const [unified, ...keyspaces] = gcStates;
+  if (unified === undefined) return;
+  const pointsOf = (field: "txnSafePoint" | "gcSafePoint"): (readonly [number, Timestamp])[] =>
+    keyspaces.flatMap((state) => {
+      const id = state.keyspaceScope?.keyspace;
+      const point = Timestamp((state.isKeyspaceLevelGc ? state : unified)[field]);
+      return id?.case === "keyspaceId" ? [[id.value, point] as const] : [];
+    });
+  turn.keyspaceSafePoints = mergeSafePoints(turn.keyspaceSafePoints, pointsOf("txnSafePoint"));
+  advance(turn, unified, mergeSafePoints(turn.gc.keyspaces, pointsOf("gcSafePoint")));
+}
+
+function advance(turn: StoreTurn, gcState: GCState, keyspaces: KeyspaceSafePoints): void {
   const known = turn.safePoint ?? (0n as Timestamp);
   turn.safePoint = maxTimestamp(known, Timestamp(gcState.txnSafePoint));
-  const gcSafePoint = Timestamp(gcState.gcSafePoint);
+  const gcSafePoint = maxTimestamp(turn.gc.safePoint, Timestamp(gcState.gcSafePoint));
+  if (gcSafePoint === turn.gc.safePoint && keyspaces === turn.gc.keyspaces) return;
   // PD keeps it at or below the transaction safe point; the store checks that again.
-  if (gcSafePoint <= turn.gc.safePoint || gcSafePoint > turn.safePoint) return;
-  turn.gc = { ...turn.gc, safePoint: gcSafePoint };
+  if (gcSafePoint > turn.safePoint) return;
+  turn.gc = { ...turn.gc, safePoint: gcSafePoint, keyspaces };
   if (turn.before.config.collection.inCompactions) {
-    const filter = { type: "garbage", safePoint: gcSafePoint } as const;
+    const filter = { type: "garbage", safePoint: gcSafePoint, keyspaces } as const;
     stepDisk(turn, { type: "filter", cf: "write", filter });
   }
   if (turn.gc.round === undefined) startGcRound(turn);

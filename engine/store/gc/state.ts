@@ -3,10 +3,12 @@ import type { Key } from "../../base/bytes.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
+import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS } from "../../base/keyspace.ts";
 
 export interface GcState {
   /** The GC safe point. Never above the store's transaction safe point. */
   readonly safePoint: Timestamp;
+  readonly keyspaces: KeyspaceSafePoints;
   /** Monotonic time of the last request for the safe points. */
   readonly polledAt: number;
   readonly round: GcRound | undefined;
@@ -20,6 +22,7 @@ export interface GcState {
 export interface GcRound {
   /** Fixed for the round. */
   readonly safePoint: Timestamp;
+  readonly keyspaces: KeyspaceSafePoints;
   /** Regions up to this id are done. */
   readonly done: number;
   /** The region that is partly scanned, and the key at which its scan continues. */
@@ -36,6 +39,7 @@ export interface RegionScan {
 /** A copy with the same hidden class as all others (`docs/design/001-base-and-tree.md`). */
 export const shaped = (gc: GcState): GcState => ({
   safePoint: gc.safePoint,
+  keyspaces: gc.keyspaces,
   polledAt: gc.polledAt,
   round: gc.round,
   scanned: gc.scanned,
@@ -44,6 +48,7 @@ export const shaped = (gc: GcState): GcState => ({
 
 export const initialGcState = (): GcState => ({
   safePoint: ZERO_TIMESTAMP,
+  keyspaces: NO_KEYSPACE_SAFE_POINTS,
   polledAt: Number.NEGATIVE_INFINITY,
   round: undefined,
   scanned: tree.empty(),

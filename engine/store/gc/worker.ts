@@ -20,7 +20,8 @@ import type { GcRound } from "./state.ts";
 const TOMBSTONES_PER_BATCH = 8192;
 
 export function startGcRound(turn: StoreTurn): void {
-  turn.gc = { ...turn.gc, round: { safePoint: turn.gc.safePoint, done: 0, current: undefined } };
+  const { safePoint, keyspaces } = turn.gc;
+  turn.gc = { ...turn.gc, round: { safePoint, keyspaces, done: 0, current: undefined } };
 }
 
 /** Continues the round, unless flow control is slowing writes down. */
@@ -47,16 +48,16 @@ function batchRecords(turn: StoreTurn, round: GcRound): number {
 function scanRegion(turn: StoreTurn, round: GcRound, replica: Replica, limit: number): number {
   const region = regionId(replica);
   const { startKey, endKey } = replica.region;
-  const { safePoint, current } = round;
+  const { safePoint, keyspaces, current } = round;
   const resumed = current?.region === region && current.from > startKey ? current : undefined;
-  turn.gc = { ...turn.gc, round: { safePoint, done: region, current: undefined } };
+  turn.gc = { ...turn.gc, round: { safePoint, keyspaces, done: region, current: undefined } };
   if (!isInitialized(replica.region) || replica.damaged !== undefined) return 0;
   if (resumed === undefined && hasNoGarbage(turn, replica)) return 0;
 
   const range = { start: resumed?.from ?? startKey, end: endKey };
   const budget = new ReadBudget((4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK, "write");
   const scanView = stackView(turn.data.current(), turn.tables, budget);
-  const batch = sweep(turn.data.snapshot(), range, safePoint, limit, scanView);
+  const batch = sweep(turn.data.snapshot(), range, safePoint, limit, scanView, keyspaces);
   if (!isSound(turn)) return batch.looked;
   for (const operation of batch.operations) turn.data.perform(operation);
   const removed = turn.gc.removed + batch.operations.length;
@@ -67,7 +68,12 @@ function scanRegion(turn: StoreTurn, round: GcRound, replica: Replica, limit: nu
     // An empty region also has a cost.
     return batch.looked + 1;
   }
-  const next = { safePoint, done: region - 1, current: { ...scan, region, from: batch.next } };
+  const next = {
+    safePoint,
+    keyspaces,
+    done: region - 1,
+    current: { ...scan, region, from: batch.next },
+  };
   turn.gc = { ...turn.gc, removed, round: next };
   return limit;
 }
@@ -86,5 +92,6 @@ function endRound(turn: StoreTurn, round: GcRound): void {
     if (!present.has(key)) scanned = tree.remove(scanned, key);
   }
   turn.gc = { ...turn.gc, round: undefined, scanned };
-  if (turn.gc.safePoint > round.safePoint) startGcRound(turn);
+  if (turn.gc.safePoint > round.safePoint || turn.gc.keyspaces !== round.keyspaces)
+    startGcRound(turn);
 }

@@ -9,6 +9,7 @@ import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
 import { admit, answerError, deadlineOf } from "../admission.ts";
 import { admitWrite } from "../flow-control.ts";
 import type { StoreTurn } from "../turn.ts";
+import { safePointFor } from "../../region/safe-point.ts";
 
 const MAX_MUTATIONS = 4096;
 
@@ -16,12 +17,13 @@ export function onImportCall(turn: StoreTurn, ticket: Ticket, request: ImportReq
   const call = { method: "KvImport", request } as const;
   const replica = admit(turn, ticket, call, request.context, true);
   if (replica === undefined) return;
-  if (turn.safePoint === undefined) {
+  const safePoint = safePointFor(turn, call);
+  if (safePoint === undefined) {
     const text = "the store has not received the GC safe point from PD yet";
     return answerError(turn, ticket, call, readIndexNotReady(replica.region.id, text));
   }
   const detail = allows(turn.level, "ingestion")
-    ? problemOf(request, turn.safePoint)
+    ? problemOf(request, safePoint)
     : "ingestion needs feature level 2: upgrade all nodes";
   if (detail === undefined) {
     admitWrite(turn, { type: "transactional", ticket, call }, deadlineOf(turn, request.context));

@@ -7,6 +7,7 @@ import { admitWrite } from "../flow-control.ts";
 import { onMvccWrite } from "../scheduler/writes.ts";
 import { type StoreTurn, takeTicket } from "../turn.ts";
 import type { Job, Upload } from "./state.ts";
+import { admitKeys } from "../api-version.ts";
 
 /** Batches are requests of the store to itself. Their tickets lie above those of any driver. */
 export const FIRST_BATCH_TICKET: number = 2 ** 52;
@@ -66,7 +67,9 @@ export function keepUpload(turn: StoreTurn, upload: Upload): void {
 export function submitBatch(turn: StoreTurn, job: Job, request: ImportRequest): void {
   const ticket = (FIRST_BATCH_TICKET + takeTicket(turn)) as Ticket;
   setJob(turn, { ...job, awaits: ticket });
-  const call = { method: "KvImport", request } as const;
+  const given = { method: "KvImport", request } as const;
+  const call = turn.config.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
+  if (call === undefined) return;
   if (request.mutations.length === 0) onMvccWrite(turn, ticket, call, Infinity);
   else admitWrite(turn, { type: "transactional", ticket, call }, Infinity);
 }

@@ -14,6 +14,7 @@ import { beginIngest, ingestNextBatch, onBatchIngested } from "./ingest.ts";
 import { abort, discard, end, finish, FIRST_BATCH_TICKET, setJob, takeUploads } from "./jobs.ts";
 import type { Job } from "./state.ts";
 import { beginWrite, finishWrite, onWriteMessage } from "./write.ts";
+import { isRawOnly } from "../../raw/keys.ts";
 
 const MAX_JOBS = 256;
 /** Calls without progress, and uploads that are not ingested, are dropped after this time. */
@@ -59,7 +60,7 @@ function rejectionOf(turn: StoreTurn): [code: number, message: string] | undefin
   if (turn.identity === undefined || !turn.disk.opened) {
     return [status.UNAVAILABLE, "the store is starting"];
   }
-  if (turn.config.raw.ttlEnabled) {
+  if (isRawOnly(turn.config.raw)) {
     return [
       status.FAILED_PRECONDITION,
       "ingestion is not supported when storage.enable-ttl is set",

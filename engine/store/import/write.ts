@@ -20,6 +20,7 @@ import { type StoreTurn, takeTicket } from "../turn.ts";
 import { abort, end, finish, keepUpload, setJob, uploadsOf } from "./jobs.ts";
 import { encodeFrames } from "./staging-file.ts";
 import type { Upload, WriteJob } from "./state.ts";
+import { apiVersionOf } from "../api-version.ts";
 
 const MAX_UPLOADS = 1024;
 const UUID_BYTES = 16;
@@ -28,8 +29,8 @@ const PAIR_OVERHEAD_BYTES = 128;
 
 export function beginWrite(turn: StoreTurn, stream: Ticket, { chunk }: WriteRequest): void {
   const meta = chunk?.case === "meta" ? chunk.value : undefined;
-  if (meta?.uuid.length !== UUID_BYTES || meta.apiVersion !== 0) {
-    const text = `the first message must be a meta with API version V1 and a ${UUID_BYTES}-byte uuid`;
+  if (meta?.uuid.length !== UUID_BYTES || ![0, apiVersionOf(turn)].includes(meta.apiVersion)) {
+    const text = `the first message must be a meta with the store's API version and a ${UUID_BYTES}-byte uuid`;
     return end(turn, stream, INVALID_ARGUMENT, text);
   }
   const { jobs, uploads } = turn.imports;

@@ -12,28 +12,35 @@ type Events = FlowEvent | undefined;
 export function recordFlow(turn: StoreTurn, inputs: readonly StoreInput[]): void {
   if (!allows(turn.level, "scheduling") || !turn.disk.opened) return;
   let { events } = turn.load;
+  // With API version 2, raw keys are stored encoded like transactional ones.
+  const rawRead = turn.config.raw.apiV2 === true ? "read" : "raw_read";
   for (const input of inputs)
-    if (input.type === "request") events = withRequest(events, input.ticket, input.call);
+    if (input.type === "request") events = withRequest(events, input.ticket, input.call, rawRead);
   for (const effect of turn.effects)
     if (effect.type === "reply") events = withReply(events, effect.ticket, effect.reply);
   if (events !== turn.load.events)
     turn.load = { events, window: turn.load.window, health: turn.load.health };
 }
 
-function withRequest(previous: Events, ticket: Ticket, { method, request }: TikvCall): Events {
+function withRequest(
+  previous: Events,
+  ticket: Ticket,
+  { method, request }: TikvCall,
+  rawRead: FlowEvent["type"],
+): Events {
   const event = (type: FlowEvent["type"], key: Key | undefined, keys = 0, bytes = 0): Events => {
     const region = "context" in request ? (request.context?.regionId ?? 0) : 0;
     return { type, ticket, region, key, keys, bytes, previous };
   };
   switch (method) {
     case "RawGet":
-      return event("raw_read", request.key);
+      return event(rawRead, request.key);
     case "RawBatchGet":
-      return event("raw_read", request.keys[0]);
+      return event(rawRead, request.keys[0]);
     case "RawScan":
-      return event("raw_read", request.startKey);
+      return event(rawRead, request.startKey);
     case "RawBatchScan":
-      return event("raw_read", request.ranges[0]?.startKey);
+      return event(rawRead, request.ranges[0]?.startKey);
     case "KvGet":
       return event("read", request.key);
     case "KvBatchGet":

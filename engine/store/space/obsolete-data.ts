@@ -14,6 +14,7 @@ import type { StoreTurn } from "../turn.ts";
 import { BackgroundReader } from "./background-reader.ts";
 import type { Tally } from "./state.ts";
 import { entryExpiry, hasExpired, isUnflushed, leaderOf, mayExpire, queueTtlScan } from "./ttl.ts";
+import type { Key } from "../../base/bytes.ts";
 
 /** A table is purged when this share of its bytes or of its entries is obsolete. */
 const OBSOLETE_SHARE = 1 / 4;
@@ -78,7 +79,8 @@ function checkSamples(
   const id = idKey(table.number);
   const count = sampleCount(table);
   const samples = [...(tree.get(turn.space.samples, id) ?? [])];
-  const expiryOf = (entry: Entry): number => (mayExpire(turn, table) ? entryExpiry(entry) : 0);
+  const expiryOf = (entry: Entry, key: Key): number =>
+    mayExpire(turn, table) ? entryExpiry(turn, key, entry) : 0;
   let { checked, obsolete, expired, obsoleteEntries } = tally;
   for (; checked < count && reader.hasBudget; checked++) {
     let sample = samples[checked];

@@ -17,6 +17,8 @@ import { type Entry, type TableMeta, TOMBSTONE } from "../../storage/table/types
 import { admitsDeletes } from "../flow-control.ts";
 import type { StoreTurn } from "../turn.ts";
 import { BackgroundReader } from "./background-reader.ts";
+import { hasExpiry } from "../../raw/keys.ts";
+import { meets } from "../../storage/lsm/run.ts";
 
 /** All tables are scanned this often, for expired values too few to show in samples. */
 const FULL_SCAN_MS = 600_000;
@@ -27,11 +29,14 @@ const DELETE_COST = 1536;
 /** The scan waits while a region has more unapplied entries. */
 const MAX_UNAPPLIED = 256;
 
-export const mayExpire = (turn: StoreTurn, { cf }: TableMeta): boolean =>
-  turn.config.raw.ttlEnabled && cf === "default";
+/** With API version 2, raw keys start with `r`. */
+export const mayExpire = ({ config: { raw } }: StoreTurn, table: TableMeta): boolean =>
+  raw.ttlEnabled &&
+  table.cf === "default" &&
+  (raw.apiV2 !== true || meets(table, "r" as Key, "s" as Key));
 
-export const entryExpiry = (entry: Entry): number =>
-  entry === TOMBSTONE ? 0 : expiryOf(entry, true);
+export const entryExpiry = (turn: StoreTurn, key: Key, entry: Entry): number =>
+  entry === TOMBSTONE ? 0 : expiryOf(entry, hasExpiry(turn.config.raw, key));
 
 export const hasExpired = (turn: StoreTurn, expiresAt: number): boolean =>
   expiresAt !== 0 && expiresAt * 1000 <= turn.now.wallMs;
@@ -56,7 +61,9 @@ export function deleteExpired(turn: StoreTurn): void {
   let { tables, from, fullScanAt } = turn.space.ttl;
   if (tables.length === 0) {
     if (turn.now.monotonicMs - fullScanAt < FULL_SCAN_MS) return;
-    tables = turn.storage.tree.version.levels.default.flat();
+    tables = turn.storage.tree.version.levels.default
+      .flat()
+      .filter((table) => mayExpire(turn, table));
     fullScanAt = turn.now.monotonicMs;
   }
   const reader = new BackgroundReader(turn.tables);
@@ -90,7 +97,7 @@ function scanTable(
     if (endKey !== EMPTY_KEY && key >= endKey) break;
     if (!reader.hasBudget || keyBytes >= turn.config.batchBytes) break;
     reader.charge(ENTRY_COST + key.length + (entry === TOMBSTONE ? 0 : entry.length));
-    if (!hasExpired(turn, entryExpiry(entry)) || isUnflushed(turn, key)) continue;
+    if (!hasExpired(turn, entryExpiry(turn, key, entry)) || isUnflushed(turn, key)) continue;
     if (isObsolete(overlaps, reader, key, false)) continue;
     reader.charge(DELETE_COST);
     commands.push(deleteIfExpired(key));

@@ -7,6 +7,7 @@ import type { Key } from "../../../base/bytes.ts";
 import { TOMBSTONE } from "../../table/types.ts";
 import type { Entry } from "../../table/types.ts";
 import type { CompactionFilter } from "../types.ts";
+import type { KeyspaceSafePoints } from "../../../base/keyspace.ts";
 
 /** Judges the entries of one job, which come in ascending order of keys. */
 export interface EntryFilter {
@@ -15,7 +16,7 @@ export interface EntryFilter {
 }
 
 /** Makes the filter of one job for a safe point. What versions are, the tree does not know. */
-export type GarbageFilter = (safePoint: bigint) => EntryFilter;
+export type GarbageFilter = (safePoint: bigint, keyspaces?: KeyspaceSafePoints) => EntryFilter;
 
 /** For trees that keep no versions: the filter that leaves nothing out. */
 export const KEEP_VERSIONS: GarbageFilter = () => KEEP;
@@ -28,7 +29,7 @@ export function filterOf(filter: CompactionFilter, garbage: GarbageFilter): Entr
     case "none":
       return KEEP;
     case "garbage":
-      return garbage(filter.safePoint);
+      return garbage(filter.safePoint, filter.keyspaces);
     default:
       return unreachable(filter);
   }

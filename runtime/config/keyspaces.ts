@@ -1,0 +1,17 @@
+/** Checks `keyspace.pre-alloc`. */
+import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";
+import { NO_SAFE_POINTS } from "../../engine/placement/catalog/safe-point.ts";
+import { creationOf } from "../../engine/placement/keyspaces/admin.ts";
+import { applyKeyspace, initialKeyspaces } from "../../engine/placement/keyspaces/keyspaces.ts";
+
+/** Why a new cluster could not create these keyspaces. */
+export function preAllocProblem(names: readonly string[] = []): string | undefined {
+  let keyspaces = initialKeyspaces();
+  for (const name of new Set(names)) {
+    if (name === DEFAULT_KEYSPACE) continue;
+    const next = applyKeyspace(keyspaces, NO_SAFE_POINTS, creationOf(name, 0));
+    if (typeof next === "string") return `keyspace.pre-alloc has ${JSON.stringify(name)}: ${next}`;
+    keyspaces = next;
+  }
+  return undefined;
+}
