@@ -41,6 +41,7 @@ import { addClients, clientCount } from "./workload-clients.ts";
 import { installPlugins } from "./machines/plugins.ts";
 import { emptyArchive } from "./checkers/version-archive.ts";
 import { drawFeatures, type SwarmFeature, withFeatures } from "./swarm-features.ts";
+import { protocolAudit, protocolClient } from "./workloads/protocol/workload.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -65,6 +66,7 @@ export interface Options {
   readonly novelty: boolean;
   /** Nodes that are kept for clients from outside (`join` in `workloads/async-client.ts`). */
   readonly guests: number;
+  readonly onInputs?: World["onInputs"];
 }
 
 export const DEFAULT_OPTIONS: Options = {
@@ -146,6 +148,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     drain,
     timeline: options.timeline,
     eventLog: options.eventLog,
+    onInputs: options.onInputs,
   };
   for (let i = 0; i < knobs.stores; i++) stores.push(storeMachine(world, i));
   for (const store of stores) installPlugins(store, scenario.plugins ?? new Map());
@@ -166,6 +169,8 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   if (workloadState !== undefined && scenario.workload.collectors > 0)
     world.checks.versionArchive = emptyArchive();
   addClients(world, scenario, inserts, bank, workloadState);
+  const isProtocol = scenario.workload.protocol !== undefined;
+  if (isProtocol) clients.push(protocolClient(world, world.servers.length, "client1", scenario));
   const etcd = scenario.workload.etcd === true ? new EtcdWorkload(world) : undefined;
   return {
     world,
@@ -173,7 +178,9 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     scenario,
     inserts,
     etcd,
-    audit: auditFor(world, nodes - 1, bank, workloadState),
+    audit: isProtocol
+      ? protocolAudit(world, nodes - 1, scenario)
+      : auditFor(world, nodes - 1, bank, workloadState),
   };
 }
 

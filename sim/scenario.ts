@@ -12,6 +12,7 @@ import type { Knobs } from "./knobs.ts";
 import type { Shape } from "./network/topology.ts";
 import type { Plugins } from "./machines/plugins.ts";
 import type { SwarmFeature } from "./swarm-features.ts";
+import type { ProtocolWorkload } from "./workloads/protocol/workload.ts";
 
 export interface Scenario {
   /** What it is called on the command line. */
@@ -124,6 +125,8 @@ export interface Workload {
   readonly pluginUsers?: number;
   /** Adds writers, lease holders and watchers of the etcd services. */
   readonly etcd?: boolean;
+  /** Adds a protocol-level client and its audit. It must be the only client. */
+  readonly protocol?: ProtocolWorkload;
   /** Clients that read as of timestamps that nobody gave. */
   readonly futureReaders: number;
   /** Clients that take keys of their own back to what they were, beside those of the bank. */

@@ -47,6 +47,7 @@ export function clientCount({ workload }: Scenario): number {
     workload.collectors +
     workload.lockResolvers +
     workload.deleters +
+    (workload.protocol === undefined ? 0 : 1) +
     (workload.etcd === true ? ETCD_CLIENTS : 0) +
     (workload.queue === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +

@@ -61,6 +61,8 @@ export type CheckName =
   | "backups"
   /** A key does not change between a shared lock on it and its holder's commit. */
   | "shared locks"
+  /** Whole replies and records agree with a model of the protocol. */
+  | "protocol"
   /** A client that runs prolongs the locks that it has taken. */
   | "heartbeats"
   /** No transaction leaves a lock behind that nobody can clear away. */

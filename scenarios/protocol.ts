@@ -1,0 +1,70 @@
+/** Requests as other clients send them, with every reply compared with a model. */
+import { NO_WORKLOAD } from "../sim/scenario.ts";
+import type { Fault, Scenario } from "../sim/scenario.ts";
+
+/**
+ * No fault duplicates calls: the workloads do that themselves, so that the history has each copy.
+ */
+const FAULTS: readonly Fault[] = [
+  { type: "transfer_leader", chance: 800_000, every: [100, 1000], lasts: [1, 1], steady: true },
+  { type: "merge_region", chance: 500_000, every: [300, 2000], lasts: [1, 1], steady: true },
+  { type: "rearrange_region", chance: 200_000, every: [1000, 5000], lasts: [1, 1] },
+  {
+    type: "crash",
+    of: "servers",
+    power: "sometimes",
+    chance: 600_000,
+    every: [2000, 6000],
+    lasts: [50, 1000],
+  },
+  {
+    type: "partition",
+    shapes: ["isolate", "mute", "deaf"],
+    among: "servers",
+    chance: 400_000,
+    every: [2000, 6000],
+    lasts: [200, 2500],
+  },
+  { type: "pause", of: "stores", chance: 300_000, every: [2000, 6000], lasts: [100, 2500] },
+  {
+    type: "slow_disk",
+    of: "any",
+    times: [10, 100],
+    chance: 400_000,
+    every: [500, 3000],
+    lasts: [500, 3000],
+  },
+  {
+    type: "hold",
+    types: ["call ", "append_request", "read_index_response"],
+    chance: 300_000,
+    every: [2000, 6000],
+    lasts: [50, 500],
+  },
+];
+
+const protocolTransactions: Scenario = {
+  name: "protocol-transactions",
+  summary:
+    "every transactional RPC and option on one store, with late duplicates, compared with a model",
+  cluster: { stores: [1], members: [1], replicas: [1] },
+  workload: { ...NO_WORKLOAD, protocol: "transactions", thinkMs: 10, splits: 6 },
+  faults: [],
+  network: "calm",
+  safetyMs: 10_000,
+  livenessMs: 60_000,
+  settings: "drawn",
+  extreme: [],
+};
+
+const protocolFaults: Scenario = {
+  ...protocolTransactions,
+  name: "protocol-faults",
+  summary: "the same under crashes, partitions, splits, merges and leader changes",
+  cluster: { stores: [3, 3, 4], members: [1], replicas: [3] },
+  workload: { ...NO_WORKLOAD, protocol: "contention", thinkMs: 10, splits: 6 },
+  faults: FAULTS,
+  safetyMs: 15_000,
+};
+
+export const PROTOCOL_SCENARIOS: readonly Scenario[] = [protocolTransactions, protocolFaults];

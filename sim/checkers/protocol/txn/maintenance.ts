@@ -1,0 +1,88 @@
+/** The model of flashback, ingestion and garbage collection. */
+import { keyFromBytes } from "../../../../engine/base/bytes.ts";
+import type { Key } from "../../../../engine/base/bytes.ts";
+import { Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import type {
+  FlashbackToVersionRequest,
+  ImportRequest,
+  PrepareFlashbackToVersionRequest,
+} from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import type { Expected } from "../match.ts";
+import { rollbackKey } from "./endings.ts";
+import { changesData, commitTsOf, INVALID, isReserved, rollbackOf, visiblePut } from "./records.ts";
+import type { LockRecord, Row, Table, WriteRecord } from "./records.ts";
+
+function restored(row: Row, version: bigint): { op: Op; value: string } {
+  const put = visiblePut(row, version);
+  return { op: put === undefined ? Op.Del : Op.Put, value: put?.value ?? "" };
+}
+
+export function modelPrepareFlashback(
+  table: Table,
+  { startTs, version }: PrepareFlashbackToVersionRequest,
+  keys: readonly Key[],
+): Expected {
+  if (keys.some((key) => commitTsOf(table.row(key), startTs) !== undefined)) return {};
+  if (isReserved(version) || version >= startTs) return { error: INVALID["abort"] };
+  for (const key of keys) {
+    for (const lock of table.otherLocks(key, startTs)) {
+      if (rollbackKey(table, key, lock.startTs) !== undefined) table.unlock(key, lock.startTs);
+    }
+  }
+  const primary = keys.find((key) => table.row(key).writes.length > 0);
+  if (primary === undefined) return {};
+  const fields = { ttl: 0, forUpdateTs: 0n, minCommitTs: 0n, txnSize: 1n, generation: 0 };
+  table.putLock(primary, { ...restored(table.row(primary), version), startTs, primary, ...fields });
+  return {};
+}
+
+export function modelFlashback(
+  table: Table,
+  { startTs, commitTs, version }: FlashbackToVersionRequest,
+  keys: readonly Key[],
+): Expected {
+  if (!keys.some((key) => table.lockOf(key, startTs))) return {};
+  if (commitTs <= startTs) return { error: /^InvalidTxnTso / };
+  for (const key of keys) {
+    const row = table.row(key);
+    const hasChanged = row.writes.some((write) => write.commitTs > version && changesData(write));
+    if (!hasChanged && table.lockOf(key, startTs) === undefined) continue;
+    if (row.writes.some((write) => write.commitTs >= commitTs))
+      return table.discard({ error: INVALID["abort"] });
+    table.putWrite(key, { ...restored(row, version), startTs, commitTs });
+    table.unlock(key, startTs);
+  }
+  return {};
+}
+
+export function modelIngest(
+  table: Table,
+  { mutations, commitVersion: ts }: ImportRequest,
+): Expected {
+  const corrected = <T extends LockRecord | WriteRecord>(record: T): T =>
+    record.hint !== undefined && record.hint[0] < ts ? { ...record, hint: undefined } : record;
+  for (const { key, op, value: bytes } of mutations) {
+    const { locks, writes } = table.row(key);
+    const old = writes.find(({ commitTs }) => commitTs === ts);
+    const isLocked = locks.some((lock) => changesData(lock) && lock.startTs <= ts);
+    if (isLocked || (old !== undefined && old.startTs !== ts)) return table.discard({ error: /./ });
+    table.update(key, {
+      locks: locks.map(corrected),
+      writes: writes.map((write) => (write.commitTs > ts ? corrected(write) : write)),
+    });
+    const value = op === Op.Put ? keyFromBytes(bytes) : "";
+    if (old?.op === op && old.value === value) continue;
+    const hasRollback = rollbackOf(table.row(key), ts) !== undefined;
+    const fence = writes.some(({ commitTs }) => commitTs > ts) ? 0n : undefined;
+    table.putWrite(key, { op, value, startTs: ts, commitTs: ts, hasRollback, fence });
+  }
+  return {};
+}
+
+export function withoutGarbage(row: Row, safePoint: bigint): Row {
+  const kept = visiblePut(row, safePoint);
+  return {
+    ...row,
+    writes: row.writes.filter((write) => write.commitTs > safePoint || write === kept),
+  };
+}

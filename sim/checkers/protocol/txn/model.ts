@@ -1,0 +1,199 @@
+/**
+ * Checks a history of transactional RPCs against the model. Of the engine the model uses only the
+ * protocol's messages and the helpers for bytes.
+ */
+import { fail } from "../../../../engine/base/assert.ts";
+import { inRange } from "../../../../engine/base/bytes.ts";
+import type { Key } from "../../../../engine/base/bytes.ts";
+import type {
+  GetRequest,
+  ResolveLockResponse,
+  ScanResponse,
+} from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../../../engine/protocol/services.ts";
+import { linearize } from "../search.ts";
+import type { Attempt, SearchResult, Transition } from "../search.ts";
+import { coveredKeys, namedKeys, overlap } from "../store-attempt.ts";
+import type { StoreAttempt } from "../store-attempt.ts";
+import { modelCommit, modelResolve, modelRollback } from "./endings.ts";
+import { isSharedLock, modelLock, modelUnlock } from "./locking.ts";
+import { modelFlashback, modelIngest, modelPrepareFlashback } from "./maintenance.ts";
+import { metMemoryLock, possibleMaxTs } from "./max-ts.ts";
+import type { TxnAttempt } from "./max-ts.ts";
+import { modelFlush, modelPrewrite } from "./prewrite.ts";
+import {
+  expectedRecords,
+  modelBatchGet,
+  modelBufferGet,
+  modelGet,
+  modelScan,
+  modelScanLock,
+} from "./reads.ts";
+import { EMPTY_ROW, Table } from "./records.ts";
+import type { Rows } from "./records.ts";
+import { modelCleanup, modelHeartbeat, modelSecondaries, modelStatus } from "./status.ts";
+
+export interface TxnHistory {
+  readonly initial: Rows;
+  readonly attempts: readonly StoreAttempt[];
+  /** A timestamp from after the last attempt. */
+  readonly lastIssued: bigint;
+  readonly mayLoseLocks: boolean;
+}
+
+const SNAPSHOT_READS: ReadonlySet<string> = new Set(["KvGet", "KvBatchGet", "KvScan"]);
+const READS: ReadonlySet<string> = new Set([
+  ...SNAPSHOT_READS,
+  "KvBufferBatchGet",
+  "KvScanLock",
+  "MvccGetByKey",
+  "MvccGetByStartTs",
+]);
+
+export function checkTxnHistory(history: TxnHistory): SearchResult<Rows> {
+  const { initial, attempts, lastIssued, mayLoseLocks } = history;
+  const all = [...initial.keys()];
+  const executed = attempts
+    .filter(
+      ({ isRejected, call }) =>
+        !isRejected && (call.request as GetRequest).context?.staleRead !== true,
+    )
+    .map((attempt): TxnAttempt => ({ keys: coveredKeys(attempt, all), ...attempt }))
+    .filter((attempt) => !metMemoryLock(attempt, attempts));
+  const maxTsValues = new Map<number, bigint[]>();
+
+  function* transitions(rows: Rows, attempt: TxnAttempt): Iterable<Transition<Rows>> {
+    const { call, start, keys } = attempt;
+    if (!maxTsValues.has(start))
+      maxTsValues.set(start, possibleMaxTs(attempt, executed, lastIssued));
+    const losable = mayLoseLocks && !SNAPSHOT_READS.has(call.method) ? keys : [];
+    for (const before of withLostLocks(rows, losable)) {
+      for (const maxTs of maxTsValues.get(start)!) {
+        const table = new Table(before);
+        const expected = execute(table, attempt, maxTs);
+        // A lock is lost only when a request depends on that.
+        if (attempt.response !== undefined || table.rows !== before)
+          yield { state: table.rows, expected };
+        if (table.rows === before) break;
+      }
+      if (call.method !== "KvPessimisticLock" || !isSharedLock(call.request)) continue;
+      for (const key of keys.filter((one) => mayBeAwaited(one, attempt, attempts))) {
+        const table = new Table(before);
+        const expected = modelLock(table, call.request, key);
+        yield { state: table.rows, expected };
+      }
+    }
+  }
+  const isRead = ({ call }: TxnAttempt): boolean => READS.has(call.method);
+  const partial = attempts
+    .filter(({ isRejected, call }) => isRejected && scansLocks(call))
+    .map((attempt): TxnAttempt => ({
+      ...attempt,
+      keys: coveredKeys(attempt, all),
+      response: undefined,
+    }));
+  const steps = [...executed, ...partial].flatMap((attempt) => atomicSteps(attempt, executed));
+  return linearize({ initial, transitions, isRead }, steps);
+}
+
+const scansLocks = ({ method, request }: TikvCall): boolean =>
+  (method === "KvResolveLock" || method === "KVPessimisticRollback") && request.keys.length === 0;
+
+/** A request that scans for its locks is atomic for each key only, and may fail halfway. */
+function atomicSteps(attempt: TxnAttempt, history: readonly TxnAttempt[]): TxnAttempt[] {
+  if (!scansLocks(attempt.call)) return [attempt];
+  const failedKey = (attempt.response as ResolveLockResponse | undefined)?.error?.commitTsExpired
+    ?.key;
+  const isAlone = !history.some((other) => other !== attempt && overlap(other, attempt));
+  if (isAlone && attempt.response !== undefined && failedKey === undefined) return [attempt];
+  return attempt.keys
+    .filter((key) => key <= (failedKey ?? key))
+    .map((key) => ({
+      ...attempt,
+      keys: [key],
+      response: key === (failedKey ?? key) ? attempt.response : undefined,
+    }));
+}
+
+function* withLostLocks(rows: Rows, keys: readonly Key[]): Iterable<Rows> {
+  yield rows;
+  for (const [at, key] of keys.entries()) {
+    const row = rows.get(key) ?? EMPTY_ROW;
+    for (const [i, locks] of row.fallbacks.entries()) {
+      const reverted = { locks, writes: row.writes, fallbacks: row.fallbacks.slice(i + 1) };
+      yield* withLostLocks(new Map(rows).set(key, reverted), keys.slice(at + 1));
+    }
+  }
+}
+
+const mayBeAwaited = (key: Key, attempt: Attempt, history: readonly Attempt[]): boolean =>
+  history.some(
+    (other) =>
+      other.call.method === "KvPessimisticLock" &&
+      !isSharedLock(other.call.request) &&
+      namedKeys(other.call).includes(key) &&
+      overlap(other, attempt),
+  );
+
+function execute(
+  table: Table,
+  { call, keys, bounds, response }: TxnAttempt,
+  maxTs: bigint,
+): unknown {
+  if (keys.some((key) => !inRange(key, bounds.start, bounds.end)))
+    return { regionError: { keyNotInRegion: {} } };
+  const { method, request } = call;
+  switch (method) {
+    case "KvGet":
+      return modelGet(table, request);
+    case "KvBatchGet":
+      return modelBatchGet(table, request);
+    case "KvScan":
+      return modelScan(table, request, keys, response as ScanResponse);
+    case "KvBufferBatchGet":
+      return modelBufferGet(table, request);
+    case "KvScanLock":
+      return modelScanLock(table, request, keys);
+    case "MvccGetByKey":
+      return { info: expectedRecords(table.row(request.key)) };
+    case "MvccGetByStartTs": {
+      const key = keys.find((one) =>
+        table.row(one).writes.some(({ startTs }) => startTs === request.startTs),
+      );
+      return key === undefined ? { info: {} } : { key, info: expectedRecords(table.row(key)) };
+    }
+    case "KvPrewrite":
+      return modelPrewrite(table, request, maxTs);
+    case "KvFlush":
+      return modelFlush(table, request);
+    case "KvPessimisticLock":
+      return modelLock(table, request);
+    case "KVPessimisticRollback":
+      return modelUnlock(table, request, keys);
+    case "KvCommit":
+      return modelCommit(table, request);
+    case "KvBatchRollback":
+      return modelRollback(table, request);
+    case "KvResolveLock":
+      return modelResolve(table, request, keys);
+    case "KvCleanup":
+      return modelCleanup(table, request);
+    case "KvCheckTxnStatus":
+      return modelStatus(table, request);
+    case "KvCheckSecondaryLocks":
+      return modelSecondaries(table, request);
+    case "KvTxnHeartBeat":
+      return modelHeartbeat(table, request);
+    case "KvPrepareFlashbackToVersion":
+      return modelPrepareFlashback(table, request, keys);
+    case "KvFlashbackToVersion":
+      return modelFlashback(table, request, keys);
+    case "KvImport":
+      return modelIngest(table, request);
+    case "KvDeleteRange":
+      if (!request.notifyOnly) for (const key of keys) table.update(key, EMPTY_ROW);
+      return {};
+    default:
+      return fail(`the transactional model has no ${method}`);
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * The connection of a protocol-level client. It routes like the client library and records each
+ * attempt.
+ */
+import type { KeyRange } from "../../../engine/base/range.ts";
+import { Cluster } from "../../../engine/client/cluster.ts";
+import type { KeySpace } from "../../../engine/client/cluster.ts";
+import type { Answer, Ports, Transport } from "../../../engine/client/ports.ts";
+import type { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
+import type { StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
+import { readClock } from "../../clock/clock.ts";
+import type { Call, Client, Machine, Outcome, StoreMachine, World } from "../../model.ts";
+import type { Scenario } from "../../scenario.ts";
+import { beginCall } from "../../transport.ts";
+import { answerOf, endpointsOf, storeAt } from "../async-client.ts";
+import * as tree from "../../../engine/base/tree.ts";
+
+const CALL_US = 1_500_000;
+
+/** Where the attempts of a call are recorded. */
+interface Recording {
+  readonly attempts: StoreAttempt[];
+  readonly bounds: KeyRange;
+}
+
+export class Connection {
+  readonly world: World;
+  readonly node: number;
+  readonly name: string;
+  readonly cluster: Cluster;
+  readonly recordings: Map<TikvCall, Recording> = new Map();
+  splitsLeft: number;
+  /** Replies of flow control so far. */
+  throttled = 0;
+  /** Whether a round has ended early and may have left locks. */
+  hasLeftovers = false;
+  readonly #hasFaults: boolean;
+  /** Pipelined locks that are acknowledged and not applied: reads need not see them yet. */
+  readonly #unapplied = new Map<StoreAttempt, StoreMachine>();
+
+  constructor(
+    world: World,
+    scenario: Scenario,
+    { node, name }: Pick<Client, "node" | "name">,
+    ports: Ports,
+    space: KeySpace,
+  ) {
+    this.world = world;
+    this.node = node;
+    this.name = name;
+    this.splitsLeft = scenario.workload.splits;
+    this.#hasFaults = scenario.faults.length > 0 || scenario.network !== "calm";
+    const tikv: Transport["tikv"] = (address, call) => this.#attempt(address, call);
+    this.cluster = new Cluster(
+      { ...ports, transport: { ...ports.transport, tikv } },
+      endpointsOf(world),
+      space,
+    );
+  }
+
+  /** True if nothing delays or drops requests, so that they must succeed in time. */
+  get isCalm(): boolean {
+    const { phase, decisions, trace } = this.world;
+    if (this.#hasFaults || phase !== "safety" || decisions.schedule.strategy !== undefined)
+      return false;
+    return !trace.lines.some(({ topic }) => topic === "fault");
+  }
+
+  /** One call to one server, without retries. */
+  call(to: Machine, request: Call["request"]): Promise<Outcome> {
+    return new Promise((resolve) => {
+      const answered = (outcome: Outcome): void => {
+        this.world.stirred = true;
+        resolve(outcome);
+      };
+      beginCall(this.world, this.node, to, request, CALL_US, { type: "callback", answered });
+    });
+  }
+
+  /** The next position in the order of requests and replies. */
+  position(): number {
+    for (const [attempt, store] of this.#unapplied) {
+      if (isRunning(store, attempt.call)) continue;
+      attempt.end = this.world.nextOrder += 1;
+      this.#unapplied.delete(attempt);
+    }
+    return (this.world.nextOrder += 1);
+  }
+
+  async #attempt(address: string, call: TikvCall): Promise<Answer<TikvReply>> {
+    const recording = this.recordings.get(call);
+    this.recordings.delete(call);
+    const store = storeAt(this.world, address);
+    if (store?.kind !== "store")
+      return { ok: false, reason: "refused", code: UNAVAILABLE, message: "no such host" };
+    if (recording === undefined) return answerOf(await this.call(store, call));
+    const { incarnation } = store;
+    const wallMs = (): number => readClock(store.clock, this.world.timeUs).wallMs;
+    const attempt: StoreAttempt = {
+      call,
+      start: this.position(),
+      end: Infinity,
+      response: undefined,
+      bounds: recording.bounds,
+      isRejected: false,
+      maxTs: undefined,
+      sentMs: wallMs(),
+      answeredMs: Infinity,
+    };
+    recording.attempts.push(attempt);
+    const outcome = await this.call(store, call);
+    const response = outcome.type === "reply" ? outcome.reply.response : outcome;
+    const { regionError } = response as Partial<GetResponse>;
+    if (outcome.type === "lost" || regionError?.undeterminedResult !== undefined)
+      return answerOf(outcome);
+    if (regionError?.serverIsBusy !== undefined) this.throttled += 1;
+    attempt.response = response;
+    attempt.isRejected = outcome.type === "refused" || regionError !== undefined;
+    attempt.end = this.position();
+    attempt.answeredMs = wallMs();
+    if (store.incarnation === incarnation)
+      attempt.maxTs = store.state?.transactions.concurrency.maxTs;
+    if (
+      call.method === "KvPessimisticLock" &&
+      this.world.knobs.pipelinedLocks &&
+      isRunning(store, call)
+    ) {
+      attempt.end = Number.MAX_SAFE_INTEGER;
+      this.#unapplied.set(attempt, store);
+    }
+    return answerOf(outcome);
+  }
+}
+
+const isRunning = ({ state }: StoreMachine, call: TikvCall): boolean =>
+  state !== undefined &&
+  [...tree.entries(state.transactions.running)].some(([, running]) => running.call === call);

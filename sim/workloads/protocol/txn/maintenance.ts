@@ -1,0 +1,174 @@
+/** Ends a round, and then may delete, flash back, overwrite or collect what it has written. */
+import { inRange } from "../../../../engine/base/bytes.ts";
+import type { Key } from "../../../../engine/base/bytes.ts";
+import { EVERYWHERE, within } from "../../../../engine/base/range.ts";
+import { Timestamp } from "../../../../engine/base/timestamp.ts";
+import { ClientError } from "../../../../engine/client/errors.ts";
+import { Mutation, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { withoutGarbage } from "../../../checkers/protocol/txn/maintenance.ts";
+import { pickWeighted } from "../../../random.ts";
+import { untilItSucceeds } from "../../leftovers.ts";
+import { storeCall } from "../store-round.ts";
+import { lockPlain, prewritePlain } from "./bulk.ts";
+import { readSnapshot } from "./readers.ts";
+import { settleAll } from "./resolver.ts";
+import type { TxnRound } from "./txn-round.ts";
+
+export async function finishRound(round: TxnRound, inspected: readonly Key[]): Promise<void> {
+  await round.inspect(inspected);
+  await settleAll(round);
+  await round.inspect(inspected);
+  if (!(await round.check(true)) || round.attempts.some(({ end }) => end === Infinity)) return;
+  // These cannot be given up halfway, or need to know when they are complete.
+  const calm = round.connection.isCalm && round.world.knobs.regionEntries > 1000 ? 1 : 0;
+  const task = pickWeighted<((round: TxnRound) => Promise<void>) | undefined>(round.random, [
+    [round.keys.length > 5 ? 0 : 5, undefined],
+    [2, deleteSomeRange],
+    [calm, destroySomeRange],
+    [3 * calm, flashBack],
+    [2 * calm, ingestVersions],
+    [round.connection.hasLeftovers ? 0 : 2 * calm, collectGarbage],
+  ]);
+  if (task === undefined) return;
+  round.restart(round.rows!);
+  await task(round);
+  await round.inspect(inspected);
+  await settleAll(round);
+  for (let i = 0; i < 3; i++) await readSnapshot(round, round.latest);
+  await round.check(false);
+}
+
+/** A prewritten and a pessimistic lock, of transactions that will not commit. */
+async function leaveLocks(round: TxnRound): Promise<void> {
+  const key = round.oneOf(round.keys);
+  if (round.oneIn(2))
+    await prewritePlain(round, round.someOf(round.keys), () => round.oneOf([Op.Put, Op.Lock]));
+  const txn = await round.begin(key);
+  await lockPlain(round, txn, [key]);
+  // It waits for the latch, and so for a pipelined lock to be applied.
+  await round.send(key, "KvTxnHeartBeat", { primaryLock: key, startVersion: txn.startTs });
+}
+
+async function deleteSomeRange(round: TxnRound): Promise<void> {
+  await leaveLocks(round);
+  const { startKey, endKey } = round.range();
+  const notifyOnly = round.oneIn(4);
+  const keys = [startKey, ...round.keys.filter((key) => inRange(key, startKey, endKey))];
+  await round.sendByRegion(keys, "KvDeleteRange", (_, region) => {
+    const { start, end } = within({ start: startKey, end: endKey }, region);
+    return { startKey: start, endKey: end, notifyOnly };
+  });
+}
+
+function requireCalm({ connection }: TxnRound): void {
+  if (!connection.isCalm) throw new ClientError("undetermined", "faults have begun");
+}
+
+async function destroySomeRange(round: TxnRound): Promise<void> {
+  await leaveLocks(round);
+  const range = round.range();
+  for (const store of round.world.stores) {
+    round.expectIfCalm(range, await round.callStore(store, "UnsafeDestroyRange", range), {});
+  }
+  requireCalm(round);
+  // For the model, these calls together are one range deletion.
+  const call = storeCall("KvDeleteRange", range);
+  const [start, end] = [round.connection.position(), round.connection.position()];
+  round.attempts.push({
+    ...round.attempts.at(-1)!,
+    call,
+    start,
+    end,
+    response: {},
+    bounds: EVERYWHERE,
+  });
+}
+
+async function flashBack(round: TxnRound): Promise<void> {
+  const version = round.oneOf(round.timestamps);
+  await leaveLocks(round);
+  const key = round.oneOf(round.keys);
+  const startTs = await round.timestamp();
+  const fields = { ...round.range(), version, startTs };
+  const prepare = (change = {}): Promise<unknown> =>
+    round.send(key, "KvPrepareFlashbackToVersion", { ...fields, ...change });
+  const finish = (commitTs: bigint): Promise<unknown> =>
+    round.send(key, "KvFlashbackToVersion", { ...fields, commitTs });
+  // A rollback record that a commit timestamp must be above.
+  const lateTs = await round.timestamp();
+  const isLate =
+    round.keys.length <= 5 && round.world.knobs.readSliceWork > 100_000 && round.oneIn(3);
+  if (isLate) await round.send(key, "KvBatchRollback", { keys: [key], startVersion: lateTs });
+  const commitTs = await round.timestamp();
+  const { start, end } = within(
+    { start: fields.startKey, end: fields.endKey },
+    await round.locate(key),
+  );
+  // Without a record to lock, a flashback leaves no trace by which to recognize a duplicate.
+  const hasRecords = [...round.rows!].some(
+    ([one, row]) => inRange(one, start, end) && row.writes.length > 0,
+  );
+  await untilItSucceeds(round.connection.cluster.ports, async () => {
+    if (round.oneIn(4)) await prepare({ version: round.oneOf([0n, startTs]) });
+    await prepare();
+    if (round.oneIn(2)) await prepare();
+    await round.send(key, "KvGet", { key, version: startTs - 1n });
+
+    if (hasRecords && round.oneIn(3)) await finish(startTs);
+    if (hasRecords && isLate) await finish(lateTs);
+    await finish(commitTs);
+    if (hasRecords) await (round.oneIn(2) ? prepare() : finish(commitTs));
+  });
+}
+
+/** Ingests twice at one timestamp, which may be below, at or above the keys' records. */
+async function ingestVersions(round: TxnRound): Promise<void> {
+  await leaveLocks(round);
+  const commitTs = round.nearTimestamp();
+  const imported = round.someOf(round.keys);
+  // It would look like the commit of a transaction that still has locks.
+  if (round.txns.some((txn) => txn.startTs === commitTs && !txn.statuses.has(0n))) return;
+  let value = round.value();
+  for (let i = 0; i < 2; i++) {
+    const op = round.oneIn(4) ? Op.Del : Op.Put;
+    await round.sendByRegion(imported, "KvImport", (keys) => ({
+      mutations: keys.map((key) => Mutation.make({ key, value, op })),
+      commitVersion: commitTs,
+    }));
+    await round.inspect(imported.slice(0, 3));
+    await readSnapshot(round, round.latest);
+    if (round.oneIn(2)) value = round.value();
+  }
+}
+
+/** Moves the safe point into the round's history. Exactly the garbage must go. */
+async function collectGarbage(round: TxnRound): Promise<void> {
+  const { placement } = round.connection.cluster;
+  const safePoint = Timestamp(round.oneOf(round.timestamps));
+  await placement.advanceTransactions(round.backoff(), safePoint);
+  await placement.advanceGarbage(round.backoff(), safePoint);
+  await round.until("the stores to collect garbage", 30_000, () =>
+    round.world.stores.every(
+      ({ state }) => state?.gc.safePoint === safePoint && state.gc.round === undefined,
+    ),
+  );
+  const key = round.oneOf(round.keys);
+  const error = { abort: /^GC life time is shorter/ };
+  const old = safePoint - 1n;
+  round.expect(
+    "a get below the safe point",
+    await round.send(key, "KvGet", { key, version: old }),
+    { error },
+  );
+  const unused = { startVersion: old, mutations: [Mutation.make({ key: round.prefix })] };
+  round.expect(
+    "a prewrite below the safe point",
+    await round.send(round.prefix, "KvPrewrite", unused),
+    { errors: [error] },
+  );
+  requireCalm(round);
+  round.restart(
+    new Map([...round.rows!].map(([one, row]) => [one, withoutGarbage(row, safePoint)])),
+  );
+  for (let i = 0; i < 4; i++) await readSnapshot(round, safePoint);
+}

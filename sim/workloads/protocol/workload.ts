@@ -1,0 +1,99 @@
+/**
+ * The protocol-level workloads: one client that runs round after round
+ * (docs/design/030-protocol-workloads.md).
+ */
+import { violated } from "../../checkers/verdict.ts";
+import { pickNamed } from "../../decisions/choices.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
+import type { Client, World } from "../../model.ts";
+import { AUDITOR } from "../../names.ts";
+import type { Random } from "../../random.ts";
+import type { Scenario } from "../../scenario.ts";
+import { asyncClient } from "../async-client.ts";
+import type { Audit } from "../audit.ts";
+import { countOutcome } from "../history.ts";
+import { clearLocks, untilItSucceeds } from "../leftovers.ts";
+import { failureOf } from "../library.ts";
+import { Connection } from "./connection.ts";
+import { manyKeysRound, manyVersionsRound } from "./txn/bulk.ts";
+import { contentionRound } from "./txn/contention.ts";
+import { TxnRound } from "./txn/txn-round.ts";
+
+export type ProtocolWorkload = "transactions" | "contention";
+
+interface RoundKind {
+  readonly name: string;
+  run(connection: Connection, random: Random, number: number): Promise<void>;
+}
+
+type Mixture = readonly (readonly [weight: number, kind: RoundKind])[];
+
+const kind = <R>(
+  name: string,
+  Type: new (connection: Connection, random: Random, number: number) => R,
+  body: (round: R) => Promise<void>,
+): RoundKind => ({ name, run: (...args) => body(new Type(...args)) });
+
+const CONTENTION = kind("contention", TxnRound, contentionRound);
+
+const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
+  transactions: [
+    [16, CONTENTION],
+    [1, kind("many keys", TxnRound, manyKeysRound)],
+    [2, kind("many versions", TxnRound, manyVersionsRound)],
+  ],
+  contention: [[1, CONTENTION]],
+};
+
+/** Above the number of any round of the client. */
+const AUDIT_ROUND = 90_000;
+
+export function protocolClient(
+  world: World,
+  node: number,
+  name: string,
+  scenario: Scenario,
+): Client {
+  const workload = scenario.workload.protocol!;
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const connection = new Connection(world, scenario, { node, name }, ports, "transactional");
+    await operate(scenario.workload.thinkMs * 1000, async (random, number) => {
+      const drawn = pickNamed(random, "kind", ROUNDS[workload], (one) => one.name);
+      const { throttled } = connection;
+      const failure = await failureOf(drawn.run(connection, random, number));
+      countOutcome(world, name, `round of ${drawn.name}`, failure === undefined ? "ok" : "unknown");
+      if (failure === undefined) return;
+      connection.hasLeftovers = true;
+      if (!connection.isCalm || connection.throttled > throttled) return;
+      violated(
+        world,
+        "protocol",
+        `a round of ${drawn.name} failed without faults: ${failure.message}`,
+        { nodes: [name] },
+      );
+    });
+  });
+}
+
+/** After the faults a whole round must succeed, and all locks must be resolvable. */
+export function protocolAudit(world: World, node: number, scenario: Scenario): Audit {
+  const client = asyncClient(world, node, AUDITOR, async (ports) => {
+    const connection = new Connection(
+      world,
+      scenario,
+      { node, name: AUDITOR },
+      ports,
+      "transactional",
+    );
+    const random = seededDraws(world.decisions, "auditor");
+    const [, first] = ROUNDS[scenario.workload.protocol!][0]!;
+    let number = AUDIT_ROUND;
+    connection.splitsLeft = 0;
+    audit.doing = `runs a round of ${first.name}`;
+    await untilItSucceeds(ports, () => first.run(connection, random, number++));
+    await clearLocks(world, ports, connection.cluster, audit);
+    audit.done = true;
+  });
+  const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
+  return audit;
+}
