@@ -5,12 +5,8 @@
  * `dist/runtime/cli.js`, the released path of the binary.
  * Its imports end in `.js` because the compiler does not rewrite them for another output folder.
  */
-import { addBackup, addRestore } from "../runtime/cli/backup.js";
 import { commandLine, endWithReader, statusOf } from "../runtime/cli/command-line.js";
 import { addCtl } from "../runtime/cli/ctl.js";
-import { addPdServer } from "../runtime/cli/pd-server.js";
-import { addPlayground } from "../runtime/cli/playground.js";
-import { addTikvServer } from "../runtime/cli/tikv-server.js";
 import { RUTILE_VERSION } from "../runtime/version.js";
 
 endWithReader();
@@ -18,12 +14,16 @@ const program = commandLine("rutile")
   .description("A distributed, transactional key-value database that speaks TiKV's protocol.")
   .version(`rutile ${RUTILE_VERSION}`, "-V, --version", "print the version");
 
-addPdServer(program);
-addTikvServer(program);
-addPlayground(program);
+// Scripts run `ctl` often, and loading the servers would double its start-up time.
+if (process.argv[2] !== "ctl") {
+  (await import("../runtime/cli/pd-server.js")).addPdServer(program);
+  (await import("../runtime/cli/tikv-server.js")).addTikvServer(program);
+  (await import("../runtime/cli/playground.js")).addPlayground(program);
+  const { addBackup, addRestore } = await import("../runtime/cli/backup.js");
+  addBackup(program);
+  addRestore(program);
+}
 addCtl(program);
-addBackup(program);
-addRestore(program);
 program
   .command("sim")
   .description("run scenarios in the simulator; `rutile sim --help` says how")

@@ -12,7 +12,10 @@ import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
 import { whole } from "./numbers.ts";
 
-const KEYS = [encodingOption()];
+const KEYS = [
+  encodingOption(),
+  new Option("--keyspace <name>", "the keyspace, in a cluster with API version 2"),
+];
 const RAW = new Option("--raw", "raw data instead of transactional data");
 const AT = new Option("--at <timestamp>", "read as of a timestamp or an ISO 8601 time")
   .argParser(parseTimestamp)

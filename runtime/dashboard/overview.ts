@@ -22,7 +22,7 @@ import { borderText, shortText } from "./text.ts";
 const MAX_STORES = 200;
 const MAX_LABELS = 8;
 const MAX_ROWS = 50;
-const MAX_FINISHED = 8;
+const MAX_FINISHED = 5;
 /** The worst first. */
 const NO_PROBLEMS: Readonly<Record<RegionProblem, number>> = {
   "no-quorum": 0,

@@ -72,7 +72,8 @@ const optional = (query: URLSearchParams, name: string): number | undefined =>
   query.has(name) ? unsigned(query.get(name), name) : undefined;
 
 function localMembers({ driver: { state }, members }: ApiContext): Members {
-  const [all, leader] = [membersOf(state), leaderOf(state)];
+  const all = membersOf(state).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const leader = leaderOf(state);
   return {
     self: shortText(all.find(({ id }) => id === state.config.id)?.name ?? "this member"),
     members: all.map(({ name }) => ({

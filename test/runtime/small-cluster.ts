@@ -21,6 +21,8 @@ export interface SmallCluster {
   readonly store: RunningNode;
   /** Starts another store, with a directory of its own. */
   add(name: string, port?: number): Promise<RunningNode>;
+  readonly members: readonly RunningNode[];
+  stopNode(node: RunningNode): Promise<void>;
   /** Ends all and removes what they have written. */
   stop(): Promise<void>;
 }
@@ -75,12 +77,15 @@ export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallClus
     nodes.unshift(store);
     return store;
   };
+  const running = [...nodes];
+  const stopNode = (one: RunningNode): Promise<void> =>
+    nodes.splice(nodes.indexOf(one), 1)[0]!.stop();
   const store = await add("store");
   const stop = async (): Promise<void> => {
     for (const each of nodes) await each.stop();
     rmSync(directory, { recursive: true });
   };
-  return { pd: members[0]?.client ?? "", store, add, stop };
+  return { pd: members[0]?.client ?? "", store, add, members: running, stopNode, stop };
 }
 
 /** Below those that the system gives to outgoing connections, which would take it again. */

@@ -41,7 +41,7 @@ export function totals({ stores, regions, traffic, ...overview }: Overview): HTM
   return [
     tile("Stores up", count(stores.up), `of ${count(stores.count)}`),
     tile("Regions", count(regions.count), `${count(overview.unhealthyRegions.count)} in trouble`),
-    tile("Data", bytes(regions.sizeBytes), "one copy"),
+    tile("Data", bytes(regions.sizeBytes), "estimated"),
     tile("Reads", rate(traffic.reads), byteRate(traffic.readBytes)),
     tile("Writes", rate(traffic.writes), byteRate(traffic.writeBytes)),
     tile("Operators", count(overview.operators.count), "running"),
@@ -80,7 +80,7 @@ export function balanceSection({ stores: { rows } }: Overview): SectionContent {
     field: "leaders" | "replicas" | "sizeBytes" | "reads" | "writes",
     format: (value: number) => string,
   ): ((store: StoreRow) => Content) => {
-    const max = Math.max(1, ...rows.map((store) => store[field]));
+    const max = 1.1 * Math.max(1, ...rows.map((store) => store[field]));
     const mean = up.reduce((sum, store) => sum + store[field] / up.length, 0);
     return (store) => {
       const tone = store.state === "Up" ? "plain" : STORE_TONES[store.state];
@@ -91,7 +91,8 @@ export function balanceSection({ stores: { rows } }: Overview): SectionContent {
   return {
     note: [soft("the line marks the mean of the stores that are up")],
     body: table(rows, {
-      Store: ({ id }) => String(id),
+      Store: ({ id, state }) =>
+        state === "Up" ? String(id) : badge(STORE_TONES[state], String(id)),
       Leaders: column("leaders", count),
       Replicas: column("replicas", count),
       Data: column("sizeBytes", bytes),
@@ -129,7 +130,8 @@ function peerBadge({ store, role, state }: PeerRow): HTMLElement {
 export function operatorsSection({ operators, finishedOperators }: Overview): SectionContent {
   const rows = [...operators.rows, ...finishedOperators];
   if (rows.length === 0) return { note: [], body: empty("No operator is running.") };
-  const finished = finishedOperators.length === 0 ? "" : ", then the last to finish";
+  const finished =
+    finishedOperators.length === 0 ? "" : `, ${finishedOperators.length} last finished`;
   return {
     note: [soft(`${count(operators.count)} running${finished}`), ...cutNote(operators, "oldest")],
     body: table(rows, {

@@ -6,10 +6,12 @@ import { connectionOf } from "../../cli/connection.ts";
 import type { Connection, ConnectionFlags } from "../../cli/connection.ts";
 import { reachCluster } from "../../cli/pd-http.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../client/transport.ts";
+import { usage } from "./input.ts";
 import type { OutputFlags } from "./output.ts";
 
 export interface SessionFlags extends ConnectionFlags, OutputFlags {
   readonly raw?: true;
+  readonly keyspace?: string;
 }
 
 export interface KeyFlags extends SessionFlags, EncodingFlags {}
@@ -26,6 +28,7 @@ export async function withSession<T>(
   flags: SessionFlags,
   body: (session: Session) => Promise<T>,
 ): Promise<T> {
+  if (flags.keyspace === "") usage("--keyspace is empty");
   const connection = await reachCluster(connectionOf(flags));
   const { endpoints, timeoutMs } = connection;
   const transport = new GrpcTransport(connection.options.tls);
@@ -34,7 +37,7 @@ export async function withSession<T>(
   try {
     return await body({
       connection,
-      cluster: new Cluster(ports, endpoints, flags.raw ? "raw" : "transactional"),
+      cluster: new Cluster(ports, endpoints, flags.raw ? "raw" : "transactional", flags.keyspace),
       options: { timeoutMs },
       backoff: () => new Backoff(ports, timeoutMs, undefined),
     });

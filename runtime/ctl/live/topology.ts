@@ -78,7 +78,9 @@ function fetchRegions(text: string | undefined, flags: RegionFlags): Promise<Reg
   if ([key, flags.id, store ?? unhealthy ?? cursor].filter((one) => one !== undefined).length > 1) {
     usage("a key or --id selects one region, and takes no other filter");
   }
-  if (key === undefined && flags.raw !== undefined) usage("--raw needs a key");
+  if (key === undefined && (flags.raw ?? flags.keyspace) !== undefined) {
+    usage("--raw and --keyspace need a key");
+  }
   return withSession(flags, async ({ connection, cluster, backoff }) => {
     const id =
       key === undefined ? flags.id : (await cluster.locate(backoff(), key)).route.region.id;
