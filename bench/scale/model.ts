@@ -196,10 +196,14 @@ export class Model {
       available: CAPACITY,
       ...store.stats(),
     });
-    member.send("StoreHeartbeat", { header: member.header, stats }, ({ reportRegions }) => {
-      if (reportRegions.length > 0) store.heartbeatAtMs = member.nowMs + STORE_POLL_MS;
-      for (const id of reportRegions) this.#report(this.regions[id - FIRST_REGION]!);
-    });
+    member.send(
+      "StoreHeartbeat",
+      { header: member.header, recovery: undefined, stats },
+      ({ reportRegions }) => {
+        if (reportRegions.length > 0) store.heartbeatAtMs = member.nowMs + STORE_POLL_MS;
+        for (const id of reportRegions) this.#report(this.regions[id - FIRST_REGION]!);
+      },
+    );
   }
 
   #report(model: ModelRegion): void {

@@ -30,6 +30,7 @@ const FEATURES = {
   etcd: 2,
   ingestion: 2,
   shared_locks: 2,
+  disaster_recovery: 2,
   keyspaces: 2,
 } as const;
 

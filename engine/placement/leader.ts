@@ -21,6 +21,7 @@ import { isUnrecorded, makeReady, win, withIds, withOracle } from "./leadership.
 import type { Held, Leadership, Purpose } from "./leadership.ts";
 import { follow, nextWindow, withLimit, withoutProposal } from "./oracle.ts";
 import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
+import { afterRebuild } from "./recovery/orders.ts";
 import { amend, withContext, deliver, keepHeld } from "./turn.ts";
 import type { Proposal, Turn } from "./turn.ts";
 import { refusalOf } from "./schedule/bulk-jobs.ts";
@@ -129,6 +130,7 @@ function withdraw(turn: Turn, leadership: Leadership, purpose: Purpose): void {
     case "call":
     case "admin":
     case "burial":
+    case "recovery":
     case "label_expiry":
     case "lease_expiry":
     case "pre_alloc":
@@ -173,7 +175,13 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
       assert(ended, "a call that was applied is answered");
       return undefined;
     }
+    case "recovery":
+      return amend(turn, {
+        recovery: leadership.recovery && { ...leadership.recovery, isRecorded: true },
+      });
     case "admin": {
+      if (outcome.type === "rebuilt")
+        turn.draft.leadership = afterRebuild(leadership, turn.draft.catalog, turn.now);
       const message = outcome.type === "refused" ? outcome.message : "";
       const ok = outcome.type !== "refused";
       turn.effects.push({ type: "admin_done", ticket: purpose.ticket, ok, message });

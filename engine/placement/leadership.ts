@@ -13,6 +13,7 @@ import type { Tree } from "../base/tree.ts";
 import { Peer, PeerRole, StoreState } from "../protocol/gen/metapb.ts";
 import type { Store } from "../protocol/gen/metapb.ts";
 import type { StoreStats } from "../protocol/gen/pdpb.ts";
+import type { RecoveryRound } from "./recovery/state.ts";
 import type { PlacementCall } from "./types.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import type { StoreHealth } from "./schedule/checker.ts";
@@ -50,6 +51,7 @@ export type Purpose =
   | { readonly type: "call"; readonly ticket: Ticket; readonly call: PlacementCall }
   | { readonly type: "admin"; readonly ticket: Ticket }
   | { readonly type: "burial" }
+  | { readonly type: "recovery" }
   | { readonly type: "label_expiry" }
   | { readonly type: "lease_expiry" }
   | { readonly type: "pre_alloc" }
@@ -90,6 +92,7 @@ export interface Leadership {
   readonly registry: Registry;
   readonly scheduling: Scheduling;
   readonly leaseTimers: LeaseTimers;
+  readonly recovery: RecoveryRound | undefined;
   /** By the key of the resource group. */
   readonly groupUsage: Tree<GroupUsage>;
   /** By store. */
@@ -119,6 +122,7 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     registry: catalog.regions,
     scheduling: initialScheduling(),
     leaseTimers: { deadlines: tree.empty(), nextCheckMs: 0 },
+    recovery: undefined,
     groupUsage: tree.empty(),
     lastContact: idMap.empty(),
     resolved: tree.empty(),
@@ -155,6 +159,7 @@ export function withHeld(leadership: Leadership, held: readonly Held[]): Leaders
     registry: leadership.registry,
     scheduling: leadership.scheduling,
     leaseTimers: leadership.leaseTimers,
+    recovery: leadership.recovery,
     groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
@@ -178,6 +183,7 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
     registry: leadership.registry,
     scheduling: leadership.scheduling,
     leaseTimers: leadership.leaseTimers,
+    recovery: leadership.recovery,
     groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,

@@ -19,6 +19,9 @@ import { announcePeers, continueJoining, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
 import { loadOf } from "./catalog/registry.ts";
 import { promoteLearner, removeMember, transferLeadership } from "./membership.ts";
+import { onRecoveryOrder } from "./recovery/orders.ts";
+import { tickUnsafeRecovery } from "./recovery/rounds.ts";
+import { isRecovering } from "./recovery/state.ts";
 import { cancelSplitJob } from "./schedule/split-jobs.ts";
 import { pump, retryStalled, tellStorage } from "./replica.ts";
 import type { PlacementState } from "./state.ts";
@@ -71,7 +74,8 @@ function handle(turn: Turn, input: PlacementInput): void {
       promoteLearner(turn);
       retryStalled(turn);
       buryDrained(turn);
-      onScheduleTick(turn);
+      if (!isRecovering(turn.draft.catalog)) onScheduleTick(turn);
+      tickUnsafeRecovery(turn);
       expireLeases(turn);
       preAllocate(turn);
       tickWatches(turn);
@@ -203,6 +207,10 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
       return onScheduleOrder(turn, ticket, order);
     case "keyspace":
       return onKeyspaceOrder(turn, ticket, order.command);
+    case "rebuild_catalog":
+    case "remove_failed_stores":
+    case "abort_recovery":
+      return onRecoveryOrder(turn, ticket, order);
     case "transfer_region_leader":
       return done(
         withContext(turn, (context) => orderTransfer(context, order.region, order.store)) ?? "",

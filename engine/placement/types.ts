@@ -20,6 +20,7 @@ import type { ScheduleOrder } from "./admin/types.ts";
 import type { ResourceManagerMethods } from "../protocol/gen/resource_manager.ts";
 import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
 import type { KeyspaceCommand } from "./keyspaces/keyspaces.ts";
+import type { RecoveryOrder } from "./recovery/state.ts";
 
 /**
  * What members say to each other. Encoded by `placement/codec.ts`; may be lost, late, repeated,
@@ -94,6 +95,7 @@ export type WatchReply = ReplyOf<WatchMethods>;
 /** What an operator of the cluster may order, beyond the calls that clients and stores make. */
 export type AdminOrder =
   | ScheduleOrder
+  | RecoveryOrder
   | { readonly type: "keyspace"; readonly command: KeyspaceCommand }
   /**
    * `offline` drains the store of its peers; `up` takes that back; `tombstone` is for ever, and

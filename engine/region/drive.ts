@@ -7,6 +7,7 @@ import { nextIndex, type PeerId, type Term } from "../base/ids.ts";
 import { step } from "../raft/step.ts";
 import type { RaftEffect, RaftInput } from "../raft/types.ts";
 import { applyEntries } from "./apply.ts";
+import { ignoresInput } from "./detached.ts";
 import { sendMessage } from "./envelope.ts";
 import { dropProposal, noteProposed, type Proposal } from "./propose.ts";
 import { dropReads, noteReadIndex, serveReads } from "./reads.ts";
@@ -28,6 +29,10 @@ export function drive(
   input: RaftInput,
   proposals: readonly Proposal[] = [],
 ): Replica | undefined {
+  if (ignoresInput(replica, input)) {
+    turn.replicas.put(replica);
+    return replica;
+  }
   // Effects of one step are done before the next step is taken: what they ask to be written, and
   // what they send, keeps its order.
   const inputs: RaftInput[] = [input];

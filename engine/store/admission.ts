@@ -8,6 +8,7 @@ import type { TikvCall } from "../protocol/services.ts";
 import { INVALID_ARGUMENT, UNAVAILABLE } from "../protocol/status.ts";
 import { committed, isLeader, leader, term } from "../raft/query.ts";
 import { epochOf, isInitialized, peerById } from "../region/descriptor.ts";
+import { isDetached } from "../region/detached.ts";
 import {
   diskFull,
   epochNotMatch,
@@ -79,7 +80,7 @@ export function checkContext(
   if (requested !== 0 && requested !== turn.store) return storeNotMatch(requested, turn.store);
   if (turn.disk.failure !== undefined) return diskFailureError(turn);
   // This makes the client reload the region from PD and try another replica.
-  if (replica === undefined || replica.damaged !== undefined) {
+  if (replica === undefined || replica.damaged !== undefined || isDetached(replica)) {
     return regionNotFound(context.regionId);
   }
   const peer = context.peer?.id ?? 0;

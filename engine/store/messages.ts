@@ -8,6 +8,7 @@ import { restore, start } from "../raft/start.ts";
 import type { RaftMessage } from "../raft/types.ts";
 import { epochOf, isInitialized, isStale, peerById, unknownRegion } from "../region/descriptor.ts";
 import { canLeave, destroy } from "../region/destroy.ts";
+import { isDetached } from "../region/detached.ts";
 import { drive } from "../region/drive.ts";
 import { raftConfig } from "../region/raft-config.ts";
 import { onChunk } from "../region/snapshot/receive.ts";
@@ -47,6 +48,7 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
     return;
   }
   const replica = turn.replicas.get(message.region);
+  if (replica !== undefined && isDetached(replica)) return;
   if (replica !== undefined && lacksSpaceFor(turn, from, message, replica)) return;
   if (message.type === "raft") {
     onEnvelope(turn, from, message, replica);

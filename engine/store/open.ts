@@ -27,6 +27,7 @@ import type { ApplyState } from "../storage/lsm/types.ts";
 import { open as openStorage } from "../storage/open.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import type { OpenResult, Recovered, RecoveredGroup, Restored } from "../storage/types.ts";
+import { clearUnowned } from "./recovery/create.ts";
 import { emptyBucket } from "./throttle.ts";
 import { quarantineDamaged } from "./damage.ts";
 import { initialGcState } from "./gc/state.ts";
@@ -81,6 +82,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
       calls: noPdCalls(),
       heartbeatAt: Number.NEGATIVE_INFINITY,
       drain: undefined,
+      recovery: undefined,
     },
     transactions: noTransactions(),
     safePoint: undefined,
@@ -99,6 +101,10 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
   const known = readApplyStates(fresh, recovered.applyStates);
   const turn = openTurn({ ...fresh, replicas: known.replicas }, now, tables, true);
   const begun = recoverGroups(turn, known.regions, recovered.groups);
+  for (const [id, { region }] of known.regions) {
+    // Unsafe recovery has given parts of this replica to new regions since the last flush.
+    if (turn.replicas.tombstone(id as RegionId)?.mergedInto === id) clearUnowned(turn, region);
+  }
   recoverQuarantine(turn, begun, known.regions, recovered);
   const { state, effects } = closeTurn(turn);
   return { ok: true, state, effects: [...repairs, ...effects] };

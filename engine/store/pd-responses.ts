@@ -2,6 +2,7 @@
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import { onSafePoints, onAllSafePoints } from "./gc/safe-points.ts";
+import { onRecoveryNotice, onRecoveryPlan } from "./recovery/rounds.ts";
 import { onRegistrationAnswer } from "./registration.ts";
 import { onMembership, onRegionOrders, reportRequested } from "./reports.ts";
 import { onSplitIds } from "./splits.ts";
@@ -32,7 +33,11 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
     case "registration":
       onRegistrationAnswer(turn, answer);
       return;
+    case "recovery":
+      if (reply?.method === "StoreHeartbeat") onRecoveryPlan(turn, reply.response.recovery);
+      return;
     case "store_heartbeat":
+      if (reply?.method === "StoreHeartbeat") onRecoveryNotice(turn, reply.response);
       if (reply?.method === "StoreHeartbeat") reportRequested(turn, reply.response.reportRegions);
       // A lost response may have carried the request.
       if (reply?.method !== "StoreHeartbeat" || reply.response.requireDetailedReport) {

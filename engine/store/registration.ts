@@ -49,6 +49,13 @@ function question(turn: StoreTurn, stage: Registration): PdCall | undefined {
   switch (stage.type) {
     case "find_cluster":
       return { method: "GetMembers", request: GetMembersRequest.make() };
+    case "other_cluster":
+      return {
+        method: "IsBootstrapped",
+        request: IsBootstrappedRequest.make({
+          header: { ...header(turn), clusterId: stage.cluster },
+        }),
+      };
     case "get_store_id":
       return {
         method: "AllocID",
@@ -89,7 +96,10 @@ function question(turn: StoreTurn, stage: Registration): PdCall | undefined {
   }
 }
 
-function describeStore({ before: { config, startedSeconds }, store }: StoreTurn): Store {
+export function describeStore({
+  before: { config, startedSeconds },
+  store,
+}: Pick<StoreTurn, "before" | "store">): Store {
   return Store.make({
     id: store,
     address: config.address,
@@ -103,8 +113,12 @@ function describeStore({ before: { config, startedSeconds }, store }: StoreTurn)
 }
 
 export function onRegistrationAnswer(turn: StoreTurn, answer: PlacementAnswer): void {
-  if (!answer.ok) return;
   const stage = turn.pd.registration;
+  if (!answer.ok) {
+    // PD may have taken this store's cluster id.
+    if (stage.type === "other_cluster") turn.pd.registration = { type: "find_cluster" };
+    return;
+  }
   const next = afterAnswer(turn, stage, answer.reply);
   if (next === undefined) return;
   turn.pd.registration = next;
@@ -121,6 +135,10 @@ function afterAnswer(
     case "find_cluster":
       return method === "GetMembers"
         ? foundCluster(turn, response.header?.clusterId ?? 0n)
+        : undefined;
+    case "other_cluster":
+      return method === "IsBootstrapped"
+        ? onOtherCluster(turn, stage, response.bootstrapped)
         : undefined;
     case "get_store_id":
       return method === "AllocID" && isGood(response.header)
@@ -173,11 +191,20 @@ function foundCluster(turn: StoreTurn, cluster: bigint): Registration | undefine
   const { identity } = turn;
   if (identity === undefined) return { type: "get_store_id", cluster };
   if (identity.cluster === cluster) return { type: "check_bootstrap" };
-  stop(
-    turn,
-    `the data directory belongs to cluster ${identity.cluster}, the placement driver to ${cluster}`,
-  );
-  return undefined;
+  return { type: "other_cluster", cluster, isLogged: false };
+}
+
+function onOtherCluster(
+  turn: StoreTurn,
+  stage: Extract<Registration, { readonly type: "other_cluster" }>,
+  bootstrapped: boolean,
+): Registration | undefined {
+  const mismatch = `the data directory belongs to cluster ${turn.identity?.cluster}, the placement driver to ${stage.cluster}`;
+  if (bootstrapped) stop(turn, mismatch);
+  if (bootstrapped || stage.isLogged) return undefined;
+  const message = `${mismatch}, which is empty. If it has lost its data, run rutile ctl recover-pd; this store waits`;
+  turn.effects.push({ type: "log", level: "error", message, fields: {} });
+  return { ...stage, isLogged: true };
 }
 
 function identify(turn: StoreTurn, cluster: bigint, store: StoreId): Registration {

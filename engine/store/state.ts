@@ -13,6 +13,7 @@ import type { Persisting } from "../region/turn.ts";
 import type { StorageState } from "../storage/state.ts";
 import type { Identity, StorageEffect } from "../storage/types.ts";
 import type { GcState } from "./gc/state.ts";
+import type { StoreRecovery } from "./recovery/state.ts";
 import type { Transactions } from "./scheduler/state.ts";
 import type { Sizes } from "./sizes.ts";
 import type { Bucket } from "./throttle.ts";
@@ -96,6 +97,7 @@ export interface PdState {
   readonly heartbeatAt: number;
   /** Set once the store has been asked to stop. */
   readonly drain: Drain | undefined;
+  readonly recovery: StoreRecovery | undefined;
 }
 
 export interface UnsyncedBatch {
@@ -134,6 +136,8 @@ export interface QueuedWrite {
 export type Registration =
   /** Gets the cluster id, and compares it with the stored one. */
   | { readonly type: "find_cluster" }
+  /** PD has another cluster id. If it is empty, the store waits for `recover-pd`. */
+  | { readonly type: "other_cluster"; readonly cluster: bigint; readonly isLogged: boolean }
   | { readonly type: "get_store_id"; readonly cluster: bigint }
   /** Waits for the identity to be durable. */
   | { readonly type: "identify"; readonly ticket: Ticket }
@@ -170,6 +174,7 @@ export type Purpose =
   | { readonly type: "registration" }
   | { readonly type: "store_heartbeat" }
   | { readonly type: "safe_points" }
+  | { readonly type: "recovery" }
   | { readonly type: "region_heartbeat"; readonly region: RegionId }
   /** Syncs `max_ts` for a new leader. */
   | {

@@ -1,6 +1,7 @@
 /** The periodic work of a store: Raft timers, timeouts, heartbeats and garbage collection. */
 import { epochOf } from "../region/descriptor.ts";
 import { canLeave, destroy } from "../region/destroy.ts";
+import { isDetached } from "../region/detached.ts";
 import { drive } from "../region/drive.ts";
 import { isStranger } from "../region/members.ts";
 import { expireReads } from "../region/reads.ts";
@@ -10,6 +11,7 @@ import { tickReceiving } from "../region/snapshot/receive.ts";
 import { canRestore } from "../region/snapshot/restore.ts";
 import { tickSending } from "../region/snapshot/send.ts";
 import { pressure } from "../storage/lsm/pressure.ts";
+import { tickRecovery } from "./recovery/rounds.ts";
 import { tickSpace } from "./space/reclaim.ts";
 import { pollSafePoints } from "./gc/safe-points.ts";
 import { tickGc } from "./gc/worker.ts";
@@ -56,6 +58,7 @@ export function onTick(turn: StoreTurn): void {
     measureRegions(turn);
     report(turn);
     pollSafePoints(turn);
+    tickRecovery(turn);
   } else {
     pursueRegistration(turn);
   }
@@ -75,7 +78,7 @@ function tickReplicas(turn: StoreTurn): void {
   for (const region of turn.replicas.active().map(regionId)) {
     // A merge changes or removes other replicas than the one that is ticked.
     const replica = turn.replicas.get(region);
-    if (replica === undefined) continue;
+    if (replica === undefined || isDetached(replica)) continue;
     if (turn.pd.registration.type !== "joined" && isUnconfirmed(replica)) continue;
     if (isStranger(replica) && canLeave(turn, replica)) {
       logCommit(turn, replica);

@@ -67,6 +67,7 @@ export function openTurn(
       calls: pd.calls,
       heartbeatAt: pd.heartbeatAt,
       drain: pd.drain,
+      recovery: pd.recovery,
     },
     transactions: state.transactions,
     space: state.space,

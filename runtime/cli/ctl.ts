@@ -15,6 +15,7 @@ import { lockDirectory } from "../files/lock.ts";
 import type { Lock } from "../files/lock.ts";
 import { addLiveCommands } from "./ctl-live.ts";
 import { as } from "./flags.ts";
+import { addRecoverPd } from "./recover-pd.ts";
 import { refuseUsage } from "./serve.ts";
 
 const DAMAGED_STATUS = 1;
@@ -25,6 +26,7 @@ export function addCtl(program: Command): void {
     .description("operate a running cluster, or inspect a stopped node");
   addLiveCommands(ctl);
   ctl.commandsGroup("Offline and recovery:");
+  addRecoverPd(ctl);
   ctl
     .command("verify")
     .description("check every checksum and every reference of a stopped store or member")

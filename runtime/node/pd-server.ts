@@ -323,7 +323,7 @@ class Member {
       self: () => ({
         kind: "placement",
         levels: engine.levelsOf(this.#driver.state),
-        cluster: this.#catalog().clusterId ?? 0n,
+        cluster: this.#catalog().recovery.groupId ?? this.#catalog().clusterId ?? 0n,
         id,
       }),
       resolve: (peer) => {

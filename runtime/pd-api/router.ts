@@ -8,6 +8,7 @@ import { CALLER, onLeader } from "./forward.ts";
 import { gcRoutes } from "./gc.ts";
 import { memberChangeRoutes } from "./member-changes.ts";
 import { memberRoutes } from "./members.ts";
+import { recoveryRoutes } from "./recovery.ts";
 import { regionStatsRoutes } from "./region-stats.ts";
 import { regionRoutes } from "./regions.ts";
 import { hotspotRoutes } from "./hotspot.ts";
@@ -32,6 +33,7 @@ const ON_LEADER: Resources = [
   gcRoutes,
   keyspaceRoutes,
   memberChangeRoutes,
+  recoveryRoutes,
   regionRoutes,
   regionStatsRoutes,
   storeRoutes,

@@ -17,6 +17,7 @@ import { createMetrics } from "../metrics/registry.ts";
 import type { Metrics } from "../metrics/registry.ts";
 import type { Transport } from "../network/network.ts";
 import { RUTILE_VERSION } from "../version.ts";
+import { INVENTORY_PATH, serveInventory } from "./inventory.ts";
 
 /** TiDB logs two warnings every 12 s unless `/config` has this interval. */
 const NO_LOG_BACKUP = { "log-backup.enable": false, "log-backup.max-flush-interval": "3m" };
@@ -57,6 +58,7 @@ export function statusRoutes(observed: Observed): Routes {
     ],
     ["/ready", () => (isReady(state()) ? text("ready\n") : text("not ready\n", 503))],
     ["/metrics", () => metrics.page()],
+    [INVENTORY_PATH, (_, query) => serveInventory(state(), observed.tables, query)],
   ]);
 }
 

@@ -19,6 +19,7 @@ import * as metaStorage from "../../engine/protocol/gen/meta_storagepb.ts";
 import * as metapb from "../../engine/protocol/gen/metapb.ts";
 import * as mvccpb from "../../engine/protocol/gen/mvccpb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
+import * as recoverypb from "../../engine/protocol/gen/recoverypb.ts";
 import * as replication from "../../engine/protocol/gen/replication_modepb.ts";
 import * as tikvpb from "../../engine/protocol/gen/tikvpb.ts";
 import * as tipb from "../../engine/protocol/gen/tipb.ts";
@@ -74,6 +75,7 @@ const codecs = new Map(
     resourceManager,
     metapb,
     mvccpb,
+    recoverypb,
     pdpb,
     replication,
     tikvpb,

@@ -140,7 +140,10 @@ export function checkCluster(catalog: Catalog, call: PlacementCall): Answer | un
   const given = call.request.header?.clusterId ?? 0n;
   if (given === catalog.clusterId || (given === 0n && BEFORE_ID.has(call.method))) return undefined;
   const message = `mismatch cluster id, need ${catalog.clusterId} but got ${given}`;
-  return refuse(FAILED_PRECONDITION, message);
+  const isLost = !catalog.bootstrapped && call.method === "StoreHeartbeat";
+  const remedy =
+    ": the placement driver is empty. If it has lost its data, run rutile ctl recover-pd";
+  return refuse(FAILED_PRECONDITION, isLost ? message + remedy : message);
 }
 
 /** The leader's answer to `call`, which is meant for this cluster. */

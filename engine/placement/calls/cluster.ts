@@ -21,7 +21,10 @@ import type {
   ReportMinResolvedTsRequest,
   StoreHeartbeatRequest,
 } from "../../protocol/gen/pdpb.ts";
+import { RecoveryPlan } from "../../protocol/gen/recoverypb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
+import { recoveryResponse } from "../recovery/rounds.ts";
+import { isRecovering } from "../recovery/state.ts";
 import { failure, header, LATER, levelField, propose, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -162,6 +165,12 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
   const { stats } = request;
   if (stats === undefined) return refuse(INVALID_ARGUMENT, "a heartbeat carries statistics");
   const store = storeById(catalog.stores, stats.storeId);
+  const forRecovery = recoveryResponse(context, store, request.recovery);
+  if (forRecovery !== undefined)
+    return reply(
+      "StoreHeartbeat",
+      StoreHeartbeatResponse.make({ header: header(catalog), ...forRecovery }),
+    );
   if (store === undefined) {
     const message = `invalid store ID ${stats.storeId}, not found`;
     return failure(catalog, "StoreHeartbeat", "unknown", message);
@@ -181,6 +190,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
       clusterVersion: catalog.clusterVersion,
       featureLevel: levelField(catalog),
       state: store.nodeState,
+      recovery: isRecovering(catalog) ? RecoveryPlan.make() : undefined,
       ...onStoreHeartbeat(context, stats, idMap.get(leadership.lastContact, store.id)),
     }),
   );

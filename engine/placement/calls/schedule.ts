@@ -14,6 +14,8 @@ import type {
 } from "../../protocol/gen/pdpb.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
+import { isRemovedAsFailed } from "../recovery/rounds.ts";
+import { isRecovering } from "../recovery/state.ts";
 import { failure, header, LATER, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import { isUnrecorded, takeIds } from "../leadership.ts";
@@ -37,6 +39,13 @@ export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRe
   if (region === undefined || region.id === 0 || leader === undefined) {
     return refuse(INVALID_ARGUMENT, "a region heartbeat names a region and its leader");
   }
+  if (isRemovedAsFailed(context.catalog, leader.storeId))
+    return failure(
+      context.catalog,
+      "RegionHeartbeat",
+      "store_tombstone",
+      `store ${leader.storeId} was removed as failed`,
+    );
   // A new leader reports no size until it has measured the region. An empty region has one byte.
   const known =
     request.approximateSize === 0 ? byId(context.leadership.registry, region.id) : undefined;
@@ -55,7 +64,7 @@ export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRe
     const message = `region is stale: region ${region.id} at version ${versionOf(region)}`;
     return failure(context.catalog, "RegionHeartbeat", "unknown", message);
   }
-  const ordered = dispatch(context, info);
+  const ordered = isRecovering(context.catalog) ? undefined : dispatch(context, info);
   if (ordered === "later") return LATER;
   const fields = ordered === undefined ? {} : orderFields(ordered, info);
   return reply(

@@ -6,6 +6,8 @@
 import { assert, unreachable } from "../../base/assert.ts";
 import { StoreState } from "../../protocol/gen/metapb.ts";
 import type { Region, Store } from "../../protocol/gen/metapb.ts";
+import { applyRecovery } from "../recovery/apply.ts";
+import { NO_RECOVERY, type RecoveryRecord } from "../recovery/state.ts";
 import type { MemberPeer } from "./peers.ts";
 import { emptyRegistry, put, unreported } from "./registry.ts";
 import type { Registry } from "./registry.ts";
@@ -65,6 +67,7 @@ export interface Catalog {
   readonly safePoints: SafePoints;
   readonly keyspaces: Keyspaces;
   readonly externalTimestamp: bigint;
+  readonly recovery: RecoveryRecord;
   /**
    * The driver's own group, a peer for each member. Changed by entries of Raft, not by commands.
    */
@@ -96,6 +99,7 @@ export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
   safePoints: NO_SAFE_POINTS,
   keyspaces: initialKeyspaces(),
   externalTimestamp: 0n,
+  recovery: NO_RECOVERY,
   peers,
 });
 
@@ -123,6 +127,7 @@ const shaped = (catalog: Catalog): Catalog => ({
   safePoints: catalog.safePoints,
   keyspaces: catalog.keyspaces,
   externalTimestamp: catalog.externalTimestamp,
+  recovery: catalog.recovery,
   peers: catalog.peers,
 });
 
@@ -158,6 +163,14 @@ function applied(catalog: Catalog, command: Command): Applied {
         catalog.clusterId ?? 0n,
       );
       return { catalog: { ...catalog, etcd: store }, outcome: { type: "etcd", result } };
+    }
+    case "recovery": {
+      const next = applyRecovery(catalog, command.command);
+      if (typeof next === "string") return refused(catalog, "invalid_value", next);
+      return {
+        catalog: next,
+        outcome: command.command.type === "rebuild" ? { type: "rebuilt" } : DONE,
+      };
     }
     case "set_max_peers":
       return done({ ...catalog, maxPeerCount: command.count });

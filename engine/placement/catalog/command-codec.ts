@@ -17,6 +17,7 @@
  *   raise_level             [17, level]
  *   change_policy           [20, [change, …]]       see `policy/codec.ts`
  *   etcd                    [21, command]           see `etcd/codec.ts`
+ *     recovery         [18, command]               see `recovery/codec.ts`
  *   keyspace                [26, command]           see `keyspaces/codec.ts`
  *   safe_point, keyspace    [27, id, one of 9 to 15]
  */
@@ -34,6 +35,7 @@ import {
 import type { Decoded, Wire } from "../../base/wire.ts";
 import type { MessageCodec } from "../../protocol/codec.ts";
 import { Region, Store } from "../../protocol/gen/metapb.ts";
+import { readRecoveryCommand, recoveryTuple } from "../recovery/codec.ts";
 import type { Command } from "./command.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 import { changesTuple, readChanges } from "../policy/codec.ts";
@@ -69,6 +71,8 @@ function commandTuple(command: Command): readonly unknown[] {
       return [20, changesTuple(command.changes)];
     case "etcd":
       return [21, etcdCommandTuple(command.command)];
+    case "recovery":
+      return [18, recoveryTuple(command.command)];
     case "set_max_peers":
       return [7, command.count];
     case "set_external_timestamp":
@@ -107,7 +111,7 @@ export const barrierTuple = ({ id, timestamp, expiresAt, global }: Barrier): rea
   global ? [id, timestamp, expiresAt, true] : [id, timestamp, expiresAt];
 
 /** How many items the tuple of each command has, by its number. */
-const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 0, 0, 2, 2];
+const LENGTHS = [2, 2, 2, 3, 2, 3, 2, 2, 2, 3, 4, 5, 2, 5, 2, 3, 3, 2, 2, 0, 2, 2];
 
 function readCommand(value: unknown): Command {
   const tag = Array.isArray(value) ? expectCount(value[0], "command") : -1;
@@ -138,6 +142,8 @@ function readCommand(value: unknown): Command {
       };
     case 6:
       return { type: "record_regions", regions: expectList(a, readRegion, "regions") };
+    case 18:
+      return { type: "recovery", command: readRecoveryCommand(a) };
     case 20:
       return { type: "change_policy", changes: readChanges(a) };
     case 21:

@@ -2,6 +2,7 @@
  * What members propose to change the catalog, and what comes of it. Encoded by `command-codec.ts`.
  */
 import type { Region, Store, StoreState } from "../../protocol/gen/metapb.ts";
+import type { RecoveryCommand } from "../recovery/state.ts";
 import type { Barrier, SafePointCommand } from "./safe-point.ts";
 import type { PolicyChange } from "../policy/policy.ts";
 import type { EtcdCommand, EtcdResult } from "../etcd/apply.ts";
@@ -25,6 +26,7 @@ export type Command =
   | { readonly type: "record_regions"; readonly regions: readonly Region[] }
   | { readonly type: "change_policy"; readonly changes: readonly PolicyChange[] }
   | { readonly type: "etcd"; readonly command: EtcdCommand }
+  | { readonly type: "recovery"; readonly command: RecoveryCommand }
   | { readonly type: "set_max_peers"; readonly count: number }
   | { readonly type: "set_external_timestamp"; readonly timestamp: bigint }
   | { readonly type: "keyspace"; readonly command: KeyspaceCommand }
@@ -45,6 +47,7 @@ export type Refusal =
 
 export type Outcome =
   | { readonly type: "done" }
+  | { readonly type: "rebuilt" }
   | { readonly type: "etcd"; readonly result: EtcdResult }
   /** The ids [first, first + count) are the proposer's. */
   | { readonly type: "ids"; readonly first: number; readonly count: number }

@@ -9,6 +9,7 @@ import type { Key } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import { expectList, malformed } from "../../base/wire.ts";
 import { Region } from "../../protocol/gen/metapb.ts";
+import { RECOVERY_SECTION } from "../recovery/codec.ts";
 import type { Catalog } from "./catalog.ts";
 import { readRegion } from "./command-codec.ts";
 import { put, unreported } from "./registry.ts";
@@ -79,4 +80,4 @@ const KEYSPACES: Section = {
   load: (catalog, data) => ({ ...catalog, keyspaces: loadKeyspaces(catalog.keyspaces, data) }),
 };
 
-export const SECTIONS: readonly Section[] = [POLICY, REGIONS, ...ETCD, KEYSPACES];
+export const SECTIONS: readonly Section[] = [POLICY, REGIONS, ...ETCD, RECOVERY_SECTION, KEYSPACES];

@@ -125,6 +125,7 @@ function withScheduling(leadership: Leadership, scheduling: Scheduling): Leaders
     registry: leadership.registry,
     scheduling,
     leaseTimers: leadership.leaseTimers,
+    recovery: leadership.recovery,
     groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,

@@ -11,6 +11,7 @@ import type { Writer } from "../writer.ts";
 import * as apipb from "./apipb.ts";
 import * as eraftpb from "./eraftpb.ts";
 import * as metapb from "./metapb.ts";
+import * as recoverypb from "./recoverypb.ts";
 import * as replication_modepb from "./replication_modepb.ts";
 
 /** What happened to a setting. */
@@ -5472,6 +5473,8 @@ export function writeSnapshotStat(w: Writer, m: SnapshotStat): void {
 export interface StoreHeartbeatRequest {
   readonly header: RequestHeader | undefined;
   readonly stats: StoreStats | undefined;
+  /** Not in kvproto. With it, `stats` has only the store's id. */
+  readonly recovery: recoverypb.RecoveryReport | undefined;
 }
 
 export const StoreHeartbeatRequest: MessageCodec<StoreHeartbeatRequest> = messageCodec(
@@ -5487,12 +5490,14 @@ function makeStoreHeartbeatRequest(
   return {
     header: partial.header,
     stats: partial.stats,
+    recovery: partial.recovery,
   };
 }
 
 export function readStoreHeartbeatRequest(r: Reader, end: number): StoreHeartbeatRequest {
   let header: RequestHeader | undefined;
   let stats: StoreStats | undefined;
+  let recovery: recoverypb.RecoveryReport | undefined;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -5502,6 +5507,9 @@ export function readStoreHeartbeatRequest(r: Reader, end: number): StoreHeartbea
       case 18:
         stats = readStoreStats(r, reader.nestedEnd(r));
         break;
+      case 8162:
+        recovery = recoverypb.readRecoveryReport(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5510,10 +5518,16 @@ export function readStoreHeartbeatRequest(r: Reader, end: number): StoreHeartbea
   return {
     header,
     stats,
+    recovery,
   };
 }
 
 export function writeStoreHeartbeatRequest(w: Writer, m: StoreHeartbeatRequest): void {
+  if (m.recovery !== undefined) {
+    const before = w.size;
+    recoverypb.writeRecoveryReport(w, m.recovery);
+    writer.lengthPrefix(w, 8162, before);
+  }
   if (m.stats !== undefined) {
     const before = w.size;
     writeStoreStats(w, m.stats);
@@ -5633,6 +5647,12 @@ export interface StoreHeartbeatResponse {
   readonly featureLevel: number;
   /** Not in kvproto: regions that have an operator, and are to send a heartbeat now. */
   readonly reportRegions: readonly number[];
+  /** Not in kvproto: set while unsafe recovery runs. */
+  readonly recovery: recoverypb.RecoveryPlan | undefined;
+  /** Not in kvproto: the store must stop. */
+  readonly removedAsFailed: boolean;
+  /** Not in kvproto: a rebuilt PD needs the store's `PutStore`. */
+  readonly mustRegister: boolean;
 }
 
 export const StoreHeartbeatResponse: MessageCodec<StoreHeartbeatResponse> = messageCodec(
@@ -5655,6 +5675,9 @@ function makeStoreHeartbeatResponse(
     state: partial.state ?? 0,
     featureLevel: partial.featureLevel ?? 0,
     reportRegions: partial.reportRegions ?? NO_ITEMS,
+    recovery: partial.recovery,
+    removedAsFailed: partial.removedAsFailed ?? false,
+    mustRegister: partial.mustRegister ?? false,
   };
 }
 
@@ -5668,6 +5691,9 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
   let state: metapb.NodeState = 0;
   let featureLevel: number = 0;
   let reportRegions: number[] | undefined;
+  let recovery: recoverypb.RecoveryPlan | undefined;
+  let removedAsFailed: boolean = false;
+  let mustRegister: boolean = false;
   while (r.at < end) {
     const tag = reader.uint32(r);
     switch (tag) {
@@ -5703,6 +5729,15 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
       case 8080:
         (reportRegions ??= []).push(reader.safeUint64(r));
         break;
+      case 8162:
+        recovery = recoverypb.readRecoveryPlan(r, reader.nestedEnd(r));
+        break;
+      case 8168:
+        removedAsFailed = reader.bool(r);
+        break;
+      case 8176:
+        mustRegister = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5718,10 +5753,24 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
     state,
     featureLevel,
     reportRegions: reportRegions ?? NO_ITEMS,
+    recovery,
+    removedAsFailed,
+    mustRegister,
   };
 }
 
 export function writeStoreHeartbeatResponse(w: Writer, m: StoreHeartbeatResponse): void {
+  if (m.mustRegister) {
+    writer.boolField(w, 8176, m.mustRegister);
+  }
+  if (m.removedAsFailed) {
+    writer.boolField(w, 8168, m.removedAsFailed);
+  }
+  if (m.recovery !== undefined) {
+    const before = w.size;
+    recoverypb.writeRecoveryPlan(w, m.recovery);
+    writer.lengthPrefix(w, 8162, before);
+  }
   if (m.reportRegions.length !== 0) {
     const before = w.size;
     for (let i = m.reportRegions.length - 1; i >= 0; i--) {

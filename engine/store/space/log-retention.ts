@@ -1,6 +1,7 @@
 /** How many flushed entries a region keeps for its followers. `log-limit.ts` bounds their bytes. */
 import { type LogIndex, previousIndex } from "../../base/ids.ts";
 import { firstIndex, progress, termAt } from "../../raft/query.ts";
+import { isDetached } from "../../region/detached.ts";
 import { drive } from "../../region/drive.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { isMemoryLow } from "../flow-control.ts";
@@ -23,6 +24,8 @@ export function truncateFlushedLogs(
 export function truncateLog(turn: StoreTurn, replica: Replica, index: LogIndex | undefined): void {
   const term = index === undefined ? undefined : termAt(replica.raft, index);
   if (index === undefined || term === undefined) return;
+  // Only its log shows whether a detached target has committed its merge.
+  if (isDetached(replica) && replica.merge?.phase === "reserved") return;
   turn.records.push({ type: "compact", region: regionId(replica), index, term });
   if (index >= firstIndex(replica.raft)) drive(turn, replica, { type: "compact", index });
 }

@@ -1,0 +1,113 @@
+/** Takes a replica out of its Raft group, and applies the rest of its log, committed or not. */
+import { assert } from "../../base/assert.ts";
+import { nextIndex } from "../../base/ids.ts";
+import { slice } from "../../raft/log.ts";
+import { NOBODY } from "../../raft/roles.ts";
+import { restore } from "../../raft/start.ts";
+import type { HardState } from "../../raft/types.ts";
+import { applyEntries } from "../../region/apply.ts";
+import { decodeEntry, isMergeEntry } from "../../region/command.ts";
+import { abandon, canLeave } from "../../region/destroy.ts";
+import { DETACHED_TERM, isDetached } from "../../region/detached.ts";
+import { regionNotFound } from "../../region/errors.ts";
+import { isStranger } from "../../region/members.ts";
+import { localSource } from "../../region/merge/apply.ts";
+import { isReservedFor } from "../../region/merge/state.ts";
+import { Registry, noReplicas } from "../../region/registry.ts";
+import {
+  type Replica,
+  regionId,
+  withApplied,
+  withRaft,
+  withReplica,
+} from "../../region/replica.ts";
+import { withoutExtraction } from "../../region/snapshot/extraction.ts";
+import { withoutIncoming } from "../../region/snapshot/receive.ts";
+import { markChanged } from "../../region/turn.ts";
+import { wake } from "../../region/wake.ts";
+import type { StoreTurn } from "../turn.ts";
+
+/** Does nothing before the replica's last split is flushed: a restart replays no detached log. */
+export function detach(turn: StoreTurn, found: Replica): void {
+  if (!canLeave(turn, found)) return;
+  const source = absorbedSource(turn, found);
+  if (source !== undefined && !isDetached(source)) return detach(turn, source);
+  const replica = withoutIncoming(turn, withoutExtraction(turn, wake(turn, found)).replica);
+  const region = regionId(replica);
+  abandon(turn, replica, "unsafe recovery has stopped the replica", regionNotFound(region));
+  turn.records.push({ type: "append", region, hardState: detachedHardState(replica), entries: [] });
+  turn.replicas.put(withStoppedRaft(turn, withReplica(replica, { pending: [], reads: [] })));
+  markChanged(turn, region);
+  turn.effects.push({
+    type: "log",
+    level: "warn",
+    message: "unsafe recovery detached a replica",
+    fields: { region, applied: replica.applied, last_index: replica.raft.log.last },
+  });
+}
+
+/**
+ * Only the data changes. Splits, merges and membership changes happen in a scratch registry, so
+ * that they void the same entries as on other replicas, but create and destroy nothing.
+ */
+export function applyRemainingLog(turn: StoreTurn, replica: Replica): void {
+  const { log } = replica.raft;
+  const replicas = new Registry(noReplicas());
+  const scratch: StoreTurn = {
+    ...turn,
+    replicas,
+    records: [],
+    effects: [],
+    started: [],
+    changedRegions: undefined,
+  };
+  const source = absorbedSource(turn, replica);
+  if (source !== undefined) replicas.put(withReplica(source, { flushed: source.applied }));
+  let current = replica;
+  for (const entry of slice(log, nextIndex(replica.applied), log.last)) {
+    const next = applyEntries(scratch, current, [entry]);
+    assert(next !== undefined, "a detached replica is not destroyed by its log");
+    if (next.damaged !== undefined)
+      return turn.replicas.put(withReplica(replica, { damaged: next.damaged }));
+    if (next === current || isStranger(next)) break;
+    current = next;
+  }
+  turn.replicas.put(withStoppedRaft(turn, withApplied(replica, log.last, log.lastTerm, [])));
+}
+
+/**
+ * The local source of a merge whose commit is in the log of `target`, and not in its descriptor.
+ */
+export function absorbedSource(turn: StoreTurn, target: Replica): Replica | undefined {
+  const source = localSource(turn, target);
+  if (source === undefined || source.damaged !== undefined) return undefined;
+  const { log } = target.raft;
+  const hasCommit = slice(log, nextIndex(log.base), log.last).some(({ type, data }) => {
+    if (type !== "normal" || !isMergeEntry(data, turn.wire)) return false;
+    const entry = decodeEntry(data, turn.wire);
+    return entry.type === "merge" && entry.step === "commit" && isReservedFor(target, entry.other);
+  });
+  return hasCommit ? source : undefined;
+}
+
+const detachedHardState = ({ raft }: Replica): HardState => ({
+  term: DETACHED_TERM,
+  vote: NOBODY,
+  commit: raft.log.base,
+});
+
+function withStoppedRaft(turn: StoreTurn, replica: Replica): Replica {
+  const {
+    applied,
+    configuration,
+    raft: { config, log },
+  } = replica;
+  const durable = {
+    hardState: detachedHardState(replica),
+    truncated: { index: log.base, term: log.baseTerm },
+    entries: slice(log, nextIndex(log.base), log.last),
+    applied,
+    configuration,
+  };
+  return withRaft(replica, restore(config, durable, turn.now.monotonicMs));
+}

@@ -1,0 +1,16 @@
+/** A store's progress in a running unsafe recovery. None of it is stored. */
+import type { Ticket } from "../../base/ids.ts";
+import type { RecoveryPlan, ReplicaReport } from "../../protocol/gen/recoverypb.ts";
+
+export type StoreRecovery =
+  | { readonly type: "executing"; readonly plan: RecoveryPlan }
+  /** Waits for the log batches before `ticket`. */
+  | { readonly type: "syncing"; readonly plan: RecoveryPlan; readonly ticket: Ticket }
+  | {
+      readonly type: "reporting";
+      readonly round: number;
+      readonly replicas: readonly ReplicaReport[];
+      readonly offset: number;
+      /** Monotonic time of the next call. */
+      readonly dueMs: number;
+    };

@@ -1,0 +1,189 @@
+/** `rutile ctl recover-pd`: gives an empty placement driver the state that the stores imply. */
+import { type Command, InvalidArgumentError } from "commander";
+import { escaped } from "../../engine/base/bytes.ts";
+import { BASE_LEVEL } from "../../engine/base/features.ts";
+import { Timestamp, composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
+import { notEmpty } from "../../engine/placement/recovery/apply.ts";
+import {
+  type Survey,
+  joinPages,
+  rebuildCatalog,
+  surveyOf,
+} from "../../engine/placement/recovery/rebuild.ts";
+import { RebuiltCatalog, type StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
+import { RECORDS_START, REPLICAS_START } from "../../engine/store/recovery/inventory.ts";
+import { pdRequest, reachCluster } from "./pd-http.ts";
+import { type ConnectionFlags, addConnectionFlags, connectionOf } from "./connection.ts";
+import { CommandError, EXIT, runCommand } from "./failure.ts";
+import { as } from "./flags.ts";
+import { printableJson } from "./printable.ts";
+import {
+  type InventorySource,
+  runningStore,
+  stoppedStore,
+  readInventory,
+} from "./store-inventories.ts";
+
+interface RecoverFlags extends ConnectionFlags {
+  readonly stores?: readonly string[];
+  readonly dataDir?: readonly string[];
+  readonly allowMissingStores?: true;
+  readonly raiseFeatureLevel?: true;
+  readonly allocId?: bigint;
+  readonly minTimestamp?: bigint;
+  readonly dryRun?: true;
+  readonly json?: true;
+}
+
+const PATH = "/pd/api/v1/admin/recover-pd";
+const WARN_AHEAD_MS = 10 * 60_000;
+
+export function addRecoverPd(ctl: Command): void {
+  addConnectionFlags(ctl.command("recover-pd"))
+    .description("rebuild a placement driver that has lost its data from the stores")
+    .option("--stores <list>", "status addresses of the running stores", as("texts"))
+    .option("--data-dir <directories...>", "data directories of stopped stores")
+    .option("--allow-missing-stores", "continue although stores with replicas are not named")
+    .option(
+      "--raise-feature-level",
+      "accept stores at feature level 1; release 0.1.0 cannot run afterwards",
+    )
+    .option("--alloc-id <id>", "issue only ids above this one", below(52))
+    .option("--min-timestamp <ts>", "issue only timestamps above this one", below(62))
+    .option("--dry-run", "print the result, and change nothing")
+    .option("--json", "print one JSON object")
+    .action((flags: RecoverFlags) => runCommand(() => recoverPd(flags)));
+}
+
+const below =
+  (bits: number) =>
+  (text: string): bigint => {
+    if (/^\d{1,20}$/.test(text) && BigInt(text) < 1n << BigInt(bits)) return BigInt(text);
+    throw new InvalidArgumentError(`expected a whole number below 2^${bits}`);
+  };
+
+async function recoverPd(flags: RecoverFlags): Promise<void> {
+  const given = connectionOf(flags);
+  const sources = Array.from(flags.stores ?? [], (address) => runningStore(given, address));
+  if (sources.length === 0 && flags.dataDir === undefined)
+    throw new CommandError(
+      EXIT.usage,
+      "name every store of the cluster with --stores or --data-dir",
+    );
+  const connection = await reachCluster(given);
+  const target = await pdRequest<{ bootstrapped: boolean; cluster_id: string }>(connection, PATH);
+  if (target.bootstrapped) refuse(notEmpty(target.cluster_id));
+  try {
+    for (const directory of flags.dataDir ?? []) sources.push(stoppedStore(directory));
+    let inventories = await Promise.all(
+      sources.map((source) => readInventory(source, REPLICAS_START)),
+    );
+    checkIdentities(sources, inventories);
+    const survey = surveyOf(inventories);
+    checkConsent(flags, inventories, survey);
+    if (!survey.isSynced) {
+      process.stderr.write("scanning the stores for their newest timestamps\n");
+      inventories = await Promise.all(
+        inventories.map(async (known, i) =>
+          joinPages(known, await readInventory(sources[i]!, RECORDS_START)),
+        ),
+      );
+    }
+    const floor = {
+      id: Number(flags.allocId ?? 0n) + 1,
+      ms: physicalOf(Timestamp(flags.minTimestamp ?? 0n)),
+    };
+    const rebuilt = rebuildCatalog(inventories, survey, floor);
+    const body = { catalog: Buffer.from(RebuiltCatalog.encode(rebuilt)).toString("base64") };
+    if (flags.dryRun !== true) await pdRequest(connection, PATH, { method: "POST", body });
+    print(flags, rebuilt, survey);
+  } finally {
+    for (const source of sources) source.close();
+  }
+}
+
+function checkIdentities(
+  sources: readonly InventorySource[],
+  inventories: readonly StoreInventory[],
+): void {
+  const names = new Map<number | undefined, string>();
+  const expected = inventories[0]!.clusterId;
+  for (const [i, { clusterId, store }] of inventories.entries()) {
+    const { name } = sources[i]!;
+    if (clusterId !== expected)
+      refuse(
+        `${name} belongs to cluster ${clusterId}, and ${sources[0]!.name} to cluster ${expected}`,
+      );
+    if (names.has(store?.id))
+      refuse(`${names.get(store?.id)} and ${name} are both store ${store?.id}`);
+    names.set(store?.id, name);
+  }
+}
+
+function checkConsent(
+  flags: RecoverFlags,
+  inventories: readonly StoreInventory[],
+  { missingStores, missingRanges }: Survey,
+): void {
+  const [gap] = missingRanges;
+  if (flags.allowMissingStores !== true) {
+    const remedy = "Name all stores, or pass --allow-missing-stores if some are lost";
+    if (missingStores.length > 0)
+      refuse(
+        `regions have replicas on stores that were not named: ${missingStores.join(", ")}. ${remedy}`,
+      );
+    if (gap !== undefined)
+      refuse(
+        `no named store has the keys from "${escaped(gap.start)}" to "${escaped(gap.end)}". ${remedy}`,
+      );
+  }
+  if (
+    flags.raiseFeatureLevel !== true &&
+    inventories.every(({ featureLevel }) => featureLevel === BASE_LEVEL)
+  ) {
+    refuse(
+      "the stores are at feature level 1, and a recovered cluster is at level 2, which release 0.1.0 cannot join. Pass --raise-feature-level to accept that",
+    );
+  }
+}
+
+function print(flags: RecoverFlags, rebuilt: RebuiltCatalog, survey: Survey): void {
+  const result = {
+    cluster_id: rebuilt.clusterId,
+    stores: rebuilt.stores.map(({ id }) => id).sort((a, b) => a - b),
+    missing_stores: survey.missingStores,
+    regions: survey.regions.length,
+    missing_ranges: survey.missingRanges.length,
+    next_id: rebuilt.nextId,
+    first_timestamp: composeTimestamp(rebuilt.windowEnd, 0),
+    txn_safe_point: rebuilt.txnSafePoint,
+  };
+  const aheadMs = rebuilt.windowEnd - Date.now();
+  const warnings = [
+    "placement rules, online settings, GC barriers, etcd keys and the list of keyspaces are not recovered",
+    "the barrier recover-pd holds garbage collection for 24 hours",
+    ...(survey.isSynced
+      ? []
+      : [
+          "the old safe point is unknown, so reads at timestamps from before the recovery are refused",
+        ]),
+    ...(aheadMs > WARN_AHEAD_MS
+      ? [`timestamps start ${Math.round(aheadMs / 60_000)} minutes ahead of this machine's clock`]
+      : []),
+  ];
+  const recovered = flags.dryRun !== true;
+  const lines = [
+    ...Object.entries(result).map(
+      ([name, value]) => `${name.replaceAll("_", " ").padEnd(17)}${String(value) || "none"}`,
+    ),
+    ...warnings.map((warning) => `warning: ${warning}`),
+    recovered ? "the placement driver is recovered" : "dry run: nothing was changed",
+  ];
+  process.stdout.write(
+    `${flags.json === true ? printableJson({ recovered, ...result, warnings }) : lines.join("\n")}\n`,
+  );
+}
+
+function refuse(message: string): never {
+  throw new CommandError(EXIT.refused, message);
+}
