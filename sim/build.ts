@@ -42,6 +42,7 @@ import { installPlugins } from "./machines/plugins.ts";
 import { emptyArchive } from "./checkers/version-archive.ts";
 import { drawFeatures, type SwarmFeature, withFeatures } from "./swarm-features.ts";
 import { protocolAudit, protocolClient } from "./workloads/protocol/workload.ts";
+import type { CheckName } from "./checkers/verdict.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -66,6 +67,8 @@ export interface Options {
   readonly novelty: boolean;
   /** Nodes that are kept for clients from outside (`join` in `workloads/async-client.ts`). */
   readonly guests: number;
+  /** Checks whose violations do not end the run. */
+  readonly ignoredChecks?: readonly CheckName[];
   readonly onInputs?: World["onInputs"];
 }
 
@@ -131,7 +134,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     clients,
     watchers: [],
     successorWatchers: [],
-    checks: checksOf(),
+    checks: checksOf(options.ignoredChecks),
     coverage: new Map(),
     novelty: options.novelty ? new Map() : undefined,
     nextCall: 1,

@@ -34,6 +34,7 @@ import { awaitBalance } from "./liveness/balance.ts";
 import { startAdministrator } from "./workloads/administrator.ts";
 import { startDataCentres } from "./workloads/data-centres.ts";
 import { setLearnerRule } from "./workloads/learner-rule.ts";
+import { awaitRelease, awaitSpaceBound } from "./liveness/leaks.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -126,6 +127,8 @@ async function runPhases(
     if (!over(world)) compareAll(world);
   }
   if (!over(world)) undecided = checkHistories(world).undecided;
+  if (!over(world)) await awaitRelease(world);
+  if (!over(world)) await awaitSpaceBound(world);
   world.phase = "over";
   const { violation } = world.checks;
   const exemptions = [...world.checks.exemptions.values()];

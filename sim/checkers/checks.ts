@@ -18,10 +18,13 @@ import { replicaChecker } from "./replicas.ts";
 import { timestampChecker } from "./timestamps.ts";
 import { type MergeChecker, mergeChecker } from "./merges.ts";
 import type { VersionArchive } from "./version-archive.ts";
+import { nothingPublished, type Published } from "./published/state.ts";
 
 /** Mutable: one for each run. */
 export interface Checks {
   violation: Violation | undefined;
+  readonly ignored: ReadonlySet<CheckName>;
+  readonly published: Published;
   readonly looks: Map<CheckName, number>;
   /** Which groups cannot converge, and why, with proof; 0 is the placement driver. */
   readonly exemptions: Map<number, string>;
@@ -53,8 +56,10 @@ export interface Checks {
   regionLogs: Map<number, number> | undefined;
 }
 
-export const checksOf = (): Checks => ({
+export const checksOf = (ignored: readonly CheckName[] = []): Checks => ({
   violation: undefined,
+  ignored: new Set(ignored),
+  published: nothingPublished(),
   looks: new Map(),
   exemptions: new Map(),
   lost: [],

@@ -21,6 +21,7 @@ import { checkDamage } from "./tables.ts";
 import { checkRetainedLog } from "./space.ts";
 import { checkMergeState, checkRemoval } from "./merges.ts";
 import { archiveVersions } from "./version-archive.ts";
+import type { ReplicaChange } from "./published/observe.ts";
 
 /** The replicas of a store that is up, in order of region. */
 export function replicasOf(machine: StoreMachine): Replica[] {
@@ -56,17 +57,19 @@ export function afterStoreStep(
   world: World,
   machine: StoreMachine,
   effects: readonly StoreEffect[],
-): void {
+): readonly ReplicaChange[] {
   for (const effect of effects) {
     if (effect.type !== "send" || effect.message.type !== "raft") continue;
     const { region, from, to, message } = effect.message;
     lookAtMessage(world, machine, region, from, to, message);
   }
-  lookAtStore(world, machine);
+  const changes: ReplicaChange[] = [];
+  lookAtStore(world, machine, changes);
+  return changes;
 }
 
 /** Also after a start, when all replicas are as the disk has them. */
-export function lookAtStore(world: World, machine: StoreMachine): void {
+export function lookAtStore(world: World, machine: StoreMachine, changes?: ReplicaChange[]): void {
   const { state, seen } = machine;
   if (state === undefined) return;
   collectedAt(world, state.gc.safePoint);
@@ -80,6 +83,7 @@ export function lookAtStore(world: World, machine: StoreMachine): void {
     const before = seen.get(region);
     if (before === replica) continue;
     seen.set(region, replica);
+    changes?.push([before, replica]);
     if (before !== undefined) coverReplica(world, before, replica);
     if (replica.raft !== before?.raft) {
       lookAtMember(world, machine, region, replica.peer.id as PeerId, replica.raft);

@@ -22,6 +22,8 @@ const RETAINED_FACTOR = 9;
 const ENTRY_BYTES = 24;
 const TABLE_BYTES = 250;
 const SLACK_BYTES = 8192;
+/** Multiplies the limits for workloads with few and small values, where overhead dominates. */
+export const LOOSE = 2;
 
 /** After each step: the flushed entries that a store keeps in memory. */
 export function checkRetainedLog(world: World, { name }: Store, state: StoreState): void {
@@ -42,18 +44,20 @@ export function checkRetainedLog(world: World, { name }: Store, state: StoreStat
 }
 
 /** Describes the files that are too large for an idle store, if any are. */
-export function excessSpace(world: World, store: Store): string | undefined {
+export function excessSpace(world: World, store: Store, factor = 1): string | undefined {
   const { state, name } = store;
   if (state === undefined) return undefined;
   const disk = store.disk.observer();
   const sizeOf = (files: readonly string[]): number =>
     files.reduce((sum, file) => sum + (disk.size(file) ?? 0), 0);
   const log = sizeOf(disk.list().filter((file) => fileNumber("log", file) !== undefined));
-  const logLimit = state.config.space.logBytes + largestSegment(state);
+  const logLimit = factor * state.config.space.logBytes + largestSegment(state);
   if (log > logLimit) return `${name} has ${log} bytes of Raft log; the limit is ${logLimit}`;
   const tables = disk.list().filter((file) => tableNumber(file) !== undefined);
+  const overhead = TABLE_BYTES * tables.length + SLACK_BYTES;
+  if (sizeOf(tables) <= factor * overhead) return undefined;
   const live = liveBytes(world, store, state);
-  if (sizeOf(tables) <= 1.5 * live + TABLE_BYTES * tables.length + SLACK_BYTES) return undefined;
+  if (sizeOf(tables) <= factor * (1.5 * live + overhead)) return undefined;
   return `${name} has ${sizeOf(tables)} bytes of tables for ${live} bytes of live data`;
 }
 

@@ -2,8 +2,10 @@
 import type { World } from "../model.ts";
 import { narrate } from "../trace/trace.ts";
 import { displayName } from "../labels.ts";
+import type { InternalCheck } from "./internal-checks.ts";
 
 export type CheckName =
+  | InternalCheck
   /** The engine's own assertions, and anything else it throws. */
   | "assertions"
   /** A node whose disk kept its promises can open it again. */
@@ -143,7 +145,7 @@ export function violated(
   about: Subject,
   detail?: string,
 ): void {
-  if (world.checks.violation !== undefined) return;
+  if (world.checks.violation !== undefined || world.checks.ignored.has(check)) return;
   const { timeUs } = world;
   const answers = (about.operations ?? []).map(({ endUs }) => endUs).filter(Number.isFinite);
   const happenedUs = answers.length > 0 ? Math.max(...answers) : timeUs;

@@ -25,6 +25,7 @@ import type { PeerLevels } from "../../engine/base/features.ts";
 import { checkOperators } from "../checkers/scheduling.ts";
 import { checkFormat, isUpgrading } from "../checkers/feature-level.ts";
 import { performStream } from "../streams.ts";
+import { observePlacement } from "../checkers/published/observe.ts";
 
 export function open(world: World, machine: PlacementMachine): void {
   const now = readClock(machine.clock, world.timeUs);
@@ -48,6 +49,7 @@ export function turn(world: World, machine: PlacementMachine): void {
   const result = engine.step(state, readClock(machine.clock, world.timeUs), inbox);
   machine.state = result.state;
   afterPlacementStep(world, machine, result.effects);
+  observePlacement(world, machine, state, inbox, result);
   if (world.knobs.balances) checkOperators(world, machine, state, result.state);
   coverPlacement(world, state, result.state);
   perform(world, machine, result.effects);

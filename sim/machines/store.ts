@@ -31,6 +31,7 @@ import { checkFormat, isUpgrading } from "../checkers/feature-level.ts";
 import { performStream } from "../streams.ts";
 import { startPlugin } from "./plugins.ts";
 import { SIMULATED_PORTS } from "./eval-ports.ts";
+import { observeStore } from "../checkers/published/observe.ts";
 
 /** What the checkers remember of a store's tables. */
 const WATCHED_BYTES = 4 << 20;
@@ -75,7 +76,8 @@ export function turn(world: World, machine: StoreMachine): void {
   machine.state = result.state;
   noteIdentity(machine);
   checkReadWork(world, machine, result.readWork);
-  afterStoreStep(world, machine, result.effects);
+  const changes = afterStoreStep(world, machine, result.effects);
+  observeStore(world, machine, state, inbox, result, changes);
   coverStore(world, state, result.state, result.effects);
   perform(world, machine, result.effects);
   restartAfterDiskFailure(world, machine, state);

@@ -2,7 +2,7 @@
 import { setImmediate as drain } from "node:timers/promises";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import type { Violation } from "../../sim/checkers/verdict.ts";
+import type { CheckName, Violation } from "../../sim/checkers/verdict.ts";
 import { decodeSchedule, type ScheduleFile } from "../../sim/decisions/file.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/scenario.ts";
@@ -16,9 +16,9 @@ export function scheduleIn(bytes: Uint8Array): ScheduleFile {
 }
 
 /** What goes wrong when a schedule is played, if anything does. */
-export async function play(file: ScheduleFile): Promise<Violation | undefined> {
+export async function play(file: ScheduleFile, ignoredChecks: readonly CheckName[] = []): Promise<Violation | undefined> {
   const { scenario, seed, schedule } = file;
-  const options = { ...DEFAULT_OPTIONS, schedule };
+  const options = { ...DEFAULT_OPTIONS, schedule, ignoredChecks };
   const { violation } = await runSeed(byName(SCENARIOS, scenario), seed, drain, options);
   return violation;
 }

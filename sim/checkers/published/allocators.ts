@@ -1,0 +1,43 @@
+/** PD issues timestamps and ids only below bounds that it has committed, and never twice. */
+import { composeTimestamp } from "../../../engine/base/timestamp.ts";
+import type { PlacementReply } from "../../../engine/placement/types.ts";
+import { type PlacementStep, type Problem, verify } from "./step.ts";
+
+export function checkAllocatorBounds(step: PlacementStep): void {
+  const { before, after } = step;
+  if (before.catalog === after.catalog) return;
+  const isLowered = after.catalog.windowEnd < before.catalog.windowEnd || after.catalog.nextId < before.catalog.nextId;
+  verify(step, "allocator bounds", isLowered ? "lowers its timestamp or id bound" : undefined);
+}
+
+export function checkAllocation(step: PlacementStep, { method, response }: PlacementReply): void {
+  if ((method === "Tso" || method === "GetMinTS") && response.timestamp !== undefined) {
+    const { physical, logical } = response.timestamp;
+    const count = "count" in response ? response.count : 1;
+    verify(step, "allocator bounds", timestampProblem(step, physical, logical, count));
+  } else if (method === "AllocID" && response.id !== 0) {
+    verify(step, "allocator bounds", idProblem(step, [response.id]));
+  } else if (method === "AskBatchSplit") {
+    const ids = response.ids.flatMap(({ newRegionId, newPeerIds }) => [newRegionId, ...newPeerIds]);
+    verify(step, "allocator bounds", idProblem(step, ids));
+  }
+}
+
+function timestampProblem({ world, after }: PlacementStep, physical: number, logical: number, count: number): Problem {
+  const { published } = world.checks;
+  const [previous, ts] = [published.issuedTs, composeTimestamp(physical, logical)];
+  if (ts > previous) published.issuedTs = ts;
+  if (ts - BigInt(count) < previous) return `issues ${count} timestamps up to ${ts} after ${previous}`;
+  const { windowEnd } = after.catalog;
+  return physical < windowEnd ? undefined : `issues a timestamp at ${physical} ms; its committed window ends at ${windowEnd}`;
+}
+
+function idProblem({ world, after }: PlacementStep, ids: readonly number[]): Problem {
+  const { issuedIds } = world.checks.published;
+  for (const id of ids) {
+    if (id >= after.catalog.nextId) return `issues id ${id}; its committed bound is ${after.catalog.nextId}`;
+    if (issuedIds.has(id)) return `issues id ${id} again`;
+    issuedIds.add(id);
+  }
+  return undefined;
+}

@@ -1,0 +1,134 @@
+/** Runs the checks of published values and resources after each step of a server. */
+import { peerOf } from "../../../engine/placement/catalog/peers.ts";
+import type { PlacementState } from "../../../engine/placement/state.ts";
+import type { PlacementEffect, PlacementInput } from "../../../engine/placement/types.ts";
+import type { RaftState } from "../../../engine/raft/state.ts";
+import type { Replica } from "../../../engine/region/replica.ts";
+import type { StoreMessage } from "../../../engine/region/types.ts";
+import type { StoreState } from "../../../engine/store/state.ts";
+import type { StoreEffect, StoreInput } from "../../../engine/store/types.ts";
+import { readClock } from "../../clock/clock.ts";
+import type { World, StoreMachine, PlacementMachine } from "../../model.ts";
+import { checkAllocatorBounds, checkAllocation } from "./allocators.ts";
+import { recordSyncs, checkDurableIndexes, checkAppliedIndex } from "./durable-indexes.ts";
+import { checkPlacementSafePoints, checkStoreSafePoints } from "./gc-bounds.ts";
+import { checkLeader } from "./leader.ts";
+import { recordRaftMessage, checkRaftMessage } from "./raft-messages.ts";
+import { checkRegion, checkStoreMessage, checkRegionHeartbeat } from "./regions.ts";
+import { recordRequests, checkReply } from "./requests.ts";
+import { checkResolvedTs, checkNewCommits, checkMinResolvedTs } from "./resolved-ts.ts";
+import { checkScheduler } from "./scheduler.ts";
+import { groupRecord, processRecord } from "./state.ts";
+import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
+import { checkVotes } from "./votes.ts";
+import { checkAccounting } from "../resources/accounting.ts";
+import { isAuditDue, checkDeadlines, overdueOnPlacement, overdueOnStore } from "../resources/deadlines.ts";
+import { checkLogRetention } from "../resources/sizes.ts";
+
+/** A replica before and after a step that has changed it. */
+export type ReplicaChange = readonly [before: Replica | undefined, after: Replica];
+
+export function observeStore(
+  world: World,
+  machine: StoreMachine,
+  before: StoreState,
+  inputs: readonly StoreInput[],
+  { state: after, effects }: { readonly state: StoreState; readonly effects: readonly StoreEffect[] },
+  changes: readonly ReplicaChange[],
+): void {
+  const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
+  const record = processRecord(world, machine);
+  const step: StoreStep = { world, machine, record, nowMs, before, after, inputs, effects };
+  recordSyncs(step);
+  recordRequests(step);
+  checkScheduler(step);
+  checkStoreSafePoints(step);
+  for (const effect of effects) checkStoreEffect(step, effect);
+  for (const [previous, replica] of changes) {
+    const old = previous?.peer.id === replica.peer.id ? previous : undefined;
+    checkRegion(step, old, replica);
+    if (old === undefined) continue;
+    checkPeer(peerStep(step, replica.region.id, old.raft, replica.raft));
+    checkAppliedIndex(step, old, replica);
+    checkLogRetention(step, old, replica);
+  }
+  if (!after.disk.opened || after.disk.failure !== undefined) return;
+  if (!isAuditDue(step, after.config.region.raft.heartbeatMs)) return;
+  checkDeadlines(step, overdueOnStore(step));
+  checkAccounting(step);
+}
+
+function checkStoreEffect(step: StoreStep, effect: StoreEffect): void {
+  switch (effect.type) {
+    case "send":
+      return checkMessage(step, effect.message);
+    case "reply":
+      return checkReply(step, effect.ticket, effect.reply);
+    case "refuse":
+    case "run_plugin":
+      return checkReply(step, effect.ticket, undefined);
+    case "ask_placement": {
+      const { method, request } = effect.call;
+      if (method === "RegionHeartbeat") checkRegionHeartbeat(step, request);
+      else if (method === "ReportMinResolvedTS") checkMinResolvedTs(step, request.minResolvedTs);
+      return;
+    }
+    default:
+      return;
+  }
+}
+
+function checkMessage(step: StoreStep, envelope: StoreMessage): void {
+  if (envelope.type === "raft") {
+    const { region, from, to, message } = envelope;
+    recordRaftMessage(groupRecord(step.world, region), from, to, message);
+    const peer = peerStep(step, region, replicaIn(step.before, region)?.raft, step.machine.seen.get(region)?.raft);
+    if (peer !== undefined) checkRaftMessage(peer, to, message);
+  } else if (envelope.type === "safe_timestamps") {
+    for (const resolved of envelope.regions) checkResolvedTs(step, resolved);
+  } else checkStoreMessage(step, envelope);
+}
+
+export function observePlacement(
+  world: World,
+  machine: PlacementMachine,
+  before: PlacementState,
+  inputs: readonly PlacementInput[],
+  { state: after, effects }: { readonly state: PlacementState; readonly effects: readonly PlacementEffect[] },
+): void {
+  const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
+  const record = processRecord(world, machine);
+  const step: PlacementStep = { world, machine, record, nowMs, before, after, inputs, effects };
+  const isMember = before.joining === undefined && after.joining === undefined;
+  const peer = isMember ? peerStep(step, 0, before.raft, after.raft) : undefined;
+  recordSyncs(step);
+  checkAllocatorBounds(step);
+  checkPlacementSafePoints(step);
+  for (const effect of effects) {
+    if (effect.type === "reply") checkAllocation(step, effect.reply);
+    if (effect.type !== "send" || effect.message.type !== "raft") continue;
+    const { from, to, message } = effect.message;
+    recordRaftMessage(groupRecord(world, 0), peerOf(machine.id, from), peerOf(effect.to, to), message);
+    if (peer !== undefined) checkRaftMessage(peer, peerOf(effect.to, to), message);
+  }
+  checkPeer(peer);
+  if (isMember && after.opened && !after.stopped && isAuditDue(step, after.raft.config.heartbeatMs)) {
+    checkDeadlines(step, overdueOnPlacement(step));
+  }
+}
+
+/** Undefined if the step has created, replaced or destroyed the peer; each has its own `config`. */
+function peerStep(step: Step, region: number, before: RaftState | undefined, after: RaftState | undefined): PeerStep | undefined {
+  if (before === undefined || before.config !== after?.config) return undefined;
+  return { step, region, group: groupRecord(step.world, region), before, after };
+}
+
+function checkPeer(peer: PeerStep | undefined): void {
+  if (peer === undefined || peer.before === peer.after) return;
+  checkVotes(peer);
+  checkLeader(peer);
+  checkDurableIndexes(peer);
+  if (peer.after.commit <= peer.group.commit) return;
+  checkNewCommits(peer);
+  peer.group.commit = peer.after.commit;
+}

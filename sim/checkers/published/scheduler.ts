@@ -1,0 +1,63 @@
+/** The bounds that the transaction scheduler maintains: `max_ts`, `min_commit_ts` and latches. */
+import * as tree from "../../../engine/base/tree.ts";
+import { idKey } from "../../../engine/base/big-endian.ts";
+import { keyOfVersion } from "../../../engine/mvcc/keys.ts";
+import { groupRecord } from "./state.ts";
+import { type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
+import type { Running } from "../../../engine/store/scheduler/state.ts";
+
+/** Call before the step's reads are recorded: they may have come after its writes. */
+export function checkScheduler(step: StoreStep): void {
+  const [before, after] = [step.before.transactions, step.after.transactions];
+  if (before === after) return;
+  if (after.concurrency.maxTs < before.concurrency.maxTs) verify(step, "max_ts", "lowers max_ts");
+  if (before.running === after.running) return;
+  for (const cursor = tree.first(after.running); cursor.valid; cursor.next()) {
+    const write = cursor.value;
+    if (write.operations.length === 0 || tree.get(before.running, cursor.key)?.operations === write.operations) continue;
+    verify(step, "latches", latchProblem(step, write), write.region);
+    if (write.memoryLocks.length > 0) verify(step, "max_ts", minCommitTsProblem(step, write), write.region);
+  }
+  if (before.waitQueues.size > 0) checkWakeUps(step);
+}
+
+function latchProblem({ after }: StoreStep, { ticket, call, operations }: Running): Problem {
+  // A flashback excludes other writers by closing the region.
+  if (call.method === "KvPrepareFlashbackToVersion" || call.method === "KvFlashbackToVersion") return undefined;
+  for (const operation of operations) {
+    if (operation.type === "delete_range") continue;
+    const key = operation.cf === "lock" ? operation.key : keyOfVersion(operation.key);
+    if (tree.get(after.transactions.latches.queues, key)?.[0] === ticket) continue;
+    return `writes a key for ${call.method} without holding its latch`;
+  }
+  return undefined;
+}
+
+function minCommitTsProblem({ world, before, after }: StoreStep, { region, memoryLocks }: Running): Problem {
+  const term = replicaIn(after, region)?.raft.term ?? 0;
+  const readTs = groupRecord(world, region).readTs.get(term) ?? 0n;
+  for (const { key, lock } of memoryLocks) {
+    const floors = [readTs, before.transactions.concurrency.maxTs, lock.startTs, lock.forUpdateTs];
+    const floor = floors.find((ts) => lock.minCommitTs <= ts);
+    if (floor !== undefined) return `calculates min_commit_ts ${lock.minCommitTs}, which must exceed ${floor}`;
+    if (!tree.has(after.transactions.concurrency.locks, key)) return "hides an async-commit lock from readers";
+  }
+  return undefined;
+}
+
+/** A write that has deleted a lock leaves no request waiting for that lock. */
+function checkWakeUps(step: StoreStep): void {
+  const [before, after] = [step.before.transactions, step.after.transactions];
+  for (const effect of step.effects) {
+    if (effect.type !== "reply") continue;
+    const { response, method } = effect.reply;
+    const write = tree.get(before.running, idKey(effect.ticket));
+    if (write === undefined || ("regionError" in response && response.regionError !== undefined)) continue;
+    for (const operation of write.operations) {
+      if (operation.type !== "delete" || operation.cf !== "lock") continue;
+      const left = tree.get(after.waitQueues, operation.key) ?? [];
+      const missed = tree.get(before.waitQueues, operation.key)?.find((waiter) => waiter.released === undefined && left.includes(waiter));
+      verify(step, "latches", missed && `releases a lock by ${method} and does not wake transaction ${missed.startTs}`, write.region);
+    }
+  }
+}

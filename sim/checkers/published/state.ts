@@ -1,0 +1,101 @@
+/** What the checkers of published values remember (docs/invariants.md). All of it is mutable. */
+import type { Ticket } from "../../../engine/base/ids.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
+import type { StorageState } from "../../../engine/storage/state.ts";
+import type { World, Machine } from "../../model.ts";
+
+export interface Published {
+  /** By region; 0 is PD. */
+  readonly groups: Map<number, GroupRecord>;
+  readonly processes: Map<Machine, ProcessRecord>;
+  /** The greatest timestamp that PD has issued, and all ids. */
+  issuedTs: bigint;
+  readonly issuedIds: Set<number>;
+  /** The greatest transaction safe point that PD has applied. */
+  txnSafePoint: bigint;
+}
+
+export interface GroupRecord {
+  /** The highest commit index of any peer. */
+  commit: number;
+  /** By peer and term. */
+  readonly responses: Map<number, Map<number, Responses>>;
+  /** `commit` when a follower asked for a read index, by peer, term and ticket. */
+  readonly readFloors: Map<string, number>;
+  /** The range of each version and the peers of each `conf_ver`. */
+  readonly epochs: Map<string, string>;
+  /** By term: a timestamp that its leader's calculated commit timestamps must exceed. */
+  readonly readTs: Map<number, bigint>;
+  /** The latest resolved timestamps, and the latest entries with their least commit timestamp. */
+  readonly resolved: TimestampAt[];
+  readonly commits: TimestampAt[];
+}
+
+export interface TimestampAt {
+  readonly version: number;
+  readonly index: number;
+  readonly ts: bigint;
+}
+
+/** What a peer has sent in one term: its vote, and the greatest values that it has acknowledged. */
+export interface Responses {
+  vote: number;
+  index: number;
+  round: number;
+  sentAt: number;
+}
+
+/** Lasts until the process ends. */
+export interface ProcessRecord {
+  readonly incarnation: number;
+  /** Requests to a store that have no reply yet, cancelled ones included. */
+  readonly requests: Map<Ticket, OpenRequest>;
+  /** The log's groups as of the last write that the disk has completed. */
+  synced: StorageState["log"]["groups"] | undefined;
+  /** Monotonic time of the last audit, and what it found past its deadline. */
+  auditedMs: number;
+  overdue: ReadonlySet<string>;
+}
+
+/** A request, and the state at its arrival. */
+export interface OpenRequest {
+  readonly call: TikvCall;
+  readonly commit: number;
+  readonly issuedTs: bigint;
+  readonly safePoint: bigint;
+}
+
+export const nothingPublished = (): Published => ({
+  groups: new Map(),
+  processes: new Map(),
+  issuedTs: 0n,
+  issuedIds: new Set(),
+  txnSafePoint: 0n,
+});
+
+export function groupRecord({ checks: { published } }: World, region: number): GroupRecord {
+  let group = published.groups.get(region);
+  if (group === undefined) {
+    group = { commit: 0, responses: new Map(), readFloors: new Map(), epochs: new Map(), readTs: new Map(), resolved: [], commits: [] };
+    published.groups.set(region, group);
+  }
+  return group;
+}
+
+export function responsesOf({ responses }: GroupRecord, peer: number, term: number): Responses {
+  const known = responses.get(peer)?.get(term);
+  if (known !== undefined) return known;
+  const none = { vote: 0, index: 0, round: 0, sentAt: Number.MIN_SAFE_INTEGER };
+  responses.set(peer, (responses.get(peer) ?? new Map<number, Responses>()).set(term, none));
+  return none;
+}
+
+export function processRecord({ checks: { published } }: World, machine: Machine): ProcessRecord {
+  const { incarnation } = machine;
+  let record = published.processes.get(machine);
+  if (record?.incarnation !== incarnation) {
+    record = { incarnation, requests: new Map(), synced: undefined, auditedMs: 0, overdue: new Set() };
+    published.processes.set(machine, record);
+  }
+  return record;
+}

@@ -1,0 +1,77 @@
+/**
+ * A server's step as the checkers see it, before its effects are performed. A step handles many
+ * inputs, so a rule must hold wherever between `before` and `after` a value was published.
+ */
+import * as tree from "../../../engine/base/tree.ts";
+import { idKey } from "../../../engine/base/big-endian.ts";
+import type { PeerId } from "../../../engine/base/ids.ts";
+import type { PlacementState } from "../../../engine/placement/state.ts";
+import type { PlacementEffect, PlacementInput } from "../../../engine/placement/types.ts";
+import type { RaftState } from "../../../engine/raft/state.ts";
+import type { Configuration, RaftMessage } from "../../../engine/raft/types.ts";
+import type { Replica } from "../../../engine/region/replica.ts";
+import type { StoreState } from "../../../engine/store/state.ts";
+import type { StoreEffect, StoreInput } from "../../../engine/store/types.ts";
+import type { World, StoreMachine, PlacementMachine } from "../../model.ts";
+import { type CheckName, passed, violated } from "../verdict.ts";
+import type { GroupRecord, ProcessRecord } from "./state.ts";
+
+interface Observed<Server, State, Input, Effect> {
+  readonly world: World;
+  readonly machine: Server;
+  readonly record: ProcessRecord;
+  /** The machine's monotonic clock. */
+  readonly nowMs: number;
+  readonly before: State;
+  readonly after: State;
+  readonly inputs: readonly Input[];
+  readonly effects: readonly Effect[];
+}
+
+export type StoreStep = Observed<StoreMachine, StoreState, StoreInput, StoreEffect>;
+export type PlacementStep = Observed<PlacementMachine, PlacementState, PlacementInput, PlacementEffect>;
+export type Step = StoreStep | PlacementStep;
+
+/** The part of a step that concerns one peer, which existed before and after it. */
+export interface PeerStep {
+  readonly step: Step;
+  readonly region: number;
+  readonly group: GroupRecord;
+  readonly before: RaftState;
+  readonly after: RaftState;
+}
+
+/** What is wrong, as the predicate of a sentence about the server; undefined if nothing is. */
+export type Problem = string | undefined;
+
+export function verify({ world, machine }: Step, check: CheckName, problem: Problem, region?: number): void {
+  if (problem === undefined) return passed(world, check);
+  const where = region === undefined || region === 0 ? "" : ` in region ${region}`;
+  const about = { nodes: [machine.name], ...(region === undefined ? {} : { group: region }) };
+  violated(world, check, `${machine.name}${where} ${problem}`, about);
+}
+
+export const replicaIn = ({ replicas }: StoreState, region: number): Replica | undefined =>
+  tree.get(replicas.byId, idKey(region));
+
+/** The applied index that the manifest holds. */
+export const flushedIndex = ({ storage }: Step["after"], region: number): number =>
+  tree.get(storage.tree.applyStates, idKey(region))?.applied ?? 0;
+
+/** The Raft messages that the peer got in this step. */
+export function receivedBy({ step, region }: PeerStep): readonly RaftMessage[] {
+  const messages: RaftMessage[] = [];
+  for (const input of step.inputs) {
+    if (input.type !== "received" || input.message.type !== "raft") continue;
+    const envelope = input.message;
+    if (!("region" in envelope) || envelope.region === region) messages.push(envelope.message);
+  }
+  return messages;
+}
+
+/** Deliberately shares no code with the engine's quorum arithmetic. */
+export const isQuorum = ({ voters, outgoing }: Configuration, counts: (peer: PeerId) => boolean): boolean =>
+  isMajority(voters, counts) && (outgoing.length === 0 || isMajority(outgoing, counts));
+
+const isMajority = (peers: readonly PeerId[], counts: (peer: PeerId) => boolean): boolean =>
+  2 * peers.filter(counts).length > peers.length;

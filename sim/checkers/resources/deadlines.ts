@@ -1,0 +1,124 @@
+/**
+ * Every timeout fires, also during faults. An audit after a tick lists what is past its deadline, by
+ * the server's own clock. Nothing may be on two consecutive lists.
+ */
+import * as tree from "../../../engine/base/tree.ts";
+import { idKey } from "../../../engine/base/big-endian.ts";
+import type { RaftState } from "../../../engine/raft/state.ts";
+import type { Replica } from "../../../engine/region/replica.ts";
+import { type StoreStep, type PlacementStep, type Step, verify, replicaIn, isQuorum } from "../published/step.ts";
+
+const AUDIT_MS = 500;
+/** How long a leader keeps the tables of a snapshot that no follower uses. */
+const UNUSED_SNAPSHOT_MS = 10_000;
+
+type Overdue = Generator<string, void>;
+
+/** Some timeouts are handled only with a Raft heartbeat, so one lies between two audits. */
+export const isAuditDue = ({ record, nowMs, inputs }: Step, heartbeatMs: number): boolean =>
+  nowMs - record.auditedMs >= Math.max(AUDIT_MS, 2 * heartbeatMs) && inputs.some(({ type }) => type === "tick");
+
+export function checkDeadlines(step: Step, items: Iterable<string>): void {
+  const { record, nowMs } = step;
+  const overdue = new Set(items);
+  const stuck = [...overdue].find((item) => record.overdue.has(item));
+  verify(step, "deadlines", stuck && `at ${Math.floor(nowMs)} ms of its clock still has ${stuck}`);
+  record.overdue = overdue;
+  record.auditedMs = nowMs;
+}
+
+export function* overdueOnPlacement({ after, nowMs }: PlacementStep): Overdue {
+  yield* overdueInRaft(after.raft, nowMs);
+  for (const { call, sinceMs } of after.leadership?.held ?? []) {
+    if (nowMs > sinceMs + after.config.holdMs) yield `a ${call.method} held since ${sinceMs}`;
+  }
+  for (const { index } of after.leadership?.waiters ?? []) {
+    if (index <= after.applied.index) yield `a waiter for applied entry ${index}`;
+  }
+}
+
+export function* overdueOnStore(step: StoreStep): Overdue {
+  const { after, nowMs } = step;
+  const { config, pd, flow, readPool, replicas } = after;
+  // The first region is not ticked until PD has confirmed it.
+  if (pd.registration.type !== "joined") return;
+  if (nowMs > pd.heartbeatAt + config.storeHeartbeatMs) yield `no store heartbeat since ${pd.heartbeatAt}`;
+  for (const [key, replica] of tree.entries(replicas.byId)) {
+    const isAwake = !tree.has(replicas.activity.hibernating, key);
+    for (const item of overdueInReplica(step, replica, isAwake)) yield `${item} in region ${replica.region.id}`;
+  }
+  for (const { since } of flow.queue) {
+    if (nowMs > since + config.throttle.lineMs) yield `a write throttled since ${since}`;
+  }
+  for (const { deadlineAt } of readPool.tasks) {
+    if (nowMs > deadlineAt) yield `a read with deadline ${deadlineAt}`;
+  }
+  yield* overdueInScheduler(step);
+}
+
+function* overdueInRaft(raft: RaftState, nowMs: number): Overdue {
+  const { transfer, peers, config } = raft;
+  for (const { expiresMs } of raft.reads.forwarded) {
+    if (nowMs > expiresMs) yield `a forwarded read with deadline ${expiresMs}`;
+  }
+  for (const { ticket, message } of raft.held) {
+    if (ticket <= raft.durableTicket) yield `a ${message.type} held for durable write ${ticket}`;
+  }
+  if (raft.role !== "leader") {
+    if (nowMs > raft.electionAtMs) yield `an election timeout at ${raft.electionAtMs}`;
+    if (raft.reads.waiting.length + raft.reads.rounds.length > 0) yield "read rounds as a follower";
+    return;
+  }
+  if (nowMs > raft.heartbeatAtMs) yield `a heartbeat due at ${raft.heartbeatAtMs}`;
+  if (transfer !== undefined && nowMs > transfer.fencedMs + config.electionMs) {
+    yield `a leader transfer begun at ${transfer.fencedMs}`;
+  }
+  const silent = peers.filter(({ heardMs }) => nowMs > heardMs + config.electionMs);
+  const isActive = (voter: number): boolean => silent.every(({ peer }) => peer !== voter);
+  if (config.checkQuorum && !isQuorum(raft.history.at(-1)!.configuration, isActive)) {
+    yield `a leadership without a quorum since ${Math.max(...silent.map(({ heardMs }) => heardMs))}`;
+  }
+}
+
+function* overdueInReplica({ after, nowMs }: StoreStep, replica: Replica, isAwake: boolean): Overdue {
+  const { raft, applied, pending, reads, outgoing, incoming, extraction } = replica;
+  const { readTimeoutMs, snapshotGiveUpMs, chunkRetryMs } = after.config.region;
+  if (isAwake) yield* overdueInRaft(raft, nowMs);
+  else if (applied < raft.log.last || raft.leader === 0 || raft.lacking || raft.transfer !== undefined) {
+    yield `a hibernating peer with Raft work after entry ${applied}`;
+  }
+  for (const { index, term } of pending) {
+    if (index <= applied || term < replica.appliedTerm) yield `a proposal for decided entry ${index}`;
+  }
+  for (const { since, index = Infinity } of reads) {
+    if (nowMs > since + readTimeoutMs || index <= applied) yield `a read waiting since ${since}`;
+  }
+  for (const { to, sending } of outgoing) {
+    if (sending === undefined) continue;
+    if (nowMs > sending.cutAt + snapshotGiveUpMs) yield `a snapshot for peer ${to} stalled since ${sending.cutAt}`;
+    if (nowMs > sending.sentAt + chunkRetryMs) yield `a snapshot chunk not resent since ${sending.sentAt}`;
+  }
+  if (incoming !== undefined && incoming.index < applied) yield `an obsolete snapshot at ${incoming.index}`;
+  if (extraction?.made !== undefined && nowMs > extraction.usedAt + UNUSED_SNAPSHOT_MS) {
+    yield `snapshot tables unused since ${extraction.usedAt}`;
+  }
+}
+
+function* overdueInScheduler({ after, nowMs }: StoreStep): Overdue {
+  const { waitQueues, held, running, detector } = after.transactions;
+  for (const [, queue] of tree.entries(waitQueues)) {
+    for (const { ticket, until, retryAt } of queue) {
+      const dueMs = Math.min(until, retryAt);
+      if (nowMs > dueMs) yield `a lock waiter due at ${dueMs}`;
+      const raft = replicaIn(after, tree.get(running, idKey(ticket))?.region ?? 0)?.raft;
+      if (raft !== undefined && raft.role !== "leader") yield `lock waiter ${ticket} on a follower`;
+    }
+  }
+  for (const [key, { term }] of tree.entries(held.tables)) {
+    const current = tree.get(after.replicas.byId, key)?.raft.term ?? Infinity;
+    if (term < current) yield `in-memory locks of past term ${term}, in term ${current}`;
+  }
+  for (const { expiresAt } of detector.suspicions) {
+    if (nowMs > expiresAt) yield `an unconfirmed deadlock with deadline ${expiresAt}`;
+  }
+}

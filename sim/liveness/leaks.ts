@@ -1,0 +1,64 @@
+/** The last phase of every run: an idle cluster releases what it holds, and frees its disk space. */
+import type { World, Machine, StoreMachine } from "../model.ts";
+import { runUntil } from "../world.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { inventoryOf } from "../checkers/resources/inventory.ts";
+import { excessSpace, LOOSE } from "../checkers/space.ts";
+
+const POLL_US = 100_000;
+/** Longer than every timeout of the engine that frees a resource. */
+const RELEASE_S = 90;
+/** GC may scan only a few records per tick. */
+const RECLAIM_S = 240;
+const RECLAIM_POLL_S = 3;
+const SPACE_CHECK_MS = 200;
+
+/** Periodic work never stops, so it waits only for the items that exist now. */
+export async function awaitRelease(world: World): Promise<void> {
+  const deadlineUs = world.timeUs + RELEASE_S * 1e6;
+  const held = healed(world, world.servers).map((machine) => ({ machine, items: [...inventoryOf(world, machine)] }));
+  while (isRunning(world)) {
+    const leak = held.find(({ items }) => items.length > 0);
+    if (leak === undefined) return passed(world, "leaks");
+    if (world.timeUs >= deadlineUs) {
+      const { name } = leak.machine;
+      const text = `after ${RELEASE_S} idle seconds ${name} still has ${leak.items.slice(0, 5).join(", ")}`;
+      return violated(world, "leaks", text, { nodes: [name] });
+    }
+    await runUntil(world, world.timeUs + POLL_US);
+    for (const server of held.filter(({ items }) => items.length > 0)) {
+      const present = new Set(inventoryOf(world, server.machine));
+      server.items = server.items.filter((item) => present.has(item));
+    }
+  }
+}
+
+export async function awaitSpaceBound(world: World): Promise<void> {
+  let stores = healed(world, world.stores);
+  for (let idleS = 0; isRunning(world); idleS += RECLAIM_POLL_S) {
+    // The live data in a corrupt table cannot be measured.
+    stores = stores.filter((store) => store.disk.damaged().length === 0 && excessSpace(world, store, LOOSE) !== undefined);
+    const [store] = stores;
+    if (store === undefined) return passed(world, "disk space");
+    if (idleS >= RECLAIM_S) {
+      const text = `after ${RECLAIM_S} idle seconds ${excessSpace(world, store, LOOSE)}`;
+      return violated(world, "disk space", text, { nodes: [store.name] });
+    }
+    stores.forEach(enableReclamation);
+    await runUntil(world, world.timeUs + RECLAIM_POLL_S * 1e6);
+  }
+}
+
+/** Most seeds run without space checks, which a real store always has. */
+function enableReclamation(store: StoreMachine): void {
+  const { state } = store;
+  if (state?.config.space.checkMs !== 0) return;
+  const space = { ...state.config.space, checkMs: SPACE_CHECK_MS, gcSpeedup: 8 };
+  store.state = { ...state, config: { ...state.config, space } };
+}
+
+/** None if a group is lost: its requests and entries wait for ever. */
+const healed = <Server extends Machine>(world: World, servers: readonly Server[]): readonly Server[] =>
+  world.checks.exemptions.size > 0 ? [] : servers.filter((server) => !world.leftOut.has(server));
+
+const isRunning = ({ checks, phase }: World): boolean => checks.violation === undefined && phase !== "over";
