@@ -1,7 +1,21 @@
 /** The checks of `published/` and `resources/` (docs/invariants.md). */
 export const INTERNAL_CHECKS = [
-  "Raft progress", "votes", "read index", "leader transfers", "durable indexes", "region epochs", "store reports",
-  "resolved ts", "max_ts", "latches", "GC bounds", "allocator bounds", "deadlines", "accounting", "memory bounds", "leaks",
+  "Raft progress",
+  "votes",
+  "read index",
+  "leader transfers",
+  "durable indexes",
+  "region epochs",
+  "store reports",
+  "resolved ts",
+  "max_ts",
+  "latches",
+  "GC bounds",
+  "allocator bounds",
+  "deadlines",
+  "accounting",
+  "memory bounds",
+  "leaks",
 ] as const;
 
 export type InternalCheck = (typeof INTERNAL_CHECKS)[number];

@@ -1,4 +1,6 @@
-/** The last phase of every run: an idle cluster releases what it holds, and frees its disk space. */
+/**
+ * The last phase of every run: an idle cluster releases what it holds, and frees its disk space.
+ */
 import type { World, Machine, StoreMachine } from "../model.ts";
 import { runUntil } from "../world.ts";
 import { passed, violated } from "../checkers/verdict.ts";
@@ -16,7 +18,10 @@ const SPACE_CHECK_MS = 200;
 /** Periodic work never stops, so it waits only for the items that exist now. */
 export async function awaitRelease(world: World): Promise<void> {
   const deadlineUs = world.timeUs + RELEASE_S * 1e6;
-  const held = healed(world, world.servers).map((machine) => ({ machine, items: [...inventoryOf(world, machine)] }));
+  const held = healed(world, world.servers).map((machine) => ({
+    machine,
+    items: [...inventoryOf(world, machine)],
+  }));
   while (isRunning(world)) {
     const leak = held.find(({ items }) => items.length > 0);
     if (leak === undefined) return passed(world, "leaks");
@@ -37,7 +42,10 @@ export async function awaitSpaceBound(world: World): Promise<void> {
   let stores = healed(world, world.stores);
   for (let idleS = 0; isRunning(world); idleS += RECLAIM_POLL_S) {
     // The live data in a corrupt table cannot be measured.
-    stores = stores.filter((store) => store.disk.damaged().length === 0 && excessSpace(world, store, LOOSE) !== undefined);
+    stores = stores.filter(
+      (store) =>
+        store.disk.damaged().length === 0 && excessSpace(world, store, LOOSE) !== undefined,
+    );
     const [store] = stores;
     if (store === undefined) return passed(world, "disk space");
     if (idleS >= RECLAIM_S) {
@@ -58,7 +66,11 @@ function enableReclamation(store: StoreMachine): void {
 }
 
 /** None if a group is lost: its requests and entries wait for ever. */
-const healed = <Server extends Machine>(world: World, servers: readonly Server[]): readonly Server[] =>
+const healed = <Server extends Machine>(
+  world: World,
+  servers: readonly Server[],
+): readonly Server[] =>
   world.checks.exemptions.size > 0 ? [] : servers.filter((server) => !world.leftOut.has(server));
 
-const isRunning = ({ checks, phase }: World): boolean => checks.violation === undefined && phase !== "over";
+const isRunning = ({ checks, phase }: World): boolean =>
+  checks.violation === undefined && phase !== "over";

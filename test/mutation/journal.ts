@@ -18,7 +18,8 @@ export class Journal {
     this.#path = path;
     this.#conditions = conditions;
     const text = readFileSync(path, { encoding: "utf8", flag: "a+" });
-    if (text !== "" && !text.startsWith('{"conditions"')) throw new Error(`${path} is not a mutation journal`);
+    if (text !== "" && !text.startsWith('{"conditions"'))
+      throw new Error(`${path} is not a mutation journal`);
     if (text !== "" && !text.endsWith("\n")) appendFileSync(path, "\n");
     for (const line of text.split("\n").map(parseLine)) {
       if (line?.conditions === conditions) this.#results.set(line.id, line.result);

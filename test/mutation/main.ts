@@ -26,7 +26,11 @@ interface Options {
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
-async function runSample(sample: readonly Site[], journal: Journal, options: Options): Promise<void> {
+async function runSample(
+  sample: readonly Site[],
+  journal: Journal,
+  options: Options,
+): Promise<void> {
   const setup = setupOf(root, sample);
   const results = new Map<Site, Result>();
   const baselines = new Map<string, Promise<Measurement>>();
@@ -44,10 +48,15 @@ async function runSample(sample: readonly Site[], journal: Journal, options: Opt
     for (const [mutant, site] of queue) {
       let result = journal.get(site.id);
       if (result === undefined) {
-        result = await tryMutant(mutant, runsOf(options.scenario ?? ORDERS[site.area]), options.budget, {
-          unchanged,
-          mutated: (run, limitSeconds) => runner.run({ ...run, mutant }, limitSeconds),
-        });
+        result = await tryMutant(
+          mutant,
+          runsOf(options.scenario ?? ORDERS[site.area]),
+          options.budget,
+          {
+            unchanged,
+            mutated: (run, limitSeconds) => runner.run({ ...run, mutant }, limitSeconds),
+          },
+        );
         journal.add(site.id, result);
       }
       results.set(site, result);
@@ -66,7 +75,9 @@ async function runSample(sample: readonly Site[], journal: Journal, options: Opt
 }
 
 function openJournal({ journal, budget, scenario }: Options): Journal {
-  const order = createHash("sha256").update(JSON.stringify(scenario ?? ORDERS)).digest("hex");
+  const order = createHash("sha256")
+    .update(JSON.stringify(scenario ?? ORDERS))
+    .digest("hex");
   try {
     return new Journal(journal, `build ${buildName()}, order ${order.slice(0, 8)}, ${budget} s`);
   } catch (error) {
@@ -80,24 +91,34 @@ async function mutate(places: readonly string[], options: Options): Promise<void
   const all = allSites(root);
   const unknown = places.find((place) => !all.some((site) => isAt(site, place)));
   if (unknown !== undefined) program.error(`error: there is no mutant at ${unknown}; see --list`);
-  const sites = all.filter((site) => places.length === 0 || places.some((place) => isAt(site, place)));
+  const sites = all.filter(
+    (site) => places.length === 0 || places.some((place) => isAt(site, place)),
+  );
   if (options.list) return console.log(sites.map(siteLine).join("\n"));
   const { seed, count, budget } = options;
   const journal = openJournal(options);
   const sample = sampleOf(sites, seed, count);
-  console.log(`${sample.length} of ${sites.length} mutants, seed ${seed}, ${budget} CPU-seconds each\n`);
+  console.log(
+    `${sample.length} of ${sites.length} mutants, seed ${seed}, ${budget} CPU-seconds each\n`,
+  );
   await runSample(sample, journal, options);
 }
 
 const program = commandLine("npm run mutate --")
-  .description("Removes guards and flips comparisons in the engine, and runs the simulator on each mutant.")
+  .description(
+    "Removes guards and flips comparisons in the engine, and runs the simulator on each mutant.",
+  )
   .argument("[places...]", "sample only these folders, files, lines (FILE:LINE) or mutants")
   .option("--seed <text>", "selects the sample", "1")
   .option("--count <n>", "size of the sample", whole(1), 40)
   .option("--budget <n>", "CPU-seconds per mutant", whole(1), 60)
   .option("--jobs <n>", "processes at a time", whole(1), 2)
   .option("--journal <file>", "keeps finished mutants, which a later call skips", "mutation.log")
-  .addOption(new Option("--scenario <names...>", "run these instead of the usual order").choices(SCENARIOS.map(({ name }) => name)))
+  .addOption(
+    new Option("--scenario <names...>", "run these instead of the usual order").choices(
+      SCENARIOS.map(({ name }) => name),
+    ),
+  )
   .option("--list", "print all mutants of the places, and run nothing");
 
 endWithReader();

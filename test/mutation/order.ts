@@ -3,14 +3,39 @@ import type { Area } from "./sites.ts";
 import type { Run } from "./trial.ts";
 
 const REPLICATION: readonly string[] = [
-  "swarm", "rearrangements", "deposed-leaders", "missed-merges", "rotting-disks", "late-handovers",
-  "struck-snapshots", "brief-stays", "hibernation", "flashbacks", "swarm-transactions", "merges",
-  "late-answers", "lagging-followers", "late-removals", "power-loss", "splits", "joining-members",
+  "swarm",
+  "rearrangements",
+  "deposed-leaders",
+  "missed-merges",
+  "rotting-disks",
+  "late-handovers",
+  "struck-snapshots",
+  "brief-stays",
+  "hibernation",
+  "flashbacks",
+  "swarm-transactions",
+  "merges",
+  "late-answers",
+  "lagging-followers",
+  "late-removals",
+  "power-loss",
+  "splits",
+  "joining-members",
 ];
 
 const TRANSACTIONS: readonly string[] = [
-  "isolation", "bank", "flashbacks", "shared-locks", "late-calls", "ingestion", "coprocessor",
-  "swarm-transactions", "late-collections", "merges-transactions", "hibernation", "churn-transactions",
+  "isolation",
+  "bank",
+  "flashbacks",
+  "shared-locks",
+  "late-calls",
+  "ingestion",
+  "coprocessor",
+  "swarm-transactions",
+  "late-collections",
+  "merges-transactions",
+  "hibernation",
+  "churn-transactions",
 ];
 
 export const ORDERS: Readonly<Record<Area, readonly string[]>> = {

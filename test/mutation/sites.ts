@@ -107,7 +107,9 @@ const transpile = (source: string): { readonly code: string; readonly map: strin
   transformSync(source, { loader: "ts", target: "es2023", sourcemap: true });
 
 const isAssertion = (node: AnyNode): boolean =>
-  node.type === "CallExpression" && node.callee.type === "Identifier" && node.callee.name === "assert";
+  node.type === "CallExpression" &&
+  node.callee.type === "Identifier" &&
+  node.callee.name === "assert";
 
 const exits = (node: AnyNode | undefined): boolean =>
   node?.type === "BlockStatement" ? exits(node.body.at(-1)) : EXITS.has(node?.type ?? "");

@@ -15,7 +15,13 @@ export interface Measurement {
 }
 
 /** In descending order of evidence that the mutant changes behaviour. */
-export const OUTCOMES = ["caught", "other trace", "same trace", "never differs", "never reached"] as const;
+export const OUTCOMES = [
+  "caught",
+  "other trace",
+  "same trace",
+  "never differs",
+  "never reached",
+] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
 export interface Result {
@@ -37,7 +43,12 @@ export const TIMEOUT = "timeout";
 const HANG_FACTOR = 10;
 const HANG_SECONDS = 10;
 
-export async function tryMutant(site: number, order: Iterable<Run>, budgetSeconds: number, engines: Engines): Promise<Result> {
+export async function tryMutant(
+  site: number,
+  order: Iterable<Run>,
+  budgetSeconds: number,
+  engines: Engines,
+): Promise<Result> {
   let best: Pick<Result, "outcome" | "run"> = { outcome: "never reached", run: undefined };
   let [cpuSeconds, runs] = [0, 0];
   const observe = (outcome: Outcome, run: Run): void => {

@@ -11,7 +11,10 @@ export interface Replayed {
 
 answer(async (file: ScheduleFile): Promise<Replayed> => {
   // An internal check often fails earlier, and would hide whether the recorded one still works.
-  const violation = await play(file, INTERNAL_CHECKS.filter((check) => check !== file.check));
+  const violation = await play(
+    file,
+    INTERNAL_CHECKS.filter((check) => check !== file.check),
+  );
   // A replay is not type-checked: an edit that uses a renamed identifier must not count as caught.
   const outdated = /\S+ is not (defined|a function)/.exec(violation?.text ?? "");
   if (outdated !== null) return { check: `the edit's validity (${outdated[0]})` };

@@ -16,7 +16,10 @@ export function scheduleIn(bytes: Uint8Array): ScheduleFile {
 }
 
 /** What goes wrong when a schedule is played, if anything does. */
-export async function play(file: ScheduleFile, ignoredChecks: readonly CheckName[] = []): Promise<Violation | undefined> {
+export async function play(
+  file: ScheduleFile,
+  ignoredChecks: readonly CheckName[] = [],
+): Promise<Violation | undefined> {
   const { scenario, seed, schedule } = file;
   const options = { ...DEFAULT_OPTIONS, schedule, ignoredChecks };
   const { violation } = await runSeed(byName(SCENARIOS, scenario), seed, drain, options);

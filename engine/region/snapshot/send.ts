@@ -174,7 +174,9 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
     const { sending, to } = snapshot;
     if (sending === undefined) {
       // Whoever leads now is asked by those who need something.
-      if (!isLeader(replica.raft)) current = withOutgoing(current, snapshot, undefined);
+      if (!isLeader(replica.raft) || isRemoved(replica, to)) {
+        current = withOutgoing(current, snapshot, undefined);
+      }
       continue;
     }
     if (now - sending.cutAt > snapshotGiveUpMs) {
@@ -189,3 +191,7 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
   const next = pursueSending(turn, current);
   return { replica: next.replica, inputs: [...inputs, ...next.inputs] };
 }
+
+/** No snapshot will ever list such a peer, so its request would wait for ever. */
+const isRemoved = ({ region, raft }: Replica, peer: PeerId): boolean =>
+  !region.peers.some(({ id }) => id === peer) && !raft.peers.some((other) => other.peer === peer);

@@ -6,7 +6,9 @@ import { type PlacementStep, type Problem, verify } from "./step.ts";
 export function checkAllocatorBounds(step: PlacementStep): void {
   const { before, after } = step;
   if (before.catalog === after.catalog) return;
-  const isLowered = after.catalog.windowEnd < before.catalog.windowEnd || after.catalog.nextId < before.catalog.nextId;
+  const isLowered =
+    after.catalog.windowEnd < before.catalog.windowEnd ||
+    after.catalog.nextId < before.catalog.nextId;
   verify(step, "allocator bounds", isLowered ? "lowers its timestamp or id bound" : undefined);
 }
 
@@ -23,19 +25,28 @@ export function checkAllocation(step: PlacementStep, { method, response }: Place
   }
 }
 
-function timestampProblem({ world, after }: PlacementStep, physical: number, logical: number, count: number): Problem {
+function timestampProblem(
+  { world, after }: PlacementStep,
+  physical: number,
+  logical: number,
+  count: number,
+): Problem {
   const { published } = world.checks;
   const [previous, ts] = [published.issuedTs, composeTimestamp(physical, logical)];
   if (ts > previous) published.issuedTs = ts;
-  if (ts - BigInt(count) < previous) return `issues ${count} timestamps up to ${ts} after ${previous}`;
+  if (ts - BigInt(count) < previous)
+    return `issues ${count} timestamps up to ${ts} after ${previous}`;
   const { windowEnd } = after.catalog;
-  return physical < windowEnd ? undefined : `issues a timestamp at ${physical} ms; its committed window ends at ${windowEnd}`;
+  return physical < windowEnd
+    ? undefined
+    : `issues a timestamp at ${physical} ms; its committed window ends at ${windowEnd}`;
 }
 
 function idProblem({ world, after }: PlacementStep, ids: readonly number[]): Problem {
   const { issuedIds } = world.checks.published;
   for (const id of ids) {
-    if (id >= after.catalog.nextId) return `issues id ${id}; its committed bound is ${after.catalog.nextId}`;
+    if (id >= after.catalog.nextId)
+      return `issues id ${id}; its committed bound is ${after.catalog.nextId}`;
     if (issuedIds.has(id)) return `issues id ${id} again`;
     issuedIds.add(id);
   }

@@ -3,7 +3,14 @@ import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import { termAt } from "../../../engine/raft/log.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
-import { type StoreStep, type Step, type PeerStep, type Problem, verify, flushedIndex } from "./step.ts";
+import {
+  type StoreStep,
+  type Step,
+  type PeerStep,
+  type Problem,
+  verify,
+  flushedIndex,
+} from "./step.ts";
 
 /** Notes the log writes that the step's inputs complete. */
 export function recordSyncs({ record, before, inputs }: Step): void {
@@ -23,7 +30,10 @@ export function checkDurableIndexes(peer: PeerStep): void {
   // A snapshot or a split also moves the start of the log.
   if (after.log.base > before.log.base && after.restoring === undefined) {
     const flushed = flushedIndex(step.after, region);
-    const problem = after.log.base > flushed ? `truncates its log at ${after.log.base}; the manifest holds ${flushed}` : undefined;
+    const problem =
+      after.log.base > flushed
+        ? `truncates its log at ${after.log.base}; the manifest holds ${flushed}`
+        : undefined;
     verify(step, "durable indexes", problem, region);
   }
 }
@@ -48,8 +58,10 @@ function appliedProblem(step: StoreStep, before: Replica, after: Replica): Probl
   if (applied < before.applied || applied > raft.commit) {
     return `moves its applied index from ${before.applied} to ${applied}; ${raft.commit} is committed`;
   }
-  if (raft.applied > applied) return `reports ${raft.applied} as applied to Raft, and has ${applied}`;
-  if (termAt(raft.log, applied) !== appliedTerm) return `records the wrong term for applied entry ${applied}`;
+  if (raft.applied > applied)
+    return `reports ${raft.applied} as applied to Raft, and has ${applied}`;
+  if (termAt(raft.log, applied) !== appliedTerm)
+    return `records the wrong term for applied entry ${applied}`;
   const isAhead = flushed > before.flushed && flushed > flushedIndex(step.after, region.id);
   return isAhead ? `takes ${flushed} for flushed before the manifest holds it` : undefined;
 }

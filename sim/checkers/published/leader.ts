@@ -14,7 +14,8 @@ export function checkLeader(peer: PeerStep): void {
     verify(step, "Raft progress", problem, region);
   }
   if (before.reads !== after.reads) verify(step, "read index", roundProblem(peer), region);
-  if (before.transfer !== after.transfer) verify(step, "leader transfers", transferProblem(peer), region);
+  if (before.transfer !== after.transfer)
+    verify(step, "leader transfers", transferProblem(peer), region);
 }
 
 function followersProblem(peer: PeerStep): Problem {
@@ -26,12 +27,18 @@ function followersProblem(peer: PeerStep): Problem {
   return undefined;
 }
 
-function progressProblem({ step, group, after }: PeerStep, old: Progress | undefined, progress: Progress): Problem {
+function progressProblem(
+  { step, group, after }: PeerStep,
+  old: Progress | undefined,
+  progress: Progress,
+): Problem {
   const { matched, next, round, echoedMs, inflight, inflightBytes } = progress;
   const sent = responsesOf(group, progress.peer, after.term);
   if (matched > sent.index) return `match index ${matched}; it has acknowledged ${sent.index}`;
-  if (old !== undefined && matched < old.matched) return `match index ${matched} after ${old.matched}`;
-  if (next <= matched || next > after.log.last + 1) return `next index ${next} outside (${matched}, ${after.log.last + 1}]`;
+  if (old !== undefined && matched < old.matched)
+    return `match index ${matched} after ${old.matched}`;
+  if (next <= matched || next > after.log.last + 1)
+    return `next index ${next} outside (${matched}, ${after.log.last + 1}]`;
   if (round > sent.round) return `read round ${round}; it has confirmed ${sent.round}`;
   if (echoedMs > Math.min(sent.sentAt, step.nowMs)) return "a lease renewal that it has not sent";
   let bytes = 0;
@@ -39,8 +46,11 @@ function progressProblem({ step, group, after }: PeerStep, old: Progress | undef
   if (bytes !== inflightBytes) return `${inflightBytes} bytes in flight instead of ${bytes}`;
   if ((inflight[0] ?? Infinity) <= matched) return "an acknowledged append in flight";
   const { maxInflightMessages, maxInflightBytes } = after.config;
-  const fits = inflight.length <= 2 * maxInflightMessages && bytes - (inflight.at(-1) ?? 0) < maxInflightBytes;
-  return fits ? undefined : `${inflight.length / 2} appends of ${bytes} bytes in flight, beyond its window`;
+  const fits =
+    inflight.length <= 2 * maxInflightMessages && bytes - (inflight.at(-1) ?? 0) < maxInflightBytes;
+  return fits
+    ? undefined
+    : `${inflight.length / 2} appends of ${bytes} bytes in flight, beyond its window`;
 }
 
 function commitProblem(peer: PeerStep): Problem {
@@ -48,14 +58,18 @@ function commitProblem(peer: PeerStep): Problem {
   if (commit === peer.before.commit) return undefined;
   const holds = (voter: number): boolean =>
     commit <= (voter === config.id ? durable : responsesOf(peer.group, voter, term).index);
-  return hadQuorum(peer, holds) ? undefined : `commits entry ${commit} before a quorum has it durably`;
+  return hadQuorum(peer, holds)
+    ? undefined
+    : `commits entry ${commit} before a quorum has it durably`;
 }
 
 function proposalProblem({ before, after }: PeerStep): Problem {
   const { log, transfer, commit, config } = after;
   if (log.last === before.log.last || entryAt(log, log.last).type !== "normal") return undefined;
-  if (transfer !== undefined && transfer === before.transfer) return "accepts a proposal during a leader transfer";
-  if (commit > before.commit || before.uncommittedBytes < config.maxUncommittedBytes) return undefined;
+  if (transfer !== undefined && transfer === before.transfer)
+    return "accepts a proposal during a leader transfer";
+  if (commit > before.commit || before.uncommittedBytes < config.maxUncommittedBytes)
+    return undefined;
   return `accepts a proposal with ${before.uncommittedBytes} uncommitted bytes`;
 }
 
@@ -69,7 +83,9 @@ function roundProblem(peer: PeerStep): Problem {
   if (answered === answeredRound(peer.before)) return undefined;
   const hasConfirmed = (voter: number): boolean =>
     voter === config.id || responsesOf(peer.group, voter, term).round >= answered;
-  return hadQuorum(peer, hasConfirmed) ? undefined : `answers read round ${answered} without a quorum`;
+  return hadQuorum(peer, hasConfirmed)
+    ? undefined
+    : `answers read round ${answered} without a quorum`;
 }
 
 const answeredRound = ({ reads }: RaftState): number => reads.round - reads.rounds.length;
@@ -79,14 +95,17 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
   const old = before.transfer;
   if (old !== undefined && step.nowMs - old.fencedMs < config.electionMs) {
     if (transfer === undefined) return "aborts a leader transfer before its timeout";
-    if (transfer.to === old.to && step.inputs.length === 1) return "restarts the timeout of a leader transfer";
+    if (transfer.to === old.to && step.inputs.length === 1)
+      return "restarts the timeout of a leader transfer";
   }
   if (transfer === undefined) return undefined;
   const isVoter = ({ history }: RaftState): boolean => {
     const { voters, outgoing } = history.at(-1)!.configuration;
     return [...voters, ...outgoing].includes(transfer.to);
   };
-  return isVoter(before) || isVoter(after) ? undefined : `transfers to peer ${transfer.to}, which is no voter`;
+  return isVoter(before) || isVoter(after)
+    ? undefined
+    : `transfers to peer ${transfer.to}, which is no voter`;
 }
 
 function stepDownProblem({ step, before, after }: PeerStep): Problem {
@@ -94,7 +113,8 @@ function stepDownProblem({ step, before, after }: PeerStep): Problem {
   const { configuration } = after.history.at(-1)!;
   if (after.restoring !== undefined || before.history !== after.history) return undefined;
   const isActive = (voter: number): boolean =>
-    voter === id || before.peers.some(({ peer, heardMs }) => peer === voter && step.nowMs - heardMs < electionMs);
+    voter === id ||
+    before.peers.some(({ peer, heardMs }) => peer === voter && step.nowMs - heardMs < electionMs);
   const canLead = configuration.voters.includes(id) && isQuorum(configuration, isActive);
   return canLead ? `steps down in term ${after.term} although a quorum is active` : undefined;
 }
@@ -104,6 +124,8 @@ function hadQuorum({ before, after }: PeerStep, counts: (voter: number) => boole
   const first = before.history.at(-1)!;
   return (
     isQuorum(first.configuration, counts) ||
-    after.history.some(({ index, configuration }) => index > first.index && isQuorum(configuration, counts))
+    after.history.some(
+      ({ index, configuration }) => index > first.index && isQuorum(configuration, counts),
+    )
   );
 }

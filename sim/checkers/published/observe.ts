@@ -22,7 +22,12 @@ import { groupRecord, processRecord } from "./state.ts";
 import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
 import { checkVotes } from "./votes.ts";
 import { checkAccounting } from "../resources/accounting.ts";
-import { isAuditDue, checkDeadlines, overdueOnPlacement, overdueOnStore } from "../resources/deadlines.ts";
+import {
+  isAuditDue,
+  checkDeadlines,
+  overdueOnPlacement,
+  overdueOnStore,
+} from "../resources/deadlines.ts";
 import { checkLogRetention } from "../resources/sizes.ts";
 
 /** A replica before and after a step that has changed it. */
@@ -33,7 +38,10 @@ export function observeStore(
   machine: StoreMachine,
   before: StoreState,
   inputs: readonly StoreInput[],
-  { state: after, effects }: { readonly state: StoreState; readonly effects: readonly StoreEffect[] },
+  {
+    state: after,
+    effects,
+  }: { readonly state: StoreState; readonly effects: readonly StoreEffect[] },
   changes: readonly ReplicaChange[],
 ): void {
   const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
@@ -82,7 +90,12 @@ function checkMessage(step: StoreStep, envelope: StoreMessage): void {
   if (envelope.type === "raft") {
     const { region, from, to, message } = envelope;
     recordRaftMessage(groupRecord(step.world, region), from, to, message);
-    const peer = peerStep(step, region, replicaIn(step.before, region)?.raft, step.machine.seen.get(region)?.raft);
+    const peer = peerStep(
+      step,
+      region,
+      replicaIn(step.before, region)?.raft,
+      step.machine.seen.get(region)?.raft,
+    );
     if (peer !== undefined) checkRaftMessage(peer, to, message);
   } else if (envelope.type === "safe_timestamps") {
     for (const resolved of envelope.regions) checkResolvedTs(step, resolved);
@@ -94,7 +107,10 @@ export function observePlacement(
   machine: PlacementMachine,
   before: PlacementState,
   inputs: readonly PlacementInput[],
-  { state: after, effects }: { readonly state: PlacementState; readonly effects: readonly PlacementEffect[] },
+  {
+    state: after,
+    effects,
+  }: { readonly state: PlacementState; readonly effects: readonly PlacementEffect[] },
 ): void {
   const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
   const record = processRecord(world, machine);
@@ -108,17 +124,32 @@ export function observePlacement(
     if (effect.type === "reply") checkAllocation(step, effect.reply);
     if (effect.type !== "send" || effect.message.type !== "raft") continue;
     const { from, to, message } = effect.message;
-    recordRaftMessage(groupRecord(world, 0), peerOf(machine.id, from), peerOf(effect.to, to), message);
+    recordRaftMessage(
+      groupRecord(world, 0),
+      peerOf(machine.id, from),
+      peerOf(effect.to, to),
+      message,
+    );
     if (peer !== undefined) checkRaftMessage(peer, peerOf(effect.to, to), message);
   }
   checkPeer(peer);
-  if (isMember && after.opened && !after.stopped && isAuditDue(step, after.raft.config.heartbeatMs)) {
+  if (
+    isMember &&
+    after.opened &&
+    !after.stopped &&
+    isAuditDue(step, after.raft.config.heartbeatMs)
+  ) {
     checkDeadlines(step, overdueOnPlacement(step));
   }
 }
 
 /** Undefined if the step has created, replaced or destroyed the peer; each has its own `config`. */
-function peerStep(step: Step, region: number, before: RaftState | undefined, after: RaftState | undefined): PeerStep | undefined {
+function peerStep(
+  step: Step,
+  region: number,
+  before: RaftState | undefined,
+  after: RaftState | undefined,
+): PeerStep | undefined {
   if (before === undefined || before.config !== after?.config) return undefined;
   return { step, region, group: groupRecord(step.world, region), before, after };
 }

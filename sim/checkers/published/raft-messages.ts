@@ -11,7 +11,12 @@ import { grantProblem } from "./votes.ts";
 /** Read index requests remembered per group. */
 const MAX_READ_FLOORS = 256;
 
-export function recordRaftMessage(group: GroupRecord, from: number, to: number, message: RaftMessage): void {
+export function recordRaftMessage(
+  group: GroupRecord,
+  from: number,
+  to: number,
+  message: RaftMessage,
+): void {
   if (message.type === "read_index_request") {
     const { readFloors } = group;
     const key = `${from}/${message.term}/${message.ticket}`;
@@ -42,14 +47,18 @@ export function checkRaftMessage(peer: PeerStep, to: number, message: RaftMessag
       return verify(step, "votes", unsyncedVote(after, message.term, after.config.id), region);
     case "vote_response": {
       if (!message.granted) return;
-      const problem = message.pre ? grantProblem(peer, message.term, true) : unsyncedVote(after, message.term, to);
+      const problem = message.pre
+        ? grantProblem(peer, message.term, true)
+        : unsyncedVote(after, message.term, to);
       return verify(step, "votes", problem, region);
     }
     case "read_index_response": {
       const { index, term, ticket } = message;
       const floor = group.readFloors.get(`${to}/${term}/${ticket}`) ?? 0;
       const isValid = index === 0 || (index >= floor && index <= after.commit);
-      const problem = isValid ? undefined : `gives read index ${index}; the commit index was ${floor} at the request and is ${after.commit}`;
+      const problem = isValid
+        ? undefined
+        : `gives read index ${index}; the commit index was ${floor} at the request and is ${after.commit}`;
       return verify(step, "read index", problem, region);
     }
     case "timeout_now":
@@ -74,12 +83,16 @@ function leaderMessageProblem(
   if (message.sentAt > step.nowMs) return `stamps ${type} with a time in the future`;
   if (type === "heartbeat_request") {
     const { index } = responsesOf(group, to, term);
-    return commit > index ? `tells peer ${to} to commit ${commit}; it has acknowledged ${index}` : undefined;
+    return commit > index
+      ? `tells peer ${to} to commit ${commit}; it has acknowledged ${index}`
+      : undefined;
   }
   if (message.entries.length < 2) return undefined;
   const bytes = message.entries.reduce((sum, entry) => sum + entrySize(entry), 0);
   const limit = after.config.maxAppendBytes;
-  return bytes > limit ? `sends ${bytes} bytes of entries at once; the limit is ${limit}` : undefined;
+  return bytes > limit
+    ? `sends ${bytes} bytes of entries at once; the limit is ${limit}`
+    : undefined;
 }
 
 function acknowledgementProblem({ step, region, before, after }: PeerStep, index: number): Problem {
@@ -87,16 +100,27 @@ function acknowledgementProblem({ step, region, before, after }: PeerStep, index
   const onDisk = (synced && tree.get(synced, idKey(region))?.last) ?? 0;
   // A snapshot that arrives later in the step lowers `durable`.
   const durable = Math.max(before.durable, after.durable, after.restoring ? onDisk : 0);
-  return index > durable ? `acknowledges entry ${index}; its log is durable up to ${durable}` : undefined;
+  return index > durable
+    ? `acknowledges entry ${index}; its log is durable up to ${durable}`
+    : undefined;
 }
 
-function unsyncedVote({ durableHardState: durable }: RaftState, term: number, vote: number): Problem {
+function unsyncedVote(
+  { durableHardState: durable }: RaftState,
+  term: number,
+  vote: number,
+): Problem {
   if (durable.term > term || (durable.term === term && durable.vote === vote)) return undefined;
   return `sends its vote for peer ${vote} in term ${term} before that is durable`;
 }
 
-function timeoutNowProblem({ step, group, before, after }: PeerStep, to: number, term: number): Problem {
-  if (after.role !== "leader" || before.role !== "leader" || before.term !== after.term) return undefined;
+function timeoutNowProblem(
+  { step, group, before, after }: PeerStep,
+  to: number,
+  term: number,
+): Problem {
+  if (after.role !== "leader" || before.role !== "leader" || before.term !== after.term)
+    return undefined;
   if ((before.transfer ?? after.transfer) === undefined) {
     return `lets peer ${to} campaign and keeps its lease`;
   }
@@ -104,5 +128,7 @@ function timeoutNowProblem({ step, group, before, after }: PeerStep, to: number,
     return `lets peer ${to} campaign, which is not the target of its transfer`;
   }
   const { index } = responsesOf(group, to, term);
-  return index < before.log.last ? `lets peer ${to} campaign with ${index} of ${before.log.last} entries` : undefined;
+  return index < before.log.last
+    ? `lets peer ${to} campaign with ${index} of ${before.log.last} entries`
+    : undefined;
 }

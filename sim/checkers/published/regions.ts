@@ -20,7 +20,8 @@ export function checkRegion(step: StoreStep, before: Replica | undefined, after:
       const file = tableFile(number);
       return !disk.harmed.has(file) && (disk.size(file) !== size || !disk.synced(file));
     });
-    const problem = partial && `acknowledges a snapshot before ${tableFile(partial.number)} is durable`;
+    const problem =
+      partial && `acknowledges a snapshot before ${tableFile(partial.number)} is durable`;
     verify(step, "store reports", problem, region.id);
   }
 }
@@ -49,7 +50,8 @@ export function checkStoreMessage(step: StoreStep, message: StoreMessage): void 
     for (const { region, term, index } of message.regions) {
       const replica = replicaIn(step.after, region);
       if (replica === undefined) continue;
-      const isTrue = replica.applied >= index && (replicaIn(step.before, region)?.raft.term ?? 0) <= term;
+      const isTrue =
+        replica.applied >= index && (replicaIn(step.before, region)?.raft.term ?? 0) <= term;
       const problem = isTrue ? undefined : `claims to be idle at entry ${index} of term ${term}`;
       verify(step, "store reports", problem, region);
     }
@@ -77,11 +79,20 @@ function messageProblem(step: StoreStep, replica: Replica, message: StoreMessage
       if (raft.commit >= message.index || incoming?.complete === true) return undefined;
       return `acknowledges a snapshot at ${message.index} that it does not have`;
     case "merge_ready":
-      if (merge === undefined || raft.restoring !== undefined || epochOf(region).version !== message.version) return undefined;
-      return flushedIndex(step.after, region.id) < merge.index ? `is ready to merge before entry ${merge.index} is flushed` : undefined;
+      if (
+        merge === undefined ||
+        raft.restoring !== undefined ||
+        epochOf(region).version !== message.version
+      )
+        return undefined;
+      return flushedIndex(step.after, region.id) < merge.index
+        ? `is ready to merge before entry ${merge.index} is flushed`
+        : undefined;
     case "peer_removed":
       if (epochOf(region).confVer !== message.confVer) return undefined;
-      return region.peers.some(({ id }) => id === message.to) ? `tells its member ${message.to} that it is removed` : undefined;
+      return region.peers.some(({ id }) => id === message.to)
+        ? `tells its member ${message.to} that it is removed`
+        : undefined;
     default:
       return undefined;
   }
@@ -92,7 +103,11 @@ export function checkRegionHeartbeat(step: StoreStep, heartbeat: RegionHeartbeat
   verify(step, "store reports", heartbeatProblem(step, id, heartbeat), id);
 }
 
-function heartbeatProblem(step: StoreStep, id: number, { region, leader, term, pendingPeers, downPeers }: RegionHeartbeatRequest): Problem {
+function heartbeatProblem(
+  step: StoreStep,
+  id: number,
+  { region, leader, term, pendingPeers, downPeers }: RegionHeartbeatRequest,
+): Problem {
   const before = replicaIn(step.before, id)?.raft;
   const after = replicaIn(step.after, id)?.raft;
   if (before?.term !== term || after?.term !== term) return undefined;
@@ -105,7 +120,8 @@ function heartbeatProblem(step: StoreStep, id: number, { region, leader, term, p
       return `does not report peer ${peer} as pending, which needs a snapshot`;
     }
     const isActive = step.nowMs - heardMs <= step.after.config.region.downAfterMs;
-    if (isActive && downPeers.some((down) => down.peer?.id === peer)) return `reports active peer ${peer} as down`;
+    if (isActive && downPeers.some((down) => down.peer?.id === peer))
+      return `reports active peer ${peer} as down`;
   }
   return undefined;
 }

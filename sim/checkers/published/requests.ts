@@ -1,4 +1,6 @@
-/** A store answers each request once, and serves a read only within the bounds that it has learned. */
+/**
+ * A store answers each request once, and serves a read only within the bounds that it has learned.
+ */
 import type { Ticket } from "../../../engine/base/ids.ts";
 import { IsolationLevel } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
@@ -18,8 +20,13 @@ export function recordRequests({ world, record, before, inputs }: StoreStep): vo
   for (const input of inputs) {
     if (input.type !== "request") continue;
     const context = contextOf(input.call);
- const commit = groups.get(context?.regionId ?? -1)?.commit ?? 0;
-    record.requests.set(input.ticket, { call: input.call, commit, issuedTs, safePoint: safePointFor(before, context) ?? 0n });
+    const commit = groups.get(context?.regionId ?? -1)?.commit ?? 0;
+    record.requests.set(input.ticket, {
+      call: input.call,
+      commit,
+      issuedTs,
+      safePoint: safePointFor(before, context) ?? 0n,
+    });
   }
 }
 
@@ -29,7 +36,7 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
   step.record.requests.delete(ticket);
   if (request === undefined) {
     // The store's own requests have tickets far above the driver's.
- if (ticket >= step.machine.nextTicket) return;
+    if (ticket >= step.machine.nextTicket) return;
     return verify(step, "accounting", `answers request ${ticket} (${reply?.method}) twice`);
   }
   const { call, commit } = request;
@@ -37,9 +44,13 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
   if (context === undefined || reply === undefined || !returnsData(reply)) return;
   checkPageSize(step, call, reply);
   const replica = replicaIn(step.after, context.regionId);
-  if (replica === undefined || epochOf(replica.region).version !== context.regionEpoch?.version) return;
+  if (replica === undefined || epochOf(replica.region).version !== context.regionEpoch?.version)
+    return;
   if (!context.staleRead) {
-    const problem = replica.applied < commit ? `serves ${call.method} at entry ${replica.applied}; ${commit} was committed when it arrived` : undefined;
+    const problem =
+      replica.applied < commit
+        ? `serves ${call.method} at entry ${replica.applied}; ${commit} was committed when it arrived`
+        : undefined;
     verify(step, "read index", problem, context.regionId);
   }
   if (call.method === "KvGet" || call.method === "KvBatchGet" || call.method === "KvScan") {
@@ -47,14 +58,28 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
   }
 }
 
-function checkReadTs(step: StoreStep, replica: Replica, { request }: SnapshotRead, { safePoint, issuedTs }: OpenRequest): void {
+function checkReadTs(
+  step: StoreStep,
+  replica: Replica,
+  { request }: SnapshotRead,
+  { safePoint, issuedTs }: OpenRequest,
+): void {
   const { version: ts, context } = request;
   const { id } = replica.region;
-  if (ts < safePoint) return verify(step, "GC bounds", `serves a read at ${ts} below its safe point ${safePoint}`, id);
+  if (ts < safePoint)
+    return verify(
+      step,
+      "GC bounds",
+      `serves a read at ${ts} below its safe point ${safePoint}`,
+      id,
+    );
   if (context?.staleRead === true) {
     const safe = safeTsIn(step.after, replica);
     // News of a later version may have replaced the safe ts since the read began.
-    const problem = ts > safe && (safe > 0n || isSingleRequest(step)) ? `serves a stale read at ${ts} above its safe ts ${safe}` : undefined;
+    const problem =
+      ts > safe && (safe > 0n || isSingleRequest(step))
+        ? `serves a stale read at ${ts} above its safe ts ${safe}`
+        : undefined;
     return verify(step, "resolved ts", problem, id);
   }
   if (ts > issuedTs || context?.isolationLevel === IsolationLevel.RC) return;
@@ -62,16 +87,25 @@ function checkReadTs(step: StoreStep, replica: Replica, { request }: SnapshotRea
   if (ts > (readTs.get(replica.raft.term) ?? 0n)) readTs.set(replica.raft.term, ts);
   if (context?.replicaRead === true) return;
   const { maxTs } = step.after.transactions.concurrency;
-  verify(step, "max_ts", maxTs < ts ? `serves a read at ${ts} with max_ts ${maxTs}` : undefined, id);
+  verify(
+    step,
+    "max_ts",
+    maxTs < ts ? `serves a read at ${ts} with max_ts ${maxTs}` : undefined,
+    id,
+  );
 }
 
-function safePointFor(state: StoreState, context: SnapshotRead["request"]["context"]): bigint | undefined {
+function safePointFor(
+  state: StoreState,
+  context: SnapshotRead["request"]["context"],
+): bigint | undefined {
   if (state.config.region.raw.apiV2 !== true) return state.safePoint;
   const keyspace = context?.keyspace;
   return keyspace?.case === "keyspaceId" ? state.keyspaceSafePoints.get(keyspace.value) : undefined;
 }
 
-const isSingleRequest = ({ inputs }: StoreStep): boolean => inputs.length === 1 && inputs[0]?.type === "request";
+const isSingleRequest = ({ inputs }: StoreStep): boolean =>
+  inputs.length === 1 && inputs[0]?.type === "request";
 
 function contextOf(call: TikvCall): SnapshotRead["request"]["context"] {
   switch (call.method) {

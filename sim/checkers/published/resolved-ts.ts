@@ -1,4 +1,6 @@
-/** A resolved timestamp is below every pending commit, and no later entry commits at or below it. */
+/**
+ * A resolved timestamp is below every pending commit, and no later entry commits at or below it.
+ */
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { LogIndex } from "../../../engine/base/ids.ts";
@@ -27,7 +29,9 @@ export function checkResolvedTs(step: StoreStep, resolved: SafeTimestamp): void 
   if (group.resolved.at(-1) === resolved) return;
   keep(group.resolved, resolved);
   const late = group.commits.find((commit) => contradicts(commit, resolved));
-  const reason = late ? `entry ${late.index} has committed at ${late.ts}` : objectionTo(step, resolved);
+  const reason = late
+    ? `entry ${late.index} has committed at ${late.ts}`
+    : objectionTo(step, resolved);
   verify(step, "resolved ts", reason && `resolves ${ts} at entry ${index}, but ${reason}`, region);
 }
 
@@ -39,7 +43,8 @@ function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimest
   if (replica === undefined || epochOf(replica.region).version !== version) return undefined;
   if (index > replica.applied) return `it has applied ${replica.applied}`;
   // Locks that arrive during a scan of several steps commit above its timestamp.
-  if (before.transactions.resolver.scans.length > 0 || world.checks.authors.size === 0) return undefined;
+  if (before.transactions.resolver.scans.length > 0 || world.checks.authors.size === 0)
+    return undefined;
   const { startKey: lower, endKey: upper } = replica.region;
   const cursor = viewOf(after, machine.watched).cursor("lock", { lower, upper });
   let blocker: bigint | undefined;
@@ -58,7 +63,9 @@ function blockerAt(bytes: Uint8Array, ts: bigint): bigint | undefined {
   const decoded = decodeLock(bytes);
   if (!decoded.ok) return undefined;
   const { type, startTs, minCommitTs } = decoded.lock;
-  return (type === "put" || type === "delete") && startTs < ts && minCommitTs <= ts ? startTs : undefined;
+  return (type === "put" || type === "delete") && startTs < ts && minCommitTs <= ts
+    ? startTs
+    : undefined;
 }
 
 /** Checks the entries that this peer is the first to commit. */
@@ -69,12 +76,18 @@ export function checkNewCommits({ step, region, group, after }: PeerStep): void 
     if (commit === undefined) continue;
     keep(group.commits, commit);
     const broken = group.resolved.find((resolved) => contradicts(commit, resolved));
-    const problem = broken && `commits at ${commit.ts} by entry ${index}; ${broken.ts} was resolved at entry ${broken.index}`;
+    const problem =
+      broken &&
+      `commits at ${commit.ts} by entry ${index}; ${broken.ts} was resolved at entry ${broken.index}`;
     verify(step, "resolved ts", problem, region);
   }
 }
 
-function leastCommit({ wire }: World, { log }: RaftState, index: LogIndex): TimestampAt | undefined {
+function leastCommit(
+  { wire }: World,
+  { log }: RaftState,
+  index: LogIndex,
+): TimestampAt | undefined {
   const { type, data } = entryAt(log, index);
   const entry = type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
   if (entry?.type !== "write") return undefined;
@@ -94,7 +107,8 @@ function leastCommit({ wire }: World, { log }: RaftState, index: LogIndex): Time
 /** The greatest timestamp that the replica may serve stale reads at, or 0. */
 export function safeTsIn({ transactions }: StoreState, { region, applied }: Replica): bigint {
   let safe = 0n;
-  for (const { version, index, ts } of tree.get(transactions.resolver.resolved, idKey(region.id)) ?? []) {
+  for (const { version, index, ts } of tree.get(transactions.resolver.resolved, idKey(region.id)) ??
+    []) {
     if (version === epochOf(region).version && index <= applied && ts > safe) safe = ts;
   }
   return safe;
@@ -107,7 +121,12 @@ export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
     if (safe === 0n || reported <= safe) continue;
     const old = tree.get(step.before.replicas.byId, key);
     if (old?.region !== replica.region || safeTsIn(step.before, old) === 0n) continue;
-    return verify(step, "resolved ts", `has safe ts ${safe} and reports ${reported} to PD`, replica.region.id);
+    return verify(
+      step,
+      "resolved ts",
+      `has safe ts ${safe} and reports ${reported} to PD`,
+      replica.region.id,
+    );
   }
 }
 

@@ -14,16 +14,22 @@ export function checkScheduler(step: StoreStep): void {
   if (before.running === after.running) return;
   for (const cursor = tree.first(after.running); cursor.valid; cursor.next()) {
     const write = cursor.value;
-    if (write.operations.length === 0 || tree.get(before.running, cursor.key)?.operations === write.operations) continue;
+    if (
+      write.operations.length === 0 ||
+      tree.get(before.running, cursor.key)?.operations === write.operations
+    )
+      continue;
     verify(step, "latches", latchProblem(step, write), write.region);
-    if (write.memoryLocks.length > 0) verify(step, "max_ts", minCommitTsProblem(step, write), write.region);
+    if (write.memoryLocks.length > 0)
+      verify(step, "max_ts", minCommitTsProblem(step, write), write.region);
   }
   if (before.waitQueues.size > 0) checkWakeUps(step);
 }
 
 function latchProblem({ after }: StoreStep, { ticket, call, operations }: Running): Problem {
   // A flashback excludes other writers by closing the region.
-  if (call.method === "KvPrepareFlashbackToVersion" || call.method === "KvFlashbackToVersion") return undefined;
+  if (call.method === "KvPrepareFlashbackToVersion" || call.method === "KvFlashbackToVersion")
+    return undefined;
   for (const operation of operations) {
     if (operation.type === "delete_range") continue;
     const key = operation.cf === "lock" ? operation.key : keyOfVersion(operation.key);
@@ -33,14 +39,19 @@ function latchProblem({ after }: StoreStep, { ticket, call, operations }: Runnin
   return undefined;
 }
 
-function minCommitTsProblem({ world, before, after }: StoreStep, { region, memoryLocks }: Running): Problem {
+function minCommitTsProblem(
+  { world, before, after }: StoreStep,
+  { region, memoryLocks }: Running,
+): Problem {
   const term = replicaIn(after, region)?.raft.term ?? 0;
   const readTs = groupRecord(world, region).readTs.get(term) ?? 0n;
   for (const { key, lock } of memoryLocks) {
     const floors = [readTs, before.transactions.concurrency.maxTs, lock.startTs, lock.forUpdateTs];
     const floor = floors.find((ts) => lock.minCommitTs <= ts);
-    if (floor !== undefined) return `calculates min_commit_ts ${lock.minCommitTs}, which must exceed ${floor}`;
-    if (!tree.has(after.transactions.concurrency.locks, key)) return "hides an async-commit lock from readers";
+    if (floor !== undefined)
+      return `calculates min_commit_ts ${lock.minCommitTs}, which must exceed ${floor}`;
+    if (!tree.has(after.transactions.concurrency.locks, key))
+      return "hides an async-commit lock from readers";
   }
   return undefined;
 }
@@ -52,12 +63,20 @@ function checkWakeUps(step: StoreStep): void {
     if (effect.type !== "reply") continue;
     const { response, method } = effect.reply;
     const write = tree.get(before.running, idKey(effect.ticket));
-    if (write === undefined || ("regionError" in response && response.regionError !== undefined)) continue;
+    if (write === undefined || ("regionError" in response && response.regionError !== undefined))
+      continue;
     for (const operation of write.operations) {
       if (operation.type !== "delete" || operation.cf !== "lock") continue;
       const left = tree.get(after.waitQueues, operation.key) ?? [];
-      const missed = tree.get(before.waitQueues, operation.key)?.find((waiter) => waiter.released === undefined && left.includes(waiter));
-      verify(step, "latches", missed && `releases a lock by ${method} and does not wake transaction ${missed.startTs}`, write.region);
+      const missed = tree
+        .get(before.waitQueues, operation.key)
+        ?.find((waiter) => waiter.released === undefined && left.includes(waiter));
+      verify(
+        step,
+        "latches",
+        missed && `releases a lock by ${method} and does not wake transaction ${missed.startTs}`,
+        write.region,
+      );
     }
   }
 }

@@ -76,7 +76,15 @@ export const nothingPublished = (): Published => ({
 export function groupRecord({ checks: { published } }: World, region: number): GroupRecord {
   let group = published.groups.get(region);
   if (group === undefined) {
-    group = { commit: 0, responses: new Map(), readFloors: new Map(), epochs: new Map(), readTs: new Map(), resolved: [], commits: [] };
+    group = {
+      commit: 0,
+      responses: new Map(),
+      readFloors: new Map(),
+      epochs: new Map(),
+      readTs: new Map(),
+      resolved: [],
+      commits: [],
+    };
     published.groups.set(region, group);
   }
   return group;
@@ -94,7 +102,13 @@ export function processRecord({ checks: { published } }: World, machine: Machine
   const { incarnation } = machine;
   let record = published.processes.get(machine);
   if (record?.incarnation !== incarnation) {
-    record = { incarnation, requests: new Map(), synced: undefined, auditedMs: 0, overdue: new Set() };
+    record = {
+      incarnation,
+      requests: new Map(),
+      synced: undefined,
+      auditedMs: 0,
+      overdue: new Set(),
+    };
     published.processes.set(machine, record);
   }
   return record;

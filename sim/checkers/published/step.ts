@@ -29,7 +29,12 @@ interface Observed<Server, State, Input, Effect> {
 }
 
 export type StoreStep = Observed<StoreMachine, StoreState, StoreInput, StoreEffect>;
-export type PlacementStep = Observed<PlacementMachine, PlacementState, PlacementInput, PlacementEffect>;
+export type PlacementStep = Observed<
+  PlacementMachine,
+  PlacementState,
+  PlacementInput,
+  PlacementEffect
+>;
 export type Step = StoreStep | PlacementStep;
 
 /** The part of a step that concerns one peer, which existed before and after it. */
@@ -44,7 +49,12 @@ export interface PeerStep {
 /** What is wrong, as the predicate of a sentence about the server; undefined if nothing is. */
 export type Problem = string | undefined;
 
-export function verify({ world, machine }: Step, check: CheckName, problem: Problem, region?: number): void {
+export function verify(
+  { world, machine }: Step,
+  check: CheckName,
+  problem: Problem,
+  region?: number,
+): void {
   if (problem === undefined) return passed(world, check);
   const where = region === undefined || region === 0 ? "" : ` in region ${region}`;
   const about = { nodes: [machine.name], ...(region === undefined ? {} : { group: region }) };
@@ -70,8 +80,10 @@ export function receivedBy({ step, region }: PeerStep): readonly RaftMessage[] {
 }
 
 /** Deliberately shares no code with the engine's quorum arithmetic. */
-export const isQuorum = ({ voters, outgoing }: Configuration, counts: (peer: PeerId) => boolean): boolean =>
-  isMajority(voters, counts) && (outgoing.length === 0 || isMajority(outgoing, counts));
+export const isQuorum = (
+  { voters, outgoing }: Configuration,
+  counts: (peer: PeerId) => boolean,
+): boolean => isMajority(voters, counts) && (outgoing.length === 0 || isMajority(outgoing, counts));
 
 const isMajority = (peers: readonly PeerId[], counts: (peer: PeerId) => boolean): boolean =>
   2 * peers.filter(counts).length > peers.length;

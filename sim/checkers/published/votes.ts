@@ -7,7 +7,11 @@ import { type PeerStep, type Problem, verify, receivedBy, isQuorum } from "./ste
 export function checkVotes(peer: PeerStep): void {
   const { step, region, before, after } = peer;
   const isNewTerm = before.term !== after.term;
-  if ((isNewTerm || before.vote !== after.vote) && after.vote !== 0 && after.vote !== after.config.id) {
+  if (
+    (isNewTerm || before.vote !== after.vote) &&
+    after.vote !== 0 &&
+    after.vote !== after.config.id
+  ) {
     verify(step, "votes", grantProblem(peer, after.term, false), region);
   }
   if (after.campaigns > before.campaigns) verify(step, "votes", campaignProblem(peer), region);
@@ -27,7 +31,10 @@ export function grantProblem(peer: PeerStep, term: number, pre: boolean): Proble
   return `grants a ${pre ? "pre-vote" : "vote"} in term ${term} ${objections[0] ?? "without a request"}`;
 }
 
-function objectionTo(peer: PeerStep, { term, pre, lastIndex, lastTerm, transfer }: VoteRequest): Problem {
+function objectionTo(
+  peer: PeerStep,
+  { term, pre, lastIndex, lastTerm, transfer }: VoteRequest,
+): Problem {
   const { before, after } = peer;
   const isAhead = ({ log }: RaftState): boolean =>
     log.lastTerm > lastTerm || (log.lastTerm === lastTerm && log.last > lastIndex);
@@ -35,7 +42,8 @@ function objectionTo(peer: PeerStep, { term, pre, lastIndex, lastTerm, transfer 
   if (pre && term <= before.term) return `although it is in term ${before.term}`;
   const isReleased =
     transfer !== undefined &&
-    (term - 1 > before.heardTerm || (term - 1 === before.heardTerm && transfer >= before.heardSentAt));
+    (term - 1 > before.heardTerm ||
+      (term - 1 === before.heardTerm && transfer >= before.heardSentAt));
   return leaseObjection(peer, isReleased);
 }
 
@@ -45,14 +53,19 @@ function campaignProblem(peer: PeerStep): Problem {
     return "campaigns while it installs a snapshot";
   }
   const isReleased = receivedBy(peer).some(
-    (message) => message.type === "timeout_now" && (message.term > before.heardTerm || message.sentAt >= before.heardSentAt),
+    (message) =>
+      message.type === "timeout_now" &&
+      (message.term > before.heardTerm || message.sentAt >= before.heardSentAt),
   );
   const objection = leaseObjection(peer, isReleased);
   return objection && `campaigns ${objection}`;
 }
 
 /** `isReleased`: the leader has given up its lease for a transfer. */
-function leaseObjection({ step: { nowMs }, before, after }: PeerStep, isReleased: boolean): Problem {
+function leaseObjection(
+  { step: { nowMs }, before, after }: PeerStep,
+  isReleased: boolean,
+): Problem {
   const { checkQuorum, electionMs, id } = before.config;
   if (!checkQuorum) return undefined;
   const isAlone = ({ history }: RaftState): boolean =>
@@ -60,13 +73,19 @@ function leaseObjection({ step: { nowMs }, before, after }: PeerStep, isReleased
   if (nowMs < before.quietUntilMs && !isAlone(before) && !isAlone(after)) {
     return "within an election timeout of its restart";
   }
-  if (isReleased || before.role !== "follower" || nowMs - before.heardMs >= electionMs) return undefined;
+  if (isReleased || before.role !== "follower" || nowMs - before.heardMs >= electionMs)
+    return undefined;
   return `${Math.floor(nowMs - before.heardMs)} ms after it has renewed a leader's lease`;
 }
 
-function electionProblem({ group, after: { history, termStart, term, config } }: PeerStep): Problem {
+function electionProblem({
+  group,
+  after: { history, termStart, term, config },
+}: PeerStep): Problem {
   const { configuration } = history.findLast(({ index }) => index < termStart) ?? history[0]!;
   const hasVoted = (voter: number): boolean =>
     voter === config.id || responsesOf(group, voter, term).vote === config.id;
-  return isQuorum(configuration, hasVoted) ? undefined : `leads term ${term} without a quorum of votes`;
+  return isQuorum(configuration, hasVoted)
+    ? undefined
+    : `leads term ${term} without a quorum of votes`;
 }

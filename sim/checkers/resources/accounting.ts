@@ -1,4 +1,6 @@
-/** A store's counters equal what they count, and each latch, waiter and index entry has an owner. */
+/**
+ * A store's counters equal what they count, and each latch, waiter and index entry has an owner.
+ */
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
@@ -8,7 +10,11 @@ import { type StoreStep, type Problem, verify } from "../published/step.ts";
 
 export function checkAccounting(step: StoreStep): void {
   const { after } = step;
-  verify(step, "accounting", registryProblem(after) ?? ownerProblem(after) ?? heldLocksProblem(after));
+  verify(
+    step,
+    "accounting",
+    registryProblem(after) ?? ownerProblem(after) ?? heldLocksProblem(after),
+  );
   verify(step, "memory bounds", bufferProblem(after));
 }
 
@@ -21,16 +27,21 @@ function registryProblem({ replicas }: StoreState): Problem {
     if (tree.has(activity.awake, key) === tree.has(activity.hibernating, key)) {
       return `has region ${region.id} both or neither awake and hibernating`;
     }
-    if ((raft.history[1]?.index ?? Infinity) <= raft.log.base) return `keeps truncated configurations of region ${region.id}`;
+    if ((raft.history[1]?.index ?? Infinity) <= raft.log.base)
+      return `keeps truncated configurations of region ${region.id}`;
   }
-  if (logBytes !== replicas.logBytes) return `counts ${replicas.logBytes} bytes of Raft log and has ${logBytes}`;
-  if (activity.awake.size + activity.hibernating.size !== byId.size) return "schedules a removed replica";
-  if (byStart.size !== initialized) return `indexes ${byStart.size} ranges for ${initialized} regions`;
+  if (logBytes !== replicas.logBytes)
+    return `counts ${replicas.logBytes} bytes of Raft log and has ${logBytes}`;
+  if (activity.awake.size + activity.hibernating.size !== byId.size)
+    return "schedules a removed replica";
+  if (byStart.size !== initialized)
+    return `indexes ${byStart.size} ranges for ${initialized} regions`;
   let end: Key | undefined;
   for (const [start, id] of tree.entries(byStart)) {
     const region = tree.get(byId, idKey(id))?.region;
     if (region?.startKey !== start) return `indexes region ${id} under the wrong key`;
-    if (end !== undefined && (end === "" || end > start)) return `has a region that overlaps region ${id}`;
+    if (end !== undefined && (end === "" || end > start))
+      return `has a region that overlaps region ${id}`;
     end = region.endKey;
   }
   return undefined;
@@ -42,19 +53,26 @@ function ownerProblem({ transactions }: StoreState): Problem {
     if (!tree.has(running, key)) return `keeps the latches of finished command ${ticket}`;
   }
   for (const [, queue] of tree.entries(latches.queues)) {
-    if (queue.length === 0 || queue.some((ticket) => !tree.has(latches.holders, idKey(ticket)))) return "keeps a latch queue without an owner";
+    if (queue.length === 0 || queue.some((ticket) => !tree.has(latches.holders, idKey(ticket))))
+      return "keeps a latch queue without an owner";
   }
   for (const [, queue] of tree.entries(waitQueues)) {
-    if (queue.length === 0 || queue.some(({ ticket }) => !tree.has(running, idKey(ticket)))) return "keeps a lock wait queue without an owner";
-    if (queue.some(({ startTs }, at) => startTs < (queue[at - 1]?.startTs ?? 0n))) return "does not queue lock waiters oldest first";
+    if (queue.length === 0 || queue.some(({ ticket }) => !tree.has(running, idKey(ticket))))
+      return "keeps a lock wait queue without an owner";
+    if (queue.some(({ startTs }, at) => startTs < (queue[at - 1]?.startTs ?? 0n)))
+      return "does not queue lock waiters oldest first";
   }
   let owned = 0;
   for (const [, { memoryLocks }] of tree.entries(running)) owned += memoryLocks.length;
-  if (owned !== concurrency.locks.size) return `has ${concurrency.locks.size} async-commit locks in memory; its commands own ${owned}`;
+  if (owned !== concurrency.locks.size)
+    return `has ${concurrency.locks.size} async-commit locks in memory; its commands own ${owned}`;
   return undefined;
 }
 
-function heldLocksProblem({ transactions: { held }, config: { pessimistic } }: StoreState): Problem {
+function heldLocksProblem({
+  transactions: { held },
+  config: { pessimistic },
+}: StoreState): Problem {
   let total = 0;
   for (const [, { locks, bytes: counted }] of tree.entries(held.tables)) {
     let bytes = 0;
@@ -72,11 +90,13 @@ function heldLocksProblem({ transactions: { held }, config: { pessimistic } }: S
 function bufferProblem({ storage, disk, flow, config, identity }: StoreState): Problem {
   if (identity === undefined) return undefined;
   const { bytes } = storage.memtable;
-  if (bytes > config.memtableBytes) return `has a memtable of ${bytes} bytes; the limit is ${config.memtableBytes}`;
+  if (bytes > config.memtableBytes)
+    return `has a memtable of ${bytes} bytes; the limit is ${config.memtableBytes}`;
   if (storage.tree.layers.length === 0 && disk.loggedBytes > config.freezeLogBytes) {
     return `has logged ${disk.loggedBytes} bytes without a flush; the limit is ${config.freezeLogBytes}`;
   }
   const queued = flow.queue.reduce((sum, write) => sum + write.bytes, 0);
-  if (queued === flow.queuedBytes && (flow.queue.length < 2 || queued <= config.throttle.lineBytes)) return undefined;
+  if (queued === flow.queuedBytes && (flow.queue.length < 2 || queued <= config.throttle.lineBytes))
+    return undefined;
   return `has ${queued} bytes of throttled writes, counted as ${flow.queuedBytes}; the limit is ${config.throttle.lineBytes}`;
 }

@@ -1,12 +1,19 @@
 /**
- * Every timeout fires, also during faults. An audit after a tick lists what is past its deadline, by
- * the server's own clock. Nothing may be on two consecutive lists.
+ * Every timeout fires, also during faults. An audit after a tick lists what is past its deadline,
+ * by the server's own clock. Nothing may be on two consecutive lists.
  */
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
-import { type StoreStep, type PlacementStep, type Step, verify, replicaIn, isQuorum } from "../published/step.ts";
+import {
+  type StoreStep,
+  type PlacementStep,
+  type Step,
+  verify,
+  replicaIn,
+  isQuorum,
+} from "../published/step.ts";
 
 const AUDIT_MS = 500;
 /** How long a leader keeps the tables of a snapshot that no follower uses. */
@@ -16,7 +23,8 @@ type Overdue = Generator<string, void>;
 
 /** Some timeouts are handled only with a Raft heartbeat, so one lies between two audits. */
 export const isAuditDue = ({ record, nowMs, inputs }: Step, heartbeatMs: number): boolean =>
-  nowMs - record.auditedMs >= Math.max(AUDIT_MS, 2 * heartbeatMs) && inputs.some(({ type }) => type === "tick");
+  nowMs - record.auditedMs >= Math.max(AUDIT_MS, 2 * heartbeatMs) &&
+  inputs.some(({ type }) => type === "tick");
 
 export function checkDeadlines(step: Step, items: Iterable<string>): void {
   const { record, nowMs } = step;
@@ -42,10 +50,12 @@ export function* overdueOnStore(step: StoreStep): Overdue {
   const { config, pd, flow, readPool, replicas } = after;
   // The first region is not ticked until PD has confirmed it.
   if (pd.registration.type !== "joined") return;
-  if (nowMs > pd.heartbeatAt + config.storeHeartbeatMs) yield `no store heartbeat since ${pd.heartbeatAt}`;
+  if (nowMs > pd.heartbeatAt + config.storeHeartbeatMs)
+    yield `no store heartbeat since ${pd.heartbeatAt}`;
   for (const [key, replica] of tree.entries(replicas.byId)) {
     const isAwake = !tree.has(replicas.activity.hibernating, key);
-    for (const item of overdueInReplica(step, replica, isAwake)) yield `${item} in region ${replica.region.id}`;
+    for (const item of overdueInReplica(step, replica, isAwake))
+      yield `${item} in region ${replica.region.id}`;
   }
   for (const { since } of flow.queue) {
     if (nowMs > since + config.throttle.lineMs) yield `a write throttled since ${since}`;
@@ -80,25 +90,38 @@ function* overdueInRaft(raft: RaftState, nowMs: number): Overdue {
   }
 }
 
-function* overdueInReplica({ after, nowMs }: StoreStep, replica: Replica, isAwake: boolean): Overdue {
+function* overdueInReplica(
+  { after, nowMs }: StoreStep,
+  replica: Replica,
+  isAwake: boolean,
+): Overdue {
   const { raft, applied, pending, reads, outgoing, incoming, extraction } = replica;
   const { readTimeoutMs, snapshotGiveUpMs, chunkRetryMs } = after.config.region;
   if (isAwake) yield* overdueInRaft(raft, nowMs);
-  else if (applied < raft.log.last || raft.leader === 0 || raft.lacking || raft.transfer !== undefined) {
+  else if (
+    applied < raft.log.last ||
+    raft.leader === 0 ||
+    raft.lacking ||
+    raft.transfer !== undefined
+  ) {
     yield `a hibernating peer with Raft work after entry ${applied}`;
   }
   for (const { index, term } of pending) {
-    if (index <= applied || term < replica.appliedTerm) yield `a proposal for decided entry ${index}`;
+    if (index <= applied || term < replica.appliedTerm)
+      yield `a proposal for decided entry ${index}`;
   }
   for (const { since, index = Infinity } of reads) {
     if (nowMs > since + readTimeoutMs || index <= applied) yield `a read waiting since ${since}`;
   }
   for (const { to, sending } of outgoing) {
     if (sending === undefined) continue;
-    if (nowMs > sending.cutAt + snapshotGiveUpMs) yield `a snapshot for peer ${to} stalled since ${sending.cutAt}`;
-    if (nowMs > sending.sentAt + chunkRetryMs) yield `a snapshot chunk not resent since ${sending.sentAt}`;
+    if (nowMs > sending.cutAt + snapshotGiveUpMs)
+      yield `a snapshot for peer ${to} stalled since ${sending.cutAt}`;
+    if (nowMs > sending.sentAt + chunkRetryMs)
+      yield `a snapshot chunk not resent since ${sending.sentAt}`;
   }
-  if (incoming !== undefined && incoming.index < applied) yield `an obsolete snapshot at ${incoming.index}`;
+  if (incoming !== undefined && incoming.index < applied)
+    yield `an obsolete snapshot at ${incoming.index}`;
   if (extraction?.made !== undefined && nowMs > extraction.usedAt + UNUSED_SNAPSHOT_MS) {
     yield `snapshot tables unused since ${extraction.usedAt}`;
   }

@@ -22,24 +22,37 @@ export function* inventoryOf(world: World, machine: Machine): Items {
 
 function* storeItems(world: World, machine: StoreMachine, state: StoreState): Items {
   const { transactions, readPool, imports, storage, disk } = state;
-  for (const [ticket, { call }] of processRecord(world, machine).requests) yield `unanswered request ${ticket} (${call.method})`;
-  for (const [, { ticket, call }] of tree.entries(transactions.running)) yield `command ${ticket} (${call.method})`;
-  for (const [, { ticket }] of tree.entries(transactions.latches.holders)) yield `the latches of command ${ticket}`;
-  for (const [, { lock }] of tree.entries(transactions.concurrency.locks)) yield `an async-commit lock of ${lock.startTs}`;
+  for (const [ticket, { call }] of processRecord(world, machine).requests)
+    yield `unanswered request ${ticket} (${call.method})`;
+  for (const [, { ticket, call }] of tree.entries(transactions.running))
+    yield `command ${ticket} (${call.method})`;
+  for (const [, { ticket }] of tree.entries(transactions.latches.holders))
+    yield `the latches of command ${ticket}`;
+  for (const [, { lock }] of tree.entries(transactions.concurrency.locks))
+    yield `an async-commit lock of ${lock.startTs}`;
   for (const { ticket } of readPool.tasks) yield `suspended read ${ticket}`;
   for (const { stream } of imports.jobs) yield `import stream ${stream}`;
   for (const { ticket } of [...disk.unsynced, ...disk.fileWrites]) yield `disk write ${ticket}`;
-  for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket)) yield `PD call ${ticket} (${purpose.type})`;
+  for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket))
+    yield `PD call ${ticket} (${purpose.type})`;
   for (const number of storage.tree.pinned) yield `a pin on table ${number}`;
   if (transactions.waitQueues.size > 0) yield "lock waiters";
   if (transactions.detector.graph.size > 0) yield "edges in its wait-for graph";
   if (transactions.destroying.size > 0) yield "an UnsafeDestroyRange in progress";
-  const perRegion = { "max_ts sync": transactions.synced, "resolved ts": transactions.resolver.resolved, "in-memory locks": transactions.held.tables };
+  const perRegion = {
+    "max_ts sync": transactions.synced,
+    "resolved ts": transactions.resolver.resolved,
+    "in-memory locks": transactions.held.tables,
+  };
   for (const [name, table] of Object.entries<tree.Tree<unknown>>(perRegion)) {
-    for (const [key] of tree.entries(table)) if (!tree.has(state.replicas.byId, key)) yield `the ${name} of a removed replica`;
+    for (const [key] of tree.entries(table))
+      if (!tree.has(state.replicas.byId, key)) yield `the ${name} of a removed replica`;
   }
   // Uploads and generated snapshots are kept on purpose, until a timeout.
-  const tables = [...tablesOf(machine).map(({ number }) => number), ...imports.uploads.flatMap(({ file }) => file ?? [])];
+  const tables = [
+    ...tablesOf(machine).map(({ number }) => number),
+    ...imports.uploads.flatMap(({ file }) => file ?? []),
+  ];
   const extractions = new Set(storage.tree.extractions.map(({ ticket }) => ticket));
   for (const [, replica] of tree.entries(state.replicas.byId)) {
     for (const item of replicaItems(replica)) yield `${item} in region ${replica.region.id}`;
@@ -56,28 +69,39 @@ function* replicaItems({ raft, pending, reads, outgoing, incoming }: Replica): I
   yield* raftItems(raft);
   for (const { index } of pending) yield `a proposal at entry ${index}`;
   for (const { ticket } of reads) yield `waiting read ${ticket}`;
-  for (const { to, sending } of outgoing) yield `snapshot ${sending?.attempt ?? "request"} for peer ${to}`;
+  for (const { to, sending } of outgoing)
+    yield `snapshot ${sending?.attempt ?? "request"} for peer ${to}`;
   if (incoming !== undefined) yield `incoming snapshot ${incoming.attempt}`;
 }
 
 function* raftItems({ writes, held, reads, restoring, transfer }: RaftState): Items {
   for (const { ticket } of [...writes, ...held]) yield `Raft write ${ticket}`;
-  for (const { ticket } of [...reads.waiting, ...reads.forwarded]) yield `read index request ${ticket}`;
+  for (const { ticket } of [...reads.waiting, ...reads.forwarded])
+    yield `read index request ${ticket}`;
   for (const { round } of reads.rounds) yield `read round ${round}`;
   if (restoring !== undefined) yield `the installation of snapshot ${restoring.index}`;
   if (transfer !== undefined) yield `a leader transfer begun at ${transfer.fencedMs}`;
 }
 
-function* placementItems(machine: PlacementMachine, { raft, leadership, watching, snapshots, storage }: PlacementState): Items {
+function* placementItems(
+  machine: PlacementMachine,
+  { raft, leadership, watching, snapshots, storage }: PlacementState,
+): Items {
   yield* raftItems(raft);
-  for (const [ticket, { request }] of machine.serving) yield `unanswered request ${ticket} (${request.method})`;
+  for (const [ticket, { request }] of machine.serving)
+    yield `unanswered request ${ticket} (${request.method})`;
   for (const { index } of leadership?.waiters ?? []) yield `a waiter for entry ${index}`;
   for (const { ticket } of leadership?.held ?? []) yield `held request ${ticket}`;
   for (const [, { ticket }] of tree.entries(watching.streams)) {
     if (!machine.streams.has(ticket)) yield `closed watch stream ${ticket}`;
   }
-  for (const { to, firstSentMs } of snapshots.outgoing) yield `a snapshot for peer ${to} sent at ${firstSentMs}`;
-  yield* orphanFiles(machine, storage, snapshots.files.map(({ number }) => catalogFile(number)));
+  for (const { to, firstSentMs } of snapshots.outgoing)
+    yield `a snapshot for peer ${to} sent at ${firstSentMs}`;
+  yield* orphanFiles(
+    machine,
+    storage,
+    snapshots.files.map(({ number }) => catalogFile(number)),
+  );
 }
 
 function* orphanFiles({ disk }: Machine, storage: StorageState, used: readonly string[]): Items {

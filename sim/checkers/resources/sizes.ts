@@ -10,13 +10,22 @@ export function checkLogRetention(step: StoreStep, before: Replica, after: Repli
     Math.min(flushed, before.applied) - step.after.config.region.retainedEntries,
     before.extraction?.index ?? Infinity,
     // A leader may keep as many flushed entries as a follower lacks.
-    ...[...before.raft.peers, ...raft.peers].map(({ matched }) => flushed - (after.applied - matched)),
+    ...[...before.raft.peers, ...raft.peers].map(
+      ({ matched }) => flushed - (after.applied - matched),
+    ),
   );
-  const problem = raft.log.base < needed ? `keeps its log from ${raft.log.base} after flushing ${flushed}; ${needed} would do` : undefined;
+  const problem =
+    raft.log.base < needed
+      ? `keeps its log from ${raft.log.base} after flushing ${flushed}; ${needed} would do`
+      : undefined;
   verify(step, "memory bounds", problem, region.id);
 }
 
-export function checkPageSize(step: StoreStep, call: TikvCall, { method, response }: TikvReply): void {
+export function checkPageSize(
+  step: StoreStep,
+  call: TikvCall,
+  { method, response }: TikvReply,
+): void {
   const { reads } = step.after.config;
   if (call.method !== "RawScan" && call.method !== "KvScan") return;
   if (reads === undefined || call.request.pageBytes === 0) return;
@@ -24,5 +33,9 @@ export function checkPageSize(step: StoreStep, call: TikvCall, { method, respons
   // A page ends with a slice, and a slice with a pair.
   const bytes = pairs.slice(0, -1).reduce((sum, { value }) => sum + value.length, 0);
   const limit = Math.min(call.request.pageBytes, reads.replyBytes) + 2 * reads.sliceWork;
-  verify(step, "memory bounds", bytes > limit ? `returns a page of ${bytes} bytes; the limit is ${limit}` : undefined);
+  verify(
+    step,
+    "memory bounds",
+    bytes > limit ? `returns a page of ${bytes} bytes; the limit is ${limit}` : undefined,
+  );
 }
