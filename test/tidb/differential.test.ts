@@ -1,6 +1,8 @@
 /**
  * Generated queries give the same results with and without push-down. `DIFFERENTIAL_QUERIES` and
  * `DIFFERENTIAL_SEED` choose the run. The table `tN` in a reported query is that of seed N.
+ * `DIFFERENTIAL_ONLY` is a pattern that selects queries, and `DIFFERENTIAL_UNISTORE=1` shows whether
+ * a difference also occurs without Rutile.
  */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
@@ -23,13 +25,17 @@ function setting(name: string, fallback: number): number {
 test("push-down changes no result, error code or warning code", async () => {
   const queries = setting("DIFFERENTIAL_QUERIES", 5000);
   const seed = setting("DIFFERENTIAL_SEED", 1);
-  const sessions = [await freshDatabase("differential")];
-  while (sessions.length < SESSIONS) sessions.push(await session("differential"));
-  const report = await runDifferential(sessions, seed, queries);
+  const pattern = process.env["DIFFERENTIAL_ONLY"];
+  const only = pattern ? new RegExp(pattern) : undefined;
+  const backend = process.env["DIFFERENTIAL_UNISTORE"] === "1" ? "unistore" : "rutile";
+  const sessions = [await freshDatabase("differential", backend)];
+  while (sessions.length < SESSIONS) sessions.push(await session("differential", backend));
+  const report = await runDifferential(sessions, seed, queries, only);
   for (const [verdict, count] of report.counts)
     console.log(`${String(count).padStart(8)} ${verdict}`);
   for (const difference of report.differences) console.log(difference);
   assert.is(report.differences.length, 0, "queries with a difference");
+  if (only !== undefined) return assert.ok(report.counts.size > 0, "the pattern selects a query");
   assert.ok(
     (report.counts.get("same rows") ?? 0) >= Math.floor(queries * 0.8),
     "most queries succeed",

@@ -41,7 +41,8 @@ export const JSON_CASTS: Signatures = {
   CastDurationAsJson: toJson("duration", durationNode),
   CastStringAsJson: toJson("bytes", (text, call) => {
     const from = argumentType(call, 0);
-    if (!isBinaryString(from))
+    // A function such as IFNULL(enum, bit) compares as binary, but its result is text.
+    if (!isBinaryString(from) || (from.charset !== "" && from.charset !== "binary"))
       return hasFlag(call.type, FieldFlag.ParseToJson) ? parseJson(text) : stringNode(text);
     const size = from.tp === MysqlType.String && from.flen > 0 ? from.flen : text.length;
     if (size > MAX_RESULT_BYTES) return resultTooLarge(call.context, "cast_as_json");

@@ -21,7 +21,9 @@ export const TIME_CASTS: Signatures = {
   CastIntAsTime: unary("int", "time", (value, call) => {
     const { context, type } = call;
     if (argumentType(call, 0).tp === MysqlType.Year) {
-      return makeTime(packDate(Number(value), 0, 0), 0, value === 0 ? DATE : DATETIME, 0);
+      // A cast to YEAR returns any integer, and a time has 14 bits for the year.
+      const year = Number(BigInt.asUintN(14, BigInt(value)));
+      return makeTime(packDate(year, 0, 0), 0, value === 0 ? DATE : DATETIME, 0);
     }
     const time = orNull(context, timeFromInt(context, asSigned(value)));
     return time && fitToType(convertTime(context, time, type), type);

@@ -16,7 +16,8 @@ import { DATE, DATETIME, formatTime, TIMESTAMP } from "../../../engine/coprocess
 import { requestZone, UTC } from "../../../engine/coprocessor/time/zone.ts";
 import { platformZones } from "../../../runtime/coprocessor/zones.ts";
 import { suite } from "../../harness.ts";
-import { check, date, datetime, dec, real, time } from "./calls.ts";
+import { MysqlType } from "../../../engine/coprocessor/types/field-type.ts";
+import { check, constant, date, datetime, dec, real, time } from "./calls.ts";
 
 const test = suite("coprocessor/time");
 const zone = platformZones("America/New_York")!;
@@ -173,6 +174,11 @@ test("dates and times are built from parts", () => {
 
 test("an infinite double, which DEGREES can return, is an invalid date", () => {
   check("AddDateRealInt", [real(Infinity), 1, "DAY"], "NULL !1292");
+});
+
+test("a YEAR beyond the range of a time keeps its low 14 bits", () => {
+  check("CastIntAsTime", [constant(MysqlType.Year, 16_384 + 2024)], "2024-00-00 00:00:00");
+  check("CastIntAsTime", [constant(MysqlType.Year, -(2n ** 63n))], "0000-00-00 00:00:00");
 });
 
 test.run();

@@ -15,15 +15,18 @@ export interface Difference {
 
 const fails = ({ error }: Outcome, message: RegExp): boolean => message.test(error?.message ?? "");
 
-function differsOnlyByNulls({ pushed, local }: Difference): boolean {
-  if (pushed.rows.length === 0 || pushed.rows.length !== local.rows.length) return false;
-  return pushed.rows.every((row, i) =>
-    row.every((cell, k) => cell === null || cell === local.rows[i]![k]),
-  );
+/** Whether `a` has the rows of `b`, but for NULLs in place of some values. */
+function hasMoreNulls(a: Outcome, b: Outcome): boolean {
+  if (a.rows.length === 0 || a.rows.length !== b.rows.length) return false;
+  return a.rows.every((row, i) => row.every((cell, k) => cell === null || cell === b.rows[i]![k]));
 }
 
 const withoutZeroFractions = (outcome: Outcome): string =>
   JSON.stringify(outcome).replace(/(:\d\d)\.0+"/g, '$1"');
+
+/** Shortens only the dates without month and day. */
+const withoutZeroClocks = (outcome: Outcome): string =>
+  JSON.stringify(outcome).replace(/-00-00 00:00:00(\.0+)?"/g, '-00-00"');
 
 const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
   // ORDER BY a column and a vector distance. No request is sent.
@@ -34,8 +37,14 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
     fails(pushed, /^Cannot convert string .* from binary/s) && query.pushed.includes(" as char"),
 
   // TiDB prints the seconds as "1e-07" or "-0" and cannot parse that. MySQL returns the time.
-  "TiDB's MAKETIME fails on tiny seconds": ({ local }) =>
-    fails(local, /time value: '-?\d+:\d+:(-0|[\d.]+e-\d+)'/),
+  // HOUR and the like turn that error into NULL.
+  "TiDB's MAKETIME fails on tiny seconds": ({ query, pushed, local }) =>
+    fails(local, /time value: '-?\d+:\d+:(-0|[\d.]+e-\d+)'/) ||
+    (/(hour|minute|second)\(maketime\(/.test(query.pushed) && hasMoreNulls(local, pushed)),
+
+  // It asks the integer signature of IF or COALESCE for a string, and reports an internal error.
+  "TiDB cannot read a function of BIT values as a string": ({ query, local }) =>
+    fails(local, /valString\(\) should never be called/) && query.pushed.includes("c_bit"),
 
   // The error escapes with its placeholders. Any other invalid date is NULL with a warning.
   "TiDB's DATE_ADD fails on a decimal date beyond 64 bits": ({ query, local }) =>
@@ -55,15 +64,15 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
     /0900_bin.* like '[^']*_/.test(query.pushed),
 
   // 2^63 - 1 minutes become -60 seconds. The store returns NULL, as for any date out of range.
-  "TiDB's intervals wrap around at 64 bits": (difference) =>
-    /interval \+ .*(c_(u?big|whole|dec|wide|float|u?double|numeral|json)|\d{16}|e\d\d|~|<<).* (week|quarter|[a-z]+_[a-z]+)\)/.test(
-      difference.query.pushed,
-    ) && differsOnlyByNulls(difference),
+  "TiDB's intervals wrap around at 64 bits": ({ query, pushed, local }) =>
+    /interval \+ .*(c_(u?big|whole|dec|wide|float|u?double|numeral|json)|\d{16}|e\d\d|~|<<).* (second|week|quarter|[a-z]+_[a-z]+)\)/.test(
+      query.pushed,
+    ) && hasMoreNulls(pushed, local),
 
   // A zero date, or a TIME from a number with a date, keeps the precision of the argument.
   "TiDB's cast to a time ignores the declared precision": ({ query, pushed, local }) =>
-    / as (date)?time/.test(query.pushed) &&
-    withoutZeroFractions(pushed) === withoutZeroFractions(local),
+    (/ as (date)?time/.test(query.pushed) &&
+    withoutZeroFractions(pushed) === withoutZeroFractions(local)) || withoutZeroClocks(pushed) === withoutZeroClocks(local),
 
   // A bound such as '2024-02-00' has no UTC value, so TiDB scans another range than it compares.
   "an index range on TIMESTAMP has an invalid bound": ({ query }) =>

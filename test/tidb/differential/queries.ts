@@ -10,6 +10,8 @@ import { COLUMNS, idOf, INDEXED, type Layout, ROWS } from "./table.ts";
 export interface Query {
   readonly pushed: string;
   readonly local: string;
+  /** The local form for each row alone. */
+  readonly perRow: () => readonly string[];
   readonly ordered: boolean;
   /** Whether the result is that of a transcendental function. */
   readonly inexact: boolean;
@@ -45,10 +47,14 @@ export function randomQuery(random: Random, number: number, table: string, layou
   const range = rows === ROWS ? "" : `id between ${ids[0]} and ${ids.at(-1)} and `;
   const used = new Set(["id", "n", ...(`${select} ${where} ${tail}`.match(/\bc_\w+/g) ?? [])]);
   const source = index ? `${table}_indexed use index (${index})` : `${table} use index ()`;
-  const fetched = `select ${[...used].join(", ")} from ${table} use index (primary) where id in (${ids.join(",")}) limit ${ROWS}`;
+  const localFor = (keys: readonly string[]): string => {
+    const fetched = `select ${[...used].join(", ")} from ${table} use index (primary) where id in (${keys.join(",")}) limit ${ROWS}`;
+    return `select ${select.replace(/^\/\*.*?\*\//, "")} from (${fetched}) t where ${where} ${tail}`;
+  };
   return {
     pushed: `select ${select} from ${source} where ${range}${where} ${tail}`,
-    local: `select ${select.replace(/^\/\*.*?\*\//, "")} from (${fetched}) t where ${where} ${tail}`,
+    local: localFor(ids),
+    perRow: () => ids.map((id) => localFor([id])),
     ordered: tail.includes("order by"),
     inexact: shape.inexact ?? false,
     simple: shape.simple ?? false,

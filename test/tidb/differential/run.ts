@@ -26,7 +26,7 @@ export async function runDifferential(
   sessions: readonly Session[],
   seed: number,
   queries: number,
-  explainedRounds: number = EXPLAINED_ROUNDS,
+  only?: RegExp,
 ): Promise<Report> {
   const report: Report = { counts: new Map(), differences: [], pushed: new Set() };
   const work = async (sql: Session, first: number): Promise<void> => {
@@ -36,7 +36,7 @@ export async function runDifferential(
     await sql("set sql_mode = '', tidb_executor_concurrency = 1");
     for (let round = first; round * QUERIES_PER_ROUND < queries; round += sessions.length) {
       const count = Math.min(QUERIES_PER_ROUND, queries - round * QUERIES_PER_ROUND);
-      await runRound(sql, seed + round, count, round < explainedRounds, report);
+      await runRound(sql, seed + round, count, round < EXPLAINED_ROUNDS, report, only);
     }
   };
   await Promise.all(sessions.map(work));
@@ -49,6 +49,7 @@ async function runRound(
   count: number,
   explains: boolean,
   report: Report,
+  only: RegExp | undefined,
 ): Promise<void> {
   const table = `t${seed}`;
   const layout: Layout = {
@@ -57,6 +58,10 @@ async function runRound(
     rowFormat: seed % 4 === 3 ? 1 : 2,
     chunks: seed % 7 !== 4,
   };
+  const queries = Array.from({ length: count }, (_, i) =>
+    randomQuery(seeded(seed, i), seed * QUERIES_PER_ROUND + i, table, layout),
+  ).filter(({ pushed }) => only?.test(pushed) ?? true);
+  if (queries.length === 0) return;
   await sql(`set time_zone = '${layout.zone}', tidb_enable_chunk_rpc = ${Number(layout.chunks)}`);
   await sql(`set tidb_row_format_version = ${layout.rowFormat}`);
   // Indexes make every query on their table dearer to plan.
@@ -66,8 +71,7 @@ async function runRound(
   await sql(insertRows(table, layout, seeded(seed)));
   // One snapshot saves a timestamp per query, and TiDB keeps the rows that it fetched by key.
   await sql("begin");
-  for (let i = 0; i < count; i++) {
-    const query = randomQuery(seeded(seed, i), seed * QUERIES_PER_ROUND + i, table, layout);
+  for (const query of queries) {
     if (explains) await checkPlans(sql, query, report);
     const verdict = await compare(sql, query, report);
     report.counts.set(verdict, (report.counts.get(verdict) ?? 0) + 1);
@@ -84,8 +88,17 @@ async function compare(sql: Session, query: Query, report: Report): Promise<stri
   // TiDB has two evaluators, which do not always agree with each other.
   await sql("set tidb_enable_vectorized_expression = 0");
   const byRow = await run(query.local);
+  // TiDB evaluates the sort keys of a pushed query again.
+  const pushedByRow = await run(query.pushed);
   await sql("set tidb_enable_vectorized_expression = 1");
-  if (agree(query, pushed, byRow)) return "same as TiDB's row evaluator";
+  if (agree(query, pushedByRow, byRow)) return "same as TiDB's row evaluator";
+
+  // Of several errors, TiDB reports that of the first argument and a store that of the first row.
+  for (const text of pushed.error && local.error ? query.perRow() : []) {
+    const alone = await run(text);
+    if (agree(query, pushed, alone)) return "same error in the first row that fails";
+    if (alone.error !== undefined) break;
+  }
 
   const fault = knownFault({ query, pushed, local, byRow });
   if (fault !== undefined) return `excluded: ${fault}`;
