@@ -118,8 +118,11 @@ function encodeWrite({ version, operations }: WriteEntry): Uint8Array {
   return data;
 }
 
+/** A literal, because a spread that adds a field gives each object a hidden class of its own. */
 const commandOf = (operation: KvOperation): RawCommand =>
-  operation.type === "put" ? { ...operation, expiresAt: 0 } : operation;
+  operation.type === "put"
+    ? { type: "put", cf: operation.cf, key: operation.key, value: operation.value, expiresAt: 0 }
+    : operation;
 
 function operationOf(command: RawCommand): KvOperation {
   assert(command.type !== "compare_and_swap", "what was evaluated asks nothing any more");

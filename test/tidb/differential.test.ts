@@ -1,8 +1,8 @@
 /**
  * Generated queries give the same results with and without push-down. `DIFFERENTIAL_QUERIES` and
  * `DIFFERENTIAL_SEED` choose the run. The table `tN` in a reported query is that of seed N.
- * `DIFFERENTIAL_ONLY` is a pattern that selects queries, and `DIFFERENTIAL_UNISTORE=1` shows whether
- * a difference also occurs without Rutile.
+ * `DIFFERENTIAL_ONLY` is a pattern that selects queries, and `DIFFERENTIAL_UNISTORE=1` shows
+ * whether a difference also occurs without Rutile.
  */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";

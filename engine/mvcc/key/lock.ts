@@ -99,9 +99,8 @@ function lockFree(
   }
   const conflictTs = isNewer ? newest.commitTs : undefined;
   draft.putLock(key, {
-    ...newLock(txn),
+    ...newLock(txn, lastChangeOf(versions, newest)),
     forUpdateTs: conflictTs ?? txn.forUpdateTs,
-    lastChange: lastChangeOf(versions, newest),
     lockedWithConflict: isNewer,
     sharedWith: txn.isShared ? others : undefined,
   });
@@ -150,7 +149,7 @@ function lockAgain(
   return done(keyLocked(reader, key, data, txn.returnsValue || isBehind, conflictTs));
 }
 
-const newLock = (txn: Locking): Omit<Lock, "lastChange"> => ({
+const newLock = (txn: Locking, lastChange: Lock["lastChange"]): Lock => ({
   type: "pessimistic",
   primary: txn.primary,
   startTs: txn.startTs,
@@ -161,9 +160,11 @@ const newLock = (txn: Locking): Omit<Lock, "lastChange"> => ({
   minCommitTs: txn.minCommitTs,
   secondaries: undefined,
   rollbackTs: [],
+  lastChange,
   txnSource: 0n,
   lockedWithConflict: false,
   generation: 0,
+  sharedWith: undefined,
 });
 
 const keyLocked = (

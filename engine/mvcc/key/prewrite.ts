@@ -78,10 +78,7 @@ export function prewriteKey(
       minCommitTs: txn.commitKind === "two_phase" ? ZERO_TIMESTAMP : minCommitTs,
     });
   }
-  const lock = {
-    ...newLock(txn, mutation, held),
-    lastChange: lastChange(versions, mutation, held, checked.value),
-  };
+  const lock = newLock(txn, mutation, held, lastChange(versions, mutation, held, checked.value));
   if (mutation.isShared) {
     const sharedWith = (held.type === "none" ? held.others : held.lock.sharedWith) ?? [];
     return done(withCommitTs(txn, { ...lock, sharedWith }, mutation, held));
@@ -204,7 +201,7 @@ const LOCK_TYPES: Readonly<Record<Exclude<KeyMutation["type"], "check_not_exists
   lock: "lock",
 };
 
-function newLock(txn: Prewriting, mutation: KeyMutation, held: Held): Omit<Lock, "lastChange"> {
+function newLock(txn: Prewriting, mutation: KeyMutation, held: Held, change: LastChange): Lock {
   const type = LOCK_TYPES[mutation.type as keyof typeof LOCK_TYPES];
   const before = held.type === "none" ? undefined : held.lock;
   const isShort = mutation.value.length <= SHORT_VALUE_BYTES;
@@ -220,6 +217,7 @@ function newLock(txn: Prewriting, mutation: KeyMutation, held: Held): Omit<Lock,
     minCommitTs: maxTimestamp(txn.minCommitTs, before?.minCommitTs ?? ZERO_TIMESTAMP),
     secondaries: secondariesOf(txn, mutation),
     rollbackTs: [],
+    lastChange: change,
     txnSource: txn.txnSource,
     lockedWithConflict: false,
     generation: txn.generation,

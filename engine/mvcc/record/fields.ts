@@ -78,7 +78,8 @@ export class FieldWriter {
   /** What was written. */
   done(): Uint8Array {
     assert(this.at <= this.bytes.length, "a record has the capacity for its fields");
-    return this.bytes.slice(0, this.at);
+    // V8 keeps up to 64 bytes on its heap. A longer copy would be a second native allocation.
+    return this.at <= 64 ? this.bytes.slice(0, this.at) : this.bytes.subarray(0, this.at);
   }
 }
 

@@ -186,12 +186,9 @@ function decodeHolder(bytes: Uint8Array): DecodedLock {
   const from = new FieldReader(bytes);
   const type = TYPES[TYPE_TAGS.indexOf(from.tag() || "?")];
   if (type === undefined) return { ok: false, reason: "corrupt", offset: 0 };
-  const head = {
-    type,
-    primary: from.key(),
-    startTs: from.varint() as Timestamp,
-    ttlMs: from.count(),
-  };
+  const primary = from.key();
+  const startTs = from.varint() as Timestamp;
+  const ttlMs = from.count();
   let shortValue: Uint8Array | undefined;
   let forUpdateTs = 0n as Timestamp;
   let txnSize = 0n;
@@ -225,7 +222,10 @@ function decodeHolder(bytes: Uint8Array): DecodedLock {
   return {
     ok: true,
     lock: {
-      ...head,
+      type,
+      primary,
+      startTs,
+      ttlMs,
       shortValue,
       forUpdateTs,
       txnSize,

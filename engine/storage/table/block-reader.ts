@@ -121,6 +121,30 @@ export class Block implements Resident {
     return ABSENT;
   }
 
+  /**
+   * As `find`, for the first entry from `key` on. The bytes that its head does not store are those
+   * of `key`.
+   */
+  ceiling(key: Key, head: EntryHead): number {
+    const { bytes } = this;
+    for (let group = Math.max(this.groupOf(key, head), 0); group < this.groups; group++) {
+      const end = this.headEnd(group);
+      let value = this.valueStart(group);
+      let matched = 0;
+      for (let at = this.headStart(group); at < end; at = head.keyEnd) {
+        if (!head.read(bytes, at, end)) return CORRUPT;
+        if (head.shared <= matched) {
+          if (head.compare(bytes, key, head.shared) >= 0)
+            return value + head.valueSize <= this.valueEnd(group) ? value : CORRUPT;
+          if (head.shared < matched) return CORRUPT;
+          matched = head.matched;
+        }
+        value += head.valueSize;
+      }
+    }
+    return ABSENT;
+  }
+
   private offsetAt(at: number): number {
     const { bytes } = this;
     return (

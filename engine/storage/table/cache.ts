@@ -3,7 +3,7 @@
  * a bounded number of bytes. All reading of tables goes through here, and what reads meet that
  * cannot be trusted is noted here. Nothing that is decided depends on what is remembered.
  */
-import type { Key } from "../../base/bytes.ts";
+import { type Key, keyFromRange } from "../../base/bytes.ts";
 import type { DiskReader } from "../disk.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { CORRUPT, blockWeight } from "./block-reader.ts";
@@ -69,17 +69,40 @@ export class TableCache {
     if (ordinal < 0) return undefined;
     const block = this.block(table, ordinal);
     if (block === undefined) return undefined;
-    const { head } = this;
-    const value = block.find(key, head);
-    if (value >= 0) {
-      if (head.isTombstone) return TOMBSTONE;
-      const { bytes } = block;
-      return this.isShared(block)
-        ? new Uint8Array(bytes.buffer, bytes.byteOffset + value, head.valueSize)
-        : this.copies.of(bytes, value, value + head.valueSize);
-    }
+    const value = block.find(key, this.head);
+    if (value >= 0) return this.entryAt(block, value);
     if (value === CORRUPT) this.noteDisorder(table, ordinal);
     return undefined;
+  }
+
+  /** As `get`, for the first entry from `key` on. Unlike a cursor, it copies no block. */
+  ceiling(meta: TableMeta, key: Key): readonly [Key, Entry] | undefined {
+    const table = this.table(meta);
+    if (table === undefined) return undefined;
+    const { head } = this;
+    for (let at = Math.max(table.index.find(key), 0); at < table.index.count; at++) {
+      const block = this.block(table, at);
+      if (block === undefined) break;
+      const value = block.ceiling(key, head);
+      if (value >= 0) {
+        const own = keyFromRange(block.bytes, head.keyStart, head.keyEnd);
+        return [(key.slice(0, head.shared) + own) as Key, this.entryAt(block, value)];
+      }
+      if (value !== CORRUPT) continue;
+      this.noteDisorder(table, at);
+      break;
+    }
+    return undefined;
+  }
+
+  /** The entry that `head` is at, whose value starts at `value`. */
+  private entryAt(block: Block, value: number): Entry {
+    const { isTombstone, valueSize } = this.head;
+    if (isTombstone) return TOMBSTONE;
+    const { bytes } = block;
+    return this.isShared(block)
+      ? new Uint8Array(bytes.buffer, bytes.byteOffset + value, valueSize)
+      : this.copies.of(bytes, value, value + valueSize);
   }
 
   /** A cursor that stands nowhere yet. What it gives may be kept. */

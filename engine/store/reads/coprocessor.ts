@@ -59,6 +59,7 @@ function startJob(turn: StoreTurn, task: ReadTask, request: Request, isNew: bool
 
 const scanReader = ({ tables }: StoreTurn): TableReader => ({
   get: (table, key) => tables.get(table, key),
+  ceiling: (table, key) => tables.ceiling(table, key),
   cursor: (table) => tables.scanCursor(table),
   mayContain: (table, key) => tables.mayContain(table, key),
 });

@@ -109,7 +109,10 @@ test("casts keep SQL's types inside JSON", () => {
 });
 
 test("the character set, not the collation, makes a string an opaque value", () => {
-  for (const [charset, expected] of [["utf8mb4", '"C"'], ["binary", '"base64:type15:Qw=="']] as const)
+  for (const [charset, expected] of [
+    ["utf8mb4", '"C"'],
+    ["binary", '"base64:type15:Qw=="'],
+  ] as const)
     check("CastStringAsJson", [constant(MysqlType.Varchar, "C", { charset })], expected);
 });
 

@@ -48,6 +48,11 @@ export class MemoryTables implements TableReader {
     return this.pairsOf(number).find(([other]) => other === key)?.[1];
   }
 
+  ceiling({ number }: TableMeta, key: Key): Pair | undefined {
+    this.opened.push(number);
+    return this.pairsOf(number).find(([other]) => other >= key);
+  }
+
   cursor({ number }: TableMeta): EntryCursor {
     this.opened.push(number);
     return new ArrayCursor(this.pairsOf(number));

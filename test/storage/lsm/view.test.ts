@@ -308,6 +308,7 @@ test("what a range tombstone hides is leapt over both ways", () => {
   let steps = 0;
   const counting = {
     get: (...args: Parameters<MemoryTables["get"]>) => tables.get(...args),
+    ceiling: (...args: Parameters<MemoryTables["ceiling"]>) => tables.ceiling(...args),
     mayContain: () => true,
     cursor: (...args: Parameters<MemoryTables["cursor"]>) => {
       const inner = tables.cursor(...args);

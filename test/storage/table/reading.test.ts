@@ -34,6 +34,14 @@ test("a table answers each of its keys, and no other", () => {
         const model = new Map(content.entries);
         for (const key of [...model.keys(), ...others]) {
           same(cache.get(meta, key), model.get(key));
+          for (const from of [key, key.slice(0, -1), `${key}\0`] as Key[]) {
+            const [found, next] = [
+              cache.ceiling(meta, from),
+              content.entries.find(([other]) => other >= from),
+            ];
+            assert.is(found?.[0], next?.[0]);
+            same(found?.[1], next?.[1]);
+          }
           if (model.has(key)) assert.ok(cache.mayContain(meta, filterKey(content.cf, key)));
         }
         assert.ok(cache.usedBytes <= capacity);

@@ -72,7 +72,8 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
   // A zero date, or a TIME from a number with a date, keeps the precision of the argument.
   "TiDB's cast to a time ignores the declared precision": ({ query, pushed, local }) =>
     (/ as (date)?time/.test(query.pushed) &&
-    withoutZeroFractions(pushed) === withoutZeroFractions(local)) || withoutZeroClocks(pushed) === withoutZeroClocks(local),
+      withoutZeroFractions(pushed) === withoutZeroFractions(local)) ||
+    withoutZeroClocks(pushed) === withoutZeroClocks(local),
 
   // A bound such as '2024-02-00' has no UTC value, so TiDB scans another range than it compares.
   "an index range on TIMESTAMP has an invalid bound": ({ query }) =>

@@ -108,13 +108,12 @@ class Finder {
 
   #table(table: TableMeta): void {
     if (this.#tables.mayContain(table, this.#prefix)) {
-      const cursor = this.#tables.cursor(table);
-      cursor.seek(this.#start());
-      if (cursor.valid && cursor.key.startsWith(this.#prefix)) {
-        const rest = cursor.key.slice(this.#prefix.length) as Key;
+      const found = this.#tables.ceiling(table, this.#start());
+      if (found !== undefined && found[0].startsWith(this.#prefix)) {
+        const rest = found[0].slice(this.#prefix.length) as Key;
         if (this.#isBetter(rest)) {
           this.rest = rest;
-          this.entry = cursor.entry;
+          this.entry = found[1];
         }
       }
     }

@@ -21,6 +21,8 @@ import { versionOf } from "../version.ts";
 export interface TableReader {
   /** What the table has at `key`. Range tombstones are not looked at. */
   get(table: TableMeta, key: Key): Entry | undefined;
+  /** The same for the first entry from `key` on. */
+  ceiling(table: TableMeta, key: Key): readonly [Key, Entry] | undefined;
   /** A cursor over all entries that stands nowhere yet. */
   cursor(table: TableMeta): EntryCursor;
   /** False only where no key with this filter key is in the table. */
@@ -30,6 +32,7 @@ export interface TableReader {
 /** Of a stack that has no tables. */
 export const NO_TABLES: TableReader = {
   get: () => fail("there is no table"),
+  ceiling: () => fail("there is no table"),
   cursor: () => fail("there is no table"),
   mayContain: () => fail("there is no table"),
 };
