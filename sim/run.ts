@@ -15,6 +15,9 @@ import { checkHistories } from "./checkers/histories.ts";
 import { checkTables } from "./checkers/tables.ts";
 import { checkRecords } from "./checkers/record-audit.ts";
 import { drawsOf } from "./decisions/decisions.ts";
+import { startDisaster } from "./disasters/disaster.ts";
+import { failStores } from "./disasters/failed-stores.ts";
+import { losePlacement } from "./disasters/lost-placement.ts";
 import { unleash } from "./faults/nemesis.ts";
 import { drawLeftOut, EVERYBODY } from "./liveness/core.ts";
 import { drawLatecomer } from "./liveness/latecomer.ts";
@@ -102,14 +105,23 @@ async function runPhases(
   if (scenario.hasLearners === true) setLearnerRule(world);
   if (scenario.scheduling === "data-centres") startDataCentres(world);
   if (driver === undefined) for (const client of world.clients) client.start();
+  const { disaster } = scenario;
+  const finishRecovery =
+    disaster &&
+    startDisaster(world, (random) =>
+      disaster === "stores"
+        ? failStores(world, random, built.inserts)
+        : losePlacement(world, random),
+    );
   const progress = await runSafetyPhase(world, scenario, options.untilUs);
+  if (!over(world) && finishRecovery !== undefined) await finishRecovery(scenario.livenessMs);
   if (!over(world) && driver !== undefined) {
     await driver.finish(scenario.livenessMs);
     world.phase = "over";
   }
   if (!over(world)) {
     // A scripted scenario gets only the faults that it lists.
-    const isScripted = scenario.faultRules !== undefined;
+    const isScripted = scenario.faultRules !== undefined || disaster !== undefined;
     const leftOut = isScripted ? EVERYBODY : drawLeftOut(world);
     const latecomer = isScripted ? undefined : drawLatecomer(world, leftOut);
     await recover(world, built.audit, scenario.livenessMs, leftOut, latecomer);

@@ -51,6 +51,8 @@ export interface Scenario {
    * in three data centres of which one fails.
    */
   readonly scheduling?: "balance" | "administrator" | "data-centres";
+  /** What is lost once in each run, and recovered by an operator. */
+  readonly disaster?: "stores" | "placement";
   /** Faults with a chosen time or target. */
   readonly faultRules?: readonly FaultRule[];
   /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */

@@ -2,6 +2,7 @@
 import { COLUMN_FAMILIES } from "../storage/types.ts";
 import type { Key } from "../base/bytes.ts";
 import { isInitialized } from "./descriptor.ts";
+import { isDetached } from "./detached.ts";
 import { type RegionError, regionNotFound, undetermined } from "./errors.ts";
 import { withoutExtraction } from "./snapshot/extraction.ts";
 import { encodeTombstone } from "./meta.ts";
@@ -18,6 +19,8 @@ import type { RegionId } from "../base/ids.ts";
  * snapshot. Asks for the flush where it may not.
  */
 export function canLeave(turn: Turn, replica: Replica): boolean {
+  // Only unsafe recovery knows whether its data is still needed.
+  if (isDetached(replica)) return false;
   if (replica.splitAt === 0) return true;
   turn.wantsFreeze = true;
   return false;

@@ -2,6 +2,7 @@
 import { GC_WORKER, NEVER } from "../../engine/placement/catalog/safe-point.ts";
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
+import { RECOVERY_BARRIER } from "../../engine/placement/recovery/apply.ts";
 import { RequestHeader, UpdateServiceGCSafePointRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { json } from "../http/server.ts";
 import type { Page } from "../http/server.ts";
@@ -23,7 +24,11 @@ export function gcRoutes(api: ApiContext): Resource {
         serviceId: new TextEncoder().encode(id),
         ttl: 0n,
       });
-      const problem = await api.call({ method: "UpdateServiceGCSafePoint", request });
+      const problem = await api.call(
+        id === RECOVERY_BARRIER
+          ? { method: "DeleteGlobalGCBarrier", request: { header, barrierId: id } }
+          : { method: "UpdateServiceGCSafePoint", request },
+      );
       return outcomePage(problem, "Delete service GC safepoint successfully.");
     },
     "GET /min-resolved-ts": (_, query) => resolvedPage(driver.state, query.get("scope") ?? ""),

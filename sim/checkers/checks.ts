@@ -40,6 +40,8 @@ export interface Checks {
   readonly backups: BackupContents[];
   /** What the client library has written outside of transactions. */
   readonly rawKeys: Set<Key>;
+  /** What replicas held when unsafe recovery detached them. */
+  readonly survivingKeys: Set<Key>;
   /** By placement term and store: when operators that add a peer there were started. */
   readonly peersAdded: Map<string, readonly number[]>;
   readonly hearts: HeartbeatChecker;
@@ -71,6 +73,7 @@ export const checksOf = (ignored: readonly CheckName[] = []): Checks => ({
   authors: new Map(),
   backups: [],
   rawKeys: new Set(),
+  survivingKeys: new Set(),
   peersAdded: new Map(),
   hearts: new Map(),
   safePoint: 0n,

@@ -5,6 +5,7 @@
 import type { PeerId } from "../../engine/base/ids.ts";
 import { peerOf } from "../../engine/placement/catalog/peers.ts";
 import type { PlacementEffect } from "../../engine/placement/types.ts";
+import { isDetached } from "../../engine/region/detached.ts";
 import type { StoreEffect } from "../../engine/store/types.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { PlacementMachine, StoreMachine, World } from "../model.ts";
@@ -17,6 +18,7 @@ import { lookAtMember, lookAtMessage } from "./groups.ts";
 import { checkMembers } from "./members.ts";
 import { noteSafePoint } from "./safe-points.ts";
 import { collectedAt, replicaApplied } from "./replicas.ts";
+import { noteDetached } from "./survivors.ts";
 import { checkDamage } from "./tables.ts";
 import { checkRetainedLog } from "./space.ts";
 import { checkMergeState, checkRemoval } from "./merges.ts";
@@ -83,6 +85,10 @@ export function lookAtStore(world: World, machine: StoreMachine, changes?: Repli
     const before = seen.get(region);
     if (before === replica) continue;
     seen.set(region, replica);
+    if (isDetached(replica)) {
+      noteDetached(world, machine, before, replica);
+      continue;
+    }
     changes?.push([before, replica]);
     if (before !== undefined) coverReplica(world, before, replica);
     if (replica.raft !== before?.raft) {
@@ -121,7 +127,7 @@ function forgetDestroyed(world: World, machine: StoreMachine): void {
   const present = new Set(replicasOf(machine).map(({ region }) => region.id));
   for (const [region, replica] of machine.seen) {
     if (present.has(region)) continue;
-    checkRemoval(world, machine, replica);
+    if (!isDetached(replica)) checkRemoval(world, machine, replica);
     machine.seen.delete(region);
     const members = world.checks.groups.groups.get(region)?.members;
     const member = members?.get(replica.peer.id as PeerId);

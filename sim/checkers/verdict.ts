@@ -93,6 +93,8 @@ export type CheckName =
   /** An idle cluster stops moving regions, and is then balanced. */
   | "balance"
   | "data centre loss"
+  /** A recovery finishes, and moves no id, timestamp or safe point back. */
+  | "disaster recovery"
   /** An invariant of a scenario file. */
   | "invariant"
   /** The code of a scenario file threw, did not return or was not deterministic. */

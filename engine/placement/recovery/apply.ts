@@ -10,7 +10,7 @@ import { publishSafePoint } from "../etcd/gc-keys.ts";
 import { type RecoveryCommand, isRecovering } from "./state.ts";
 
 /** Holds GC after `recover-pd`, in place of the barriers that were lost. */
-const RECOVERY_BARRIER = "recover-pd";
+export const RECOVERY_BARRIER = "recover-pd";
 const BARRIER_SECONDS = 24 * 3600;
 
 export const ALREADY_RUNNING = "unsafe recovery is already running";
@@ -67,7 +67,7 @@ function rebuild(catalog: Catalog, rebuilt: RebuiltCatalog, nowSeconds: number):
     id: RECOVERY_BARRIER,
     timestamp: transaction,
     expiresAt: nowSeconds + BARRIER_SECONDS,
-    global: false,
+    global: true,
   };
   const safePoints = { gc, transaction, moves: transaction > 0n ? 1 : 0, barriers: [barrier] };
   return {

@@ -1,0 +1,70 @@
+/** Losses that the cluster does not survive without an operator. */
+import { type Fault, NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+
+const FAULTS: readonly Fault[] = [
+  { type: "merge_region", chance: 800_000, every: [500, 2500], lasts: [1, 1], steady: true },
+  {
+    type: "crash",
+    of: "servers",
+    power: "sometimes",
+    chance: 600_000,
+    every: [500, 3000],
+    lasts: [50, 1000],
+    steady: true,
+  },
+  { type: "transfer_leader", chance: 500_000, every: [500, 4000], lasts: [1, 1], steady: true },
+];
+
+export const unsafeRecovery: Scenario = {
+  name: "unsafe-recovery",
+  summary: "most stores fail while regions split, merge and move; only reported ranges lose writes",
+  cluster: { stores: [3, 4, 5, 5], members: [1, 1, 3], replicas: [3, 3, 3, 5] },
+  workload: { ...NO_WORKLOAD, inserts: 5, thinkMs: 80 },
+  disaster: "stores",
+  faults: [
+    ...FAULTS,
+    { type: "rearrange_region", chance: 700_000, every: [200, 1500], lasts: [1, 1], steady: true },
+    {
+      type: "partition",
+      shapes: ["isolate", "deaf"],
+      among: "stores",
+      chance: 600_000,
+      every: [1500, 5000],
+      lasts: [500, 4000],
+      steady: true,
+    },
+    {
+      type: "trap",
+      of: "stores",
+      chance: 400_000,
+      every: [500, 3000],
+      lasts: [50, 500],
+      steady: true,
+    },
+  ],
+  network: "calm",
+  safetyMs: 20_000,
+  livenessMs: 90_000,
+  settings: "drawn",
+  extreme: [],
+};
+
+export const lostPlacement: Scenario = {
+  ...unsafeRecovery,
+  name: "lost-placement",
+  summary:
+    "the placement driver loses all its disks under a bank load, and is rebuilt from the stores",
+  cluster: { stores: [3, 3, 4], members: [1, 3], replicas: [3] },
+  workload: {
+    ...NO_WORKLOAD,
+    bank: 2,
+    timestamps: 1,
+    collectors: 1,
+    lifeTimesMs: [1000],
+    thinkMs: 120,
+    splits: 6,
+  },
+  disaster: "placement",
+  faults: FAULTS,
+  safetyMs: 16_000,
+};

@@ -1,0 +1,92 @@
+/**
+ * Most stores fail, and the operator runs unsafe recovery. Acknowledged inserts are excused only in
+ * the ranges that PD reports, and only if no survivor had them. The audit demands all others.
+ */
+import { type Key, inRange } from "../../engine/base/bytes.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import { replicasOf } from "../checkers/look.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { crash, loseDisk, startLater } from "../machines/process.ts";
+import type { StoreMachine, World } from "../model.ts";
+import { below, between, chance, sample, type Random } from "../random.ts";
+import { narrate } from "../trace/trace.ts";
+import type { Inserts } from "../workloads/inserts.ts";
+import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
+
+export function* failStores(world: World, random: Random, inserts: Inserts): Script {
+  yield* waitForCluster(world);
+  for (let splits = between(random, 4, 10); splits > 0; splits--) {
+    const key = `s/client${between(random, 1, 5)}/0000${below(random, 6)}` as Key;
+    orderLeader(world, { type: "split_regions", keys: [key] });
+    yield* waitMs(between(random, 50, 1200));
+  }
+  const isChanging = ({ merge, configuration }: Replica): boolean =>
+    merge !== undefined || configuration.outgoing.length > 0;
+  for (
+    let left = below(random, 60);
+    left > 0 && !world.stores.flatMap(replicasOf).some(isChanging);
+    left--
+  )
+    yield "a merge or a membership change";
+  const failed = sample(random, world.stores, between(random, 2, world.stores.length - 1));
+  for (const machine of failed) {
+    yield* waitMs(chance(random, 500_000) ? 0 : below(random, 200));
+    narrate(world.trace, world.timeUs, "fault", `${machine.name} fails`);
+    crash(world, machine, "power");
+    machine.status = "broken";
+  }
+  const stores = failed.map(({ id }) => id);
+  const returning = failed.filter(() => chance(random, 400_000));
+  const affected = yield* runRecovery(world, random, stores, returning);
+  yield* waitMs(returning.length * 500);
+  for (const machine of failed) {
+    if (machine.state?.pd.registration.type === "joined")
+      violated(world, "disaster recovery", `${machine.name} has joined again after its removal`, {
+        nodes: [machine.name],
+      });
+    loseDisk(world, machine);
+    startLater(world, machine, 100_000);
+  }
+  for (const [key, value] of inserts.acknowledged) {
+    if (
+      world.checks.survivingKeys.has(key) ||
+      !affected.some(({ start, end }) => inRange(key, start, end))
+    )
+      continue;
+    inserts.acknowledged.delete(key);
+    inserts.unknown.set(key, value);
+  }
+  passed(world, "disaster recovery");
+}
+
+/** The first run may time out or be aborted. Failed stores return at any time after it began. */
+function* runRecovery(
+  world: World,
+  random: Random,
+  stores: readonly number[],
+  returning: readonly StoreMachine[],
+): Generator<string, readonly KeyRange[]> {
+  const firstTimeoutMs = chance(random, 300_000) ? between(random, 500, 3000) : 600_000;
+  for (;;) {
+    const recovery = leaderCatalog(world)?.recovery;
+    const run = recovery?.run;
+    const isFinished = run !== undefined && run.endedMs > 0 && run.failure === "";
+    for (const machine of run === undefined ? [] : returning) {
+      if (machine.status !== "broken" || !(isFinished || chance(random, 20_000))) continue;
+      machine.status = "down";
+      startLater(world, machine, 1);
+    }
+    if (recovery !== undefined && isFinished) return recovery.affected;
+    if (run?.endedMs === 0) {
+      if (run.number === 1 && chance(random, 3000)) orderLeader(world, { type: "abort_recovery" });
+    } else if (recovery !== undefined) {
+      orderLeader(world, {
+        type: "remove_failed_stores",
+        stores,
+        timeoutMs: run === undefined ? firstTimeoutMs : 600_000,
+      });
+    }
+    yield "unsafe recovery to finish";
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * All placement members lose their disks, and the operator runs `recover-pd`. Stores restart
+ * meanwhile, and wall clocks may go back. The new catalog must not fall behind the lost one.
+ */
+import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
+import type { Catalog } from "../../engine/placement/index.ts";
+import { joinPages, rebuildCatalog, surveyOf } from "../../engine/placement/recovery/rebuild.ts";
+import { RebuiltCatalog, type StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
+import { view } from "../../engine/store/query.ts";
+import {
+  RECORDS_START,
+  REPLICAS_START,
+  inventoryPage,
+} from "../../engine/store/recovery/inventory.ts";
+import { passed, violated } from "../checkers/verdict.ts";
+import { readClock, stepWall } from "../clock/clock.ts";
+import { crash, startLater } from "../machines/process.ts";
+import type { StoreMachine, World } from "../model.ts";
+import { below, between, chance, type Random } from "../random.ts";
+import { narrate } from "../trace/trace.ts";
+import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
+
+const HOUR_US = 3_600_000_000;
+
+export function* losePlacement(world: World, random: Random): Script {
+  yield* waitForCluster(world);
+  yield* waitMs(between(random, 2000, 6000));
+  let lost: Catalog | undefined;
+  while ((lost = leaderCatalog(world)) === undefined) yield "a PD leader";
+  // Without a stored timestamp, only the clocks bound the lost oracle.
+  const setsClocksBack = world.stores.filter(hasVersions).length > 1 && chance(random, 600_000);
+  eraseMembers(world, random);
+  if (setsClocksBack) for (const { clock } of world.servers) stepWall(clock, -HOUR_US);
+  const restarts = below(random, 3) * 500_000;
+  for (const machine of world.stores.filter(() => chance(random, restarts))) {
+    crash(world, machine, "process");
+    startLater(world, machine, between(random, 1, 2_000_000));
+  }
+  yield* waitMs(between(random, 500, 3000));
+  const named = world.stores.slice(world.stores.length === 3 && chance(random, 300_000) ? 1 : 0);
+  let inventories = yield* readStores(world, named, REPLICAS_START);
+  const survey = surveyOf(inventories);
+  if (!survey.isSynced) {
+    const records = yield* readStores(world, named, RECORDS_START);
+    inventories = inventories.map((inventory, i) => joinPages(inventory, records[i]!));
+  }
+  const encoded = RebuiltCatalog.encode(rebuildCatalog(inventories, survey, { id: 0, ms: 0 }));
+  narrate(world.trace, world.timeUs, "cluster", "the operator runs recover-pd");
+  let rebuilt: Catalog | undefined;
+  while ((rebuilt = leaderCatalog(world)) === undefined || !rebuilt.bootstrapped) {
+    orderLeader(world, { type: "rebuild_catalog", encoded });
+    yield "recover-pd to finish";
+  }
+  const problem = regression(world, lost, rebuilt);
+  if (problem === undefined) passed(world, "disaster recovery");
+  else violated(world, "disaster recovery", `after recover-pd, ${problem}`, { group: 0 });
+}
+
+function regression(
+  { checks }: World,
+  lost: Catalog,
+  { clusterId, nextId, windowEnd, safePoints }: Catalog,
+): string | undefined {
+  if (clusterId !== lost.clusterId) return `cluster ${lost.clusterId} has become ${clusterId}`;
+  if (nextId < lost.nextId) return `the next id falls from ${lost.nextId} to ${nextId}`;
+  if (windowEnd < lost.windowEnd)
+    return `the oracle falls from ${lost.windowEnd} to ${windowEnd} ms`;
+  const collected = checks.replicas.safePoint;
+  return safePoints.transaction < collected
+    ? `reads at ${safePoints.transaction} are allowed, but a store has collected at ${collected}`
+    : undefined;
+}
+
+function eraseMembers(world: World, random: Random): void {
+  narrate(world.trace, world.timeUs, "fault", "all placement members lose their disks");
+  for (const machine of world.members) {
+    crash(world, machine, "power");
+    machine.disk.erase();
+    machine.config = { ...machine.config, clusterIdSeed: machine.config.clusterIdSeed + 1n };
+    startLater(world, machine, between(random, 1, 1_000_000));
+  }
+  // The new members are another Raft group, and their transport rejects the old one's messages.
+  world.checks.groups.groups.delete(0);
+  world.checks.published.groups.delete(0);
+  const { events } = world.queue;
+  for (const [i, event] of events.entries()) {
+    if (event.type === "message" && world.servers[event.to]?.kind === "placement")
+      events[i] = { type: "action", name: "connection reset", run: () => undefined };
+  }
+}
+
+function* readStores(
+  world: World,
+  stores: readonly StoreMachine[],
+  start: Key,
+): Generator<string, StoreInventory[]> {
+  const inventories: StoreInventory[] = [];
+  for (const machine of stores) {
+    const pages: StoreInventory[] = [];
+    while (pages.at(-1)?.next !== EMPTY_KEY) {
+      yield `the inventory of ${machine.name}`;
+      const { state, watched, clock } = machine;
+      const page =
+        state &&
+        inventoryPage(state, watched, readClock(clock, world.timeUs), pages.at(-1)?.next ?? start);
+      if (page !== undefined) pages.push(page);
+    }
+    inventories.push(pages.reduce((earlier, later) => joinPages(earlier, later)));
+  }
+  return inventories;
+}
+
+function hasVersions({ state, watched }: StoreMachine): boolean {
+  const cursor =
+    state && view(state, watched).cursor("write", { lower: EMPTY_KEY, upper: EMPTY_KEY });
+  cursor?.seek(EMPTY_KEY);
+  return cursor?.valid === true;
+}
