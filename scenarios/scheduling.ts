@@ -1,4 +1,4 @@
-import type { Scenario } from "../sim/scenario.ts";
+import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
 import { bank } from "./bank.ts";
 
 export const balancing: Scenario = {
@@ -34,4 +34,39 @@ export const dataCentres: Scenario = {
   settings: "usual",
   extreme: ["spreadsReplicas"],
   scheduling: "data-centres",
+};
+
+export const administration: Scenario = {
+  ...balancing,
+  name: "administration",
+  summary: "settings, rules, labels and operators are changed and checked while servers fail",
+  cluster: { stores: [6], members: [1, 3], replicas: [3] },
+  workload: { ...NO_WORKLOAD, bank: 2, thinkMs: 300 },
+  faults: [
+    {
+      type: "crash",
+      of: "members",
+      power: "sometimes",
+      chance: 800_000,
+      steady: true,
+      every: [2000, 6000],
+      lasts: [50, 1500],
+    },
+    {
+      type: "crash",
+      of: "stores",
+      power: "sometimes",
+      chance: 400_000,
+      steady: true,
+      every: [2000, 6000],
+      lasts: [50, 1500],
+    },
+    ...balancing.faults.filter(({ type }) => type === "partition" || type === "drain_store"),
+  ],
+  network: "calm",
+  safetyMs: 15_000,
+  settings: "usual",
+  extreme: ["spreadsReplicas", "placementCheckpointEntries"],
+  knobs: { tickMs: 100, heartbeatMs: 300, storeLimit: 60 },
+  scheduling: "checked-administrator",
 };

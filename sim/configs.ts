@@ -38,7 +38,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
     capacityBytes: 1 << 30,
     seed,
     tickMs: knobs.tickMs,
-    storeHeartbeatMs: 1000,
+    storeHeartbeatMs: knobs.storeHeartbeatMs,
     regionHeartbeatMs: knobs.regionHeartbeatMs,
     resolveMs: knobs.resolveMs,
     collection: { pollMs: knobs.pollMs, sweepRecords: knobs.sweepRecords, inCompactions: true },
@@ -118,13 +118,13 @@ function splitConfig({
 }
 
 /** Low enough to be reached with a few empty regions. */
-const TIGHT_LIMITS = {
-  "default-add-peer-limit": 4,
-  "default-remove-peer-limit": 4,
+const tightLimits = ({ storeLimit }: Knobs): Readonly<Record<string, number>> => ({
+  "default-add-peer-limit": storeLimit,
+  "default-remove-peer-limit": storeLimit,
   "leader-schedule-limit": 2,
   "region-schedule-limit": 3,
   "replica-schedule-limit": 8,
-};
+});
 const NO_LIMITS = {
   "default-add-peer-limit": MAX_STORE_LIMIT,
   "default-remove-peer-limit": MAX_STORE_LIMIT,
@@ -152,14 +152,14 @@ export function placementConfig(
     // A window is made once a tick: shorter ones would let the oracle run slower than time.
     windowMs: Math.max(knobs.windowMs, 2 * knobs.tickMs),
     idBatch: knobs.idBatch,
-    storeDisconnectedMs: 3000,
-    storeDownMs: 8000,
+    storeDisconnectedMs: 3 * knobs.storeHeartbeatMs,
+    storeDownMs: 8 * knobs.storeHeartbeatMs,
     // A drain is taken back after a while.
     buriesDrained: false,
-    operatorMs: 5000,
+    operatorMs: 5 * knobs.storeHeartbeatMs,
     schedulers: knobs.balances ? DEFAULT_SCHEDULERS : [],
     schedule: {
-      ...(knobs.balances ? TIGHT_LIMITS : NO_LIMITS),
+      ...(knobs.balances ? tightLimits(knobs) : NO_LIMITS),
       ...(knobs.mergeIntervalMs > 0 ? { "split-merge-interval": knobs.mergeIntervalMs } : {}),
     },
     checkpointEntries: knobs.placementCheckpointEntries,

@@ -84,6 +84,10 @@ export interface Knobs {
   /** Between two questions for the safe points; long only where the scenario is about it. */
   readonly pollMs: number;
   readonly regionHeartbeatMs: number;
+  /** PD's timeouts for stores and operators are multiples of it. */
+  readonly storeHeartbeatMs: number;
+  /** Peers a minute that a store may gain or lose where the schedulers run. */
+  readonly storeLimit: number;
   readonly lineBytes: number;
   /** Into parts of about so many entries a region is split that has half as many again. */
   readonly regionEntries: number;
@@ -192,6 +196,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     resolveMs: setting("resolveMs", 500, [50, 3000]),
     pollMs: scenario.knobs?.pollMs ?? (scenario.extreme.includes("pollMs") ? 8000 : 1000),
     regionHeartbeatMs: setting("regionHeartbeatMs", 1000, [200, 3000]),
+    storeHeartbeatMs: scenario.knobs?.storeHeartbeatMs ?? 1000,
+    storeLimit: scenario.knobs?.storeLimit ?? 4,
     lineBytes: setting("lineBytes", 1 << 14, [0]),
     regionEntries: setting("regionEntries", 1_000_000, [40, 160]),
     spaceCheckMs: setting("spaceCheckMs", 0, [200, 1000]),

@@ -11,6 +11,7 @@ import type { PlacementConfig } from "../engine/placement/config.ts";
 import type { PlacementState } from "../engine/placement/index.ts";
 import type {
   PlacementCall,
+  PlacementEffect,
   PlacementInput,
   PlacementMessage,
   PlacementReply,
@@ -202,6 +203,8 @@ export interface PlacementMachine extends Process {
   config: PlacementConfig;
   state: PlacementState | undefined;
   inbox: PlacementInput[];
+  /** Set by a workload that waits for the results of its orders. */
+  afterStep?: (effects: readonly PlacementEffect[]) => void;
 }
 
 /** A workload's machine. It decides; the world carries out and tells it what came of it. */

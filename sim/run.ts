@@ -38,6 +38,7 @@ import { startAdministrator } from "./workloads/administrator.ts";
 import { startDataCentres } from "./workloads/data-centres.ts";
 import { setLearnerRule } from "./workloads/learner-rule.ts";
 import { awaitRelease, awaitSpaceBound } from "./liveness/leaks.ts";
+import { AdminWorkload } from "./workloads/admin/workload.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -102,6 +103,8 @@ async function runPhases(
   const faults = unleash(world, scenario);
   applyStrategy(world, scenario);
   if (scenario.scheduling === "administrator") startAdministrator(world);
+  const admin =
+    scenario.scheduling === "checked-administrator" ? new AdminWorkload(world) : undefined;
   if (scenario.hasLearners === true) setLearnerRule(world);
   if (scenario.scheduling === "data-centres") startDataCentres(world);
   if (driver === undefined) for (const client of world.clients) client.start();
@@ -128,6 +131,7 @@ async function runPhases(
   }
   if (!over(world) && world.knobs.balances && allows(world.knobs.featureLevel, "scheduling")) {
     await awaitBalance(world, scenario.livenessMs);
+    if (!over(world)) admin?.finish();
   }
   if (!over(world) && built.etcd !== undefined) await built.etcd.finish(scenario.livenessMs);
   options.onChecks?.();

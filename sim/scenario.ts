@@ -50,7 +50,7 @@ export interface Scenario {
    * Runs PD's schedulers under tight limits: alone, beside random commands of an administrator, or
    * in three data centres of which one fails.
    */
-  readonly scheduling?: "balance" | "administrator" | "data-centres";
+  readonly scheduling?: "balance" | "administrator" | "checked-administrator" | "data-centres";
   /** What is lost once in each run, and recovered by an operator. */
   readonly disaster?: "stores" | "placement";
   /** Faults with a chosen time or target. */

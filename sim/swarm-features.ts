@@ -19,6 +19,7 @@ export const SWARM_FEATURES = [
   "merges",
   "balancing",
   "ingestion",
+  "backup",
   "mixed versions",
 ] as const;
 
@@ -103,11 +104,13 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     happened: hasSucceeded("split"),
   },
   merges: {
-    chance: 500_000,
+    chance: 750_000,
     enable: (scenario) => ({
       ...scenario,
       faults: scenario.faults.map((one) =>
-        one.type === "merge_region" ? { ...one, chance: CERTAIN } : one,
+        one.type === "merge_region"
+          ? { ...one, chance: CERTAIN, every: [one.every[0] / 2, one.every[1] / 2] }
+          : one,
       ),
     }),
     disable: (scenario) => ({
@@ -117,7 +120,7 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     happened: hasReached("regions merged"),
   },
   balancing: {
-    chance: 500_000,
+    chance: 600_000,
     disable: ({ scheduling: _, ...scenario }) => scenario,
     happened: hasReached("balance operator finished"),
   },
@@ -129,6 +132,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
         ({ isIngestion, writes, told }) =>
           isIngestion === true && writes.size > 0 && told.type === "committed",
       ),
+  },
+  backup: {
+    chance: 400_000,
+    enable: withWorkload({ backups: 1 }),
+    happened: ({ checks }) => checks.looks.has("backups"),
   },
   // Less likely, because merges, balancing and ingestion wait for the end of the upgrade.
   "mixed versions": {

@@ -90,6 +90,8 @@ export type CheckName =
   | "plugins"
   | "convergence"
   | "schedule limits"
+  /** What PD acknowledges to an administrator is durable and takes effect. */
+  | "administration"
   /** An idle cluster stops moving regions, and is then balanced. */
   | "balance"
   | "data centre loss"

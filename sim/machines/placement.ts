@@ -51,6 +51,7 @@ export function turn(world: World, machine: PlacementMachine): void {
   afterPlacementStep(world, machine, result.effects);
   observePlacement(world, machine, state, inbox, result);
   if (world.knobs.balances) checkOperators(world, machine, state, result.state);
+  machine.afterStep?.(result.effects);
   coverPlacement(world, state, result.state);
   perform(world, machine, result.effects);
 }

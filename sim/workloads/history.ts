@@ -79,6 +79,7 @@ const WITHOUT_DATA: ReadonlySet<string> = new Set([
   "replica_count",
   "collect",
   "sweep locks",
+  "backup: advance oracle",
   "ingestion: abandon",
   "ingestion: detect",
   "ingestion: split",

@@ -9,6 +9,8 @@ import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "./history.ts";
 import type { WorkloadState } from "./isolation/state.ts";
 import { failureOf, libraryOf, PATIENCE } from "./library.ts";
+import { replicasOf } from "../checkers/look.ts";
+import { isLearner } from "../../engine/placement/catalog/peer.ts";
 
 const BATCH = 32;
 const THINK_US = 400_000;
@@ -21,10 +23,18 @@ export function presplitClient(
 ): Client {
   const { world } = state;
   const borders = bordersOf(state, regions - 1);
+  // Splitting the first region while it has one peer would cost hundreds of snapshots.
+  const isReplicated = (): boolean =>
+    world.stores.some((store) =>
+      replicasOf(store).some(
+        ({ region }) =>
+          region.peers.filter((peer) => !isLearner(peer)).length >= world.knobs.replicas,
+      ),
+    );
   return asyncClient(world, node, name, async (ports, operate) => {
     const { cluster } = libraryOf(world, ports);
     await operate(THINK_US, async () => {
-      if (borders.length === 0) return;
+      if (borders.length === 0 || !isReplicated()) return;
       const failure = await failureOf(splitNext(cluster, borders));
       countOutcome(world, name, "split", failure === undefined ? "ok" : "unknown");
       if (borders.length === 0)

@@ -1,0 +1,51 @@
+/**
+ * When scheduling has come to rest: the policy is in effect, and PD reports what the stores hold.
+ */
+import { inRange } from "../../../engine/base/bytes.ts";
+import { storeStatuses } from "../../../engine/placement/admin/queries.ts";
+import {
+  hotRegions,
+  isReplicated,
+  matchesCheck,
+} from "../../../engine/placement/admin/region-queries.ts";
+import type { CallContext } from "../../../engine/placement/calls/answer.ts";
+import { all } from "../../../engine/placement/catalog/registry.ts";
+import { replicasOf } from "../../checkers/look.ts";
+import { RACK } from "../../configs.ts";
+import type { World } from "../../model.ts";
+import { readPolicy, RULED } from "./policy.ts";
+
+const DEFECTS = ["miss-peer", "extra-peer", "down-peer", "offline-peer", "learner-peer"] as const;
+
+export function* problemsAtRest(world: World, context: CallContext): Generator<string, void> {
+  const { evicted, "leader rack": rack } = readPolicy(context);
+  for (const machine of world.stores) {
+    const { id, name, config } = machine;
+    const replicas = replicasOf(machine);
+    const led = replicas.filter(({ raft }) => raft.role === "leader");
+    const ruled = led.filter(
+      ({ region }) => rack !== "" && inRange(region.startKey, RULED.startKey, RULED.endKey),
+    );
+    // As in PD, eviction moves no peer, so it leaves the only peer that a rule lets lead.
+    if (evicted === String(id) && led.length > ruled.length)
+      yield `${name} is evicted and leads ${led.length} regions`;
+    if (
+      ruled.length > 0 &&
+      !config.labels.some(({ key, value }) => key === RACK && value === rack)
+    ) {
+      yield `${name} leads a region whose rule asks for rack ${rack}`;
+    }
+    const reported = storeStatuses(context).find(({ store }) => store.id === id)?.load.leaders;
+    if (reported !== led.length)
+      yield `${name} leads ${led.length} regions; PD reports ${reported}`;
+  }
+  for (const info of all(context.leadership.registry)) {
+    const defect = isReplicated(context, info)
+      ? DEFECTS.find((check) => matchesCheck(context, info, check))
+      : "not replicated";
+    if (defect !== undefined) yield `PD reports region ${info.region.id} as ${defect}`;
+  }
+  if (hotRegions(context, "write").length > 0) yield "PD reports a hot region in an idle cluster";
+  if (context.catalog.policy.labels.rules.some(({ id }) => id === "schedule"))
+    yield "an expired region label is still stored";
+}
