@@ -48,6 +48,7 @@ import { coprocessor } from "./coprocessor.ts";
 import { ingestion } from "./ingestion.ts";
 import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
+import { keyspaces } from "./keyspaces.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -89,6 +90,7 @@ export const SCENARIOS: readonly Scenario[] = [
   coprocessor,
   flashbacks,
   ingestion,
+  keyspaces,
   backups,
   sharedLocks,
   plugins,

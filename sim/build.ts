@@ -43,6 +43,8 @@ import { emptyArchive } from "./checkers/version-archive.ts";
 import { drawFeatures, type SwarmFeature, withFeatures } from "./swarm-features.ts";
 import { protocolAudit, protocolClient } from "./workloads/protocol/workload.ts";
 import type { CheckName } from "./checkers/verdict.ts";
+import { addTenants } from "./workloads/keyspaces/workload.ts";
+import { keyspaceAudit } from "./workloads/keyspaces/audit.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -183,16 +185,19 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     etcd,
     audit: isProtocol
       ? protocolAudit(world, nodes - 1, scenario)
-      : auditFor(world, nodes - 1, bank, workloadState),
+      : auditFor(world, nodes - 1, scenario, bank, workloadState),
   };
 }
 
 function auditFor(
   world: World,
   node: number,
+  { workload }: Scenario,
   bank: Bank | undefined,
   workloadState: WorkloadState | undefined,
 ): Audit {
+  if (workload.keyspaces === true)
+    return keyspaceAudit(world, node, addTenants(world, workload.thinkMs * 1000));
   if (bank !== undefined) return bankAudit(world, node, bank);
   if (workloadState !== undefined) return recordedAudit(world, node, workloadState);
   return auditOf(world, node, seededDraws(world.decisions, "auditor"));

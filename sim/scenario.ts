@@ -118,6 +118,8 @@ export interface Workload {
   readonly queue?: boolean;
   /** Clients that ingest, and clients that take shared locks. Both need a client of the bank. */
   readonly importers?: number;
+  /** API version 2 and its clients. The other workloads need version 1. */
+  readonly keyspaces?: boolean;
   readonly sharedLockers?: number;
   /** Clients that back up and restore the keys of the bank or of recorded transactions. */
   readonly backups?: number;

@@ -31,6 +31,7 @@ import { pluginClient } from "./workloads/plugin-calls.ts";
 import { typedTableBorder, typedTableClient } from "./workloads/typed-table/client.ts";
 import { TypedTable } from "./workloads/typed-table/schema.ts";
 import { presplitClient } from "./workloads/presplit.ts";
+import { KEYSPACES } from "./workloads/keyspaces/workload.ts";
 
 const MIN_IMPORT_THINK_US = 150_000;
 
@@ -52,6 +53,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.queue === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +
     (workload.importers ?? 0) +
+    (workload.keyspaces === true ? KEYSPACES.length : 0) +
     (workload.backups ?? 0) +
     (workload.sharedLockers ?? 0) +
     (workload.pluginUsers ?? 0) +

@@ -113,7 +113,7 @@ export class Placement {
 
   /** The region that holds `key`; undefined while none is known. */
   async region(backoff: Backoff, key: Key): Promise<RegionRoute | undefined> {
-    const { region, leader } = await this.#call(backoff, "GetRegion", (header) => ({
+    const { region, leader } = await this.call(backoff, "GetRegion", (header) => ({
       method: "GetRegion",
       request: GetRegionRequest.make({ header, regionKey: key }),
     }));
@@ -122,7 +122,7 @@ export class Placement {
 
   /** The region that ends where the one that holds `key` begins. */
   async previousRegion(backoff: Backoff, key: Key): Promise<RegionRoute | undefined> {
-    const { region, leader } = await this.#call(backoff, "GetPrevRegion", (header) => ({
+    const { region, leader } = await this.call(backoff, "GetPrevRegion", (header) => ({
       method: "GetPrevRegion",
       request: GetRegionRequest.make({ header, regionKey: key }),
     }));
@@ -148,7 +148,7 @@ export class Placement {
 
   /** A timestamp greater than every one that was given before it was asked for. */
   async timestamp(backoff: Backoff): Promise<Timestamp> {
-    const { timestamp } = await this.#call(backoff, "Tso", (header) => ({
+    const { timestamp } = await this.call(backoff, "Tso", (header) => ({
       method: "Tso",
       request: TsoRequest.make({ header, count: 1 }),
     }));
@@ -186,7 +186,7 @@ export class Placement {
 
   /** Before version 9 PD knows only the point below which there is garbage. */
   async #oneSafePoint(backoff: Backoff): Promise<SafePoints> {
-    const { safePoint } = await this.#call(backoff, "GetGCSafePoint", (header) => ({
+    const { safePoint } = await this.call(backoff, "GetGCSafePoint", (header) => ({
       method: "GetGCSafePoint",
       request: GetGCSafePointRequest.make({ header }),
     }));
@@ -230,7 +230,7 @@ export class Placement {
     }
   }
 
-  async #call<M extends Method>(
+  async call<M extends Method>(
     backoff: Backoff,
     method: M,
     make: (header: RequestHeader) => PdCall,

@@ -60,8 +60,8 @@ export type ImportReply = ReplyOf<ImportSstMethods>;
 /**
  * A call of the placement driver, or one message of a stream to it (`Tso`, `RegionHeartbeat`, ...).
  */
-export type PdCall = CallOf<PdMethods & Pick<KeyspaceMethods, "LoadKeyspace">>;
-export type PdReply = ReplyOf<PdMethods & Pick<KeyspaceMethods, "LoadKeyspace">>;
+export type PdCall = CallOf<PdMethods & Omit<KeyspaceMethods, "WatchKeyspaces">>;
+export type PdReply = ReplyOf<PdMethods & Omit<KeyspaceMethods, "WatchKeyspaces">>;
 
 export const PD_METHODS: typeof PD_SERVICE.methods & typeof KEYSPACE_SERVICE.methods = {
   ...PD_SERVICE.methods,

@@ -13,6 +13,7 @@ import { problemOf } from "../problem.ts";
 import { refuseUsage } from "./serve.ts";
 import { painted, type Style, wantsColour } from "./tint.ts";
 import { checkTidb, planTidb, type TidbPlan } from "../playground/tidb.ts";
+import { preAllocProblem } from "../config/keyspaces.ts";
 
 interface Options {
   readonly once?: true;
@@ -20,6 +21,7 @@ interface Options {
   readonly stores: number;
   readonly portBase?: number;
   readonly tidb?: string;
+  readonly keyspace?: readonly string[];
 }
 
 const MAX_STORES = 16;
@@ -40,6 +42,11 @@ export function addPlayground(program: Command): void {
       "use the ports from this one on",
       whole(1, 65535 - 2 * MAX_STORES),
     )
+    .option(
+      "--keyspace <names>",
+      "use API version 2, and create these keyspaces (separated by commas)",
+      (names: string, earlier: readonly string[] = []) => [...earlier, ...names.split(",")],
+    )
     .option("--tidb <path>", "also run this tidb-server binary on the cluster")
     .action(async (options: Options) => {
       process.exitCode = await run(options);
@@ -57,13 +64,14 @@ const saySuccess = (step: string, milliseconds: number): void =>
 const sayFailure = (what: string): void => say(`  ${paint("red", "✗")} ${what}`);
 
 /** The exit status of the process. */
-async function run({ once, dataDir, stores, portBase, tidb: binary }: Options): Promise<number> {
+async function run(options: Options): Promise<number> {
+  const { once, dataDir, stores, portBase, tidb: binary, keyspace: keyspaces } = options;
   const ports = portBase === undefined ? USUAL_PORTS : portsFrom(portBase, stores);
   const tidbPort = portBase === undefined ? undefined : ports.status + stores;
   const tidb = binary === undefined ? undefined : planTidb(binary, tidbPort);
-  const problem = tidb && (await checkTidb(tidb));
+  const problem = preAllocProblem(keyspaces, "--keyspace") ?? (tidb && (await checkTidb(tidb)));
   if (problem !== undefined) refuseUsage(problem);
-  const playground = openPlayground({ directory: dataDir, stores, ports });
+  const playground = openPlayground({ directory: dataDir, stores, ports, keyspaces });
   const interrupted = new Promise<"interrupted">((resolve) => {
     const stop = (): void => resolve("interrupted");
     process.once("SIGINT", stop);
@@ -102,6 +110,8 @@ function sayPlan(playground: Playground): void {
   sayEntry("data, logs", `${shown}${playground.kept ? " (existing data)" : ""}`);
   sayEntry("placement", `http://${playground.pdAddress}`);
   sayEntry("dashboard", `http://${playground.pdAddress}/dashboard`);
+  if (playground.keyspaces !== undefined)
+    sayEntry("API V2", `keyspace ${playground.keyspaces.join(", ")}`);
   sayEntry(stores === 1 ? "store" : "stores", playground.storeAddresses.join("  "));
   sayEntry("status", playground.statusAddresses.map((a) => `http://${a}/status`).join("  "));
   say("");
@@ -132,7 +142,12 @@ async function failureOf(
     const replicas = `${first?.voters.length ?? 0} replica${first?.voters.length === 1 ? "" : "s"}`;
     const what = regions.length === 1 ? "the region has" : `all ${regions.length} regions have`;
     saySuccess(`${what} ${replicas}`, performance.now() - start);
-    const failure = await runCheck(playground.pdAddress, saySuccess, interrupted);
+    const failure = await runCheck(
+      playground.pdAddress,
+      saySuccess,
+      interrupted,
+      playground.keyspaces?.[0],
+    );
     if (failure !== undefined || tidb === undefined) return failure;
     const tidbStart = performance.now();
     await playground.startTidb(tidb);

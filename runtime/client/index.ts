@@ -78,13 +78,13 @@ export interface Connected<Client> {
  * A raw client of the cluster whose placement driver answers at `endpoints` (`host:port` or
  * `http://host:port`, or with `https://` for TLS; some of its members are enough). Nothing is
  * called before the first operation. Code that runs in a simulation (`rutile/sim`) is given the
- * client of its simulated process, whatever it asks for.
+ * client of its simulated process, whatever endpoints it names.
  */
 export function connectRaw(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Connected<RawClient> {
-  const simulated = overriddenClients();
+  const simulated = overriddenClients(keyspaceOf(options));
   if (simulated !== undefined) return lent(simulated.raw);
   const { cluster, close } = connect(endpoints, "raw", options);
   return { client: new RawClient(cluster), close };
@@ -95,11 +95,14 @@ export function connectTxn(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Connected<TxnClient> {
-  const simulated = overriddenClients();
+  const simulated = overriddenClients(keyspaceOf(options));
   if (simulated !== undefined) return lent(simulated.txn);
   const { cluster, close } = connect(endpoints, "transactional", options);
   return { client: new TxnClient(cluster), close };
 }
+
+const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
+  options?.keyspace ?? undefined;
 
 /** Its process goes on with it. */
 const lent = <Client>(client: Client): Connected<Client> => ({ client, close: () => undefined });
@@ -148,7 +151,7 @@ function connect(
     ports,
     endpoints.map(({ address }) => address),
     space,
-    options.keyspace ?? undefined,
+    keyspaceOf(options),
   );
   const close = (): void => {
     ending.abort();

@@ -10,11 +10,13 @@ export interface Clients {
   readonly txn: TxnClient;
 }
 
-let provider: (() => Clients | undefined) | undefined;
+type Provider = (keyspace: string | undefined) => Clients | undefined;
+
+let provider: Provider | undefined;
 
 /** `provide` is called on each connect; it returns undefined to connect to a real cluster. */
-export function overrideClients(provide: () => Clients | undefined): void {
+export function overrideClients(provide: Provider): void {
   provider = provide;
 }
 
-export const overriddenClients = (): Clients | undefined => provider?.();
+export const overriddenClients: Provider = (keyspace) => provider?.(keyspace);

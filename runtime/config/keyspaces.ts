@@ -5,12 +5,15 @@ import { creationOf } from "../../engine/placement/keyspaces/admin.ts";
 import { applyKeyspace, initialKeyspaces } from "../../engine/placement/keyspaces/keyspaces.ts";
 
 /** Why a new cluster could not create these keyspaces. */
-export function preAllocProblem(names: readonly string[] = []): string | undefined {
+export function preAllocProblem(
+  names: readonly string[] = [],
+  setting: string = "keyspace.pre-alloc",
+): string | undefined {
   let keyspaces = initialKeyspaces();
   for (const name of new Set(names)) {
     if (name === DEFAULT_KEYSPACE) continue;
     const next = applyKeyspace(keyspaces, NO_SAFE_POINTS, creationOf(name, 0));
-    if (typeof next === "string") return `keyspace.pre-alloc has ${JSON.stringify(name)}: ${next}`;
+    if (typeof next === "string") return `${setting} has ${JSON.stringify(name)}: ${next}`;
     keyspaces = next;
   }
   return undefined;

@@ -28,8 +28,9 @@ export async function runCheck(
   pd: string,
   report: Report,
   stopped: Promise<unknown>,
+  keyspace?: string,
 ): Promise<string | undefined> {
-  const { client, close } = connectRaw([pd]);
+  const { client, close } = connectRaw([pd], { keyspace });
   void stopped.then(close);
   const timed = async (name: string, body: () => Promise<string>): Promise<void> => {
     const start = performance.now();

@@ -2,17 +2,20 @@
  * The playground: a placement driver and some stores on this machine, each a process of its own
  * with its data and log below one directory, which is kept between runs.
  */
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startNode } from "./node-process.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
+import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";
+import { isApiV2Directory } from "../files/raw-ttl.ts";
 
 export interface PlaygroundPlan {
   readonly directory: string;
   readonly stores: number;
   readonly ports: Ports;
+  readonly keyspaces?: readonly string[] | undefined;
 }
 
 /** Every node listens on the loopback interface only. */
@@ -49,6 +52,8 @@ export class Playground {
   readonly plan: PlaygroundPlan;
   /** Whether the directory was there before. */
   readonly kept: boolean;
+  /** Undefined for API version 1. A directory of version 2 keeps its version. */
+  readonly keyspaces: readonly string[] | undefined;
   readonly #nodes: NodeProcess[] = [];
   /** Whether it has been asked to stop. */
   stopping = false;
@@ -63,6 +68,8 @@ export class Playground {
     const { directory, stores } = plan;
     this.plan = plan;
     this.kept = existsSync(join(directory, "pd"));
+    const wasV2 = isApiV2Directory(join(directory, "store-1"));
+    this.keyspaces = plan.keyspaces ?? (wasV2 ? [DEFAULT_KEYSPACE] : undefined);
     mkdirSync(directory, { recursive: true });
     const found = readdirSync(directory).filter((name) => /^store-\d+$/.test(name));
     if (found.length <= stores) return;
@@ -89,6 +96,7 @@ export class Playground {
     this.#start("pd", [
       "pd-server",
       "--name=pd",
+      ...this.#apiV2Config("pd", `keyspace.pre-alloc = ${JSON.stringify(this.keyspaces)}`),
       `--data-dir=${join(directory, "pd")}`,
       `--client-urls=http://${this.pdAddress}`,
       `--peer-urls=http://127.0.0.1:${ports.peer}`,
@@ -101,6 +109,7 @@ export class Playground {
       const name = `store-${i + 1}`;
       this.#start(name, [
         "tikv-server",
+        ...this.#apiV2Config(name, "storage.api-version = 2"),
         `--pd-endpoints=${this.pdAddress}`,
         `--addr=${address}`,
         `--status-addr=${this.statusAddresses[i] ?? ""}`,
@@ -144,6 +153,14 @@ export class Playground {
     const clean = await Promise.all(stores.map((node) => node.stop()));
     clean.push((await pd?.stop()) ?? true);
     return isTidbClean && clean.every(Boolean);
+  }
+
+  /** Writes the node's configuration file, and returns the flag for it. */
+  #apiV2Config(node: string, setting: string): readonly string[] {
+    if (this.keyspaces === undefined) return [];
+    const file = join(this.plan.directory, `${node}.toml`);
+    writeFileSync(file, `${setting}\n`);
+    return [`--config=${file}`];
   }
 
   #each(address: (index: number) => string): readonly string[] {

@@ -8,9 +8,11 @@ import {
   Op,
   type PrepareFlashbackToVersionRequest,
   type PrewriteRequest,
+  APIVersion,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
+import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 
 /** What a transaction does to a key. */
 export interface Intent {
@@ -61,6 +63,15 @@ export function noteCall(authors: Authors, client: string, call: TikvCall): void
 
 /** Keys that the call writes by the raw API; they share one space with those of transactions. */
 export function rawKeysOf(call: TikvCall): readonly Key[] {
+  const keys = writtenRawKeys(call);
+  const isEncoded =
+    keys.length > 0 &&
+    "context" in call.request &&
+    call.request.context?.apiVersion === APIVersion.V2;
+  return isEncoded ? keys.map(encodeMemcomparable) : keys;
+}
+
+function writtenRawKeys(call: TikvCall): readonly Key[] {
   switch (call.method) {
     case "RawPut":
     case "RawCompareAndSwap":

@@ -19,6 +19,7 @@ import { timestampChecker } from "./timestamps.ts";
 import { type MergeChecker, mergeChecker } from "./merges.ts";
 import type { VersionArchive } from "./version-archive.ts";
 import { nothingPublished, type Published } from "./published/state.ts";
+import type { KeyspaceSafePoints } from "../../engine/base/keyspace.ts";
 
 /** Mutable: one for each run. */
 export interface Checks {
@@ -47,6 +48,7 @@ export interface Checks {
   readonly hearts: HeartbeatChecker;
   /** Up to which the placement driver lets versions be collected. */
   safePoint: bigint;
+  keyspaceSafePoints: KeyspaceSafePoints;
   /** Set where GC runs beside recorded transactions. */
   versionArchive: VersionArchive | undefined;
   /** What the placement driver had committed a moment ago (`convergence.ts`). */
@@ -77,6 +79,7 @@ export const checksOf = (ignored: readonly CheckName[] = []): Checks => ({
   peersAdded: new Map(),
   hearts: new Map(),
   safePoint: 0n,
+  keyspaceSafePoints: new Map(),
   versionArchive: undefined,
   placementCommit: 0,
   regionLogs: undefined,

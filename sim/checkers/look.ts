@@ -16,7 +16,7 @@ import { coverReplica } from "../search/store-coverage.ts";
 import { groupOf } from "./group.ts";
 import { lookAtMember, lookAtMessage } from "./groups.ts";
 import { checkMembers } from "./members.ts";
-import { noteSafePoint } from "./safe-points.ts";
+import { noteSafePoint, noteKeyspaceSafePoints } from "./safe-points.ts";
 import { collectedAt, replicaApplied } from "./replicas.ts";
 import { noteDetached } from "./survivors.ts";
 import { checkDamage } from "./tables.ts";
@@ -75,6 +75,8 @@ export function lookAtStore(world: World, machine: StoreMachine, changes?: Repli
   const { state, seen } = machine;
   if (state === undefined) return;
   collectedAt(world, state.gc.safePoint);
+  if (state.gc.keyspaces.size > 0)
+    for (const point of state.gc.keyspaces.values()) collectedAt(world, point);
   if (state.replicas.byId === machine.seenReplicas) return;
   machine.seenReplicas = state.replicas.byId;
   checkRetainedLog(world, machine, state);
@@ -152,6 +154,7 @@ export function lookAtPlacement(world: World, machine: PlacementMachine): void {
   const { state } = machine;
   if (state === undefined) return;
   noteSafePoint(world, state.catalog.safePoints.gc);
+  noteKeyspaceSafePoints(world, state.catalog);
   // Without a peer in the group it has no part in Raft.
   if (state.joining === undefined) {
     lookAtMember(world, machine, 0, state.raft.config.id, state.raft);

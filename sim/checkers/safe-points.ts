@@ -14,10 +14,23 @@ import type { World } from "../model.ts";
 import { RESTORED_PREFIX } from "./backups.ts";
 import { type Group, type Member, nameOf } from "./group.ts";
 import { passed, violated } from "./verdict.ts";
+import { mergeSafePoints, safePointOf } from "../../engine/base/keyspace.ts";
+import { Timestamp } from "../../engine/base/timestamp.ts";
+import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
+import { listKeyspaces } from "../../engine/placement/keyspaces/keyspaces.ts";
+import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
 
 /** The placement driver has moved the point, or not. */
 export function noteSafePoint({ checks }: World, safePoint: bigint): void {
   if (safePoint > checks.safePoint) checks.safePoint = safePoint;
+}
+
+export function noteKeyspaceSafePoints({ checks }: World, catalog: Catalog): void {
+  if (!isApiV2(catalog.stores)) return;
+  const points = listKeyspaces(catalog.keyspaces).map(
+    ({ id, safePoints = catalog.safePoints }) => [id, Timestamp(safePoints.gc)] as const,
+  );
+  checks.keyspaceSafePoints = mergeSafePoints(checks.keyspaceSafePoints, points);
 }
 
 /** Looks at the entries from `from` on, which nobody had known to be committed before. */
@@ -41,8 +54,8 @@ export function checkAboveSafePoint(
     violated(
       world,
       "safe points",
-      `${nameOf(group, member)} commits at ${late} by entry ${index}, when the safe point ` +
-        `is ${safePoint} already`,
+      `${nameOf(group, member)} commits at ${late.commitTs} by entry ${index}, when the safe point ` +
+        `is ${late.safePoint} already`,
       { nodes: names, group: group.region },
     );
     return;
@@ -51,19 +64,28 @@ export function checkAboveSafePoint(
 }
 
 /** Where a change is committed at or below the point. */
-function lateCommit(world: World, data: Uint8Array, safePoint: bigint): bigint | undefined {
+function lateCommit(
+  world: World,
+  data: Uint8Array,
+  unified: bigint,
+): { readonly commitTs: bigint; readonly safePoint: bigint } | undefined {
   const entry = decodeEntry(data, world.wire);
   if (entry.type !== "write") return undefined;
   for (const operation of entry.operations) {
     if (operation.type !== "put" || operation.cf !== "write") continue;
     const commitTs = timestampOfVersion(operation.key);
+    const safePoint = safePointOf(
+      operation.key,
+      Timestamp(unified),
+      world.checks.keyspaceSafePoints,
+    );
     if (commitTs === undefined || commitTs > safePoint) continue;
     const decoded = decodeWrite(operation.value);
     if (!decoded.ok || !isChange(decoded.write) || decoded.write.overlappedRollback) continue;
     // The last batches of an interrupted restore can outlive its barrier. Nobody uses those keys
     // yet.
     if (decodeKey(keyOfVersion(operation.key))?.startsWith(RESTORED_PREFIX) === true) continue;
-    return commitTs;
+    return { commitTs, safePoint };
   }
   return undefined;
 }

@@ -59,6 +59,8 @@ export type CheckName =
   | "flashbacks"
   /** Reads and duplicate detection show exactly the acknowledged ingestions. */
   | "ingestion"
+  /** A keyspace shows its own data only, and its barriers hold its GC. */
+  | "keyspaces"
   /** A backup and its restore hold what was committed at its timestamp. */
   | "backups"
   /** A key does not change between a shared lock on it and its holder's commit. */

@@ -4,6 +4,7 @@ import { type Schedule, WHOLE } from "../decisions/schedule.ts";
 import { CERTAIN } from "../random.ts";
 import { NO_WORKLOAD, type Scenario } from "../scenario.ts";
 import { FAULT_NAMES, type FaultName, faultsOf } from "./faults.ts";
+import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.ts";
 
 export interface SimulationOptions {
   /** Decides everything that is left open: the same seed, code and options do the same again. */
@@ -30,6 +31,11 @@ export interface SimulationOptions {
    * it is not given.
    */
   readonly ttl?: boolean;
+  /**
+   * Runs the cluster with API version 2 and these keyspaces, so with TTL and transactions together.
+   * A process's `raw` and `txn` use the first.
+   */
+  readonly keyspace?: string | readonly string[];
   /** Most processes that the code may start beside its first one; 8 where it is not given. */
   readonly processes?: number;
   /** Virtual milliseconds that the code may take; 600,000 where it is not given. */
@@ -50,6 +56,7 @@ export const DEFAULTS: Required<SimulationOptions> = {
   replicas: 3,
   settings: "drawn",
   ttl: false,
+  keyspace: [],
   processes: 8,
   limitMs: 600_000,
   schedule: WHOLE,
@@ -72,11 +79,17 @@ export function problemOf(options: Required<SimulationOptions>): string | undefi
     whole("replicas", replicas, 1, stores) ??
     oneOf("settings", settings, ["usual", "drawn"]) ??
     oneOf("ttl", ttl, [true, false]) ??
+    problemOfKeyspace(options.keyspace) ??
     whole("processes", processes, 0, 100) ??
     whole("limitMs", limitMs, 1, 86_400_000) ??
     problemOfSchedule(options.schedule)
   );
 }
+
+const problemOfKeyspace = (keyspace: SimulationOptions["keyspace"]): string | undefined =>
+  [keyspace].flat().every(isKeyspaceName)
+    ? undefined
+    : `keyspace must be a name of ${KEYSPACE_NAME_RULE}, or a list of such names, not ${String(keyspace)}`;
 
 function problemOfFaults(faults: SimulationOptions["faults"]): string | undefined {
   if (faults === "drawn") return undefined;

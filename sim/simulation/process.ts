@@ -16,13 +16,16 @@ import { isGone } from "../faults/targets.ts";
 import type { Client, Guest, Machine, World } from "../model.ts";
 import { endpointsOf, join, memberAt, storeAt } from "../workloads/async-client.ts";
 import { tellEvent, tellLost } from "./story.ts";
+import { firstKeyspace } from "../keyspaces.ts";
 
 export interface SimulatedProcess {
   /** `process 1`, `process 2`, …: as the story calls it. */
   readonly name: string;
-  /** Raw and transactional keys share one space: a program keeps them apart, as with TiKV. */
+  /** Without a keyspace, raw and transactional keys share one space, as with TiKV. */
   readonly raw: RawClient;
   readonly txn: TxnClient;
+  /** New clients for one of the keyspaces that the option `keyspace` names. */
+  readonly keyspace: (name: string) => Pick<SimulatedProcess, "raw" | "txn">;
   /**
    * The wall clock of its machine, as `Date.now()`: whole milliseconds since 1970. The fault
    * `clocks` makes it run wrong, jump and stand still, for each process by itself.
@@ -60,14 +63,18 @@ export function processOf(world: World, seat: Seat, life: number, guest: Guest):
   client.guest = guest;
   const ports = portsOf(world, client, joined);
   const endpoints = endpointsOf(world);
-  const cluster = new Cluster(ports, endpoints, "transactional");
+  const cluster = new Cluster(ports, endpoints, "transactional", firstKeyspace(world));
   // Not the library's: one retry more or less must not change what the program draws.
   const series = life === 1 ? `program/${name}` : `program/${name}/${life}`;
   const random = seededDraws(world.decisions, series);
   return {
     name,
-    raw: new RawClient(new Cluster(ports, endpoints, "raw")),
+    raw: new RawClient(new Cluster(ports, endpoints, "raw", firstKeyspace(world))),
     txn: new TxnClient(cluster),
+    keyspace: (keyspace) => ({
+      raw: new RawClient(new Cluster(ports, endpoints, "raw", keyspace)),
+      txn: new TxnClient(new Cluster(ports, endpoints, "transactional", keyspace)),
+    }),
     nowMs: () => readClock(guest.clock, world.timeUs).wallMs,
     monotonicMs: () => readClock(guest.clock, world.timeUs).monotonicMs,
     // Never for no time at all: whoever waits for others in a loop must let time pass.

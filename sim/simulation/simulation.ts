@@ -23,6 +23,7 @@ import { RECOVERY_MS, type SimulationOptions, scenarioOf } from "./options.ts";
 import type { SimulatedProcess } from "./process.ts";
 import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
 import { installPlugins, type Plugins } from "../machines/plugins.ts";
+import { useKeyspaces } from "../keyspaces.ts";
 
 /** How often it is asked whether the code has come to its end. */
 const STEP_US = 10_000;
@@ -186,6 +187,7 @@ export async function runSimulation<T>(
     store.config = { ...config, region: { ...config.region, raw: { ttlEnabled: ttl } } };
     installPlugins(store, plugins);
   }
+  if (options.keyspace.length > 0) useKeyspaces(world, [options.keyspace].flat());
   const { network, trace } = world;
   const { profile } = network;
   network.profile = CALM;

@@ -19,4 +19,7 @@ export interface Inside {
 /** Holds nothing outside of simulations. */
 export const inside: AsyncLocalStorage<Inside> = new AsyncLocalStorage();
 
-overrideClients(() => inside.getStore()?.process);
+overrideClients((keyspace) => {
+  const process = inside.getStore()?.process;
+  return keyspace === undefined ? process : process?.keyspace(keyspace);
+});

@@ -37,6 +37,7 @@ for (const found of await findClients()) {
   try {
     await runRaw(found.client);
     if (found.client.transactions !== "none") await runTransactional(found.client);
+    if (found.client.keyspaces === true) await runKeyspaces(found.client);
   } catch (error) {
     tally.failed(found.name, error);
   }
@@ -64,6 +65,27 @@ async function runTransactional(client: RealClient): Promise<void> {
   console.log(`# transactions with ${client.name}: ${secondsSince(begun)}`);
 }
 
+/** API version 2: raw and transactional data in one cluster with small regions. */
+async function runKeyspaces(base: RealClient): Promise<void> {
+  const client = { ...base, name: `${base.name}, API V2` };
+  const storeConfig = `
+storage.api-version = 2
+coprocessor.region-split-size = "1MiB"
+raftstore.split-region-check-tick-interval = "1s"
+rocksdb.defaultcf.write-buffer-size = "1MiB"`;
+  await withCluster({ pds: 1, stores: 1, storeConfig }, async (cluster) => {
+    // Its keys follow those of the default keyspace.
+    const body = JSON.stringify({ id: 1, name: "next" });
+    const created = await fetch(`http://${cluster.endpoints}/pd/api/v2/keyspaces/id`, {
+      method: "POST",
+      body,
+    });
+    if (!created.ok) throw new Error(await created.text());
+    for (const subcommand of ["keyspaces", "operations"] as const)
+      await runRules(client, subcommand, cluster, ["--keyspace", "next"]);
+  });
+}
+
 function secondsSince(begun: number): string {
   return `${((performance.now() - begun) / 1000).toFixed(1)} s`;
 }
@@ -71,10 +93,11 @@ function secondsSince(begun: number): string {
 /** Every rule that the client checks by itself is one line of its output. */
 async function runRules(
   client: RealClient,
-  subcommand: "operations" | "transactions",
+  subcommand: "operations" | "transactions" | "keyspaces",
   cluster: Cluster,
+  flags: readonly string[] = [],
 ): Promise<void> {
-  const args = [...client.args, subcommand, "--pd", cluster.endpoints];
+  const args = [...client.args, subcommand, ...flags, "--pd", cluster.endpoints];
   const ended = await exec(client.file, args, { timeout: 3 * patienceMs }).catch(
     (error: { stdout: string; stderr: string; code: number | string | null }) => error,
   );

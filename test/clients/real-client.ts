@@ -26,6 +26,8 @@ export interface RealClient {
   readonly transactions: "none" | "splitting" | "split";
   /** Whether its transactions run the bank, too. */
   readonly bank: boolean;
+  /** Whether it has the flag `--keyspace` and the subcommand `keyspaces`. */
+  readonly keyspaces?: boolean;
   /** What stores are to be configured with for its transactions, as TOML. */
   readonly storeConfig: string;
 }
@@ -62,7 +64,15 @@ export async function goClient(name: string, modfile: string): Promise<Found> {
   if (file === undefined) return { name, missing: "no go on this machine" };
   return {
     name,
-    client: { name, file, args: [], transactions: "splitting", bank: true, storeConfig: "" },
+    client: {
+      name,
+      file,
+      args: [],
+      transactions: "splitting",
+      bank: true,
+      keyspaces: true,
+      storeConfig: "",
+    },
   };
 }
 

@@ -11,12 +11,14 @@ import { STORE_BUGS } from "./store.ts";
 import { TRANSACTION_BUGS } from "./transactions.ts";
 import { MERGE_BUGS } from "./merges.ts";
 import { ETCD_BUGS } from "./etcd.ts";
+import { KEYSPACE_BUGS } from "./keyspaces.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
   ...MEMBERSHIP_BUGS,
   ...STORE_BUGS,
   ...ETCD_BUGS,
+  ...KEYSPACE_BUGS,
   {
     id: "C01",
     name: "the lease is measured by the wall clock",

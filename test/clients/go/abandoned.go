@@ -170,7 +170,7 @@ func (way abandonment) check(ctx context.Context, client *txnkv.Client) error {
 	if _, err := writeAll(ctx, client, modes[0], keys, values); err != nil {
 		return err
 	}
-	child := exec.Command(os.Args[0], "abandon", "--pd", endpoints, "--how", way.name)
+	child := exec.Command(os.Args[0], "abandon", "--pd", endpoints, "--keyspace", keyspace, "--how", way.name)
 	said, err := child.CombinedOutput()
 	var ended *exec.ExitError
 	if !errors.As(err, &ended) || ended.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {

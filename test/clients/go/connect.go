@@ -21,7 +21,7 @@ type iterator interface {
 }
 
 func connectTransactions(pd string) (*txnkv.Client, error) {
-	client, err := txnkv.NewClient(strings.Split(pd, ","))
+	client, err := txnkv.NewClient(strings.Split(pd, ","), keyspaceOptions(keyspace)...)
 	if err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", pd, err)
 	}

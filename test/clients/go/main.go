@@ -9,6 +9,7 @@
 //	bank          transfers between accounts until standard input ends, their outcomes in a file
 //	audit         compares the accounts with the file
 //	abandon       begins a transaction and dies in the middle of its commit, as --how says
+//	keyspaces     isolation between --keyspace and the default keyspace
 package main
 
 import (
@@ -17,11 +18,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/pingcap/log"
-	"github.com/tikv/client-go/v2/config"
 	"github.com/tikv/client-go/v2/rawkv"
 	"go.uber.org/zap"
 )
@@ -38,6 +37,7 @@ func main() {
 	size := flags.Int("size", 0, "bytes that each value of the stream has at least")
 	key := flags.String("key", "", "a key")
 	how := flags.String("how", "", "the way to die")
+	flags.StringVar(&keyspace, "keyspace", "", "use API version 2 and this keyspace")
 	if err := flags.Parse(os.Args[2:]); err != nil {
 		fail(err)
 	}
@@ -54,7 +54,7 @@ func main() {
 		}
 		return
 	}
-	client, err := rawkv.NewClient(ctx, strings.Split(*pd, ","), config.DefaultConfig().Security)
+	client, err := connectRawIn(ctx, keyspace)
 	if err != nil {
 		fail(fmt.Errorf("connecting to %s: %w", *pd, err))
 	}
@@ -63,6 +63,8 @@ func main() {
 	switch os.Args[1] {
 	case "operations":
 		err = operations(ctx, client)
+	case "keyspaces":
+		err = keyspaces(ctx)
 	case "write":
 		err = write(ctx, client, *file, *prefix, *writers, *size)
 	case "verify":

@@ -1,0 +1,11 @@
+import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import { merges } from "./merges.ts";
+
+export const keyspaces: Scenario = {
+  ...merges,
+  name: "keyspaces",
+  summary: "keyspaces share regions that split, merge and move, and are collected separately",
+  workload: { ...NO_WORKLOAD, keyspaces: true, thinkMs: 150 },
+  network: "calm",
+  safetyMs: 12_000,
+};

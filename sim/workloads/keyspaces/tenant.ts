@@ -1,0 +1,174 @@
+/** The operations of the only client of a keyspace. Each may reject with a `ClientError`. */
+import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
+import type { Timestamp } from "../../../engine/base/timestamp.ts";
+import { Backoff } from "../../../engine/client/backoff.ts";
+import type { KeyValue } from "../../../engine/client/bytes.ts";
+import { Cluster, REPEATABLE } from "../../../engine/client/cluster.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
+import { RawClient } from "../../../engine/client/raw-client.ts";
+import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { DeleteRangeRequest, SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { GetGCStateRequest } from "../../../engine/protocol/gen/pdpb.ts";
+import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
+import type { World } from "../../model.ts";
+import { chance, pick, type Random } from "../../random.ts";
+import { endpointsOf } from "../async-client.ts";
+import { failureOf, PATIENCE, readerOf } from "../library.ts";
+
+const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
+const HALF = 500_000;
+const BARRIER_TTL_SECONDS = 86_400n;
+
+export class Tenant {
+  readonly cluster: Cluster;
+  readonly checker: KeyspaceChecker;
+  readonly #rawCluster: Cluster;
+  readonly #raw: RawClient;
+  readonly #txn: TxnClient;
+  /** An earlier snapshot, the transaction that it showed, and whether a barrier holds it. */
+  #past: { readonly at: Timestamp; readonly number: number; isHeld: boolean } | undefined;
+
+  constructor(world: World, ports: Ports, keyspace: string, checker: KeyspaceChecker) {
+    this.cluster = new Cluster(ports, endpointsOf(world), "transactional", keyspace);
+    this.checker = checker;
+    this.#rawCluster = new Cluster(ports, endpointsOf(world), "raw", keyspace);
+    this.#raw = new RawClient(this.#rawCluster);
+    this.#txn = new TxnClient(this.cluster);
+  }
+
+  backoff(): Backoff {
+    return new Backoff(this.cluster.ports, TIMEOUT.timeoutMs, undefined);
+  }
+
+  /** Keys under `m` stay. Those at both ends of the keyspace expire, or are deleted by range. */
+  async putRaw(number: number): Promise<void> {
+    const pair = (key: string): readonly [string, Uint8Array] => [
+      key,
+      this.checker.value("raw", key, number),
+    ];
+    await this.#raw.put(...pair(`m/${number}`), TIMEOUT);
+    this.checker.keptKeys.add(`m/${number}`);
+    await this.#raw.batchPut(["", `a/${number}`, `z/${number}`].map(pair), {
+      ...TIMEOUT,
+      ttlSeconds: 2,
+    });
+  }
+
+  async scanRaw(random: Random): Promise<void> {
+    this.checker.checkRawScan(await scanAll(this.#raw, random));
+  }
+
+  /** Deletes the ends of the keyspace with unbounded ranges. */
+  async deleteRanges(): Promise<void> {
+    await this.#raw.deleteRange("", "b", TIMEOUT);
+    await this.#raw.deleteRange("y", undefined, TIMEOUT);
+    const startKey = "y" as Key;
+    const { error } = await this.cluster.send(this.backoff(), startKey, REPEATABLE, (context) => ({
+      method: "KvDeleteRange",
+      request: DeleteRangeRequest.make({ context, startKey, endKey: EMPTY_KEY }),
+    }));
+    this.checker.expect(error === "", `a range delete fails: ${error}`);
+  }
+
+  async commit(random: Random, number: number): Promise<void> {
+    const options = {
+      ...PATIENCE,
+      pessimistic: chance(random, HALF),
+      asyncCommit: chance(random, HALF),
+      lockTtlMs: 1000,
+    };
+    await this.#txn.transaction(async (transaction) => {
+      for (const key of VERSIONED_KEYS)
+        await transaction.put(key, this.checker.value("transactional", key, number));
+    }, options);
+    this.checker.committed = number;
+  }
+
+  /** Reads the present behind a new barrier, unless an earlier one is still set. */
+  async holdSnapshot(random: Random): Promise<void> {
+    if (this.#past?.isHeld === true) return;
+    const { placement } = this.cluster;
+    const { committed } = this.checker;
+    const keyspaceScope = await placement.gcScope(this.backoff());
+    const at = await this.#txn.timestamp(TIMEOUT);
+    const set = await placement.attempt(this.backoff(), "SetGCBarrier", (header) => ({
+      method: "SetGCBarrier",
+      request: {
+        header,
+        keyspaceScope,
+        barrierId: `${at}`,
+        barrierTs: at,
+        ttlSeconds: BARRIER_TTL_SECONDS,
+      },
+    }));
+    if (!set.ok) throw new ClientError("refused", set.problem);
+    const number = await this.#read(random, at);
+    this.checker.expect(number >= committed, `a snapshot misses transaction ${committed}`);
+    this.#past = { at, number, isHeld: true };
+  }
+
+  async readPast(random: Random): Promise<void> {
+    if (this.#past === undefined) return;
+    const { at, number, isHeld } = this.#past;
+    const compare = (found: number): void =>
+      this.checker.expect(
+        found === number,
+        `the snapshot at ${at} showed transaction ${number}, and now ${found}`,
+      );
+    const failure = await failureOf(this.#read(random, at).then(compare));
+    if (failure === undefined) return;
+    this.checker.expect(
+      !isHeld || failure.reason !== "expired",
+      `GC has passed the barrier at ${at}`,
+    );
+    throw failure;
+  }
+
+  async deleteBarriers(): Promise<void> {
+    if (this.#past !== undefined) this.#past.isHeld = false;
+    const { placement } = this.cluster;
+    const keyspaceScope = await placement.gcScope(this.backoff());
+    const { gcState } = await placement.call(this.backoff(), "GetGCState", (header) => ({
+      method: "GetGCState",
+      request: GetGCStateRequest.make({ header, keyspaceScope }),
+    }));
+    for (const { barrierId } of gcState?.gcBarriers ?? []) {
+      await placement.call(this.backoff(), "DeleteGCBarrier", (header) => ({
+        method: "DeleteGCBarrier",
+        request: { header, keyspaceScope, barrierId },
+      }));
+    }
+  }
+
+  async split(random: Random): Promise<void> {
+    const isRawKv = chance(random, HALF);
+    const key = pick(random, ["", "k", "m/2", "m/12345678"]) as Key;
+    await (isRawKv ? this.#rawCluster : this.cluster).send(
+      this.backoff(),
+      key,
+      REPEATABLE,
+      (context) => ({
+        method: "SplitRegion",
+        request: SplitRegionRequest.make({ context, splitKeys: [key], isRawKv }),
+      }),
+    );
+  }
+
+  async #read(random: Random, at: Timestamp): Promise<number> {
+    const snapshot = await this.#txn.snapshot(at, readerOf(random));
+    return this.checker.checkSnapshot(await scanAll(snapshot, random));
+  }
+}
+
+/** An unbounded scan in either direction. Returns ascending pairs. */
+async function scanAll(
+  source: Pick<RawClient, "scan">,
+  random: Random,
+): Promise<readonly KeyValue[]> {
+  const reverse = chance(random, HALF);
+  const pairs: KeyValue[] = [];
+  for await (const pair of source.scan({ ...TIMEOUT, reverse, pageSize: pick(random, [3, 256]) }))
+    pairs.push(pair);
+  return reverse ? pairs.reverse() : pairs;
+}

@@ -1,0 +1,33 @@
+/** Planted bugs of keyspaces. */
+import type { PlantedBug } from "./bug.ts";
+
+export const KEYSPACE_BUGS: readonly PlantedBug[] = [
+  {
+    id: "K01",
+    name: "the GC worker collects every keyspace at the unified safe point",
+    source: "the guarantees of keyspaces",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/sweep.ts",
+        find: "const safePoint = safePointOf(key, unified, keyspaces);",
+        replace: "const safePoint = unified;",
+      },
+    ],
+    scenarios: ["keyspaces"],
+  },
+  {
+    id: "K02",
+    name: "an unbounded range reaches into the next keyspace",
+    source: "the guarantees of keyspaces",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/base/keyspace.ts",
+        find: "wordKey(prefix + 1)",
+        replace: "wordKey(prefix + 2)",
+      },
+    ],
+    scenarios: ["keyspaces"],
+  },
+];
