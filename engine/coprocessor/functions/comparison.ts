@@ -31,6 +31,14 @@ export const COMPARISON: Signatures = {
 
 function comparison(kind: Kind, ifLess: number, ifEqual: number, ifGreater: number): Signature {
   return signature("int", (call) => {
+    const [{ column, kind: stored }, { constant, kind: given }] = [operand(call, 0), operand(call, 1)];
+    // The most common condition needs no further calls.
+    if (column !== undefined && typeof constant === "number" && stored === kind && given === kind) {
+      return (columns, row) => {
+        const a = columns[column]![row] as Int | null;
+        return a === null ? null : a < constant ? ifLess : a > constant ? ifGreater : ifEqual;
+      };
+    }
     const [left, right] = [argument(call, 0, kind), argument(call, 1, kind)];
     const compare = comparatorOf(kind, call.type, call.context.ports);
     return (columns, row) => {
