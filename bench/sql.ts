@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Connection } from "mysql2/promise";
 import { cpuSeconds, quiet } from "./cluster/cpu.ts";
 import { startCluster } from "./cluster/rutile.ts";
@@ -24,7 +25,8 @@ interface Side {
 
 /** With the cache, TiDB would answer a repeated scan without running it. */
 const CONFIG = "[tikv-client.copr-cache]\ncapacity-mb = 0\n";
-const SCANS_PER_ROUND = 2;
+const SETTLE_MS = 15_000;
+const SCANS_PER_ROUND = 4;
 
 export const declare: Declare = (program) =>
   program
@@ -32,7 +34,7 @@ export const declare: Declare = (program) =>
     .description("scans and point selects through TiDB (TIDB_SERVER), beside its unistore")
     .option("--rows <count>", "rows in the table", Number, 1_000_000)
     .option("--rounds <count>", "rounds after the warm-up; the median is shown", Number, 3)
-    .option("--selects <count>", "point selects per round", Number, 10_000)
+    .option("--selects <count>", "point selects per round", Number, 20_000)
     .option("--connections <count>", "connections for point selects, at least 2", Number, 32)
     .action(async (options: Options) => {
       for (const [name, value] of Object.entries(options)) {
@@ -84,13 +86,11 @@ async function run(binary: string, options: Options): Promise<void> {
 
 async function compare(sides: readonly Side[], { rows, rounds, selects }: Options): Promise<void> {
   const table: string[][] = [];
-  const report = (name: string, [ours = 0, theirs = 0]: readonly number[], scale: number): void =>
-    void table.push([
-      name,
-      (ours * scale).toFixed(1),
-      (theirs * scale).toFixed(1),
-      `${(theirs / ours).toFixed(2)}x`,
-    ]);
+  const report = (name: string, [ours = 0, theirs = 0]: readonly number[], scale: number): void => {
+    const figures = [(ours * scale).toFixed(1), (theirs * scale).toFixed(1)];
+    table.push([name, ...figures, `${(theirs / ours).toFixed(2)}x`]);
+    console.error(`${name}: ${figures.join(" against ")}`);
+  };
   const repeated = async (work: (side: Side) => Promise<unknown>): Promise<number[]> => {
     const all: number[][] = [];
     for (let round = 0; round <= rounds; round++) all.push(await cpuOf(sides, work));
@@ -102,10 +102,9 @@ async function compare(sides: readonly Side[], { rows, rounds, selects }: Option
     await cpuOf(sides, ({ connections }) => load(connections[0]!, rows)),
     1,
   );
-  await quiet(
-    sides.flatMap(({ pids }) => pids),
-    60,
-  );
+  // An idle store flushes and compacts what was loaded, which must not count for the scans.
+  await sleep(SETTLE_MS);
+  for (const { pids } of sides) await quiet(pids, 45);
   for (const [name, sql] of Object.entries(SCANS)) {
     const results = new Set<string>();
     const seconds = await repeated(async ({ connections }) => {

@@ -113,7 +113,9 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
     await Promise.all(pds.map((pd) => pd.start()));
     await Promise.all(stores.slice(0, plan.stores).map((store) => store.start()));
     await waitFor("the first region has all its replicas", patienceMs, async () => {
-      const region = await regionOf(members[0]!.client, EMPTY_KEY);
+      // Only the leader answers.
+      const views = await Promise.all(members.map(({ client }) => regionOf(client, EMPTY_KEY)));
+      const region = views.find((view) => view !== undefined);
       return region?.leader !== undefined && region.voters === Math.min(plan.stores, MAX_REPLICAS);
     });
   } catch (error) {

@@ -11,7 +11,11 @@ import { deploy, type Deployment, session, type Session } from "./fixture.ts";
 
 const test = suite("tidb/workloads");
 
-const RUN_SECONDS = 90;
+const SYSBENCH_ROWS = 100_000;
+const THREADS = 8;
+/** Each workload runs at least this many rounds, and until the store has been replaced. */
+const ROUNDS = 3;
+const TRANSACTIONS_PER_ROUND = 1000;
 const PATIENCE_MS = 600_000;
 
 async function run(file: string, args: string): Promise<string> {
@@ -24,22 +28,14 @@ async function run(file: string, args: string): Promise<string> {
 const numberOf = async (sql: Session, query: string): Promise<number> =>
   Number((await sql(query))[0]?.[0]);
 
-/** Data are loaded on one store, which is faster. This adds two and waits for all replicas. */
-async function replicate({ cluster }: Deployment, sql: Session): Promise<void> {
-  await Promise.all(cluster.stores.slice(1, 3).map((store) => store.start()));
-  const url = `http://${cluster.endpoints}/pd/api/v1/stores/limit`;
-  assert.ok((await fetch(url, { method: "POST", body: '{"rate": 6000}' })).ok);
-  const fewest = `select min(voters) + sleep(1) from (
-    select sum(not is_learner and status = 'NORMAL') voters
-    from information_schema.tikv_region_peers group by region_id) regions`;
-  await waitFor("three replicas", PATIENCE_MS, async () => (await numberOf(sql, fewest)) >= 3);
-}
-
 /** Waits until both workloads have committed again. */
 async function awaitCommits(sql: Session, when: string): Promise<void> {
-  const queries = ["select sum(k) from sbtest1", "select sum(d_next_o_id) from district"];
+  const queries = [
+    "select sum(k) from sbtest1 where id < 10000",
+    "select sum(d_next_o_id) from district",
+  ];
   const before = await Promise.all(queries.map((query) => numberOf(sql, query)));
-  await waitFor(`commits ${when}`, RUN_SECONDS * 1000, async () => {
+  await waitFor(`commits ${when}`, PATIENCE_MS, async () => {
     await sql("do sleep(1)");
     const now = await Promise.all(queries.map((query) => numberOf(sql, query)));
     return now.every((value, i) => value !== before[i]);
@@ -70,34 +66,53 @@ async function replaceLeader({ cluster }: Deployment, sql: Session): Promise<voi
   );
 }
 
+function checkCounts(name: string, output: string, completed: RegExp, failed: RegExp): void {
+  const sum = (pattern: RegExp): number =>
+    [...output.matchAll(pattern)].reduce((total, [, count]) => total + Number(count), 0);
+  console.log(`${name}: ${sum(completed)} transactions completed, ${sum(failed)} failed`);
+  assert.ok(sum(completed) >= 0.98 * ROUNDS * TRANSACTIONS_PER_ROUND, output);
+  assert.ok(sum(failed) <= 0.02 * sum(completed), output);
+}
+
 test("sysbench oltp_read_write and TPC-C stay consistent while a store is replaced", async () => {
   const sysbenchFile = process.env["SYSBENCH"] || skip("SYSBENCH is not set");
   const tpcFile = process.env["GO_TPC"] || skip("GO_TPC is not set");
-  // With all processes on one busy machine, elections can take longer than the default second.
-  const storeConfig = "[raftstore]\nraft-election-timeout-ticks = 50\nraft-heartbeat-ticks = 10\n";
-  const deployment = await deploy({ stores: 1, spareStores: 3, storeConfig });
+  const deployment = await deploy({ stores: 3, spareStores: 1 });
   const { port } = deployment.tidb;
   const sql = await session("test", deployment.tidb);
   const mysql = `--mysql-host=127.0.0.1 --mysql-port=${port} --mysql-user=root --mysql-db=test`;
   const sysbench = (args: string): Promise<string> =>
-    run(sysbenchFile, `oltp_read_write --db-driver=mysql ${mysql} --table-size=10000 ${args}`);
+    run(
+      sysbenchFile,
+      `oltp_read_write --db-driver=mysql ${mysql} --table-size=${SYSBENCH_ROWS} ${args}`,
+    );
   const tpcc = (args: string): Promise<string> =>
     run(tpcFile, `tpcc -H 127.0.0.1 -P ${port} --warehouses 1 ${args}`);
-  await sql("set global tidb_enable_auto_analyze = off");
   await Promise.all([sysbench("prepare"), tpcc("prepare --no-check -T 2")]);
-  await replicate(deployment, sql);
 
+  const replacement = { isDone: false };
+  const repeat = async (round: () => Promise<string>): Promise<string> => {
+    let output = "";
+    for (let i = 0; i < ROUNDS || !replacement.isDone; i++) output += await round();
+    return output;
+  };
   // A transaction may fail when it loses its locks or TiDB its schema lease.
-  const outputs = await Promise.all([
-    sysbench(`--threads=2 --time=${RUN_SECONDS} --mysql-ignore-errors=1213,8027,1105 run`),
-    tpcc(`run -T 3 --time ${RUN_SECONDS}s --ignore-error`),
-    replaceLeader(deployment, sql),
+  const options = `--threads=${THREADS} --rand-type=uniform --mysql-ignore-errors=1213,8027,1105`;
+  const [ofSysbench, ofTpcc] = await Promise.all([
+    repeat(() => sysbench(`${options} --time=0 --events=${TRANSACTIONS_PER_ROUND} run`)),
+    repeat(() => tpcc(`run -T ${THREADS} --count ${TRANSACTIONS_PER_ROUND} --ignore-error`)),
+    replaceLeader(deployment, sql).finally(() => (replacement.isDone = true)),
   ]);
-  const summary = /(transactions|ignored errors): +\d+|^\[Summary\].*Count: \d+|^.*failed.*$/gm;
-  console.log(`${outputs[0]}${outputs[1]}`.match(summary)?.join("\n"));
+  checkCounts("sysbench", ofSysbench, /transactions: +(\d+)/g, /ignored errors: +(\d+)/g);
+  checkCounts(
+    "TPC-C",
+    ofTpcc,
+    /Summary\] \w+(?<!_ERR) .*Count: (\d+)/g,
+    /Summary\] \w+_ERR .*Count: (\d+)/g,
+  );
 
   await sql("admin check table sbtest1");
-  assert.is(await numberOf(sql, "select count(*) from sbtest1"), 10_000);
+  assert.is(await numberOf(sql, "select count(*) from sbtest1"), SYSBENCH_ROWS);
   // go-tpc exits with 0 even if a condition fails.
   const report = await tpcc("check");
   assert.not.match(report, /fail|panic/i, report);

@@ -31,7 +31,10 @@ export const COMPARISON: Signatures = {
 
 function comparison(kind: Kind, ifLess: number, ifEqual: number, ifGreater: number): Signature {
   return signature("int", (call) => {
-    const [{ column, kind: stored }, { constant, kind: given }] = [operand(call, 0), operand(call, 1)];
+    const [{ column, kind: stored }, { constant, kind: given }] = [
+      operand(call, 0),
+      operand(call, 1),
+    ];
     // The most common condition needs no further calls.
     if (column !== undefined && typeof constant === "number" && stored === kind && given === kind) {
       return (columns, row) => {
