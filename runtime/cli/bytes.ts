@@ -5,7 +5,7 @@
 import { isUtf8 } from "node:buffer";
 import { Option } from "commander";
 import { CommandError, EXIT } from "./failure.ts";
-import { escapeAll, printable } from "./printable.ts";
+import { escapeByte, printable } from "./printable.ts";
 
 const ENCODINGS = ["escaped", "hex", "base64"] as const;
 /** `escaped` is UTF-8 text with `\xNN` for any byte and `\\` for a backslash. */
@@ -51,7 +51,7 @@ export function formatBytes(bytes: Uint8Array, encoding: Encoding = "escaped"): 
   const text = buffer.toString(isText ? "utf8" : "latin1").replaceAll("\\", "\\\\");
   const shown = isText
     ? printable(text)
-    : text.replace(/[^ -~]+/g, (run) => escapeAll(Buffer.from(run, "latin1")));
+    : text.replace(/[^ -~]/g, (byte) => escapeByte(byte.charCodeAt(0)));
   // A space at either end would be invisible.
   return shown.replace(/^ | $/g, "\\x20");
 }

@@ -3,11 +3,16 @@
 /** Controls, direction overrides, invisible characters, and all spaces but the ASCII one. */
 const UNPRINTABLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\ufffd]/gu;
 
-export const escapeAll = (bytes: Buffer): string => bytes.toString("hex").replace(/../g, "\\x$&");
+const ESCAPES = Array.from(
+  { length: 256 },
+  (_, byte) => `\\x${byte.toString(16).padStart(2, "0")}`,
+);
+
+export const escapeByte = (byte: number): string => ESCAPES[byte]!;
 
 /** One line, with the UTF-8 bytes of each unprintable character as `\xNN`. */
 export const printable = (text: string): string =>
-  text.replace(UNPRINTABLE, (character) => escapeAll(Buffer.from(character)));
+  text.replace(UNPRINTABLE, (character) => Array.from(Buffer.from(character), escapeByte).join(""));
 
 /** One line of JSON. A bigint becomes a decimal string, which no parser rounds. */
 export function printableJson(value: unknown): string {

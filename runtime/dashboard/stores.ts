@@ -25,6 +25,8 @@ export function storeRows(context: CallContext): StoreRow[] {
     state: stateName,
     warnings: Object.entries({
       "no heartbeat": stateName === "Offline" && !isStoreLive(context, store.id),
+      // A new leader takes every store for `Up`, even one that has long been dead.
+      "no heartbeat yet": stateName === "Up" && stats === undefined,
       "low space": isLowSpace,
       slow: context.leadership.scheduling.slowStore === store.id,
       "damaged replicas": (stats?.damagedRegionsId.length ?? 0) > 0,

@@ -1,0 +1,136 @@
+/** The dashboard's replies, from the real placement core with modelled stores. */
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { borderAt, Model } from "../../bench/scale/model.ts";
+import { EMPTY_KEY, hex, Key } from "../../engine/base/bytes.ts";
+import { PeerStat, QueryStats, StoreStats } from "../../engine/protocol/gen/pdpb.ts";
+import { HeatHistory, SAMPLE_MS, WINDOWS } from "../../runtime/dashboard/heat-history.ts";
+import { project } from "../../runtime/dashboard/heat-sample.ts";
+import type { Axis, Sample } from "../../runtime/dashboard/heat-sample.ts";
+import { overviewOf } from "../../runtime/dashboard/overview.ts";
+import { listRegions } from "../../runtime/dashboard/regions.ts";
+import { TrafficMeter } from "../../runtime/dashboard/traffic.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("runtime/dashboard");
+
+/** Only the last region has replicas on both stores 3 and 4. */
+function modelOf(regions: number): Model {
+  const model = new Model({ schedulers: [], storeDisconnectedMs: 4000 });
+  for (let i = 0; i < 4; i++) model.addStore();
+  model.createRegions(
+    regions,
+    () => 100,
+    (i) => (i === regions - 1 ? [1, 3, 4] : [1, 2, 3]),
+  );
+  return model;
+}
+
+const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
+const axisOf = (starts: readonly string[]): Axis => ({
+  starts: starts.map(Key),
+  ids: [...starts.keys()],
+});
+const sampleOf = (i: number, { starts }: Axis, reads: number): Sample => ({
+  startMs: i * SAMPLE_MS,
+  endMs: (i + 1) * SAMPLE_MS,
+  ranges: starts.map((start) => ({ start, load: [reads, 0, 0, 0, 0] })),
+});
+
+test("health follows the stores, and replies stay small at 12,000 regions", async () => {
+  const model = modelOf(12_000);
+  const lose = (store: number): ReturnType<typeof overviewOf> => {
+    model.stores[store - 1]!.alive = false;
+    model.run(4500);
+    return overviewOf(model.member.context, []);
+  };
+  const unreported = await overviewOf(model.member.context, []);
+  assert.is(unreported.health.problems[0], "store 1 at store1:20001: no heartbeat yet");
+  model.run(500);
+  const before = await overviewOf(model.member.context, []);
+  assert.equal(before.health, { status: "healthy", problems: [] });
+  assert.equal((await lose(4)).health, {
+    status: "degraded",
+    problems: ["store 4 at store4:20004: disconnected", "1 region with a replica down"],
+  });
+  const overview = await lose(3);
+  const { count, rows } = overview.unhealthyRegions;
+  assert.equal([overview.health.status, count, rows.length], ["unavailable", 12_000, 50]);
+  assert.equal([rows[0]?.start, rows[0]?.problems], ["0011999", ["no-quorum", "down-peer"]]);
+  assert.ok(JSON.stringify(overview).length < 20_000);
+  const filter = { start: EMPTY_KEY, store: undefined, unhealthy: true, limit: 1e9 };
+  const page = await listRegions(model.member.context, filter);
+  assert.equal([page.regions.length, page.next], [10_000, hex(borderAt(10_000))]);
+  assert.is((await listRegions(model.member.context, { ...filter, store: 4 })).regions.length, 1);
+});
+
+test("a hot region among 10,000 keeps its rate, and unlisted load is spread", async () => {
+  const { member, regions } = modelOf(10_000);
+  const { registry } = member.context.leadership;
+  const idAt = (rank: number): number => regions[rank]!.region.id;
+  const rates = Array.from({ length: 128 }, (_, i) => (i === 100 ? 5000 : 2));
+  const total = sum(rates) + 10_000 - 128;
+  const stats = StoreStats.make({
+    storeId: 1,
+    interval: { startTimestamp: 7, endTimestamp: 10 },
+    queryStats: QueryStats.make({ put: 3 * total }),
+    peerStats: rates.map((rate, i) =>
+      PeerStat.make({ regionId: idAt(70 * i), queryStats: QueryStats.make({ put: 3 * rate }) }),
+    ),
+  });
+  const [meter, history] = [new TrafficMeter(), new HeatHistory()];
+  // One or two heartbeats for each sample, then none.
+  for (let i = 0; i < 13; i++) {
+    for (let n = 0; i < 12 && n <= i % 2; n++) meter.record(stats, registry, i * SAMPLE_MS);
+    const { ranges, axis } = await meter.sample(registry, i * SAMPLE_MS);
+    assert.ok(ranges.length <= 256);
+    history.add({ startMs: i * SAMPLE_MS, endMs: (i + 1) * SAMPLE_MS, ranges }, axis);
+  }
+  const query = { metric: "writes", window: "2h" } as const;
+  const { rows, columns } = await history.heatMap(query);
+  assert.equal([rows.length, ...columns.map(({ values }) => sum(values))], [127, total, 0]);
+  const zoomed = await history.heatMap({ ...query, from: idAt(6999), to: idAt(7001) });
+  assert.equal(zoomed.columns[0]?.values.map(Math.round), [1, 5000, 1]);
+  assert.is(zoomed.rows[1]?.start, "0007000");
+  const sizes = await history.heatMap({ metric: "size", window: "10m", from: 1, to: 2 });
+  assert.is(sum(sizes.columns[0]!.values), 10_000 * 100 * 2 ** 20);
+});
+
+test("splits and merges keep the total of an old sample", () => {
+  const anyAxis = fc.subarray(["a", "b", "c", "d", "e", "f"]).map((keys) => axisOf(["", ...keys]));
+  const reads = (old: Axis, now: Axis): number[] =>
+    project(sampleOf(0, old, 420), now, [...now.ids, now.ids.length]).map(([value]) => value!);
+  fc.assert(
+    fc.property(
+      anyAxis,
+      anyAxis,
+      (old, now) => Math.round(sum(reads(old, now))) === 420 * old.ids.length,
+    ),
+  );
+  assert.equal(reads(axisOf(["", "c", "d"]), axisOf(["", "b", "c"])), [210, 210, 840]);
+});
+
+test("history is bounded by time and by the size of its keys", async () => {
+  const history = new HeatHistory();
+  const axis = axisOf(["", "a"]);
+  for (let i = 0; i < 144 * 130; i++) history.add(sampleOf(i, axis, 2 * (i % 2)), axis);
+  const seen = [];
+  for (const window of WINDOWS) {
+    const { columns } = await history.heatMap({ metric: "reads", window });
+    const minutes = (columns.at(-1)!.endMs - columns[0]!.startMs) / 60_000;
+    seen.push([columns.length, minutes, columns[0]!.values[0]]);
+  }
+  assert.equal(seen, [
+    [120, 10, 0],
+    [120, 120, 1],
+    [120, 1440, 1],
+  ]);
+  const long = axisOf(Array.from({ length: 256 }, (_, i) => String(100 + i).padEnd(8192, "\0")));
+  const other = new HeatHistory();
+  for (let i = 0; i < 10; i++) other.add(sampleOf(i, long, 1), long);
+  const map = await other.heatMap({ metric: "reads", window: "10m" });
+  assert.is(map.columns.length, 4);
+  assert.ok(JSON.stringify(map).length < 150_000);
+});
+
+test.run();
