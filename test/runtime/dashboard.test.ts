@@ -81,7 +81,8 @@ test("a hot region among 10,000 keeps its rate, and unlisted load is spread", as
   const [meter, history] = [new TrafficMeter(), new HeatHistory()];
   // One or two heartbeats for each sample, then none.
   for (let i = 0; i < 13; i++) {
-    for (let n = 0; i < 12 && n <= i % 2; n++) meter.record(stats, registry, i * SAMPLE_MS);
+    const heartbeats = i < 12 ? 1 + (i % 2) : 0;
+    for (let n = 0; n < heartbeats; n++) meter.record(stats, registry, i * SAMPLE_MS);
     const { ranges, axis } = await meter.sample(registry, i * SAMPLE_MS);
     assert.ok(ranges.length <= 256);
     history.add({ startMs: i * SAMPLE_MS, endMs: (i + 1) * SAMPLE_MS, ranges }, axis);
