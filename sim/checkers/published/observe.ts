@@ -115,7 +115,8 @@ export function observePlacement(
   const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
   const record = processRecord(world, machine);
   const step: PlacementStep = { world, machine, record, nowMs, before, after, inputs, effects };
-  const isMember = before.joining === undefined && after.joining === undefined;
+  const isMember =
+    before.joining === undefined && after.joining === undefined && !after.discovery.removed;
   const peer = isMember ? peerStep(step, 0, before.raft, after.raft) : undefined;
   recordSyncs(step);
   checkAllocatorBounds(step);
