@@ -63,22 +63,6 @@ export function below(prng: Prng, bound: number): Draw<number> {
   return { value: draw.value % bound, prng: draw.prng };
 }
 
-/** An integer of [low, high), each as likely as the others. */
-export function between(prng: Prng, low: number, high: number): Draw<number> {
-  const draw = below(prng, high - low);
-  return { value: low + draw.value, prng: draw.prng };
-}
-
-/**
- * True in `part` of `whole` draws. A ratio of integers, so that no rounding differs between
- * machines.
- */
-export function chance(prng: Prng, part: number, whole: number): Draw<boolean> {
-  assert(Number.isInteger(part) && part >= 0 && part <= whole, "a chance is a part of a whole");
-  const draw = below(prng, whole);
-  return { value: draw.value < part, prng: draw.prng };
-}
-
 /** FNV-1a over the characters from `basis` on, stirred so that short texts differ in all bits. */
 function hashText(text: string, basis: number): number {
   let hash = basis;

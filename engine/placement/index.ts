@@ -1,6 +1,5 @@
 /** The placement driver: one member as a pure machine. */
 import * as raft from "../raft/query.ts";
-import type { RaftState } from "../raft/state.ts";
 import { memberOf, presentMembers } from "./catalog/peers.ts";
 import { all } from "./catalog/registry.ts";
 import type { RegionInfo } from "./catalog/registry.ts";
@@ -28,9 +27,6 @@ export type { Catalog } from "./catalog/catalog.ts";
 export type { Resolved } from "./resolved.ts";
 export type { RegionInfo } from "./catalog/registry.ts";
 export type * from "./types.ts";
-
-/** The member's part of the Raft group, for checkers. */
-export const raftState = (state: PlacementState): RaftState => state.raft;
 
 /** The member that leads, where this one knows it. */
 export function leaderOf(state: PlacementState): Member | undefined {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { below, between, chance, next, seeded } from "../../engine/base/prng.ts";
+import { below, next, seeded } from "../../engine/base/prng.ts";
 import type { Prng } from "../../engine/base/prng.ts";
 import { suite } from "../harness.ts";
 
@@ -85,21 +85,6 @@ test("a bound just above half the range is met without favouring small numbers",
   }
   // Taken modulo the bound without care, half of all draws would be in the lowest third.
   assert.ok(low > 900 && low < 1100, `${low} of 3000 in the lowest third`);
-});
-
-test("between and chance keep to their ranges and ratios", () => {
-  let prng = seeded("ratios");
-  let hits = 0;
-  for (let i = 0; i < 10_000; i++) {
-    const number = between(prng, 150, 300);
-    assert.ok(number.value >= 150 && number.value < 300);
-    const coin = chance(number.prng, 1, 4);
-    if (coin.value) hits += 1;
-    prng = coin.prng;
-  }
-  assert.ok(hits > 2350 && hits < 2650, `${hits} of 10000 at one in four`);
-  assert.is(chance(prng, 0, 5).value, false);
-  assert.is(chance(prng, 5, 5).value, true);
 });
 
 test.run();

@@ -8,7 +8,6 @@ import type { CallContext } from "../calls/answer.ts";
 import { loadOf, type StoreLoad } from "../catalog/registry.ts";
 import { SCHEDULER_NAMES, type SchedulerName } from "../policy/policy.ts";
 import { compareText } from "../policy/range-index.ts";
-import { type LabelRule, liveRules } from "../policy/region-labels.ts";
 import { type Bundle, isDefaultRule, type Rule } from "../policy/rules.ts";
 import {
   isSchedulerEnabled,
@@ -150,6 +149,3 @@ export function allBundles(context: CallContext): readonly Bundle[] {
   }
   return [...bundles.values()].sort((a, b) => a.index - b.index || compareText(a.id, b.id));
 }
-
-export const allLabelRules = ({ catalog, now }: CallContext): readonly LabelRule[] =>
-  liveRules(catalog.policy.labels, now.wallMs);

@@ -3,11 +3,10 @@
  * caller can scan a large registry in slices between steps.
  */
 import { unreachable } from "../../base/assert.ts";
-import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { isLearner } from "../catalog/peer.ts";
-import { byId, type RegionInfo, regionsOn, sizeOf } from "../catalog/registry.ts";
+import { byId, type RegionInfo } from "../catalog/registry.ts";
 import { checkBorders } from "../schedule/check-region.ts";
 import { rulesAt, viewOf } from "../schedule/cluster-view.ts";
 import { fitRegion, isSatisfied } from "../schedule/fit.ts";
@@ -62,13 +61,6 @@ export function isReplicated(context: CallContext, info: RegionInfo): boolean {
   return checkBorders(view, info) === undefined && isSatisfied(fitRegion(view, info));
 }
 
-export function* regionsOfStore(
-  { leadership: { registry } }: CallContext,
-  store: number,
-): Generator<RegionInfo, void> {
-  for (const id of idMap.values(regionsOn(registry, store))) yield byId(registry, id)!;
-}
-
 export interface HotRegion {
   readonly info: RegionInfo;
   readonly rates: Rates;
@@ -86,47 +78,4 @@ export function hotRegions(context: CallContext, kind: "read" | "write"): readon
     found.push({ info, rates: flow[kind], degree: flow.degree });
   }
   return found.sort((a, b) => b.rates.bytes - a.rates.bytes);
-}
-
-/** `size` is MiB. */
-export interface RegionTotals {
-  count: number;
-  size: number;
-  keys: number;
-}
-
-export interface RangeStats extends RegionTotals {
-  emptyCount: number;
-  /** By store. */
-  readonly leaders: Map<number, RegionTotals>;
-  readonly peers: Map<number, RegionTotals>;
-}
-
-/** Adds `regions` to `stats`, and returns them. */
-export function rangeStats(
-  regions: Iterable<RegionInfo>,
-  stats: RangeStats = {
-    count: 0,
-    size: 0,
-    keys: 0,
-    emptyCount: 0,
-    leaders: new Map(),
-    peers: new Map(),
-  },
-): RangeStats {
-  for (const info of regions) {
-    const add = (totals: RegionTotals = { count: 0, size: 0, keys: 0 }): RegionTotals => {
-      totals.count += 1;
-      totals.size += sizeOf(info);
-      totals.keys += info.approximateKeys;
-      return totals;
-    };
-    add(stats);
-    if (info.approximateSize <= 1) stats.emptyCount += 1;
-    for (const { id, storeId } of info.region.peers) {
-      stats.peers.set(storeId, add(stats.peers.get(storeId)));
-      if (id === info.leader?.id) stats.leaders.set(storeId, add(stats.leaders.get(storeId)));
-    }
-  }
-  return stats;
 }
