@@ -33,7 +33,7 @@ import { partitions } from "./partitions.ts";
 import { powerLoss } from "./power-loss.ts";
 import { rearrangements } from "./rearrangements.ts";
 import { rottingDisks } from "./rotting-disks.ts";
-import { balancing, dataCentres } from "./scheduling.ts";
+import { administration, balancing, dataCentres } from "./scheduling.ts";
 import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
@@ -49,6 +49,7 @@ import { ingestion } from "./ingestion.ts";
 import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
 import { keyspaces } from "./keyspaces.ts";
+import { manyRegions, oneHour } from "./scale.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -104,6 +105,9 @@ export const SCENARIOS: readonly Scenario[] = [
   lateRemovals,
   balancing,
   dataCentres,
+  administration,
+  manyRegions,
+  oneHour,
   swarm,
   swarmTransactions,
 ];

@@ -1,6 +1,7 @@
 import type { Fault, Scenario } from "../sim/scenario.ts";
 import { MOMENTS } from "../sim/faults/triggered.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
+import { SWARM_FEATURES } from "../sim/swarm-features.ts";
 
 /**
  * Of each fault's chance to be part of a seed: about a third of all. What a seed leaves out matters
@@ -100,6 +101,7 @@ export const swarm: Scenario = {
   settings: "drawn",
   extreme: ["hibernateMs"],
   buggify: true,
+  bursts: { maxEvents: 26_000 },
   scheduling: "balance",
 };
 
@@ -107,7 +109,8 @@ export const swarm: Scenario = {
 export const swarmTransactions: Scenario = {
   ...swarm,
   name: "swarm-transactions",
-  summary: "any faults at once around recorded transactions, checked for isolation",
+  summary: "any faults and features at once around recorded transactions, checked for isolation",
+  features: SWARM_FEATURES,
   workload: {
     ...WORKLOAD,
     registers: 0,

@@ -59,9 +59,9 @@ const hasReached =
     world.coverage.has(point);
 
 const hasSucceeded =
-  (operation: string) =>
+  (operation: RegExp) =>
   (world: World): boolean =>
-    (world.checks.history.counts.get(operation)?.ok ?? 0) > 0;
+    [...world.checks.history.counts].some(([kind, { ok }]) => ok > 0 && operation.test(kind));
 
 const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
   GC: {
@@ -101,7 +101,7 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
   splits: {
     chance: 800_000,
     disable: withWorkload({ splits: 0 }),
-    happened: hasSucceeded("split"),
+    happened: hasSucceeded(/^split$/),
   },
   merges: {
     chance: 750_000,
@@ -136,7 +136,7 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
   backup: {
     chance: 400_000,
     enable: withWorkload({ backups: 1 }),
-    happened: ({ checks }) => checks.looks.has("backups"),
+    happened: hasSucceeded(/^backup: (full|incremental)/),
   },
   // Less likely, because merges, balancing and ingestion wait for the end of the upgrade.
   "mixed versions": {

@@ -50,7 +50,10 @@ export function checkWrite(world: World, machine: Machine, { operations }: Write
 /** Tables are written by jobs, and are complete before the manifest names them. */
 function checkTables(world: World, machine: Machine): void {
   const disk = machine.disk.observer();
-  for (const file of disk.list().filter((name) => name.startsWith("table"))) {
+  const damaged = machine.disk.damaged();
+  for (const file of disk
+    .list()
+    .filter((name) => name.startsWith("table") && !damaged.includes(name))) {
     const read = disk.read(file, Math.max(0, (disk.size(file) ?? 0) - 8), 8);
     const magic: string = read.ok ? keyFromBytes(read.bytes) : "";
     if (magic.startsWith("RUTILET") && magic !== BASE_MAGIC.table)

@@ -14,8 +14,13 @@ export interface Smoke {
   readonly seed: string;
 }
 
+function shortened({ workload, ...scenario }: Scenario): Scenario {
+  const fewer = workload.regions === undefined ? workload : { ...workload, regions: 8 };
+  return { ...scenario, workload: fewer, safetyMs: SAFETY_MS };
+}
+
 export const SMOKES: readonly Smoke[] = SCENARIOS.flatMap((scenario) =>
-  SEEDS.map((seed) => ({ scenario: { ...scenario, safetyMs: SAFETY_MS }, seed })),
+  SEEDS.map((seed) => ({ scenario: shortened(scenario), seed })),
 );
 
 /** Taken out of its module before `withoutAmbience` sets a trap there. */

@@ -26,11 +26,15 @@ export function* problemsAtRest(world: World, context: CallContext): Generator<s
     const ruled = led.filter(
       ({ region }) => rack !== "" && inRange(region.startKey, RULED.startKey, RULED.endKey),
     );
-    // As in PD, eviction moves no peer, so it leaves the only peer that a rule lets lead.
+    // Eviction moves no peer. If a rule lets only the evicted peer (of rack 0) lead, the leader
+    // stays where it is.
     if (evicted === String(id) && led.length > ruled.length)
       yield `${name} is evicted and leads ${led.length} regions`;
     if (
-      ruled.length > 0 &&
+      ruled.some(
+        ({ region }) =>
+          rack !== "0" || !region.peers.some(({ storeId }) => String(storeId) === evicted),
+      ) &&
       !config.labels.some(({ key, value }) => key === RACK && value === rack)
     ) {
       yield `${name} leads a region whose rule asks for rack ${rack}`;

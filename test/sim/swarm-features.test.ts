@@ -1,0 +1,118 @@
+import { setImmediate as drain } from "node:timers/promises";
+import * as assert from "uvu/assert";
+import { manyRegions } from "../../scenarios/scale.ts";
+import { swarmTransactions } from "../../scenarios/swarm.ts";
+import { DEFAULT_OPTIONS } from "../../sim/build.ts";
+import { placedReplicas } from "../../sim/checkers/look.ts";
+import { collectedVersions } from "../../sim/checkers/version-archive.ts";
+import type { StoredVersion } from "../../sim/checkers/versions.ts";
+import { featuresText, featureTally } from "../../sim/cli/features.ts";
+import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
+import { decisionsOf } from "../../sim/decisions/decisions.ts";
+import { laidDown } from "../../sim/decisions/laid-down.ts";
+import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
+import { runSeed } from "../../sim/run.ts";
+import type { Scenario } from "../../sim/scenario.ts";
+import { drawFeatures, SWARM_FEATURES, type SwarmFeature } from "../../sim/swarm-features.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("sim/swarm-features");
+
+const featuresOf = (seed: number, schedule: Schedule = WHOLE): readonly SwarmFeature[] =>
+  drawFeatures(decisionsOf(`swarm-transactions/${seed}`, schedule), swarmTransactions);
+
+test("any two or three features are on together as often as independence predicts", () => {
+  const runs = Array.from({ length: 2000 }, (_, seed) => featuresOf(seed));
+  const share = (...names: SwarmFeature[]): number =>
+    runs.filter((on) => names.every((name) => on.includes(name))).length / runs.length;
+  const check = (...names: SwarmFeature[]): void => {
+    const expected = names.reduce((product, name) => product * share(name), 1);
+    const deviation = Math.sqrt((expected * (1 - expected)) / runs.length);
+    assert.ok(Math.abs(share(...names) - expected) < 4 * deviation, names.join(" + "));
+  };
+  for (const [i, a] of SWARM_FEATURES.entries()) {
+    assert.ok(share(a) > 0.25 && share(a) < 0.85, a);
+    for (const [j, b] of SWARM_FEATURES.slice(0, i).entries()) {
+      check(a, b);
+      for (const c of SWARM_FEATURES.slice(0, j)) check(a, b, c);
+    }
+  }
+});
+
+test("a schedule keeps its features, and an older one has those that the swarm always had", () => {
+  const always = ["stale reads", "follower reads", "splits", "merges", "balancing"];
+  for (let seed = 1; seed <= 20; seed++) {
+    const log = createDecisionLog();
+    const drawn = drawFeatures(decisionsOf(`other/${seed}`, WHOLE, log), swarmTransactions);
+    assert.equal(featuresOf(seed, laidDown(log)), drawn);
+    assert.equal(featuresOf(seed, laidDown(createDecisionLog())), always);
+    assert.equal(featuresOf(seed, { ...WHOLE, settings: { featureLevel: 1 } }), always);
+  }
+});
+
+test("every feature happens when all are on", async () => {
+  const scenario: Scenario = {
+    ...swarmTransactions,
+    cluster: { stores: [3], members: [1], replicas: [3] },
+    workload: { ...swarmTransactions.workload, recorded: 3, thinkMs: 150 },
+    faults: swarmTransactions.faults.filter(({ type }) => type === "merge_region"),
+    network: "calm",
+    settings: "usual",
+    buggify: false,
+  };
+  const settings = Object.fromEntries(SWARM_FEATURES.map((name) => [`feature/${name}`, true]));
+  let missing: readonly SwarmFeature[] = SWARM_FEATURES;
+  for (let seed = 1; seed <= 6 && missing.length > 0; seed++) {
+    const { violation, features } = await runSeed(scenario, String(seed), drain, {
+      ...DEFAULT_OPTIONS,
+      schedule: { ...WHOLE, settings },
+    });
+    assert.is(violation?.text, undefined);
+    missing = missing.filter((name) => features[name] !== "happened");
+  }
+  assert.equal(missing, []);
+});
+
+test("a summary counts the runs in which features happened, alone and in pairs", () => {
+  const text = featuresText([
+    ...featureTally({ GC: "happened", splits: "happened", merges: "unused" }),
+    ...featureTally({ GC: "off", splits: "happened", merges: "happened" }),
+  ]);
+  assert.match(text, /^GC +1 +1 +1\nsplits +0 +2 +2\nmerges +0 +2 +1\n/m);
+  assert.match(text, "2 of 3 pairs of features happened in one run; rarest: GC + merges (0)");
+  assert.is(featuresText(featureTally({})), "");
+});
+
+test("the version archive replaces only what GC may remove", () => {
+  const types = ["put", "put", "lock", "delete", "put"] as const;
+  const all = types.map((type, i): StoredVersion => ({
+    key: "k",
+    type,
+    startTs: 0n,
+    commitTs: BigInt(i + 1),
+    numbers: [],
+  }));
+  const replaced = (stored: readonly StoredVersion[], safePoint: bigint): string =>
+    collectedVersions(all, stored, safePoint)
+      .map(({ commitTs }) => commitTs)
+      .join();
+  assert.is(replaced([], 0n), "");
+  assert.is(replaced([], 3n), "3,1", "the put that is visible at the safe point must stay");
+  assert.is(replaced([], 4n), "4,3,2,1");
+  assert.is(replaced(all.slice(0, 1), 4n), "3,2", "a delete must stay while it hides a put");
+  assert.is(replaced(all, 5n), "");
+});
+
+test("a workload gets the number of regions that it asks for", async () => {
+  const workload = { ...manyRegions.workload, recorded: 1, regions: 40 };
+  const { scheduling: _, ...scenario } = { ...manyRegions, workload, features: [], faults: [] };
+  let regions = 0;
+  await runSeed(scenario, "1", drain, {
+    ...DEFAULT_OPTIONS,
+    untilUs: 12_000_000,
+    inspect: (world) => void (regions = placedReplicas(world).size),
+  });
+  assert.is(regions, 40);
+});
+
+test.run();
