@@ -38,7 +38,7 @@ export async function withRun<T>(
   for (const signal of SIGNALS) process.once(signal, interrupt);
   try {
     return await work({
-      connect: (mode) => new Cluster(ports, endpoints, mode),
+      connect: (mode, keyspace) => new Cluster(ports, endpoints, mode, keyspace),
       digest: sha256,
       stop,
       timeoutMs,

@@ -1,4 +1,5 @@
 /** What backup and restore ask of the placement driver: versions, a GC barrier and the oracle. */
+import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
 import { allows, levelOfTag } from "../../base/features.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import * as pdpb from "../../protocol/gen/pdpb.ts";
@@ -9,6 +10,7 @@ import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { ReplyTo } from "../placement.ts";
 import { eitherOf, Ending } from "../signals.ts";
+import type { Scope } from "./manifest.ts";
 import { BackupError, backoffOf, refuse, type Run } from "./ports.ts";
 
 const RELEASE_WITHIN_MS = 3000;
@@ -29,10 +31,22 @@ export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterIn
   );
   return {
     clusterId: await cluster.placement.clusterId(backoff),
-    apiVersion: 1,
+    apiVersion: stores.some(({ apiVersion }) => apiVersion === 2) ? 2 : 1,
     stores: stores.length,
     isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
   };
+}
+
+/** On API V2, only TiDB's transactional keys lie outside the keyspaces. */
+export function checkKeyspace({ apiVersion }: ClusterInfo, scope: Scope): void {
+  const { keyspace, mode, start, end } = scope;
+  if (apiVersion === 1 && keyspace !== undefined) {
+    refuse("API version mismatch: --keyspace needs API V2, but the cluster uses API V1");
+  }
+  const isTidb = /^[mt]/.test(start) && end !== EMPTY_KEY && end <= prefixEnd(start[0] as Key);
+  if (apiVersion === 2 && keyspace === undefined && (mode === "raw" || !isTidb)) {
+    refuse("the cluster uses API V2: name a keyspace with --keyspace");
+  }
 }
 
 /** A new timestamp above `floor`. Moves the oracle if it is behind. */
@@ -83,8 +97,9 @@ export class GcBarrier {
     const cluster = this.#cluster;
     const backoff = new Backoff(cluster.ports, RELEASE_WITHIN_MS, undefined);
     await bestEffort(async () => {
+      const keyspaceScope = await cluster.placement.gcScope(backoff);
       await callPd(cluster, backoff, "DeleteGCBarrier", (header) =>
-        pdpb.DeleteGCBarrierRequest.make({ header, barrierId: this.#id }),
+        pdpb.DeleteGCBarrierRequest.make({ header, keyspaceScope, barrierId: this.#id }),
       );
     });
   }
@@ -102,6 +117,7 @@ export class GcBarrier {
 
   async #set(backoff: Backoff): Promise<void> {
     const fields = {
+      keyspaceScope: await this.#cluster.placement.gcScope(backoff),
       barrierId: this.#id,
       barrierTs: this.#timestamp,
       ttlSeconds: BigInt(this.#run.gcTtlSeconds),

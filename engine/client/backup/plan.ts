@@ -5,7 +5,7 @@ import { basesOf, openBackup, type Stored } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";
 import { DATA_FILE, DataFileReader, type FileInfo, MAX_FILE_BYTES } from "./data-file.ts";
 import { type Backup, byStart, MANIFEST, PLAN, readManifest, type Scope } from "./manifest.ts";
-import { clusterInfo } from "./pd-calls.ts";
+import { checkKeyspace, clusterInfo } from "./pd-calls.ts";
 import { runPhase } from "./phase.ts";
 import { BackupError, type Directory, refuse, type Run } from "./ports.ts";
 
@@ -38,10 +38,12 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
   const model = existing ?? base;
   const scope = scopeOf(request, model);
   const data = new ClusterData(run, scope);
-  const { clusterId, apiVersion, isUpgraded } = await clusterInfo(run, data.cluster);
+  const info = await clusterInfo(run, data.cluster);
+  const { clusterId, apiVersion, isUpgraded } = info;
   if (model !== undefined && model.clusterId !== clusterId) {
     refuse(`${model.directory.path} is a backup of cluster ${model.clusterId}, not ${clusterId}`);
   }
+  checkKeyspace(info, scope);
   if (data.isRaw && !isUpgraded) refuse("a raw backup needs feature level 2: upgrade all nodes");
   const now = await data.now();
   const { timestamp = existing?.timestamp ?? now } = request;

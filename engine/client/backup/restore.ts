@@ -3,7 +3,7 @@
  * keeps no record of its progress: a resumed one writes the keys that the target lacks.
  */
 import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
-import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { type Chain, checkFiles, filesIn, readChain } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";
@@ -18,7 +18,7 @@ import {
   sizeOf,
 } from "./entries.ts";
 import { byStart } from "./manifest.ts";
-import { clusterInfo, GcBarrier, timestampAbove } from "./pd-calls.ts";
+import { checkKeyspace, clusterInfo, GcBarrier, timestampAbove } from "./pd-calls.ts";
 import { forEachConcurrently, runPhase } from "./phase.ts";
 import { type Progress, refuse, type Run, type Totals } from "./ports.ts";
 import { requireNoLocks, requireTtl, splitAndScatter } from "./target.ts";
@@ -26,7 +26,9 @@ import { verifyRanges } from "./verify.ts";
 
 const BATCH_KEYS = 1024;
 /** For each range that is being restored. */
-const BATCHES_IN_FLIGHT = 4;
+const BATCHES_IN_FLIGHT = 16;
+/** A store that gets one range at a time flushes disjoint tables, which need no compaction. */
+const STORES_PER_RANGE = 3;
 
 export interface RestoreRequest {
   readonly chain: Chain;
@@ -86,12 +88,15 @@ class Restore {
   /** Returns what the target already holds. */
   async check(): Promise<Totals> {
     const [run, data, { chain }] = [this.#run, this.#data, this.#request];
-    const { apiVersion, isUpgraded } = await clusterInfo(run, data.cluster);
+    const info = await clusterInfo(run, data.cluster);
+    const { apiVersion, isUpgraded } = info;
     if (apiVersion !== chain[0].apiVersion) {
       refuse(
-        `the backup is of API V${chain[0].apiVersion}, but the target uses API V${apiVersion}`,
+        `API version mismatch: the backup is of API V${chain[0].apiVersion}, but the target uses API V${apiVersion}`,
       );
     }
+    const keyspace = data.cluster.placement.keyspaceName;
+    checkKeyspace(info, { ...chain[0], ...hullOf(this.#parts), keyspace });
     if (!isUpgraded) refuse("a restore needs feature level 2: upgrade all nodes");
     if (chain.some((backup) => filesIn(backup, this.#range).some(({ expiring }) => expiring > 0))) {
       await requireTtl(data, this.#parts[0]!.start);
@@ -110,8 +115,10 @@ class Restore {
     const work = async (): Promise<Omit<RestoreResult, "present">> => {
       const parts = this.#parts.filter(({ state }) => state !== "complete");
       const borders = parts.slice(1).map(({ start }) => start);
-      await splitAndScatter(data, borders, await clusterInfo(run, data.cluster));
-      const { keys, bytes } = await runPhase(run, "restoring", parts, (part, progress) =>
+      const info = await clusterInfo(run, data.cluster);
+      await splitAndScatter(data, borders, info);
+      const concurrency = Math.min(run.concurrency, Math.ceil(info.stores / STORES_PER_RANGE));
+      const { keys, bytes } = await runPhase({ ...run, concurrency }, "restoring", parts, (part, progress) =>
         this.#writePart(part, commitTs, progress),
       );
       if (verify)
