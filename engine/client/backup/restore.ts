@@ -26,7 +26,7 @@ import { verifyRanges } from "./verify.ts";
 
 const BATCH_KEYS = 1024;
 /** For each range that is being restored. */
-const BATCHES_IN_FLIGHT = 16;
+const BATCHES_IN_FLIGHT = 8;
 /** A store that gets one range at a time flushes disjoint tables, which need no compaction. */
 const STORES_PER_RANGE = 3;
 

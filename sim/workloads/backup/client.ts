@@ -24,12 +24,14 @@ import { countOutcome } from "../history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { crcDigest, Volume } from "./directory.ts";
 import { simulatedRun } from "./host.ts";
+import { rawRoundTrip } from "./raw.ts";
 
 const THINK_US = 400_000;
 const KINDS = [
   [2, "full"],
   [6, "incremental"],
   [4, "restore"],
+  [1, "raw"],
   [1, "advance oracle"],
 ] as const;
 type Kind = (typeof KINDS)[number][1];
@@ -88,6 +90,7 @@ class BackupOperator {
   begin(kind: Kind, number: number, random: Random): { kind: Kind; task: Task } {
     const latest = this.#latest;
     const path = `${this.#name}/${number}`;
+    if (kind === "raw") return { kind, task: this.#copyRaw(path) };
     if (kind === "advance oracle") return { kind, task: (own) => this.#advanceOracle(own) };
     if (latest !== undefined && kind === "restore")
       return { kind, task: this.#restore(path, latest) };
@@ -147,6 +150,15 @@ class BackupOperator {
         values.set(keyFromBytes(key.subarray(prefix.length)), value);
       }
       this.#record(`the restore of backup ${chain[0].directory.path}`, chain, values);
+    };
+  }
+
+  #copyRaw(path: string): Task {
+    const proceed = rawRoundTrip(this.#volume.directory(path));
+    return async (random) => {
+      const problem = await proceed(this.#run(random, SHORT_TTL_SECONDS));
+      if (problem === undefined) passed(this.#world, "backups");
+      else this.#fail(problem);
     };
   }
 
