@@ -1,6 +1,7 @@
 /**
  * `rutile backup` against a scan with the client library, and `rutile restore` against loading the
- * same data by transactions into an equal cluster. The commands run as processes, as users run them.
+ * same data by transactions into an equal cluster. The commands run as processes, as users run
+ * them.
  */
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -71,13 +72,17 @@ async function run(options: Options): Promise<void> {
     await measure("load by transactions", keys, () => load(client, keys, options.value));
     await settle();
     // This goes first, to warm up the stores for both of the compared readers.
-    await measure("backup, a quarter", quarter, () => command("backup", part, "--end", keyOf(quarter)));
+    await measure("backup, a quarter", quarter, () =>
+      command("backup", part, "--end", keyOf(quarter)),
+    );
     await measure("client scan", keys, () => scan(client));
     await measure("backup", keys, () => command("backup", full));
   });
   const target = await inCluster(root, options, async ({ command, measure }) => {
     await measure("restore", keys, () => command("restore", full));
-    await measure("restore, a quarter", quarter, () => command("restore", part, "--add-prefix", "z"));
+    await measure("restore, a quarter", quarter, () =>
+      command("restore", part, "--add-prefix", "z"),
+    );
   });
   report([...source, ...target], KEY_BYTES + options.value);
 }
@@ -164,7 +169,9 @@ function report(rows: readonly Row[], pairBytes: number): void {
   );
   const secondsOf = (wanted: string): number => rows.find(({ name }) => name === wanted)!.seconds;
   const compare = (ours: string, peer: string): void =>
-    console.log(`${ours}: ${(secondsOf(peer) / secondsOf(ours)).toFixed(2)} times the speed of a ${peer}`);
+    console.log(
+      `${ours}: ${(secondsOf(peer) / secondsOf(ours)).toFixed(2)} times the speed of a ${peer}`,
+    );
   compare("backup", "client scan");
   compare("restore", "load by transactions");
 }

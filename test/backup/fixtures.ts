@@ -3,15 +3,26 @@ import { fileURLToPath } from "node:url";
 import { EMPTY_KEY, Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { openBackup } from "../../engine/client/backup/chain.ts";
-import { dataFileName, DataFileWriter, type FileInfo } from "../../engine/client/backup/data-file.ts";
+import {
+  dataFileName,
+  DataFileWriter,
+  type FileInfo,
+} from "../../engine/client/backup/data-file.ts";
 import type { Entry } from "../../engine/client/backup/entries.ts";
-import { type Backup, encodeManifest, MANIFEST, type Manifest } from "../../engine/client/backup/manifest.ts";
+import {
+  type Backup,
+  encodeManifest,
+  MANIFEST,
+  type Manifest,
+} from "../../engine/client/backup/manifest.ts";
 import type { Directory } from "../../engine/client/backup/ports.ts";
 import { sha256 } from "../../runtime/backup/directory.ts";
 import type { KeyValue } from "../../runtime/client/index.ts";
 
 /** Format 1. Never rewrite these files: every later release must restore them. */
-export const GOLDEN: string = fileURLToPath(new URL("../../../test/golden/backup-1", import.meta.url));
+export const GOLDEN: string = fileURLToPath(
+  new URL("../../../test/golden/backup-1", import.meta.url),
+);
 export const YEAR_2200 = 7_258_118_400;
 
 export const entry = (key: string, value?: string, expiresAt: number = 0): Entry => ({
@@ -56,23 +67,38 @@ export async function writeBackup(
 
 export async function writeGolden(root: Directory): Promise<void> {
   const keys = [entry("\0\xff", "\xfe\0"), entry("a", "1"), entry("b", "2"), entry("empty", "")];
-  const full = await writeBackup(root.resolve("full"), [...keys, entry("long", "x".repeat(300))], { id: "full" });
+  const full = await writeBackup(root.resolve("full"), [...keys, entry("long", "x".repeat(300))], {
+    id: "full",
+  });
   await writeBackup(root.resolve("incremental"), [entry("a"), entry("b", "3"), entry("c", "4")], {
     id: "incremental",
     timestamp: composeTimestamp(1_700_000_060_000, 0),
     base: { path: "../full", sha256: full.sha256 },
   });
-  const raw = [entry("expired", "1", 1_700_000_100), entry("expiring", "2", YEAR_2200), entry("lasting", "3")];
-  await writeBackup(root.resolve("raw"), raw, { id: "raw", mode: "raw", apiVersion: 2, keyspace: "shop" });
+  const raw = [
+    entry("expired", "1", 1_700_000_100),
+    entry("expiring", "2", YEAR_2200),
+    entry("lasting", "3"),
+  ];
+  await writeBackup(root.resolve("raw"), raw, {
+    id: "raw",
+    mode: "raw",
+    apiVersion: 2,
+    keyspace: "shop",
+  });
 }
 
 /** As `key=value`, one character a byte. */
 export async function pairsOf(scan: AsyncIterable<KeyValue>): Promise<string[]> {
   const pairs: string[] = [];
-  for await (const { key, value } of scan) pairs.push(`${keyFromBytes(key)}=${keyFromBytes(value)}`);
+  for await (const { key, value } of scan)
+    pairs.push(`${keyFromBytes(key)}=${keyFromBytes(value)}`);
   return pairs;
 }
 
 /** The message with which `work` fails. */
 export const messageOf = (work: Promise<unknown>): Promise<string> =>
-  work.then(() => "succeeded", (error: unknown) => (error as Error).message);
+  work.then(
+    () => "succeeded",
+    (error: unknown) => (error as Error).message,
+  );

@@ -22,7 +22,11 @@ const check = (volume: Volume, path: string, ...bases: string[]): Promise<string
   messageOf(
     withRun(OFFLINE, { concurrency: 1, gcTtlSeconds: 1, quiet: true }, async (run) => {
       const candidates = bases.map((base) => volume.directory(base));
-      await checkFiles(run, await openChain(volume.directory(path), candidates, sha256), EVERYWHERE);
+      await checkFiles(
+        run,
+        await openChain(volume.directory(path), candidates, sha256),
+        EVERYWHERE,
+      );
     }),
   );
 

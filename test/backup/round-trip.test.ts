@@ -20,9 +20,12 @@ const v2 = new Site({
   tikv: { "storage.api-version": 2 },
 });
 
-const golden = (name: string): Promise<Chain> => openChain(new FileDirectory(join(GOLDEN, name)), [], sha256);
-const rows = (prefix: string): string[] => Array.from({ length: 20 }, (_, i) => `${prefix}${10 + i}=${i}`);
-const put = (key: string): Mutation => Mutation.make({ key: Key(key), value: keyToBytes(Key("new")) });
+const golden = (name: string): Promise<Chain> =>
+  openChain(new FileDirectory(join(GOLDEN, name)), [], sha256);
+const rows = (prefix: string): string[] =>
+  Array.from({ length: 20 }, (_, i) => `${prefix}${10 + i}=${i}`);
+const put = (key: string): Mutation =>
+  Mutation.make({ key: Key(key), value: keyToBytes(Key("new")) });
 const now = (): Promise<bigint> => v1.txn((client) => client.timestamp());
 
 async function prewrite(keys: readonly string[], lockTtl: number): Promise<bigint> {
@@ -34,10 +37,22 @@ async function prewrite(keys: readonly string[], lockTtl: number): Promise<bigin
 }
 
 test("the golden backups of format 1 are restored", async () => {
-  const [, raw] = await Promise.all([v1.restore(await golden("incremental")), v2.restore(await golden("raw"))]);
-  assert.equal(await v1.read(""), ["\0\xff=\xfe\0", "b=3", "c=4", "empty=", `long=${"x".repeat(300)}`]);
+  const [, raw] = await Promise.all([
+    v1.restore(await golden("incremental")),
+    v2.restore(await golden("raw")),
+  ]);
+  assert.equal(await v1.read(""), [
+    "\0\xff=\xfe\0",
+    "b=3",
+    "c=4",
+    "empty=",
+    `long=${"x".repeat(300)}`,
+  ]);
   assert.equal([raw.keys, raw.expired], [3, 1]);
-  assert.equal(await v2.raw((client) => pairsOf(client.scan()), "shop"), ["expiring=2", "lasting=3"]);
+  assert.equal(await v2.raw((client) => pairsOf(client.scan()), "shop"), [
+    "expiring=2",
+    "lasting=3",
+  ]);
   const again = await v2.backup("golden", { mode: "raw", keyspace: "shop" });
   const { value } = await readChain(again, prefixed("expiring"), sha256).next();
   assert.equal(value, [entry("expiring", "2", YEAR_2200)]);
@@ -53,14 +68,26 @@ test("an incremental backup sees range deletes, old ingestions and changes below
   assert.ok(await v1.collect());
   const bases = [base.directory];
   const chain = await v1.backup("i2", { bases });
-  assert.is(chain[0].files.reduce((sum, { puts }) => sum + puts, 0), 2);
+  assert.is(
+    chain[0].files.reduce((sum, { puts }) => sum + puts, 0),
+    2,
+  );
   await v1.restore(chain, { addPrefix: Key("z") });
   assert.equal(await v1.read("zi/"), ["11=changed", "12=2", "5=new"]);
-  assert.match(await messageOf(v1.backup("i3", { bases, range: prefixed("j") })), "different key range");
+  assert.match(
+    await messageOf(v1.backup("i3", { bases, range: prefixed("j") })),
+    "different key range",
+  );
   assert.match(await messageOf(v1.backup("i3", { bases, mode: "raw" })), "different mode");
-  assert.match(await messageOf(v1.backup("i3", { timestamp: base.timestamp })), "GC safe point has passed");
+  assert.match(
+    await messageOf(v1.backup("i3", { timestamp: base.timestamp })),
+    "GC safe point has passed",
+  );
   const [foreign] = await golden("full");
-  assert.match(await messageOf(v1.backup("i3", { bases: [foreign.directory] })), "of cluster 7, not");
+  assert.match(
+    await messageOf(v1.backup("i3", { bases: [foreign.directory] })),
+    "of cluster 7, not",
+  );
   assert.is(v1.volume.files("i3").size, 0);
 });
 
@@ -69,7 +96,11 @@ test("a backup reads past the locks of running, abandoned and committed transact
   await prewrite(["k/running"], 600_000);
   await prewrite(["k/abandoned"], 1);
   const startVersion = await prewrite(["k/first", "k/second"], 600_000);
-  await v1.call("KvCommit", "k/first", { keys: [Key("k/first")], startVersion, commitVersion: await now() });
+  await v1.call("KvCommit", "k/first", {
+    keys: [Key("k/first")],
+    startVersion,
+    commitVersion: await now(),
+  });
   const chain = await v1.backup("k", { range: prefixed("k/") });
   await v1.restore(chain, { addPrefix: Key("z") });
   assert.equal(await v1.read("zk/"), ["first=new", "running=old", "second=new"]);
@@ -118,30 +149,47 @@ test("a restore resumes only into a part of its own data, and verification finds
   assert.match(await messageOf(v1.restore(chain, { addPrefix })), "the target is not empty");
   for (const foreign of ["zp/29", "zp/3"]) {
     await v1.write([`${foreign}=other`]);
-    assert.match(await messageOf(v1.restore(chain, { addPrefix, resume: true })), `"${foreign}" of the target`);
+    assert.match(
+      await messageOf(v1.restore(chain, { addPrefix, resume: true })),
+      `"${foreign}" of the target`,
+    );
     await v1.write([foreign]);
   }
   const { keys, present } = await v1.restore(chain, { addPrefix, resume: true });
   assert.equal([keys, present, await v1.read("zp/")], [11, 9, rows("")]);
-  for (const [change, problem] of [["p/15", "is missing from the cluster"], ["p/14=x", "has a different value"], ["p/1=x", "is missing from the backup"]] as const) {
+  for (const [change, problem] of [
+    ["p/15", "is missing from the cluster"],
+    ["p/14=x", "has a different value"],
+    ["p/1=x", "is missing from the backup"],
+  ] as const) {
     await v1.write([change]);
     const verifying = v1.run(async (run) => {
       const data = new ClusterData(run, chain[0]);
-      await verifyRanges(data, [chain[0]], await data.now(), (range) => readChain(chain, range, sha256));
+      await verifyRanges(data, [chain[0]], await data.now(), (range) =>
+        readChain(chain, range, sha256),
+      );
     });
     assert.match(await messageOf(verifying), problem);
   }
 });
 
 test("another API version, a missing keyspace and a target without TTL are refused", async () => {
-  assert.match(await messageOf(v1.restore(await golden("raw"))), "of API V2, but the target uses API V1");
-  assert.match(await messageOf(v2.restore(await golden("full"))), "of API V1, but the target uses API V2");
+  assert.match(
+    await messageOf(v1.restore(await golden("raw"))),
+    "of API V2, but the target uses API V1",
+  );
+  assert.match(
+    await messageOf(v2.restore(await golden("full"))),
+    "of API V1, but the target uses API V2",
+  );
   assert.match(await messageOf(v1.backup("n", { keyspace: "DEFAULT" })), "API version mismatch");
   assert.match(await messageOf(v2.backup("n", {})), "name a keyspace");
   assert.match(await messageOf(v2.backup("n", { keyspace: "none" })), "does not exist");
   await v2.write(["t1=row"]);
   assert.is((await v2.backup("n", { range: prefixed("t") }))[0].files[0]?.puts, 1);
-  const raw = await writeBackup(v1.volume.directory("ttl"), [entry("a", "1", YEAR_2200)], { mode: "raw" });
+  const raw = await writeBackup(v1.volume.directory("ttl"), [entry("a", "1", YEAR_2200)], {
+    mode: "raw",
+  });
   assert.match(await messageOf(v1.restore([raw])), "needs storage.enable-ttl");
 });
 

@@ -5,7 +5,11 @@ import { takeBackup } from "../../engine/client/backup/backup.ts";
 import type { Chain } from "../../engine/client/backup/chain.ts";
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import { BackupError, backoffOf, type Run } from "../../engine/client/backup/ports.ts";
-import { restoreBackup, type RestoreRequest, type RestoreResult } from "../../engine/client/backup/restore.ts";
+import {
+  restoreBackup,
+  type RestoreRequest,
+  type RestoreResult,
+} from "../../engine/client/backup/restore.ts";
 import { REPEATABLE, type ResponseOf } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
@@ -18,7 +22,10 @@ import { messageOf, pairsOf } from "./fixtures.ts";
 
 const SIZES = { fileBytes: 20, pageKeys: 3, batchBytes: 256 << 10, regionBytes: 300 };
 
-export const prefixed = (prefix: string): KeyRange => ({ start: Key(prefix), end: prefixEnd(Key(prefix)) });
+export const prefixed = (prefix: string): KeyRange => ({
+  start: Key(prefix),
+  end: prefixEnd(Key(prefix)),
+});
 
 export class Site {
   readonly volume: Volume = new Volume();
@@ -40,7 +47,12 @@ export class Site {
   }
 
   backup(path: string, request: Partial<BackupRequest>): Promise<Chain> {
-    const defaults = { directory: this.volume.directory(path), bases: [], resume: false, verify: true };
+    const defaults = {
+      directory: this.volume.directory(path),
+      bases: [],
+      resume: false,
+      verify: true,
+    };
     return this.run((run) => takeBackup(run, { ...defaults, ...request }));
   }
 
@@ -50,7 +62,9 @@ export class Site {
     const { beforeChange } = volume;
     volume.beforeChange = () =>
       volume.files(path).size < 3 ? beforeChange() : Promise.reject(new BackupError("io", "full"));
-    return messageOf(this.backup(path, request)).finally(() => (volume.beforeChange = beforeChange));
+    return messageOf(this.backup(path, request)).finally(
+      () => (volume.beforeChange = beforeChange),
+    );
   }
 
   restore(chain: Chain, request: Partial<RestoreRequest> = {}): Promise<RestoreResult> {
@@ -80,7 +94,10 @@ export class Site {
 
   /** Without the prefix. */
   async read(prefix: string, keyspace?: string): Promise<string[]> {
-    const pairs = await this.txn(async (client) => pairsOf((await client.snapshot()).scan({ prefix })), keyspace);
+    const pairs = await this.txn(
+      async (client) => pairsOf((await client.snapshot()).scan({ prefix })),
+      keyspace,
+    );
     return pairs.map((pair) => pair.slice(prefix.length));
   }
 

@@ -1,4 +1,6 @@
-/** `rutile backup` and `rutile restore` as processes. Later tests use the backups of earlier ones. */
+/**
+ * `rutile backup` and `rutile restore` as processes. Later tests use the backups of earlier ones.
+ */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -112,7 +114,10 @@ test("a backup under load survives Ctrl-C and kill -9, and keeps a second run ou
     await second.ends("SIGKILL");
     await rutile(target, "restore full").ends(1, "is incomplete");
     await rutile(source, "backup full --resume --verify").ends(0, /full backup in .*, verified/);
-    assert.equal(filesOf("full").filter((name) => !name.endsWith(".data")), ["manifest.json"]);
+    assert.equal(
+      filesOf("full").filter((name) => !name.endsWith(".data")),
+      ["manifest.json"],
+    );
     await client.transaction((t) => t.delete("blob/20"), PATIENT);
     await rutile(source, "backup next --base full").ends(0, /and [1-9] deletes?, \d+ B in/);
   } finally {
@@ -148,10 +153,12 @@ test("a killed restore into a larger cluster resumes, and gives the snapshot", a
 
 test("a used directory and bad flags are refused", async () => {
   const before = filesOf(".");
-  await Promise.all([rutile(source, "backup full").ends(4, "already holds a backup"),
-  rutile(source, "backup . --resume").ends(4, "is not empty"),
-  rutile(source, "backup new --base nothing").ends(1, "holds no backup"),
-  rutile(source, "backup new --start b --end a").ends(2, "the key range is empty")]);
+  await Promise.all([
+    rutile(source, "backup full").ends(4, "already holds a backup"),
+    rutile(source, "backup . --resume").ends(4, "is not empty"),
+    rutile(source, "backup new --base nothing").ends(1, "holds no backup"),
+    rutile(source, "backup new --start b --end a").ends(2, "the key range is empty"),
+  ]);
   assert.equal(filesOf("."), before);
 });
 
@@ -183,7 +190,10 @@ test("raw data keeps its expiry, over TLS", async () => {
     await secure("backup raw").ends(4, "transactions are not supported");
     await secure("backup raw --raw").ends(0, "1 raw key");
     await secure("restore raw --add-prefix copy/ --verify").ends(0, "restored 1 key");
-    const [original = 0, copy = 0] = [await client.ttl("session"), await client.ttl("copy/session")];
+    const [original = 0, copy = 0] = [
+      await client.ttl("session"),
+      await client.ttl("copy/session"),
+    ];
     assert.ok(copy > 800 && copy <= original, `${copy} s for ${original} s`);
   } finally {
     close();

@@ -118,8 +118,11 @@ class Restore {
       const info = await clusterInfo(run, data.cluster);
       await splitAndScatter(data, borders, info);
       const concurrency = Math.min(run.concurrency, Math.ceil(info.stores / STORES_PER_RANGE));
-      const { keys, bytes } = await runPhase({ ...run, concurrency }, "restoring", parts, (part, progress) =>
-        this.#writePart(part, commitTs, progress),
+      const { keys, bytes } = await runPhase(
+        { ...run, concurrency },
+        "restoring",
+        parts,
+        (part, progress) => this.#writePart(part, commitTs, progress),
       );
       if (verify)
         await verifyRanges(data, this.#parts, await data.now(), (part) => this.#read(part));

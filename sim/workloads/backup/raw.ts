@@ -14,7 +14,10 @@ const COPY = Key("raw-restored/");
 export function rawRoundTrip(directory: Directory): (run: Run) => Promise<string | undefined> {
   const start = Key(`raw-backup/${directory.path}/`);
   const range = { start, end: prefixEnd(start) };
-  const pairs = Array.from({ length: KEYS }, (_, i) => [start + (10 + i), "v".repeat(20 * i)] as const);
+  const pairs = Array.from(
+    { length: KEYS },
+    (_, i) => [start + (10 + i), "v".repeat(20 * i)] as const,
+  );
   let chain: Chain | undefined;
   return async (run) => {
     const client = new RawClient(run.connect("raw", undefined));
@@ -28,6 +31,8 @@ export function rawRoundTrip(directory: Directory): (run: Run) => Promise<string
       found.push(keyFromBytes(key.subarray(COPY.length)), keyFromBytes(value));
     }
     const isEqual = found.join() === pairs.flat().join();
-    return isEqual ? undefined : `the restore of raw backup ${directory.path} holds ${found.join()}`;
+    return isEqual
+      ? undefined
+      : `the restore of raw backup ${directory.path} holds ${found.join()}`;
   };
 }
