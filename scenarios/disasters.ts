@@ -19,7 +19,7 @@ export const unsafeRecovery: Scenario = {
   name: "unsafe-recovery",
   summary: "most stores fail while regions split, merge and move; only reported ranges lose writes",
   cluster: { stores: [3, 4, 5, 5], members: [1, 1, 3], replicas: [3, 3, 3, 5] },
-  workload: { ...NO_WORKLOAD, inserts: 5, thinkMs: 80 },
+  workload: { ...NO_WORKLOAD, inserts: 5, thinkMs: 120 },
   disaster: "stores",
   faults: [
     ...FAULTS,
@@ -43,7 +43,7 @@ export const unsafeRecovery: Scenario = {
     },
   ],
   network: "calm",
-  safetyMs: 20_000,
+  safetyMs: 16_000,
   livenessMs: 90_000,
   settings: "drawn",
   extreme: [],
@@ -66,5 +66,5 @@ export const lostPlacement: Scenario = {
   },
   disaster: "placement",
   faults: FAULTS,
-  safetyMs: 16_000,
+safetyMs: 14_000,
 };

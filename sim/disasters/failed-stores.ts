@@ -4,6 +4,7 @@
  */
 import { type Key, inRange } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
+import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { replicasOf } from "../checkers/look.ts";
 import { passed, violated } from "../checkers/verdict.ts";
@@ -11,20 +12,22 @@ import { crash, loseDisk, startLater } from "../machines/process.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { below, between, chance, sample, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
+import { beginCall } from "../transport.ts";
 import type { Inserts } from "../workloads/inserts.ts";
 import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
 
 export function* failStores(world: World, random: Random, inserts: Inserts): Script {
   yield* waitForCluster(world);
+yield* waitMs(between(random, 0, 3000));
   for (let splits = between(random, 4, 10); splits > 0; splits--) {
-    const key = `s/client${between(random, 1, 5)}/0000${below(random, 6)}` as Key;
-    orderLeader(world, { type: "split_regions", keys: [key] });
-    yield* waitMs(between(random, 50, 1200));
+    const keys = [1, 3].map((first) => `s/client${between(random, first, first + 1)}/0000${below(random, 6)}` as Key);
+    splitAt(world, keys);
+    yield* waitMs(between(random, 50, 200 * splits));
   }
   const isChanging = ({ merge, configuration }: Replica): boolean =>
     merge !== undefined || configuration.outgoing.length > 0;
   for (
-    let left = below(random, 60);
+    let left = below(random, 20);
     left > 0 && !world.stores.flatMap(replicasOf).some(isChanging);
     left--
   )
@@ -59,6 +62,17 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
   }
   passed(world, "disaster recovery");
 }
+
+/** Asks the stores, because PD splits only at encoded keys. */
+function splitAt(world: World, keys: readonly Key[]): void {
+for (const machine of world.stores) {
+for (const { region, peer, raft } of replicasOf(machine)) {
+const splitKeys = keys.filter((key) => inRange(key, region.startKey, region.endKey));
+if (raft.role !== "leader" || splitKeys.length === 0) continue;
+const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
+const request = SplitRegionRequest.make({ context, splitKeys, isRawKv: true });
+beginCall(world, world.clients[0]!.node, machine, { method: "SplitRegion", request }, 1_000_000, { type: "callback", answered: () => undefined });
+}}}
 
 /** The first run may time out or be aborted. Failed stores return at any time after it began. */
 function* runRecovery(

@@ -5,6 +5,7 @@
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
+import { isDetached } from "../../../engine/region/detached.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import {
   type StoreStep,
@@ -53,6 +54,7 @@ export function* overdueOnStore(step: StoreStep): Overdue {
   if (nowMs > pd.heartbeatAt + config.storeHeartbeatMs)
     yield `no store heartbeat since ${pd.heartbeatAt}`;
   for (const [key, replica] of tree.entries(replicas.byId)) {
+    if (isDetached(replica)) continue;
     const isAwake = !tree.has(replicas.activity.hibernating, key);
     for (const item of overdueInReplica(step, replica, isAwake))
       yield `${item} in region ${replica.region.id}`;
