@@ -66,5 +66,5 @@ export const lostPlacement: Scenario = {
   },
   disaster: "placement",
   faults: FAULTS,
-safetyMs: 14_000,
+  safetyMs: 14_000,
 };

@@ -18,9 +18,11 @@ import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from 
 
 export function* failStores(world: World, random: Random, inserts: Inserts): Script {
   yield* waitForCluster(world);
-yield* waitMs(between(random, 0, 3000));
+  yield* waitMs(between(random, 0, 3000));
   for (let splits = between(random, 4, 10); splits > 0; splits--) {
-    const keys = [1, 3].map((first) => `s/client${between(random, first, first + 1)}/0000${below(random, 6)}` as Key);
+    const keys = [1, 3].map(
+      (first) => `s/client${between(random, first, first + 1)}/0000${below(random, 6)}` as Key,
+    );
     splitAt(world, keys);
     yield* waitMs(between(random, 50, 200 * splits));
   }
@@ -65,14 +67,23 @@ yield* waitMs(between(random, 0, 3000));
 
 /** Asks the stores, because PD splits only at encoded keys. */
 function splitAt(world: World, keys: readonly Key[]): void {
-for (const machine of world.stores) {
-for (const { region, peer, raft } of replicasOf(machine)) {
-const splitKeys = keys.filter((key) => inRange(key, region.startKey, region.endKey));
-if (raft.role !== "leader" || splitKeys.length === 0) continue;
-const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
-const request = SplitRegionRequest.make({ context, splitKeys, isRawKv: true });
-beginCall(world, world.clients[0]!.node, machine, { method: "SplitRegion", request }, 1_000_000, { type: "callback", answered: () => undefined });
-}}}
+  for (const machine of world.stores) {
+    for (const { region, peer, raft } of replicasOf(machine)) {
+      const splitKeys = keys.filter((key) => inRange(key, region.startKey, region.endKey));
+      if (raft.role !== "leader" || splitKeys.length === 0) continue;
+      const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
+      const request = SplitRegionRequest.make({ context, splitKeys, isRawKv: true });
+      beginCall(
+        world,
+        world.clients[0]!.node,
+        machine,
+        { method: "SplitRegion", request },
+        1_000_000,
+        { type: "callback", answered: () => undefined },
+      );
+    }
+  }
+}
 
 /** The first run may time out or be aborted. Failed stores return at any time after it began. */
 function* runRecovery(

@@ -1,0 +1,127 @@
+/** Two of three stores fail. The commands go through pd-ctl if `PD_CTL` names its binary. */
+import * as assert from "uvu/assert";
+import { hex, Key } from "../../engine/base/bytes.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import { connectRaw } from "../../runtime/client/index.ts";
+import { suite } from "../harness.ts";
+import { type Node, until, withNodes } from "../upgrade/nodes.ts";
+import { FAST_STORE, post, run, textOf, untilVoters } from "./recovery-commands.ts";
+
+const test = suite("cluster/unsafe recovery");
+const PATH = "admin/unsafe/remove-failed-stores";
+const PD_CTL = process.env["PD_CTL"];
+const [M = "", T = ""] = ["m", "t"].map((key) => hex(encodeKey(Key(key))).toUpperCase());
+
+interface Stage {
+  readonly info: string;
+  readonly affected_ranges: readonly Readonly<Record<"start_key" | "end_key" | "loss", string>>[];
+}
+
+const pdCtl = (pd: Node, ...args: string[]): Promise<string> | undefined =>
+  PD_CTL === undefined
+    ? undefined
+    : run(PD_CTL, ["-u", `http://${pd.address}`, "unsafe", "remove-failed-stores", ...args]);
+
+const remove = (pd: Node, stores: readonly number[], timeout: number = 300): Promise<string> =>
+  pdCtl(pd, stores.join(), `--timeout=${timeout}`) ?? post(pd, PATH, { stores, timeout });
+
+async function show(pd: Node): Promise<Stage> {
+  const printed = await pdCtl(pd, "show");
+  return (
+    printed === undefined
+      ? await pd.api<Stage[]>(`${PATH}/show`)
+      : (JSON.parse(printed.slice(2)) as Stage[])
+  ).at(-1)!;
+}
+
+/** Keys before "m" are on all stores, those up to "t" only on `b`, and the rest only on `a`. */
+async function placeRanges(pd: Node): Promise<void> {
+  for (const [host, start_key, end_key] of [
+    ["b", M, T],
+    ["a", T, ""],
+  ]) {
+    const label_constraints = [{ key: "host", op: "in", values: [host] }];
+    const rule = { group_id: "pd", id: host, index: 1, override: true, role: "voter", count: 1 };
+    assert.match(
+      await post(pd, "config/rule", { ...rule, start_key, end_key, label_constraints }),
+      /^200/,
+    );
+  }
+  await untilVoters(pd, [3, 1, 1]);
+}
+
+test("ranges without a quorum serve again, and exactly these are reported", () =>
+  withNodes(async (nodes) => {
+    const pd = await nodes.member("pd");
+    const stores = await Promise.all(
+      ["a", "b", "c"].map((name) => nodes.store(name, [pd], FAST_STORE)),
+    );
+    for (const { name, args } of stores) args.push(`--labels=host=${name}`);
+    await Promise.all(nodes.all.map((node) => node.start()));
+    await untilVoters(pd, [3]);
+    const listed = await pd.api<{ stores: { store: { id: number; address: string } }[] }>("stores");
+    const failed = stores
+      .slice(1)
+      .map(({ address }) => listed.stores.find(({ store }) => store.address === address)!.store.id);
+    const { client, close } = connectRaw([pd.address]);
+    const keys = ["e", "p", "x"];
+    const values = (): Promise<unknown> =>
+      Promise.all(keys.map(async (key) => textOf(await client.get(key))));
+    try {
+      for (const key of keys) await client.put(key, "old");
+      await placeRanges(pd);
+      assert.equal(await values(), ["old", "old", "old"]);
+      assert.is((await show(pd)).info, "No on-going recovery.");
+      assert.match(await remove(pd, failed), "may be alive");
+      assert.match(await remove(pd, [999_999]), "store 999999 doesn't exist");
+      for (const body of [{}, { stores: "1" }, { stores: [-1] }, { store: [1] }])
+        assert.match(await post(pd, PATH, body), /^400 .*stores/);
+
+      await Promise.all(stores.slice(1).map((store) => store.stop("SIGKILL")));
+      await until("the stores count as failed", async () =>
+        (await post(pd, PATH, { stores: [failed[0]], timeout: 1 })).startsWith("200"),
+      );
+      await until("the run times out", async () => (await show(pd)).info.includes("Failed"));
+      assert.match(
+        (await show(pd)).info,
+        new RegExp(`exceeds timeout.*not reported:.* ${failed[1]}\\b`),
+      );
+      assert.match(await remove(pd, failed.slice(0, 1)), "accepted");
+      assert.match(await remove(pd, failed), "already running");
+      assert.match(await (pdCtl(pd, "abort") ?? post(pd, `${PATH}/abort`, {})), "accepted");
+
+      assert.match(await remove(pd, failed), "accepted");
+      await pd.stop("SIGKILL");
+      await pd.start();
+      await until("PD has a leader", () => pd.log.includes("became PD leader"));
+      await until(
+        "recovery finishes",
+        async () => (await show(pd)).info === "Unsafe recovery Finished",
+      );
+      assert.equal(
+        (await show(pd)).affected_ranges.map((range) => [
+          range.start_key,
+          range.end_key,
+          range.loss,
+        ]),
+        [
+          ["", M, "possible"],
+          [M, T, "all"],
+        ],
+      );
+      assert.equal(await values(), ["old", undefined, "old"]);
+
+      await stores[1]!.start();
+      await until("the returning store exits", () => !stores[1]!.running);
+      assert.match(stores[1]!.log, "store is tombstone");
+      for (const key of keys) await client.put(key, "new");
+      await stores[0]!.stop("SIGKILL");
+      await Promise.all([stores[0]!.start(), (await nodes.store("d", [pd], FAST_STORE)).start()]);
+      await untilVoters(pd, [2, 1, 1]);
+      assert.equal(await values(), ["new", "new", "new"]);
+    } finally {
+      close();
+    }
+  }));
+
+test.run();

@@ -1,0 +1,126 @@
+/** A store executes the plans of unsafe recovery, with a power loss at every disk operation. */
+import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
+import { RecoveryPlan, type ReplicaReport } from "../../engine/protocol/gen/recoverypb.ts";
+import { replicas } from "../../engine/store/index.ts";
+import { suite } from "../harness.ts";
+import type { Cluster, Node } from "./harness.ts";
+import { MergeCluster, rangesOn, storedOn } from "./merge-cluster.ts";
+
+const test = suite("store/unsafe recovery");
+
+/** Returns the report that follows the plan. */
+function execute(cluster: Cluster, plan: Partial<RecoveryPlan>): readonly ReplicaReport[] {
+  const { placement } = cluster;
+  const answer = placement.answer.bind(placement);
+  const reports: (readonly ReplicaReport[])[] = [];
+  placement.answer = (call) => {
+    const reply = answer(call);
+    if (call.method !== "StoreHeartbeat" || reply.method !== call.method) return reply;
+    const { recovery } = call.request;
+    if (recovery !== undefined && recovery.round === plan.round) reports.push(recovery.replicas);
+    return { ...reply, response: { ...reply.response, recovery: RecoveryPlan.make(plan) } };
+  };
+  for (let ticks = 0; ticks < 200 && reports.length === 0; ticks++) cluster.run(50);
+  placement.answer = answer;
+  assert.ok(reports[0], "the store reports");
+  return reports[0];
+}
+
+/** Runs `step`, and repeats it after a power loss before each of its disk operations. */
+function withPowerLosses(
+  cluster: Cluster,
+  node: Node,
+  step: (cluster: Cluster, node: Node) => void,
+): void {
+  const forks: Cluster[] = [];
+  cluster.beforeOperation = () => void forks.push(cluster.fork());
+  step(cluster, node);
+  cluster.beforeOperation = () => undefined;
+  assert.ok(forks.length > 2);
+  for (const fork of [...forks, cluster.fork()]) {
+    fork.placement = cluster.placement;
+    const copy = fork.nodes[cluster.nodes.indexOf(node)]!;
+    fork.crash(copy);
+    fork.start(copy);
+    step(fork, copy);
+  }
+}
+
+/** While `holds`, the node gets the entries of the region of "z", but not their commit index. */
+function hideCommits(cluster: Cluster, node: Node, holds: () => boolean): void {
+  const { id } = cluster.replicaAt(node, "z").region;
+  node.misses = (envelope) => {
+    if (envelope.type === "raft" && envelope.region === id && holds())
+      Object.assign(envelope.message, { commit: 0 });
+    return false;
+  };
+}
+
+function detachAll(cluster: Cluster, node: Node, ranges: readonly string[]): void {
+  for (const other of cluster.nodes) if (other !== node) cluster.crash(other);
+  const detach = replicas(node.state!).map(({ region }) => region.id);
+  withPowerLosses(cluster, node, (fork) => {
+    assert.equal(
+      execute(fork, { round: 1, detach }).map(({ start, end }) => `${start}-${end}`),
+      ranges,
+    );
+  });
+}
+
+const regionOn = ({ state }: Node, id: number, start: string, end: string): Region =>
+  Region.make({
+    id,
+    startKey: Key(start),
+    endKey: Key(end),
+    regionEpoch: { confVer: 1, version: 100 },
+    peers: [Peer.make({ id: id + 1, storeId: state!.identity!.store })],
+  });
+
+test("a survivor keeps the writes after a merge that it has not applied", () => {
+  const cluster = new MergeCluster();
+  const node = cluster.follower();
+  hideCommits(cluster, node, () => cluster.replicaAt(node, "z").merge !== undefined);
+  cluster.orderMerge("a", "z");
+  cluster.untilMerged(cluster.nodes.filter((other) => other !== node));
+  cluster.put("a", "merged");
+  assert.is(storedOn(node, "a"), "left");
+  detachAll(cluster, node, ["-", "-m"]);
+  withPowerLosses(cluster, node, (fork, copy) => {
+    execute(fork, { round: 2, create: [regionOn(copy, 900, "", "")] });
+    assert.equal(
+      [rangesOn(copy), storedOn(copy, "a"), storedOn(copy, "z")],
+      ["-", "merged", "right"],
+    );
+  });
+  cluster.put("b", "new");
+  assert.is(cluster.get("b"), "new");
+});
+
+test("an unapplied split creates no region, and data that no new region takes is deleted", () => {
+  const cluster = new MergeCluster();
+  const node = cluster.follower();
+  hideCommits(cluster, node, () => true);
+  cluster.put("n", "before");
+  cluster.put("q", "dropped");
+  cluster.split("t");
+  cluster.put("z", "after");
+  assert.is(storedOn(node, "n"), "");
+  detachAll(cluster, node, ["m-", "-m"]);
+  const destroy = [cluster.replicaAt(node, "a").region.id];
+  withPowerLosses(cluster, node, (fork, copy) => {
+    execute(fork, {
+      round: 2,
+      destroy,
+      create: [regionOn(copy, 900, "m", "p"), regionOn(copy, 902, "t", "")],
+    });
+    assert.is(rangesOn(copy), "m-p t-");
+    assert.equal(
+      ["a", "n", "q", "z"].map((key) => storedOn(copy, key)),
+      ["", "before", "", "after"],
+    );
+  });
+});
+
+test.run();
