@@ -36,6 +36,7 @@ test("a wrong field is named", () => {
     [{ cluster: { stores: 2, replicas: 3 } }, "cluster.replicas must be an integer from 1 to 2"],
     [{ workload: "banks" }, "workload must be one of"],
     [{ workload: { operations: { a: 1 } } }, "workload.operations.a must be a function"],
+    [{ plugins: { a: {} } }, "plugins.a must export a function named run"],
     [{ invariants: {} }, "invariants needs workload.operations"],
     [crash({ probability: 30 }), "faults[0].probability must be a number from 0 to 1"],
     [crash({ target: "store 4" }), 'faults[0].target must be from "store 1" to "store 3"'],
@@ -153,6 +154,21 @@ test("simulate warns once about an unknown option, and runs", async () => {
   for (const n of [1, 2]) assert.is((await simulate(() => Promise.resolve(n), options)).value, n);
   process.off("warning", collect);
   assert.is(warnings.filter((text) => text.includes('unknown option "fault"')).length, 1);
+});
+
+test("operations call the scenario's plugins", async () => {
+  const answers = new Set<string>();
+  await run({
+    plugins: { echo: { run: ({ data }) => data } },
+    workload: {
+      operations: {
+        async echo({ raw }) {
+          for await (const { data } of raw.coprocessor("echo", { data: "hello" })) answers.add(new TextDecoder().decode(data));
+        },
+      },
+    },
+  });
+  assert.equal([...answers], ["hello"]);
 });
 
 test.run();
