@@ -50,6 +50,9 @@ import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
 import { keyspaces } from "./keyspaces.ts";
 import { manyRegions, oneHour } from "./scale.ts";
+import { steadyReads } from "./steady-reads.ts";
+import { replicaRepair } from "./replica-repair.ts";
+import { lockContention } from "./lock-contention.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -68,10 +71,12 @@ export const SCENARIOS: readonly Scenario[] = [
   oneSlowDisk,
   fullDisks,
   emptiedQueue,
+  steadyReads,
   hibernation,
   churn,
   churnTransactions,
   rottingDisks,
+  replicaRepair,
   lostDisks,
   lostMembers,
   joiningMembers,
@@ -94,6 +99,7 @@ export const SCENARIOS: readonly Scenario[] = [
   keyspaces,
   backups,
   sharedLocks,
+  lockContention,
   plugins,
   isolation,
   isolationClocks,

@@ -12,7 +12,7 @@ export const INTERNAL_CHECKS = [
   "latches",
   "GC bounds",
   "allocator bounds",
-  "deadlines",
+  "lock manager", "deadlines", "stalled work", "redundant work",
   "accounting",
   "memory bounds",
   "leaks",

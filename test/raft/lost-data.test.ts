@@ -179,6 +179,20 @@ test("a leader without data finds a member that has come by its own, and hands o
   is(leader.sent("timeout_now")[0]?.to, 3);
 });
 
+test("a leader that loses its data while it sends a snapshot probes the receiver again", () => {
+  const leader = leaderWith({ log: [[1, "a"]] });
+  leader.receive(2, accepted(2, 2));
+  leader.finish();
+  leader.input({ type: "compact", index: LogIndex(1) });
+  leader.receive(3, rejected(2, 1, [0, 0]));
+  is(leader.took("send_snapshot")[0]?.to, 3);
+  leader.input({ type: "request_snapshot" });
+  leader.look();
+  leader.receive(3, echo(2, 0));
+  const [probe] = leader.sent("append_request");
+  equal([probe?.to, probe?.previousIndex], [3, 1]);
+});
+
 test("a leader without data hands over to a voter that is to go, where nobody else has any", () => {
   const configuration = { ...votersOf(1), outgoing: [1, 2].map(id), autoLeave: true };
   const leader = leaderWith({ configuration, log: [[1, "a"]] });

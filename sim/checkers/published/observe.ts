@@ -10,25 +10,27 @@ import type { StoreEffect, StoreInput } from "../../../engine/store/types.ts";
 import { readClock } from "../../clock/clock.ts";
 import type { World, StoreMachine, PlacementMachine } from "../../model.ts";
 import { checkAllocatorBounds, checkAllocation } from "./allocators.ts";
+import { checkConfigurationChange } from "./configuration-changes.ts";
 import { recordSyncs, checkDurableIndexes, checkAppliedIndex } from "./durable-indexes.ts";
 import { checkPlacementSafePoints, checkStoreSafePoints } from "./gc-bounds.ts";
 import { checkLeader } from "./leader.ts";
+import { checkLeaseRead } from "./lease-reads.ts";
+import { checkLockWaits, checkLockReply } from "./lock-waits.ts";
+import { checkMemoryLocks } from "./memory-locks.ts";
 import { recordRaftMessage, checkRaftMessage } from "./raft-messages.ts";
 import { checkRegion, checkStoreMessage, checkRegionHeartbeat } from "./regions.ts";
-import { recordRequests, checkReply } from "./requests.ts";
+import { recordRequests, checkReply, checkAllAnswered, isSingleRequest } from "./requests.ts";
 import { checkResolvedTs, checkNewCommits, checkMinResolvedTs } from "./resolved-ts.ts";
 import { checkScheduler } from "./scheduler.ts";
 import { groupRecord, processRecord } from "./state.ts";
 import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
 import { checkVotes } from "./votes.ts";
 import { checkAccounting } from "../resources/accounting.ts";
-import {
-  isAuditDue,
-  checkDeadlines,
-  overdueOnPlacement,
-  overdueOnStore,
-} from "../resources/deadlines.ts";
-import { checkLogRetention } from "../resources/sizes.ts";
+import { isAuditDue, checkDeadlines, overdueOnPlacement, overdueOnStore } from "../resources/deadlines.ts";
+import { checkInputIsHandled } from "../resources/ignored-input.ts";
+import { checkRaftWork } from "../resources/raft-work.ts";
+import { checkLogRetention, checkEntrySizes } from "../resources/sizes.ts";
+import { checkPdCall, checkSnapshotWork } from "../resources/store-work.ts";
 
 /** A replica before and after a step that has changed it. */
 export type ReplicaChange = readonly [before: Replica | undefined, after: Replica];
@@ -50,6 +52,8 @@ export function observeStore(
   recordSyncs(step);
   recordRequests(step);
   checkScheduler(step);
+checkMemoryLocks(step);
+checkLockWaits(step);
   checkStoreSafePoints(step);
   for (const effect of effects) checkStoreEffect(step, effect);
   for (const [previous, replica] of changes) {
@@ -59,9 +63,12 @@ export function observeStore(
     checkPeer(peerStep(step, replica.region.id, old.raft, replica.raft));
     checkAppliedIndex(step, old, replica);
     checkLogRetention(step, old, replica);
+checkEntrySizes(step, old, replica);
+checkSnapshotWork(step, old, replica);
+if (isSingleRequest(step) && old.raft.reads !== replica.raft.reads) checkLeaseRead(step, old, false);
   }
-  if (!after.disk.opened || after.disk.failure !== undefined) return;
-  if (!isAuditDue(step, after.config.region.raft.heartbeatMs)) return;
+  if (after.disk.failure !== undefined) return checkAllAnswered(step);
+if (!after.disk.opened || !isAuditDue(step, after.config.region.raft.heartbeatMs)) return;
   checkDeadlines(step, overdueOnStore(step));
   checkAccounting(step);
 }
@@ -71,11 +78,13 @@ function checkStoreEffect(step: StoreStep, effect: StoreEffect): void {
     case "send":
       return checkMessage(step, effect.message);
     case "reply":
+checkLockReply(step, effect.ticket, effect.reply);
       return checkReply(step, effect.ticket, effect.reply);
     case "refuse":
     case "run_plugin":
       return checkReply(step, effect.ticket, undefined);
     case "ask_placement": {
+checkPdCall(step, effect.ticket);
       const { method, request } = effect.call;
       if (method === "RegionHeartbeat") checkRegionHeartbeat(step, request);
       else if (method === "ReportMinResolvedTS") checkMinResolvedTs(step, request.minResolvedTs);
@@ -159,6 +168,9 @@ function checkPeer(peer: PeerStep | undefined): void {
   if (peer === undefined || peer.before === peer.after) return;
   checkVotes(peer);
   checkLeader(peer);
+checkConfigurationChange(peer);
+checkRaftWork(peer);
+checkInputIsHandled(peer);
   checkDurableIndexes(peer);
   if (peer.after.commit <= peer.group.commit) return;
   checkNewCommits(peer);

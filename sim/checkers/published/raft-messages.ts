@@ -1,12 +1,14 @@
 /** The indexes, votes and permissions in a Raft message are true when it is sent. */
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
+import type { PeerId } from "../../../engine/base/ids.ts";
 import { entrySize } from "../../../engine/raft/log.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { RaftMessage } from "../../../engine/raft/types.ts";
 import { type GroupRecord, responsesOf } from "./state.ts";
 import { type PeerStep, type Problem, verify } from "./step.ts";
 import { grantProblem } from "./votes.ts";
+import { checkMessageIsNeeded } from "../resources/raft-work.ts";
 
 /** Read index requests remembered per group. */
 const MAX_READ_FLOORS = 256;
@@ -23,7 +25,10 @@ export function recordRaftMessage(
     if (!readFloors.has(key)) readFloors.set(key, group.commit);
     if (readFloors.size > MAX_READ_FLOORS) readFloors.delete(readFloors.keys().next().value ?? "");
   } else if (message.type === "vote_response") {
-    if (message.granted && !message.pre) responsesOf(group, from, message.term).vote = to;
+    if (!message.granted) return;
+const sent = responsesOf(group, from, message.term);
+if (message.pre) sent.preVotes.add(to);
+else sent.vote = to;
   } else if (message.type === "append_response" || message.type === "heartbeat_response") {
     const sent = responsesOf(group, from, message.term);
     sent.sentAt = Math.max(sent.sentAt, message.sentAt);
@@ -34,6 +39,7 @@ export function recordRaftMessage(
 
 export function checkRaftMessage(peer: PeerStep, to: number, message: RaftMessage): void {
   const { step, region, group, after } = peer;
+checkMessageIsNeeded(peer, to, message);
   switch (message.type) {
     case "append_request":
     case "heartbeat_request":
@@ -119,15 +125,18 @@ function timeoutNowProblem(
   to: number,
   term: number,
 ): Problem {
-  if (after.role !== "leader" || before.role !== "leader" || before.term !== after.term)
-    return undefined;
+  if (before.role !== "leader" || before.term !== after.term) return undefined;
+const { index } = responsesOf(group, to, term);
+if (after.role !== "leader") {
+const isEligible = after.history.at(-1)!.configuration.voters.includes(to as PeerId) && index >= before.commit;
+return isEligible || before.transfer !== undefined || step.inputs.length > 1 ? undefined : `resigns in favour of peer ${to}, which cannot win`;
+}
   if ((before.transfer ?? after.transfer) === undefined) {
     return `lets peer ${to} campaign and keeps its lease`;
   }
   if (step.inputs.length === 1 && after.transfer?.to !== to) {
     return `lets peer ${to} campaign, which is not the target of its transfer`;
   }
-  const { index } = responsesOf(group, to, term);
   return index < before.log.last
     ? `lets peer ${to} campaign with ${index} of ${before.log.last} entries`
     : undefined;

@@ -7,6 +7,7 @@ import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { epochOf } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
+import { checkLeaseRead } from "./lease-reads.ts";
 import { safeTsIn } from "./resolved-ts.ts";
 import { type OpenRequest, groupRecord } from "./state.ts";
 import { type StoreStep, verify, replicaIn } from "./step.ts";
@@ -52,10 +53,17 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
         ? `serves ${call.method} at entry ${replica.applied}; ${commit} was committed when it arrived`
         : undefined;
     verify(step, "read index", problem, context.regionId);
+if (isSingleRequest(step)) checkLeaseRead(step, replica, true);
   }
   if (call.method === "KvGet" || call.method === "KvBatchGet" || call.method === "KvScan") {
     checkReadTs(step, replica, call, request);
   }
+}
+
+/** A store whose disk has failed does nothing more, so no request may still wait. */
+export function checkAllAnswered(step: StoreStep): void {
+  const [open] = step.record.requests.values();
+  verify(step, "leaks", open && `leaves ${open.call.method} unanswered after a disk failure`);
 }
 
 function checkReadTs(
@@ -104,7 +112,7 @@ function safePointFor(
   return keyspace?.case === "keyspaceId" ? state.keyspaceSafePoints.get(keyspace.value) : undefined;
 }
 
-const isSingleRequest = ({ inputs }: StoreStep): boolean =>
+export const isSingleRequest = ({ inputs }: StoreStep): boolean =>
   inputs.length === 1 && inputs[0]?.type === "request";
 
 function contextOf(call: TikvCall): SnapshotRead["request"]["context"] {

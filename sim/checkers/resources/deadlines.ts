@@ -85,10 +85,15 @@ function* overdueInRaft(raft: RaftState, nowMs: number): Overdue {
   if (transfer !== undefined && nowMs > transfer.fencedMs + config.electionMs) {
     yield `a leader transfer begun at ${transfer.fencedMs}`;
   }
-  const silent = peers.filter(({ heardMs }) => nowMs > heardMs + config.electionMs);
+  for (const { peer, state, commitSent, next } of peers) {
+if (state === "replicate" && next > raft.log.base && commitSent < raft.commit) yield `peer ${peer} uninformed of commits after ${commitSent}`;
+}
+const silent = peers.filter(({ heardMs }) => nowMs > heardMs + config.electionMs);
   const isActive = (voter: number): boolean => silent.every(({ peer }) => peer !== voter);
   if (config.checkQuorum && !isQuorum(raft.history.at(-1)!.configuration, isActive)) {
-    yield `a leadership without a quorum since ${Math.max(...silent.map(({ heardMs }) => heardMs))}`;
+    // The first read round postpones the next check of the quorum once.
+const reading = raft.reads.rounds.length > 0 ? "reads and " : "";
+yield `${reading}a leadership without a quorum since ${Math.max(...silent.map(({ heardMs }) => heardMs))}`;
   }
 }
 
@@ -97,7 +102,7 @@ function* overdueInReplica(
   replica: Replica,
   isAwake: boolean,
 ): Overdue {
-  const { raft, applied, pending, reads, outgoing, incoming, extraction } = replica;
+  const { raft, applied, reads, outgoing, incoming, extraction } = replica;
   const { readTimeoutMs, snapshotGiveUpMs, chunkRetryMs } = after.config.region;
   if (isAwake) yield* overdueInRaft(raft, nowMs);
   else if (
@@ -108,15 +113,18 @@ function* overdueInReplica(
   ) {
     yield `a hibernating peer with Raft work after entry ${applied}`;
   }
-  for (const { index, term } of pending) {
-    if (index <= applied || term < replica.appliedTerm)
-      yield `a proposal for decided entry ${index}`;
-  }
+  
   for (const { since, index = Infinity } of reads) {
     if (nowMs > since + readTimeoutMs || index <= applied) yield `a read waiting since ${since}`;
   }
-  for (const { to, sending } of outgoing) {
-    if (sending === undefined) continue;
+  for (const { peer, state, pendingSnapshot } of raft.peers) {
+if (state === "snapshot" && !outgoing.some(({ to }) => to === peer)) yield `peer ${peer} waiting for snapshot ${pendingSnapshot}, which nobody sends`;
+}
+for (const { to, sending } of outgoing) {
+    if (sending === undefined) {
+if (raft.role !== "leader") yield `a snapshot request as a follower of term ${raft.term}`;
+continue;
+}
     if (nowMs > sending.cutAt + snapshotGiveUpMs)
       yield `a snapshot for peer ${to} stalled since ${sending.cutAt}`;
     if (nowMs > sending.sentAt + chunkRetryMs)

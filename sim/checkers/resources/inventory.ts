@@ -10,7 +10,13 @@ import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import type { World, Machine, StoreMachine, PlacementMachine } from "../../model.ts";
 import { tablesOf } from "../named-tables.ts";
+import { safeTsIn } from "../published/resolved-ts.ts";
 import { processRecord } from "../published/state.ts";
+import { allows } from "../../../engine/base/features.ts";
+import { view as viewOf } from "../../../engine/store/query.ts";
+
+/** Slower periodic work is not waited for, which keeps runs short. */
+const MAX_WAIT_MS = 500;
 
 type Items = Generator<string, void>;
 
@@ -36,7 +42,8 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket))
     yield `PD call ${ticket} (${purpose.type})`;
   for (const number of storage.tree.pinned) yield `a pin on table ${number}`;
-  if (transactions.waitQueues.size > 0) yield "lock waiters";
+  if (world.leftOut.size === 0) yield* unsettledRegions(world, machine, state);
+if (transactions.waitQueues.size > 0) yield "lock waiters";
   if (transactions.detector.graph.size > 0) yield "edges in its wait-for graph";
   if (transactions.destroying.size > 0) yield "an UnsafeDestroyRange in progress";
   const perRegion = {
@@ -63,6 +70,21 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   }
   for (const ticket of extractions) yield `snapshot job ${ticket}`;
   yield* orphanFiles(machine, storage, tables.map(tableFile));
+}
+
+/** In a healthy cluster, the safe ts of a region without locks advances and idle leaders hibernate. */
+function* unsettledRegions({ stores, knobs }: World, machine: StoreMachine, state: StoreState): Items {
+  const configs = stores.map((store) => store.state?.config ?? store.config);
+  const resolves = configs.every(({ region, resolveMs }) => region.raft.checkQuorum && resolveMs > 0 && resolveMs <= MAX_WAIT_MS);
+  const hibernates = !knobs.upgrades && allows(knobs.featureLevel, "hibernation") && configs.every(({ hibernation }) => (hibernation?.idleMs ?? Infinity) <= MAX_WAIT_MS);
+  for (const [key, replica] of tree.entries(state.replicas.byId)) {
+    const { id, startKey: lower, endKey: upper } = replica.region;
+    if (hibernates && replica.raft.role === "leader" && tree.has(state.replicas.activity.awake, key)) yield `region ${id} awake`;
+    if (!resolves) continue;
+    const locks = viewOf(state, machine.watched).cursor("lock", { lower, upper });
+    locks.seek(lower);
+    if (!locks.valid) yield `safe ts ${safeTsIn(state, replica)} in region ${id}`;
+  }
 }
 
 function* replicaItems({ raft, pending, reads, outgoing, incoming }: Replica): Items {

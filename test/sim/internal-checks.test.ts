@@ -1,0 +1,107 @@
+/** Shows each internal check a falsified step of a healthy leader. */
+import { readFileSync } from "node:fs";
+import * as assert from "uvu/assert";
+import { idKey } from "../../engine/base/big-endian.ts";
+import type { Key } from "../../engine/base/bytes.ts";
+import { LogIndex, RegionId, StoreId, Term, Ticket } from "../../engine/base/ids.ts";
+import { Timestamp } from "../../engine/base/timestamp.ts";
+import * as tree from "../../engine/base/tree.ts";
+import { acquire } from "../../engine/concurrency/latches.ts";
+import type { RaftState } from "../../engine/raft/state.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import type { StoreMessage } from "../../engine/region/types.ts";
+import { tableFile } from "../../engine/storage/table/file.ts";
+import type { StoreState } from "../../engine/store/state.ts";
+import { INTERNAL_CHECKS, type InternalCheck } from "../../sim/checkers/internal-checks.ts";
+import { replicasOf } from "../../sim/checkers/look.ts";
+import { observePlacement, observeStore } from "../../sim/checkers/published/observe.ts";
+import { awaitRelease } from "../../sim/liveness/leaks.ts";
+import { MEDIAN } from "../../sim/random.ts";
+import { suite } from "../harness.ts";
+import { running, THREE, violation } from "./running.ts";
+
+const test = suite("sim/checkers: internal checks");
+
+const world = await running(THREE, false);
+const machine = world.stores.find((store) => replicasOf(store)[0]?.raft.role === "leader")!;
+const healthy = machine.state!;
+const replica = replicasOf(machine)[0]!;
+const { raft } = replica;
+const { transactions } = healthy;
+const region = RegionId(replica.region.id);
+
+interface Forgery {
+  readonly raft?: Partial<RaftState>;
+  readonly replica?: Partial<Replica>;
+  readonly state?: Partial<StoreState>;
+  readonly message?: StoreMessage;
+}
+
+/** The check that fails in a step with an audit. */
+function checkOf({ message, ...forged }: Forgery): string | undefined {
+  world.checks.violation = undefined;
+  world.checks.published.processes.get(machine)!.auditedMs = 0;
+  const changed = { ...replica, raft: { ...raft, ...forged.raft }, ...forged.replica };
+  const byId = tree.set(healthy.replicas.byId, idKey(region), changed);
+  const state = { ...healthy, replicas: { ...healthy.replicas, byId }, ...forged.state };
+  const effects = message === undefined ? [] : [{ type: "send", to: StoreId(9), message } as const];
+  observeStore(world, machine, healthy, [{ type: "tick" }], { state, effects }, [[replica, changed]]);
+  return violatedCheck();
+}
+
+const violatedCheck = (): string | undefined => world.checks.violation?.check;
+
+const FORGERIES: readonly (readonly [InternalCheck, string, Forgery])[] = [
+  ["Raft progress", "a match index without an acknowledgement", { raft: { peers: raft.peers.map((peer) => ({ ...peer, matched: LogIndex(999) })) } }],
+  ["votes", "a leader without votes", { raft: { term: Term(raft.term + 1) } }],
+  ["read index", "an unconfirmed round", { raft: { reads: { ...raft.reads, round: 999 } } }],
+  ["leader transfers", "a transfer without a reason", { raft: { transfer: { to: raft.peers[0]!.peer, fencedMs: 0 } } }],
+  ["durable indexes", "an index that the disk lacks", { raft: { durable: LogIndex(999) } }],
+  ["durable indexes", "an index that the manifest lacks", { replica: { flushed: LogIndex(999) } }],
+  ["region epochs", "another range at one version", { replica: { region: { ...replica.region, endKey: "x" as Key } } }],
+  ["store reports", "hibernation before apply", { message: { type: "hibernate_request", ts: Timestamp(0n), regions: [{ region, term: raft.term, index: LogIndex(999) }] } }],
+  ["resolved ts", "a future timestamp", { message: { type: "safe_timestamps", regions: [{ region, version: 1, index: replica.applied, ts: Timestamp(1n << 62n) }] } }],
+  ["max_ts", "a decrease", { state: { transactions: { ...transactions, concurrency: { ...transactions.concurrency, maxTs: Timestamp(1n) } } } }],
+  ["GC bounds", "a safe point that PD lacks", { state: { gc: { ...healthy.gc, safePoint: Timestamp(5n) } } }],
+  ["stalled work", "a read without a round", { raft: { reads: { ...raft.reads, waiting: [{ from: raft.config.id, ticket: Ticket(1), note: new Uint8Array() }] } } }],
+  ["redundant work", "a snapshot for a silent peer", { raft: { peers: raft.peers.map((peer) => ({ ...peer, state: "snapshot", heardMs: 0 })) } }],
+  ["accounting", "a latch without a command", { state: { transactions: { ...transactions, latches: acquire(transactions.latches, Ticket(1), ["k" as Key]).latches } } }],
+  ["memory bounds", "a log that is never flushed", { state: { disk: { ...healthy.disk, loggedBytes: 1 << 30 } } }],
+];
+
+for (const [check, title, forgery] of FORGERIES) {
+  test(`${check} rejects ${title}`, () => {
+    assert.is(checkOf({}), undefined, violation(world));
+    assert.is(checkOf(forgery), check, violation(world));
+  });
+}
+
+test("a timeout may be overdue at one audit, but not at two", () => {
+  const late = { raft: { heartbeatAtMs: 1 } };
+  assert.equal([checkOf(late), checkOf(late)], [undefined, "deadlines"]);
+});
+
+test("allocator bounds rejects a lower id bound", () => {
+  world.checks.violation = undefined;
+  const member = world.members[0]!;
+  const before = member.state!;
+  const state = { ...before, catalog: { ...before.catalog, nextId: 1 } };
+  observePlacement(world, member, before, [], { state, effects: [] });
+  assert.is(violatedCheck(), "allocator bounds");
+});
+
+test("an idle cluster has no leak until a file has no owner", async () => {
+  const idle = await running({ ...THREE, cluster: { stores: [1], members: [1], replicas: [1] } }, false);
+  await awaitRelease(idle);
+  assert.is(violation(idle), "none");
+  idle.stores[0]!.disk.perform({ type: "create", file: tableFile(999) }, MEDIAN);
+  await awaitRelease(idle);
+  assert.match(violation(idle), `still has the orphan file ${tableFile(999)}`);
+});
+
+test("the documentation lists every internal check", () => {
+  const page = readFileSync(new URL("../../../docs/invariants.md", import.meta.url), "utf8");
+  assert.equal(INTERNAL_CHECKS.filter((check) => !page.includes(`| ${check}`)), []);
+});
+
+test.run();
