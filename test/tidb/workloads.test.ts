@@ -88,7 +88,8 @@ test("sysbench oltp_read_write and TPC-C stay consistent while a store is replac
     );
   const tpcc = (args: string): Promise<string> =>
     run(tpcFile, `tpcc -H 127.0.0.1 -P ${port} --warehouses 1 ${args}`);
-  await Promise.all([sysbench("prepare"), tpcc("prepare --no-check -T 2")]);
+  // TiDB's auto-increment ids have gaps, which the workload's inserts would fill with further rows.
+  await Promise.all([sysbench("--auto-inc=off prepare"), tpcc("prepare --no-check -T 2")]);
 
   const replacement = { isDone: false };
   const repeat = async (round: () => Promise<string>): Promise<string> => {
