@@ -51,7 +51,7 @@ const protocolTransactions: Scenario = {
   workload: { ...NO_WORKLOAD, protocol: "transactions", thinkMs: 10, splits: 6 },
   faults: [],
   network: "calm",
-  safetyMs: 10_000,
+  safetyMs: 5000,
   livenessMs: 60_000,
   settings: "drawn",
   extreme: [],
@@ -64,7 +64,7 @@ const protocolFaults: Scenario = {
   cluster: { stores: [3, 3, 4], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, protocol: "contention", thinkMs: 10, splits: 6 },
   faults: FAULTS,
-  safetyMs: 15_000,
+  safetyMs: 10_000,
 };
 
 export const PROTOCOL_SCENARIOS: readonly Scenario[] = [protocolTransactions, protocolFaults];
