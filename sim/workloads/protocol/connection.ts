@@ -4,7 +4,6 @@
  */
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
-import type { KeySpace } from "../../../engine/client/cluster.ts";
 import type { Answer, Ports, Transport } from "../../../engine/client/ports.ts";
 import type { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
@@ -34,6 +33,8 @@ export class Connection {
   splitsLeft: number;
   /** Replies of flow control so far. */
   throttled = 0;
+/** Calls with an unknown result so far. */
+lost = 0;
   /** Whether a round has ended early and may have left locks. */
   hasLeftovers = false;
   readonly #hasFaults: boolean;
@@ -45,16 +46,17 @@ export class Connection {
     scenario: Scenario,
     { node, name }: Pick<Client, "node" | "name">,
     ports: Ports,
-    space: KeySpace,
+    
   ) {
     this.world = world;
     this.node = node;
     this.name = name;
     this.splitsLeft = scenario.workload.splits;
     this.#hasFaults = scenario.faults.length > 0 || scenario.network !== "calm";
-    const tikv: Transport["tikv"] = (address, call) => this.#attempt(address, call);
+    const space = scenario.workload.protocol === "raw" ? "raw" : "transactional";
+const tikv: Transport["tikv"] = (address, call) => this.#attempt(address, call);
     this.cluster = new Cluster(
-      { ...ports, transport: { ...ports.transport, tikv } },
+      { ...ports, log: undefined, transport: { ...ports.transport, tikv } },
       endpointsOf(world),
       space,
     );
@@ -73,6 +75,7 @@ export class Connection {
     return new Promise((resolve) => {
       const answered = (outcome: Outcome): void => {
         this.world.stirred = true;
+if (isUndetermined(outcome)) this.lost += 1;
         resolve(outcome);
       };
       beginCall(this.world, this.node, to, request, CALL_US, { type: "callback", answered });
@@ -137,3 +140,9 @@ export class Connection {
 const isRunning = ({ state }: StoreMachine, call: TikvCall): boolean =>
   state !== undefined &&
   [...tree.entries(state.transactions.running)].some(([, running]) => running.call === call);
+
+/** True if the request may still take effect. PD gives UNAVAILABLE also for what it has proposed. */
+export function isUndetermined(outcome: Outcome): boolean {
+if (outcome.type !== "reply") return outcome.type === "lost" || outcome.code === UNAVAILABLE;
+return (outcome.reply.response as Partial<GetResponse>).regionError?.undeterminedResult !== undefined;
+}

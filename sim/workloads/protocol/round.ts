@@ -7,9 +7,11 @@ import { matches, show } from "../../checkers/protocol/match.ts";
 import { mismatch } from "../../checkers/protocol/search.ts";
 import type { Attempt, SearchResult } from "../../checkers/protocol/search.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
-import type { World } from "../../model.ts";
+import type { Machine, World } from "../../model.ts";
 import { below, between, pick, sample } from "../../random.ts";
 import type { Random } from "../../random.ts";
+import { openStream } from "../../streams.ts";
+import type { ClientStream } from "../../streams.ts";
 import { countOutcome } from "../history.ts";
 import type { Connection } from "./connection.ts";
 
@@ -18,17 +20,32 @@ export const bytesOf = (text: string): Uint8Array => keyToBytes(text as Key);
 /** A request is retried for this long. */
 const RETRY_MS = 10_000;
 
+/** Each lost request doubles the search, so a round starts nothing new after about this many. */
+const MAX_LOST = 5;
+
+export const hasManyLost = (attempts: readonly Attempt<unknown>[]): boolean =>
+attempts.slice(0, -MAX_LOST).filter(({ end }) => end === Infinity).length > MAX_LOST;
+
+export interface OpenStream<Request, Reply> {
+readonly client: ClientStream<Request>;
+readonly replies: Reply[];
+/** The status, once it has ended. */
+code: number | undefined;
+}
+
 export class Round {
   readonly connection: Connection;
   readonly world: World;
   readonly random: Random;
   /** Grows with each round of a run. */
   readonly id: string;
+readonly #lostBefore: number;
 
   constructor(connection: Connection, random: Random, number: number) {
     this.connection = connection;
     this.world = connection.world;
     this.random = random;
+this.#lostBefore = connection.lost;
     this.id = String(number).padStart(5, "0");
   }
 
@@ -87,7 +104,24 @@ export class Round {
     passed(this.world, "protocol");
   }
 
-  /** Reports the result of a search. Returns the model's final state if there is one. */
+  /** For an expectation that holds if each request of the round was executed exactly once. */
+expectIfNoLoss(what: unknown, actual: unknown, expected: unknown): void {
+if (this.connection.lost === this.#lostBefore) this.expect(what, actual, expected);
+else this.expectIfCalm(what, actual, expected);
+}
+
+stream<Request, Reply>(to: Machine, first: Request): OpenStream<Request, Reply> {
+const stream: OpenStream<Request, Reply> = {
+replies: [], code: undefined,
+client: openStream<Request, Reply>(this.world, this.connection.node, to, first, {
+message(reply, consumed) { stream.replies.push(reply); consumed(); },
+ended: (code) => (stream.code = code),
+}),
+};
+return stream;
+}
+
+/** Reports the result of a search. Returns the model's final state if there is one. */
   conclude<State>(
     result: SearchResult<State>,
     history: readonly Attempt<unknown>[],

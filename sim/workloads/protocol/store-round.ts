@@ -13,7 +13,7 @@ import { namedKeys } from "../../checkers/protocol/store-attempt.ts";
 import type { StoreAttempt } from "../../checkers/protocol/store-attempt.ts";
 import type { StoreMachine } from "../../model.ts";
 import { sample } from "../../random.ts";
-import { bytesOf, joinAll, Round } from "./round.ts";
+import { bytesOf, hasManyLost, joinAll, Round } from "./round.ts";
 
 export type StoreMethod = TikvCall["method"];
 
@@ -26,8 +26,6 @@ export type Fields<M extends StoreMethod> = Partial<
   readonly context?: Partial<Context>;
 };
 
-/** Each lost request doubles the search, so a round starts nothing new after this many. */
-const MAX_LOST = 5;
 
 export function storeCall<M extends StoreMethod>(
   method: M,
@@ -49,10 +47,7 @@ export class StoreRound extends Round {
   #values = 0;
 
   get shouldStop(): boolean {
-    const lost = this.attempts.filter(
-      ({ end }, i) => end === Infinity && i < this.attempts.length - MAX_LOST,
-    );
-    return lost.length > MAX_LOST;
+    return hasManyLost(this.attempts);
   }
 
   /** Empty or unique, and often at the limit for values that are stored inline. */

@@ -15,11 +15,25 @@ import { countOutcome } from "../history.ts";
 import { clearLocks, untilItSucceeds } from "../leftovers.ts";
 import { failureOf } from "../library.ts";
 import { Connection } from "./connection.ts";
+import { etcdRound, globalConfigRound } from "./etcd/requests.ts";
+import { PdRound } from "./pd-round.ts";
+import { resourceGroupRound } from "./pd/resource-groups.ts";
+import { safePointRound } from "./pd/safe-points.ts";
+import { clusterInfoRound, regionLookupRound } from "./pd/topology.ts";
+import { rawClientRound } from "./raw-client.ts";
+import { rawRound } from "./raw-requests.ts";
+import { StoreRound } from "./store-round.ts";
+import { txnClientRound } from "./txn-client.ts";
 import { manyKeysRound, manyVersionsRound } from "./txn/bulk.ts";
 import { contentionRound } from "./txn/contention.ts";
+import { importServiceRound } from "./txn/import-service.ts";
+import { handoverRound } from "./txn/leaders.ts";
+import { deadlockRound, lockWaitRound } from "./txn/lock-waits.ts";
+import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
+import { safeTsRound } from "./txn/safe-ts.ts";
 import { TxnRound } from "./txn/txn-round.ts";
 
-export type ProtocolWorkload = "transactions" | "contention";
+export type ProtocolWorkload = "transactions" | "contention" | "scheduler" | "raw" | "placement";
 
 interface RoundKind {
   readonly name: string;
@@ -36,13 +50,32 @@ const kind = <R>(
 
 const CONTENTION = kind("contention", TxnRound, contentionRound);
 
+const TXN_CLIENT = kind("TxnClient calls", StoreRound, txnClientRound);
+
+/** The first kind of each is also the audit. */
 const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
   transactions: [
     [16, CONTENTION],
     [1, kind("many keys", TxnRound, manyKeysRound)],
     [2, kind("many versions", TxnRound, manyVersionsRound)],
+[2, kind("malformed records", TxnRound, malformedRecordRound)],
+[1, TXN_CLIENT],
   ],
-  contention: [[1, CONTENTION]],
+  contention: [[5, CONTENTION], [1, TXN_CLIENT]],
+scheduler: [[0, CONTENTION],
+[5, kind("lock waits", TxnRound, lockWaitRound)],
+[2, kind("a deadlock", TxnRound, deadlockRound)],
+[4, kind("a handover", TxnRound, handoverRound)],
+[2, kind("safe timestamps", TxnRound, safeTsRound)],
+[2, kind("rejections", TxnRound, rejectionRound)],
+[2, kind("ImportSST calls", TxnRound, importServiceRound)]],
+raw: [[2, kind("raw requests", StoreRound, rawRound)], [1, kind("RawClient calls", StoreRound, rawClientRound)]],
+placement: [[3, kind("safe points", PdRound, safePointRound)],
+[3, kind("etcd requests", PdRound, etcdRound)],
+[2, kind("region lookups", PdRound, regionLookupRound)],
+[1, kind("global config", PdRound, globalConfigRound)],
+[1, kind("resource groups", PdRound, resourceGroupRound)],
+[1, kind("cluster information", PdRound, clusterInfoRound)]],
 };
 
 /** Above the number of any round of the client. */
@@ -56,7 +89,7 @@ export function protocolClient(
 ): Client {
   const workload = scenario.workload.protocol!;
   return asyncClient(world, node, name, async (ports, operate) => {
-    const connection = new Connection(world, scenario, { node, name }, ports, "transactional");
+    const connection = new Connection(world, scenario, { node, name }, ports);
     await operate(scenario.workload.thinkMs * 1000, async (random, number) => {
       const drawn = pickNamed(random, "kind", ROUNDS[workload], (one) => one.name);
       const { throttled } = connection;
@@ -83,7 +116,6 @@ export function protocolAudit(world: World, node: number, scenario: Scenario): A
       scenario,
       { node, name: AUDITOR },
       ports,
-      "transactional",
     );
     const random = seededDraws(world.decisions, "auditor");
     const [, first] = ROUNDS[scenario.workload.protocol!][0]!;
@@ -91,7 +123,7 @@ export function protocolAudit(world: World, node: number, scenario: Scenario): A
     connection.splitsLeft = 0;
     audit.doing = `runs a round of ${first.name}`;
     await untilItSucceeds(ports, () => first.run(connection, random, number++));
-    await clearLocks(world, ports, connection.cluster, audit);
+    if (first === CONTENTION) await clearLocks(world, ports, connection.cluster, audit);
     audit.done = true;
   });
   const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };

@@ -1,0 +1,81 @@
+/** Places the keys of a round in separate regions, and moves their leaders. */
+import { inRange, Key, keyAfter } from "../../../../engine/base/bytes.ts";
+import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
+import { ClientError } from "../../../../engine/client/errors.ts";
+import type { Context } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { replicasOf } from "../../../checkers/look.ts";
+import type { Placed } from "../../../checkers/look.ts";
+import { rearrange } from "../../../faults/orders.ts";
+import type { Round } from "../round.ts";
+import { lockPlain } from "./bulk.ts";
+import { settleAll } from "./resolver.ts";
+import type { TxnRound } from "./txn-round.ts";
+
+import { transfer as transferLeader } from "../../../faults/orders.ts";
+
+const ZONES: readonly string[] = ["a", "b", "c"];
+
+export interface Leader extends Placed {
+  readonly route: Partial<Context>;
+}
+
+export async function useZones(round: TxnRound): Promise<void> {
+  round.keys = ZONES.map((zone) => Key(`${zone}/${round.id}`));
+  for (const zone of ZONES.slice(1).map((one) => Key(one))) {
+    if ((await round.locate(zone)).start !== zone) await round.split(zone);
+  }
+  // These also wake the regions, and wait for their leaders.
+  for (const key of round.keys) await round.send(key, "KvGet", { key, version: await round.timestamp() });
+}
+
+/** The replicas of the key's region, its leader first. */
+export function peersOf({ world }: Round, key: Key): [Leader, ...Leader[]] {
+  const all = world.stores
+    .flatMap((machine) => replicasOf(machine).map((replica) => ({ machine, replica })))
+    .filter(({ replica: { region } }) => region.peers.length > 0 && inRange(encodeMemcomparable(key), region.startKey, region.endKey))
+    .map(({ machine, replica }) => {
+      const route = { regionId: replica.region.id, regionEpoch: replica.region.regionEpoch, peer: replica.peer };
+      return { machine, replica, route };
+    });
+  const leader = all.find(({ replica }) => replica.raft.role === "leader");
+  if (leader === undefined) throw new ClientError("timeout", `the region of ${key} has no leader`);
+  return [leader, ...all.filter((one) => one !== leader)];
+}
+
+export async function moveLeader(round: TxnRound, key: Key): Promise<void> {
+  const { world } = round;
+  const [{ machine, replica }] = peersOf(round, key);
+  const target = round.oneOf(world.stores.filter((store) => store !== machine));
+  const region = replica.region.id;
+  let orderedMs = -Infinity;
+  await round.until("a leader transfer", 20_000, () => {
+    const there = replicasOf(target).find((one) => one.region.id === region);
+    if (there?.raft.role === "leader" && there.region.peers.length === world.knobs.replicas) return true;
+    if (round.nowMs - orderedMs < 2000) return false;
+    orderedMs = round.nowMs;
+    if (world.knobs.replicas > 1) transferLeader(world, { type: "transfer_region", region, store: target.name });
+    else rearrange(world, { type: "rearrange_region", region, voters: [target.name], learners: [] });
+    return false;
+  });
+  await round.send(key, "KvGet", { key, version: await round.timestamp() });
+}
+
+/** In-memory pessimistic locks survive a split and a leader transfer. */
+export async function handoverRound(round: TxnRound): Promise<void> {
+  await useZones(round);
+  const key = round.oneOf(round.keys);
+  round.keys = [key, keyAfter(key)];
+  const txn = await round.begin(key);
+  await lockPlain(round, txn, round.keys);
+  const [before] = peersOf(round, key);
+  const splits = round.oneIn(3);
+  await (splits ? round.split(keyAfter(key)) : moveLeader(round, key));
+  await round.sleep(2 * round.world.knobs.tickMs);
+  for (const primaryLock of round.keys) {
+    const response = await round.send(primaryLock, "KvTxnHeartBeat", { primaryLock, startVersion: txn.startTs });
+    if (splits && peersOf(round, key)[0].machine !== before.machine) continue;
+    round.expectIfCalm("a heartbeat after a handover", response, { lockTtl: 3000 });
+  }
+  await settleAll(round);
+  await round.check(true);
+}
