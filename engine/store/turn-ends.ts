@@ -85,6 +85,7 @@ export function openTurn(
       batches: undefined,
       waitsBegun: [],
       waitsEnded: [],
+lastSuperseding: undefined,
       removedTables: [],
       verdict: undefined,
     },

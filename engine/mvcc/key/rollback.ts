@@ -50,8 +50,9 @@ export function rollbackKey(
     if (currentTs !== ZERO_TIMESTAMP && !isExpired(lock, currentTs)) {
       return refused({ type: "locked", info: lockInfoOf(lock, user) });
     }
-    rollbackLock(work, user, lock, !isProtected);
-    return done(undefined);
+    const commitTs = rollbackLock(work, user, lock, !isProtected);
+if (commitTs === undefined) return done(undefined);
+return refused({ type: "committed", startTs, commitTs, key: user });
   }
   const action = isProtected ? "protected_rollback" : "rollback";
   const verdict = settleMissing(work, user, startTs, lock, action);
@@ -60,23 +61,22 @@ export function rollbackKey(
   return refused({ type: "committed", startTs, commitTs: verdict.value.commitTs, key: user });
 }
 
-/** Removes `lock` on the user's key `user`, its value, and leaves a record. */
-export function rollbackLock(work: Work, user: Key, lock: Lock, collapses: boolean): void {
+/** Removes `lock` on the user's key `user`, its value, and leaves a record. A late fair lock can follow the commit of its own transaction: then only the lock goes, and the commit timestamp is returned. */
+export function rollbackLock(work: Work, user: Key, lock: Lock, collapses: boolean): Timestamp | undefined {
   const { reader, draft } = work;
   const { startTs } = lock;
   const key = encodeKey(user);
   const txnStatus = txnStatusOf(reader, key, startTs);
-  if (txnStatus.type === "committed") {
-    reader.note({ cf: "lock", key, reason: "contradiction", offset: 0 });
-    return;
-  }
+  if (txnStatus.type === "committed" && !lock.lockedWithConflict) { reader.note({ cf: "lock", key, reason: "contradiction", offset: 0 }); return undefined; }
   draft.unlock(key, lock, ZERO_TIMESTAMP);
-  if (txnStatus.type === "rolled_back") return;
+  if (txnStatus.type === "committed") return txnStatus.commitTs;
+if (txnStatus.type === "rolled_back") return undefined;
   if (hasLongValue(lock)) draft.deleteValue(key, startTs);
   // A pipelined transaction may write a key more than once, so that any key of it can be late.
   const isProtected = user === lock.primary || lock.generation > 0;
   leaveRecord(work, key, startTs, isProtected, txnStatus.overlapped);
   if (collapses) collapse(work, key, startTs);
+return undefined;
 }
 
 /** Removes a pessimistic lock, which leaves nothing behind. */

@@ -9,7 +9,7 @@ import { stackView } from "../../storage/lsm/reading/view.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
 import type { ReadBudget } from "../../storage/read-budget.ts";
 import type { KvView } from "../../storage/view.ts";
-import { heldBy } from "../scheduler/memory.ts";
+import { locksForRead } from "../scheduler/memory.ts";
 import type { StoreTurn } from "../turn.ts";
 
 /** A value. Beyond the step that took it, its tables must be pinned (`pins.ts`). */
@@ -26,7 +26,7 @@ export interface RegionSnapshot {
 export function takeSnapshot(turn: StoreTurn, replica: Replica, isMvcc: boolean): RegionSnapshot {
   return {
     stack: turn.data.current(),
-    locks: isMvcc ? heldBy(turn, replica)?.locks : undefined,
+    locks: isMvcc ? locksForRead(turn, replica) : undefined,
     bounds: { start: replica.region.startKey, end: replica.region.endKey },
     mode: turn.config.raw,
     nowSeconds: Math.floor(turn.now.wallMs / 1000),

@@ -13,7 +13,8 @@ import {
   type MvccWrite,
   needsSyncedMaxTs,
   type Part,
-  wholePart,
+  refuseCall,
+wholePart,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
@@ -251,7 +252,9 @@ function evaluatePart(turn: StoreTurn, running: Running, part: Part, replica: Re
     endWith(turn, running, regionNotFound(replica.region.id));
   } else if (park(turn, running, evaluation, (next) => free(turn, next))) {
     // The lock manager continues it.
-  } else if (evaluation.operations.length === 0) {
+  } else if (evaluation.isRefused === true) {
+end(turn, running, evaluation.response);
+} else if (evaluation.operations.length === 0) {
     // A retry of a completed command succeeds even below the safe point.
     onPartDone(turn, running, evaluation.response, replica);
   } else {
@@ -336,8 +339,10 @@ function onPartDone(
 function nextPart(turn: StoreTurn, running: Running, replica: Replica): void {
   const part = findPart(turn, running, replica);
   if (part === undefined) return;
-  if (isSound(turn)) latch(turn, running, part);
-  else endWith(turn, running, regionNotFound(running.region));
+  const { damage } = part;
+if (!isSound(turn)) endWith(turn, running, regionNotFound(running.region));
+else if (damage === undefined) latch(turn, running, part);
+else end(turn, running, refuseCall(running.call.method, { type: "damaged", damage }));
 }
 
 /** A call that waited for a lock tries again. */

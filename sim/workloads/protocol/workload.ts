@@ -91,7 +91,8 @@ export function protocolClient(
   return asyncClient(world, node, name, async (ports, operate) => {
     const connection = new Connection(world, scenario, { node, name }, ports);
     await operate(scenario.workload.thinkMs * 1000, async (random, number) => {
-      const drawn = pickNamed(random, "kind", ROUNDS[workload], (one) => one.name);
+      // A run begins with one round of each kind.
+const drawn = ROUNDS[workload][number]?.[1] ?? pickNamed(random, "kind", ROUNDS[workload], (one) => one.name);
       const { throttled } = connection;
       const failure = await failureOf(drawn.run(connection, random, number));
       countOutcome(world, name, `round of ${drawn.name}`, failure === undefined ? "ok" : "unknown");

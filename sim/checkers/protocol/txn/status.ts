@@ -97,8 +97,8 @@ export function modelCleanup(
   const commitVersion = commitTsOf(table.row(key), startVersion);
   if (commitVersion === undefined)
     rollBack(table, key, startVersion, { protects: true, collapses: false });
-  return { commitVersion };
-}
+  else if (lock !== undefined) table.unlock(key, startVersion);
+return { commitVersion }; }
 
 export function modelHeartbeat(table: Table, request: TxnHeartBeatRequest): Expected {
   const { primaryLock: key, startVersion: startTs } = request;

@@ -99,7 +99,7 @@ export async function clusterInfoRound(round: PdRound): Promise<void> {
   const { world } = round;
   const { placement } = round.connection.cluster;
   await round.expectAnswer("GetClusterInfo", {}, { ...PD_OK, serviceModes: [ServiceMode.PD_SVC_MODE] });
-  await round.expectAnswer("IsBootstrapped", {}, { ...PD_OK, bootstrapped: true });
+  await round.expectAnswer("IsBootstrapped", {}, { ...PD_OK, bootstrapped: true, featureLevel: ANY });
   await round.expectAnswer("IsSnapshotRecovering", {}, PD_OK);
   const cluster = { id: await placement.clusterId(round.backoff()), maxPeerCount: world.knobs.replicas };
   await round.expectAnswer("GetClusterConfig", {}, { ...PD_OK, cluster });

@@ -74,7 +74,7 @@ export async function handoverRound(round: TxnRound): Promise<void> {
   for (const primaryLock of round.keys) {
     const response = await round.send(primaryLock, "KvTxnHeartBeat", { primaryLock, startVersion: txn.startTs });
     if (splits && peersOf(round, key)[0].machine !== before.machine) continue;
-    round.expectIfCalm("a heartbeat after a handover", response, { lockTtl: 3000 });
+    round.expectIfCalm(`a heartbeat after a ${splits ? "split" : "leader transfer"}`, response, { lockTtl: 3000 });
   }
   await settleAll(round);
   await round.check(true);

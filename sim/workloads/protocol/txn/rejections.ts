@@ -35,7 +35,7 @@ const TIMESTAMP_FIELDS: Partial<Record<StoreMethod, readonly string[]>> = {
 const METHODS = Object.keys(TIMESTAMP_FIELDS) as StoreMethod[];
 
 /** A valid request of any of these methods takes its fields from here. */
-function validFields(method: StoreMethod, key: Key, ts: bigint): Fields<StoreMethod> {
+function validFields(method: StoreMethod, key: Key, ts: bigint): Expected {
   const mutations = [Mutation.make({ key, op: method === "KvPessimisticLock" ? Op.PessimisticLock : Op.Put })];
   const keys = { key, keys: [key], primaryKey: key, primaryLock: key, startKey: key, endKey: keyAfter(key) };
   const starts = { startVersion: ts - 1n, startTs: ts - 1n, lockTs: ts - 1n, forUpdateTs: ts - 1n };
