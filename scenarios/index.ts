@@ -53,6 +53,8 @@ import { manyRegions, oneHour } from "./scale.ts";
 import { steadyReads } from "./steady-reads.ts";
 import { replicaRepair } from "./replica-repair.ts";
 import { lockContention } from "./lock-contention.ts";
+import { lostPlacement, unsafeRecovery } from "./disasters.ts";
+import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -83,6 +85,8 @@ export const SCENARIOS: readonly Scenario[] = [
   rollingUpgrade,
   mixedLevels,
   lostQuorums,
+  lostPlacement,
+  unsafeRecovery,
   laggingFollowers,
   struckSnapshots,
   membershipChurn,
@@ -109,6 +113,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lateCollections,
   lateHandovers,
   lateRemovals,
+  ...PROTOCOL_SCENARIOS,
   balancing,
   dataCentres,
   administration,

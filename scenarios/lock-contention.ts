@@ -4,13 +4,22 @@ import { CHANCE } from "./common.ts";
 /** No fault stops the clients, so locks and waiters exist at every transfer, split and merge. */
 export const lockContention: Scenario = {
   name: "lock-contention",
-  summary: "pessimistic transactions wait and deadlock while leaders move and regions split and merge",
+  summary:
+    "pessimistic transactions wait and deadlock while leaders move and regions split and merge",
   cluster: { stores: [3, 4], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, bank: 4, sharedLockers: 5, lockResolvers: 1, thinkMs: 30, splits: 6 },
   faults: [
     { type: "transfer_leader", chance: CHANCE, every: [100, 700], lasts: [1, 1], steady: true },
     { type: "merge_region", chance: 600_000, every: [1000, 3000], lasts: [1, 1], steady: true },
-    { type: "slow_disk", of: "any", times: [30, 100], chance: CHANCE, every: [200, 800], lasts: [1000, 3000], steady: true },
+    {
+      type: "slow_disk",
+      of: "any",
+      times: [30, 100],
+      chance: CHANCE,
+      every: [200, 800],
+      lasts: [1000, 3000],
+      steady: true,
+    },
     { type: "hold", types: ["detector"], chance: 500_000, every: [1000, 3000], lasts: [100, 800] },
   ],
   network: "calm",

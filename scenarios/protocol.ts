@@ -68,32 +68,39 @@ const protocolFaults: Scenario = {
 };
 
 const protocolScheduler: Scenario = {
-...protocolTransactions,
-name: "protocol-scheduler",
-summary: "the order and timing of lock waits, deadlocks, lock handovers, safe timestamps and rejections",
-cluster: { stores: [3], members: [1], replicas: [3, 3, 1] },
-workload: { ...NO_WORKLOAD, protocol: "scheduler", thinkMs: 10, splits: 5 },
-safetyMs: 15_000,
-settings: "usual",
-knobs: { regionHeartbeatMs: 200, resolveMs: 200 },
+  ...protocolTransactions,
+  name: "protocol-scheduler",
+  summary:
+    "the order and timing of lock waits, deadlocks, lock handovers, safe timestamps and rejections",
+  cluster: { stores: [3], members: [1], replicas: [3, 3, 1] },
+  workload: { ...NO_WORKLOAD, protocol: "scheduler", thinkMs: 10, splits: 5 },
+  safetyMs: 15_000,
+  settings: "usual",
+  knobs: { regionHeartbeatMs: 200, resolveMs: 200 },
 };
 
 const protocolRaw: Scenario = {
-...protocolFaults,
-name: "protocol-raw",
-summary: "every raw RPC and the raw client, with TTLs and range deletes, under faults",
-workload: { ...NO_WORKLOAD, protocol: "raw", thinkMs: 10, splits: 8 },
-// Otherwise a store may remove a value that is still live by the next leader's clock.
-knobs: { spaceCheckMs: 0 },
+  ...protocolFaults,
+  name: "protocol-raw",
+  summary: "every raw RPC and the raw client, with TTLs and range deletes, under faults",
+  workload: { ...NO_WORKLOAD, protocol: "raw", thinkMs: 10, splits: 8 },
+  // Otherwise a store may remove a value that is still live by the next leader's clock.
+  knobs: { spaceCheckMs: 0 },
 };
 
 const protocolPlacement: Scenario = {
-...protocolFaults,
-name: "protocol-placement",
-summary: "GC barriers, etcd transactions, region lookups and resource groups while PD fails over",
-cluster: { stores: [1, 2], members: [3], replicas: [1] },
-workload: { ...NO_WORKLOAD, protocol: "placement", thinkMs: 10 },
-faults: FAULTS.filter(({ type }) => type !== "merge_region" && type !== "rearrange_region"),
+  ...protocolFaults,
+  name: "protocol-placement",
+  summary: "GC barriers, etcd transactions, region lookups and resource groups while PD fails over",
+  cluster: { stores: [1, 2], members: [3], replicas: [1] },
+  workload: { ...NO_WORKLOAD, protocol: "placement", thinkMs: 10 },
+  faults: FAULTS.filter(({ type }) => type !== "merge_region" && type !== "rearrange_region"),
 };
 
-export const PROTOCOL_SCENARIOS: readonly Scenario[] = [protocolTransactions, protocolFaults, protocolScheduler, protocolRaw, protocolPlacement];
+export const PROTOCOL_SCENARIOS: readonly Scenario[] = [
+  protocolTransactions,
+  protocolFaults,
+  protocolScheduler,
+  protocolRaw,
+  protocolPlacement,
+];

@@ -201,7 +201,10 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     lineBytes: setting("lineBytes", 1 << 14, [0]),
     regionEntries: setting("regionEntries", 1_000_000, [40, 160]),
     spaceCheckMs: setting("spaceCheckMs", 0, [200, 1000]),
-    ttlEnabled: scenario.workload.protocol === "raw" ? setting("ttlEnabled", true, [false]) : scenario.workload.churn === "raw",
+    ttlEnabled:
+      scenario.workload.protocol === "raw"
+        ? setting("ttlEnabled", true, [false])
+        : scenario.workload.churn === "raw",
     readSliceWork: setting("readSliceWork", 256 << 10, [1500, 6000]),
     hibernateMs: setting("hibernateMs", 3000, [0, 100, 500]),
     balances: settle(

@@ -116,8 +116,8 @@ export interface Workload {
   readonly churn?: "raw" | "transactional";
   /** Adds a raw client that empties and polls a queue. */
   readonly queue?: boolean;
-/** Adds a raw client that scans large values and asks for safe points in the future. */
-readonly limits?: boolean;
+  /** Adds a raw client that scans large values and asks for safe points in the future. */
+  readonly limits?: boolean;
   /** Clients that ingest, and clients that take shared locks. Both need a client of the bank. */
   readonly importers?: number;
   /** API version 2 and its clients. The other workloads need version 1. */

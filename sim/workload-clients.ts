@@ -52,7 +52,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.protocol === undefined ? 0 : 1) +
     (workload.etcd === true ? ETCD_CLIENTS : 0) +
     (workload.queue === true ? 1 : 0) +
-(workload.limits === true ? 1 : 0) +
+    (workload.limits === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +
     (workload.importers ?? 0) +
     (workload.keyspaces === true ? KEYSPACES.length : 0) +
@@ -127,7 +127,7 @@ export function addClients(
     add((node, name) => resurrectionClient(world, node, name, thinkUs));
   }
   if (workload.queue === true) add((node, name) => queueClient(world, node, name));
-if (workload.limits === true) add((node, name) => limitsClient(world, node, name));
+  if (workload.limits === true) add((node, name) => limitsClient(world, node, name));
   if (workload.tableUsers !== undefined) addTableClients(world, workload, add);
   for (let i = 0; i < (workload.pluginUsers ?? 0); i++) {
     add((node, name) => pluginClient(world, node, name, thinkUs));

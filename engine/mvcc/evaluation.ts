@@ -16,8 +16,8 @@ import type { Lock } from "./record/lock.ts";
 export interface Evaluation<Response> {
   readonly operations: readonly KvOperation[];
   readonly response: Response;
-/** The response is an error, which also ends a command that has more parts. */
-readonly isRefused?: true;
+  /** The response is an error, which also ends a command that has more parts. */
+  readonly isRefused?: true;
   /** Locks that will be gone: whoever waits for one can be woken. */
   readonly released: readonly ReleasedLock[];
   /**
@@ -89,7 +89,7 @@ function nothing<Response>(
   return {
     operations: NOTHING,
     response: refuse(keyErrorOf(refusal)),
-isRefused: true,
+    isRefused: true,
     released: NOTHING,
     memoryLocks: NOTHING,
     blockedBy: undefined,

@@ -9,7 +9,7 @@ import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
 import { step as stepRaft } from "../raft/step.ts";
 import type { Entry, RaftEffect } from "../raft/types.ts";
 import { complain } from "../storage/complaint.ts";
-import { pressure } from "../storage/lsm/pressure.ts";
+import { awaitsRetry } from "../storage/lsm/pressure.ts";
 import type { ApplyState } from "../storage/lsm/types.ts";
 import { step as stepStorage } from "../storage/storage.ts";
 import type { LogRecord, StorageEffect, StorageInput } from "../storage/types.ts";
@@ -197,8 +197,7 @@ function carry(turn: Turn, effect: StorageEffect): void {
 
 /** Time has passed: what the disk has refused may be possible now. */
 export function retryStalled(turn: Turn): void {
-  const { stalled, blocked } = pressure(turn.draft.storage);
-  if (stalled || blocked) tellStorage(turn, { type: "retry" });
+  if (awaitsRetry(turn.draft.storage)) tellStorage(turn, { type: "retry" });
 }
 
 function onDurable(turn: Turn, ticket: Ticket): void {

@@ -90,8 +90,8 @@ export function onRequestSnapshot(turn: Turn): void {
   const { draft } = turn;
   if (draft.lacking) return;
   draft.lacking = true;
-// The snapshots that it was sending have ended with its data.
-for (const { peer } of draft.peers) onSnapshotSent(turn, peer, draft.log.base, false);
+  // The snapshots that it was sending have ended with its data.
+  for (const { peer } of draft.peers) onSnapshotSent(turn, peer, draft.log.base, false);
   if (draft.role === "leader") handOff(turn);
 }
 

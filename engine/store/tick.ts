@@ -10,7 +10,7 @@ import { regionId, type Replica } from "../region/replica.ts";
 import { tickReceiving } from "../region/snapshot/receive.ts";
 import { canRestore } from "../region/snapshot/restore.ts";
 import { tickSending } from "../region/snapshot/send.ts";
-import { pressure } from "../storage/lsm/pressure.ts";
+import { awaitsRetry } from "../storage/lsm/pressure.ts";
 import { tickRecovery } from "./recovery/rounds.ts";
 import { tickSpace } from "./space/reclaim.ts";
 import { pollSafePoints } from "./gc/safe-points.ts";
@@ -69,8 +69,7 @@ export function onTick(turn: StoreTurn): void {
 
 /** Retries writes that failed for lack of space. */
 function retryWrites(turn: StoreTurn): void {
-  const { stalled, blocked } = pressure(turn.storage);
-  if ((stalled || blocked) && turn.now.monotonicMs >= turn.disk.retryAt)
+  if (awaitsRetry(turn.storage) && turn.now.monotonicMs >= turn.disk.retryAt)
     stepDisk(turn, { type: "retry" });
 }
 

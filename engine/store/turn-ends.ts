@@ -85,7 +85,7 @@ export function openTurn(
       batches: undefined,
       waitsBegun: [],
       waitsEnded: [],
-lastSuperseding: undefined,
+      lastSuperseding: undefined,
       removedTables: [],
       verdict: undefined,
     },

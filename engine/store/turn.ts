@@ -45,8 +45,8 @@ export interface Staged {
   /** Lock waits to report to the deadlock detector. */
   readonly waitsBegun: Wait[];
   readonly waitsEnded: Wait[];
-/** The last of `applyResults` whose in-memory locks a read has dropped. */
-lastSuperseding: Turn["applyResults"][number] | undefined;
+  /** The last of `applyResults` whose in-memory locks a read has dropped. */
+  lastSuperseding: Turn["applyResults"][number] | undefined;
   /** Deleted tables to evict from the cache. */
   readonly removedTables: number[];
   /** The flow control decision of this step, computed on first use. */

@@ -4,12 +4,13 @@
  */
 import { readU32 } from "../../engine/base/big-endian.ts";
 import { hex, keyFromBytes } from "../../engine/base/bytes.ts";
-import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { BASE_LEVEL, LATEST_LEVEL, levelOfTag } from "../../engine/base/features.ts";
 import type { WriteEffect } from "../../engine/storage/disk.ts";
 import { FRAME_BYTES, HEADER_BYTES } from "../../engine/storage/frame.ts";
 import type { Machine, World } from "../model.ts";
 import { BASE_FILE_NAME, BASE_FORMATS, BASE_MAGIC } from "./base-formats.ts";
 import { passed, violated } from "./verdict.ts";
+import { isSurvivor } from "../../engine/placement/recovery/state.ts";
 
 export const isOldBuild = ({ config }: Machine): boolean => config.maxLevel === BASE_LEVEL;
 
@@ -64,8 +65,20 @@ function checkTables(world: World, machine: Machine): void {
 /** A node that should have the new level and does not. A node that is left out may hold it back. */
 export function lacksLevel(world: World): Machine | undefined {
   if (!world.knobs.upgrades || isUpgrading(world) || world.leftOut.size > 0) return undefined;
+  if (hasLostOldStore(world)) return undefined;
   return world.servers.find(({ state }) => state?.storage.log.level !== LATEST_LEVEL);
 }
+
+/** A store that lost its disk before its upgrade holds the level back until it is removed. */
+const hasLostOldStore = ({ members, stores }: World): boolean =>
+  members.some(({ state }) =>
+    state?.catalog.stores.some(
+      (store) =>
+        isSurvivor(store) &&
+        levelOfTag(store.gitHash) === BASE_LEVEL &&
+        stores.every(({ id }) => id !== store.id),
+    ),
+  );
 
 function report(world: World, machine: Machine, what: string): void {
   const old = world.servers.find(isOldBuild)?.name ?? "";

@@ -24,24 +24,40 @@ export function limitsClient(world: World, node: number, name: string): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
     const cluster = new Cluster(ports, endpointsOf(world), "raw");
     const { timeoutMs } = PATIENCE;
-    const attempt = async (kind: string, run: (backoff: Backoff) => Promise<unknown>): Promise<boolean> => {
+    const attempt = async (
+      kind: string,
+      run: (backoff: Backoff) => Promise<unknown>,
+    ): Promise<boolean> => {
       const isOk = (await failureOf(run(new Backoff(ports, timeoutMs, undefined)))) === undefined;
       countOutcome(world, name, kind, isOk ? "ok" : "refused");
       return isOk;
     };
-    const pairs = Array.from({ length: VALUES }, (_, i) => [`large/${i}`, valueBytes(1, VALUE_BYTES)] as const);
+    const pairs = Array.from(
+      { length: VALUES },
+      (_, i) => [`large/${i}`, valueBytes(1, VALUE_BYTES)] as const,
+    );
     let isWritten = false;
     await operate(THINK_US, async () => {
-      isWritten ||= await attempt("put large values", () => new RawClient(cluster).batchPut(pairs, { timeoutMs }));
+      isWritten ||= await attempt("put large values", () =>
+        new RawClient(cluster).batchPut(pairs, { timeoutMs }),
+      );
       await attempt("scan a page", async (backoff) =>
-        cluster.sendTo(backoff, await cluster.locate(backoff, PAGE.startKey), { repeatable: true }, (context) => ({
-          method: "RawScan",
-          request: RawScanRequest.make({ context, ...PAGE }),
-        })),
+        cluster.sendTo(
+          backoff,
+          await cluster.locate(backoff, PAGE.startKey),
+          { repeatable: true, timeoutMs },
+          (context) => ({
+            method: "RawScan",
+            request: RawScanRequest.make({ context, ...PAGE }),
+          }),
+        ),
       );
       await attempt("set a future safe point", async (backoff) => {
         const nowMs = physicalOf(await cluster.placement.timestamp(backoff));
-        await cluster.placement.advanceTransactions(backoff, composeTimestamp(nowMs + CLOCK_ERROR_MS, 0));
+        await cluster.placement.advanceTransactions(
+          backoff,
+          composeTimestamp(nowMs + CLOCK_ERROR_MS, 0),
+        );
       });
     });
   });

@@ -23,22 +23,34 @@ export function f(a: number, b: number): number {
 const SITES = sitesOf("raft", "f.ts", SOURCE);
 
 test("sites are early exits and comparisons outside assertions, at their source positions", () => {
-  assert.equal(SITES.map(({ id }) => id), ["f.ts:4:11:comparison", "f.ts:4:3:guard", "f.ts:5:13:comparison"]);
+  assert.equal(
+    SITES.map(({ id }) => id),
+    ["f.ts:4:11:comparison", "f.ts:4:3:guard", "f.ts:5:13:comparison"],
+  );
   assert.match(instrument("f.ts", SOURCE, SITES), `if (${PROBE}(1, ${PROBE}(0, a < b))) return 0;`);
 });
 
 test("a sample is uniform, and a larger count extends it", () => {
   const firsts = Array.from({ length: 900 }, (_, seed) => sampleOf(SITES, `${seed}`, 1)[0]);
-  for (const site of SITES) assert.ok(Math.abs(firsts.filter((first) => first === site).length - 300) < 50);
+  for (const site of SITES)
+    assert.ok(Math.abs(firsts.filter((first) => first === site).length - 300) < 50);
   assert.equal(sampleOf(SITES, "x", 9).slice(0, 2), sampleOf(SITES, "x", 2));
 });
 
 test("every scenario of an order exists", () => {
-  const unknown = Object.values(ORDERS).flat().filter((name) => !SCENARIOS.some((one) => one.name === name));
+  const unknown = Object.values(ORDERS)
+    .flat()
+    .filter((name) => !SCENARIOS.some((one) => one.name === name));
   assert.equal(unknown, []);
 });
 
-const PASSED: Measurement = { cpuSeconds: 1, failure: undefined, trace: "a", reached: [1], differed: [1] };
+const PASSED: Measurement = {
+  cpuSeconds: 1,
+  failure: undefined,
+  trace: "a",
+  reached: [1],
+  differed: [1],
+};
 const failure = { check: "votes", text: "" };
 
 const trial = (unchanged: Partial<Measurement>, mutated: Partial<Measurement>): Promise<Result> =>
@@ -84,7 +96,9 @@ test("a journal survives a torn line, and ignores results of other conditions", 
 test("the command applies a mutant at load time, and the simulator catches it", () => {
   const file = "engine/raft/step.ts";
   const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
-  const site = sitesOf("raft", file, source).find(({ kind, condition }) => kind === "comparison" && condition === "now < draft.heartbeatAtMs");
+  const site = sitesOf("raft", file, source).find(
+    ({ kind, condition }) => kind === "comparison" && condition === "now < draft.heartbeatAtMs",
+  );
   withJournal((path) => {
     const main = fileURLToPath(new URL("main.js", import.meta.url));
     const args = [main, site?.id ?? "", "--journal", path, "--scenario", "steady-reads"];

@@ -12,6 +12,10 @@ import { TRANSACTION_BUGS } from "./transactions.ts";
 import { MERGE_BUGS } from "./merges.ts";
 import { ETCD_BUGS } from "./etcd.ts";
 import { KEYSPACE_BUGS } from "./keyspaces.ts";
+import { BACKUP_BUGS } from "./backups.ts";
+import { PUSH_DOWN_BUGS } from "./push-down.ts";
+import { RECOVERY_BUGS } from "./recovery.ts";
+import { RESOURCE_BUGS } from "./resources.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
@@ -221,4 +225,8 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...TRANSACTION_BUGS,
   ...PLACEMENT_BUGS,
   ...MERGE_BUGS,
+  ...RESOURCE_BUGS,
+  ...RECOVERY_BUGS,
+  ...PUSH_DOWN_BUGS,
+  ...BACKUP_BUGS,
 ];

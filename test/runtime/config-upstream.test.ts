@@ -34,7 +34,7 @@ rocksdb.titan.enabled = false
   const ignored = ["raftdb.max-open-files", "rocksdb.titan.enabled"];
   assert.equal(parseConfig(text, "f", TIKV_SCHEMA, TIKV_UPSTREAM), {
     ok: true,
-    values: {},
+    values: { "storage.api-version": 1 },
     ignored,
   });
   const pd =

@@ -45,28 +45,106 @@ function checkOf({ message, ...forged }: Forgery): string | undefined {
   const byId = tree.set(healthy.replicas.byId, idKey(region), changed);
   const state = { ...healthy, replicas: { ...healthy.replicas, byId }, ...forged.state };
   const effects = message === undefined ? [] : [{ type: "send", to: StoreId(9), message } as const];
-  observeStore(world, machine, healthy, [{ type: "tick" }], { state, effects }, [[replica, changed]]);
+  observeStore(world, machine, healthy, [{ type: "tick" }], { state, effects }, [
+    [replica, changed],
+  ]);
   return violatedCheck();
 }
 
 const violatedCheck = (): string | undefined => world.checks.violation?.check;
 
 const FORGERIES: readonly (readonly [InternalCheck, string, Forgery])[] = [
-  ["Raft progress", "a match index without an acknowledgement", { raft: { peers: raft.peers.map((peer) => ({ ...peer, matched: LogIndex(999) })) } }],
+  [
+    "Raft progress",
+    "a match index without an acknowledgement",
+    { raft: { peers: raft.peers.map((peer) => ({ ...peer, matched: LogIndex(999) })) } },
+  ],
   ["votes", "a leader without votes", { raft: { term: Term(raft.term + 1) } }],
   ["read index", "an unconfirmed round", { raft: { reads: { ...raft.reads, round: 999 } } }],
-  ["leader transfers", "a transfer without a reason", { raft: { transfer: { to: raft.peers[0]!.peer, fencedMs: 0 } } }],
+  [
+    "leader transfers",
+    "a transfer without a reason",
+    { raft: { transfer: { to: raft.peers[0]!.peer, fencedMs: 0 } } },
+  ],
   ["durable indexes", "an index that the disk lacks", { raft: { durable: LogIndex(999) } }],
   ["durable indexes", "an index that the manifest lacks", { replica: { flushed: LogIndex(999) } }],
-  ["region epochs", "another range at one version", { replica: { region: { ...replica.region, endKey: "x" as Key } } }],
-  ["store reports", "hibernation before apply", { message: { type: "hibernate_request", ts: Timestamp(0n), regions: [{ region, term: raft.term, index: LogIndex(999) }] } }],
-  ["resolved ts", "a future timestamp", { message: { type: "safe_timestamps", regions: [{ region, version: 1, index: replica.applied, ts: Timestamp(1n << 62n) }] } }],
-  ["max_ts", "a decrease", { state: { transactions: { ...transactions, concurrency: { ...transactions.concurrency, maxTs: Timestamp(1n) } } } }],
-  ["GC bounds", "a safe point that PD lacks", { state: { gc: { ...healthy.gc, safePoint: Timestamp(5n) } } }],
-  ["stalled work", "a read without a round", { raft: { reads: { ...raft.reads, waiting: [{ from: raft.config.id, ticket: Ticket(1), note: new Uint8Array() }] } } }],
-  ["redundant work", "a snapshot for a silent peer", { raft: { peers: raft.peers.map((peer) => ({ ...peer, state: "snapshot", heardMs: 0 })) } }],
-  ["accounting", "a latch without a command", { state: { transactions: { ...transactions, latches: acquire(transactions.latches, Ticket(1), ["k" as Key]).latches } } }],
-  ["memory bounds", "a log that is never flushed", { state: { disk: { ...healthy.disk, loggedBytes: 1 << 30 } } }],
+  [
+    "region epochs",
+    "another range at one version",
+    { replica: { region: { ...replica.region, endKey: "x" as Key } } },
+  ],
+  [
+    "store reports",
+    "hibernation before apply",
+    {
+      message: {
+        type: "hibernate_request",
+        ts: Timestamp(0n),
+        regions: [{ region, term: raft.term, index: LogIndex(999) }],
+      },
+    },
+  ],
+  [
+    "resolved ts",
+    "a future timestamp",
+    {
+      message: {
+        type: "safe_timestamps",
+        regions: [{ region, version: 1, index: replica.applied, ts: Timestamp(1n << 62n) }],
+      },
+    },
+  ],
+  [
+    "max_ts",
+    "a decrease",
+    {
+      state: {
+        transactions: {
+          ...transactions,
+          concurrency: { ...transactions.concurrency, maxTs: Timestamp(1n) },
+        },
+      },
+    },
+  ],
+  [
+    "GC bounds",
+    "a safe point that PD lacks",
+    { state: { gc: { ...healthy.gc, safePoint: Timestamp(5n) } } },
+  ],
+  [
+    "stalled work",
+    "a read without a round",
+    {
+      raft: {
+        reads: {
+          ...raft.reads,
+          waiting: [{ from: raft.config.id, ticket: Ticket(1), note: new Uint8Array() }],
+        },
+      },
+    },
+  ],
+  [
+    "redundant work",
+    "a snapshot for a silent peer",
+    { raft: { peers: raft.peers.map((peer) => ({ ...peer, state: "snapshot", heardMs: 0 })) } },
+  ],
+  [
+    "accounting",
+    "a latch without a command",
+    {
+      state: {
+        transactions: {
+          ...transactions,
+          latches: acquire(transactions.latches, Ticket(1), ["k" as Key]).latches,
+        },
+      },
+    },
+  ],
+  [
+    "memory bounds",
+    "a log that is never flushed",
+    { state: { disk: { ...healthy.disk, loggedBytes: 1 << 30 } } },
+  ],
 ];
 
 for (const [check, title, forgery] of FORGERIES) {
@@ -91,7 +169,10 @@ test("allocator bounds rejects a lower id bound", () => {
 });
 
 test("an idle cluster has no leak until a file has no owner", async () => {
-  const idle = await running({ ...THREE, cluster: { stores: [1], members: [1], replicas: [1] } }, false);
+  const idle = await running(
+    { ...THREE, cluster: { stores: [1], members: [1], replicas: [1] } },
+    false,
+  );
   await awaitRelease(idle);
   assert.is(violation(idle), "none");
   idle.stores[0]!.disk.perform({ type: "create", file: tableFile(999) }, MEDIAN);
@@ -101,7 +182,10 @@ test("an idle cluster has no leak until a file has no owner", async () => {
 
 test("the documentation lists every internal check", () => {
   const page = readFileSync(new URL("../../../docs/invariants.md", import.meta.url), "utf8");
-  assert.equal(INTERNAL_CHECKS.filter((check) => !page.includes(`| ${check}`)), []);
+  assert.equal(
+    INTERNAL_CHECKS.filter((check) => !page.includes(`| ${check}`)),
+    [],
+  );
 });
 
 test.run();

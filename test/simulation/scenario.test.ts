@@ -163,7 +163,8 @@ test("operations call the scenario's plugins", async () => {
     workload: {
       operations: {
         async echo({ raw }) {
-          for await (const { data } of raw.coprocessor("echo", { data: "hello" })) answers.add(new TextDecoder().decode(data));
+          for await (const { data } of raw.coprocessor("echo", { data: "hello" }))
+            answers.add(new TextDecoder().decode(data));
         },
       },
     },

@@ -8,8 +8,13 @@ import { RunningCluster } from "./clients.ts";
 const test = suite("store: unusual requests");
 
 function resolveAll(store: RunningCluster, commitVersion: bigint): kv.KeyError | undefined {
-  const request = kv.ResolveLockRequest.make({ context: store.context(), startVersion: 10n, commitVersion });
-  return (store.send({ method: "KvResolveLock", request }).response as kv.ResolveLockResponse).error;
+  const request = kv.ResolveLockRequest.make({
+    context: store.context(),
+    startVersion: 10n,
+    commitVersion,
+  });
+  return (store.send({ method: "KvResolveLock", request }).response as kv.ResolveLockResponse)
+    .error;
 }
 
 test("KvResolveLock reports an error in a batch of locks that is not the last", () => {
@@ -35,8 +40,15 @@ test("KvCleanup reports the commit of a transaction whose late fair lock is on t
   store.send(commitCall(store.context(), "k", 10n, 20n));
   const wakeUpMode = kv.PessimisticLockWakeUpMode.WakeUpModeForceLock;
   assert.is(said(store.send(lockCall(store.context(), "k", 10n, { wakeUpMode }))), "done");
-  const request = kv.CleanupRequest.make({ context: store.context(), key: Key("k"), startVersion: 10n });
-  assert.equal(store.send({ method: "KvCleanup", request }).response, kv.CleanupResponse.make({ commitVersion: 20n }));
+  const request = kv.CleanupRequest.make({
+    context: store.context(),
+    key: Key("k"),
+    startVersion: 10n,
+  });
+  assert.equal(
+    store.send({ method: "KvCleanup", request }).response,
+    kv.CleanupResponse.make({ commitVersion: 20n }),
+  );
 });
 
 test.run();

@@ -22,7 +22,8 @@ async function firstIndexKey({ cluster }: Deployment, tableId: number): Promise<
   const { client, close } = connectTxn(cluster.endpoints.split(","));
   let found: Key | undefined;
   await waitFor("ingestion begins", PATIENCE_MS, async () => {
-    for await (const { key } of (await client.snapshot()).scan({ prefix, limit: 1 })) found = keyFromBytes(key);
+    for await (const { key } of (await client.snapshot()).scan({ prefix, limit: 1 }))
+      found = keyFromBytes(key);
     return found !== undefined;
   }).finally(close);
   return found!;
@@ -57,15 +58,20 @@ test("ADD INDEX completes when the ingesting store and PD's leader are killed", 
   const sql = await session("test", deployment.tidb);
   const writer = await session("test", deployment.tidb);
   await load(sql.connection, ROWS);
-  const [tableId] = (await sql("select tidb_table_id from information_schema.tables where table_name = 't'")).flat();
+  const [tableId] = (
+    await sql("select tidb_table_id from information_schema.tables where table_name = 't'")
+  ).flat();
   const job = { isDone: false };
   const killLeaders = async (): Promise<void> => {
     const key = await firstIndexKey(deployment, Number(tableId));
     const pd = await pdLeader(deployment);
     const region = await regionOf(pd.address, encodeKey(key));
-    await deployment.cluster.storeAt(region!.leader!).kill();
+    const store = deployment.cluster.storeAt(region!.leader!);
+    await store.kill();
     await pd.kill();
     assert.not(job.isDone, "the kills interrupt the job");
+    // TiDB repeats an ingestion on the same store until that store answers.
+    await store.start();
   };
   const [acknowledged] = await Promise.all([
     updateWhile(writer, () => !job.isDone),
@@ -76,12 +82,16 @@ test("ADD INDEX completes when the ingesting store and PD's leader are killed", 
 
   assert.match((await sql("admin show ddl jobs 1")).join(), "ingest");
   await sql("admin check table t");
-  const totals = (index: string): Promise<unknown> => sql(`select count(*), sum(k * g + id) from t use index (${index})`);
+  const totals = (index: string): Promise<unknown> =>
+    sql(`select count(*), sum(k * g + id) from t use index (${index})`);
   assert.equal(await totals("k"), await totals(""));
   assert.equal(await sql("select count(*) from t use index (k)"), [[String(ROWS)]]);
   const updated = new Set((await sql("select id from t use index (k) where k = -1")).flat());
   assert.ok(acknowledged.length > 0);
-  assert.equal(acknowledged.filter((id) => !updated.has(id)), []);
+  assert.equal(
+    acknowledged.filter((id) => !updated.has(id)),
+    [],
+  );
   await deployment.stop();
 });
 

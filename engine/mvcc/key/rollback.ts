@@ -51,8 +51,8 @@ export function rollbackKey(
       return refused({ type: "locked", info: lockInfoOf(lock, user) });
     }
     const commitTs = rollbackLock(work, user, lock, !isProtected);
-if (commitTs === undefined) return done(undefined);
-return refused({ type: "committed", startTs, commitTs, key: user });
+    if (commitTs === undefined) return done(undefined);
+    return refused({ type: "committed", startTs, commitTs, key: user });
   }
   const action = isProtected ? "protected_rollback" : "rollback";
   const verdict = settleMissing(work, user, startTs, lock, action);
@@ -61,22 +61,34 @@ return refused({ type: "committed", startTs, commitTs, key: user });
   return refused({ type: "committed", startTs, commitTs: verdict.value.commitTs, key: user });
 }
 
-/** Removes `lock` on the user's key `user`, its value, and leaves a record. A late fair lock can follow the commit of its own transaction: then only the lock goes, and the commit timestamp is returned. */
-export function rollbackLock(work: Work, user: Key, lock: Lock, collapses: boolean): Timestamp | undefined {
+/**
+ * Removes `lock` on the user's key `user`, its value, and leaves a record. A late fair lock can
+ * follow the commit of its own transaction: then only the lock goes, and the commit timestamp is
+ * returned.
+ */
+export function rollbackLock(
+  work: Work,
+  user: Key,
+  lock: Lock,
+  collapses: boolean,
+): Timestamp | undefined {
   const { reader, draft } = work;
   const { startTs } = lock;
   const key = encodeKey(user);
   const txnStatus = txnStatusOf(reader, key, startTs);
-  if (txnStatus.type === "committed" && !lock.lockedWithConflict) { reader.note({ cf: "lock", key, reason: "contradiction", offset: 0 }); return undefined; }
+  if (txnStatus.type === "committed" && !lock.lockedWithConflict) {
+    reader.note({ cf: "lock", key, reason: "contradiction", offset: 0 });
+    return undefined;
+  }
   draft.unlock(key, lock, ZERO_TIMESTAMP);
   if (txnStatus.type === "committed") return txnStatus.commitTs;
-if (txnStatus.type === "rolled_back") return undefined;
+  if (txnStatus.type === "rolled_back") return undefined;
   if (hasLongValue(lock)) draft.deleteValue(key, startTs);
   // A pipelined transaction may write a key more than once, so that any key of it can be late.
   const isProtected = user === lock.primary || lock.generation > 0;
   leaveRecord(work, key, startTs, isProtected, txnStatus.overlapped);
   if (collapses) collapse(work, key, startTs);
-return undefined;
+  return undefined;
 }
 
 /** Removes a pessimistic lock, which leaves nothing behind. */

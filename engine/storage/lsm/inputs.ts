@@ -57,7 +57,13 @@ export function enterTreeInput(
     case "pin":
       return withTree(state, { ...tree, pinned: input.numbers });
     case "retry":
-      return withTree(state, { ...tree, stalled: false, settled: false });
+      return withTree(state, {
+        ...tree,
+        stalled: false,
+        settled: false,
+        doomed: [...tree.doomed, ...tree.undeleted],
+        undeleted: [],
+      });
     default:
       return unreachable(input);
   }

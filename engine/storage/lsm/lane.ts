@@ -49,10 +49,15 @@ export function failTreeWrite(
   const now: TreeState = { ...state.tree, writing: undefined };
   switch (writing.type) {
     case "removal": {
-      // It is a leftover from now on, and those before it are gone.
+      // The files before `file` are gone.
       const at = writing.numbers.indexOf(tableNumber(file) ?? 0);
       const done = new Set(at < 0 ? writing.numbers : writing.numbers.slice(0, at + 1));
-      return withTree(state, { ...now, doomed: now.doomed.filter((n) => !done.has(n)) });
+      const refused = reason === "missing" ? [] : [...done].slice(Math.max(at, 0));
+      return withTree(state, {
+        ...now,
+        doomed: now.doomed.filter((n) => !done.has(n)),
+        undeleted: [...now.undeleted, ...refused],
+      });
     }
     case "files":
       effects.push({ type: "files_failed", ticket: writing.request.ticket, reason, file });

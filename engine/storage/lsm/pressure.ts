@@ -34,3 +34,9 @@ export function pressure({ memtable, tree, log }: StorageState): Pressure {
     blocked: isRefused(log),
   };
 }
+
+/** Whether the disk has refused something that a `retry` would try again. */
+export function awaitsRetry(state: StorageState): boolean {
+  const { stalled, blocked } = pressure(state);
+  return stalled || blocked || state.tree.undeleted.length > 0;
+}

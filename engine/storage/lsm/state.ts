@@ -35,6 +35,8 @@ export interface TreeState extends Facts {
   readonly files: readonly FilesRequest[];
   /** Tables that nothing names any more; their files go when no job reads them. */
   readonly doomed: readonly number[];
+  /** Obsolete tables that the disk has refused to remove. `retry` tries again. */
+  readonly undeleted: readonly number[];
   /** Tables that suspended reads still use. Their files are kept. */
   readonly pinned: ReadonlySet<number>;
   /** The one write of this lane under way. */
@@ -156,6 +158,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   extractions: tree.extractions,
   files: tree.files,
   doomed: tree.doomed,
+  undeleted: tree.undeleted,
   pinned: tree.pinned,
   writing: tree.writing,
   stalled: tree.stalled,
@@ -179,6 +182,7 @@ export const emptyTree = (): TreeState => ({
   extractions: [],
   files: [],
   doomed: [],
+  undeleted: [],
   pinned: new Set(),
   writing: undefined,
   stalled: false,

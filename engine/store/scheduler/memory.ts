@@ -49,15 +49,16 @@ export function heldBy(turn: StoreTurn, replica: Replica): HeldLocks | undefined
  * of a step, so a read in between first drops the locks that those entries have replaced.
  */
 export function locksForRead(turn: StoreTurn, replica: Replica): Tree<Uint8Array> | undefined {
-if (turn.transactions.held.tables.size === 0) return undefined;
-const { applyResults, staged } = turn;
-const handled = applyResults.findLastIndex((result) => result === staged.lastSuperseding);
-for (const { ticket, error } of applyResults.slice(handled + 1)) {
-const running = error === undefined ? tree.get(turn.transactions.running, idKey(ticket)) : undefined;
-if (running !== undefined) onWritten(turn, running.region, running.operations);
-}
-staged.lastSuperseding = applyResults.at(-1);
-return heldBy(turn, replica)?.locks;
+  if (turn.transactions.held.tables.size === 0) return undefined;
+  const { applyResults, staged } = turn;
+  const handled = applyResults.findLastIndex((result) => result === staged.lastSuperseding);
+  for (const { ticket, error } of applyResults.slice(handled + 1)) {
+    const running =
+      error === undefined ? tree.get(turn.transactions.running, idKey(ticket)) : undefined;
+    if (running !== undefined) onWritten(turn, running.region, running.operations);
+  }
+  staged.lastSuperseding = applyResults.at(-1);
+  return heldBy(turn, replica)?.locks;
 }
 
 /** Keeps the locks in memory if the command writes nothing else and the limits allow it. */

@@ -14,7 +14,7 @@ import {
   needsSyncedMaxTs,
   type Part,
   refuseCall,
-wholePart,
+  wholePart,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
@@ -253,8 +253,8 @@ function evaluatePart(turn: StoreTurn, running: Running, part: Part, replica: Re
   } else if (park(turn, running, evaluation, (next) => free(turn, next))) {
     // The lock manager continues it.
   } else if (evaluation.isRefused === true) {
-end(turn, running, evaluation.response);
-} else if (evaluation.operations.length === 0) {
+    end(turn, running, evaluation.response);
+  } else if (evaluation.operations.length === 0) {
     // A retry of a completed command succeeds even below the safe point.
     onPartDone(turn, running, evaluation.response, replica);
   } else {
@@ -340,9 +340,9 @@ function nextPart(turn: StoreTurn, running: Running, replica: Replica): void {
   const part = findPart(turn, running, replica);
   if (part === undefined) return;
   const { damage } = part;
-if (!isSound(turn)) endWith(turn, running, regionNotFound(running.region));
-else if (damage === undefined) latch(turn, running, part);
-else end(turn, running, refuseCall(running.call.method, { type: "damaged", damage }));
+  if (!isSound(turn)) endWith(turn, running, regionNotFound(running.region));
+  else if (damage === undefined) latch(turn, running, part);
+  else end(turn, running, refuseCall(running.call.method, { type: "damaged", damage }));
 }
 
 /** A call that waited for a lock tries again. */

@@ -58,12 +58,17 @@ function appliedProblem(step: StoreStep, before: Replica, after: Replica): Probl
   if (applied < before.applied || applied > raft.commit) {
     return `moves its applied index from ${before.applied} to ${applied}; ${raft.commit} is committed`;
   }
-  if (raft.restoring !== undefined && before.raft.restoring === undefined && before.splitAt > flushedIndex(step.after, region.id)) {
-return `replaces its log before the split or merge at entry ${before.splitAt} is flushed`;
-}
-const decided = after.pending.find(({ index, term }) => index <= applied || term < appliedTerm);
-if (decided !== undefined) return `keeps proposal ${decided.index} waiting, which entry ${applied} has decided`;
-if (raft.applied > applied)
+  if (
+    raft.restoring !== undefined &&
+    before.raft.restoring === undefined &&
+    before.splitAt > flushedIndex(step.after, region.id)
+  ) {
+    return `replaces its log before the split or merge at entry ${before.splitAt} is flushed`;
+  }
+  const decided = after.pending.find(({ index, term }) => index <= applied || term < appliedTerm);
+  if (decided !== undefined)
+    return `keeps proposal ${decided.index} waiting, which entry ${applied} has decided`;
+  if (raft.applied > applied)
     return `reports ${raft.applied} as applied to Raft, and has ${applied}`;
   if (termAt(raft.log, applied) !== appliedTerm)
     return `records the wrong term for applied entry ${applied}`;

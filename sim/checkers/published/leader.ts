@@ -99,13 +99,20 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
       return "restarts the timeout of a leader transfer";
   }
   if (transfer === undefined) return undefined;
-const lackingMs = before.peers.find(({ peer }) => peer === transfer.to)?.lackingMs ?? -Infinity;
-if (step.nowMs - lackingMs < config.electionMs) return `transfers to peer ${transfer.to}, which has lost its data`;
-const [input] = step.inputs;
-const isHealthy = !after.lacking && before.durable >= before.commit;
-if ("pd" in step.after && step.after.pd.drain === undefined && step.inputs.length === 1 && input?.type === "tick" && isHealthy) {
-return "starts a leader transfer without a reason";
-}
+  const lackingMs = before.peers.find(({ peer }) => peer === transfer.to)?.lackingMs ?? -Infinity;
+  if (step.nowMs - lackingMs < config.electionMs)
+    return `transfers to peer ${transfer.to}, which has lost its data`;
+  const [input] = step.inputs;
+  const isHealthy = !after.lacking && before.durable >= before.commit;
+  if (
+    "pd" in step.after &&
+    step.after.pd.drain === undefined &&
+    step.inputs.length === 1 &&
+    input?.type === "tick" &&
+    isHealthy
+  ) {
+    return "starts a leader transfer without a reason";
+  }
   const isVoter = ({ history }: RaftState): boolean => {
     const { voters, outgoing } = history.at(-1)!.configuration;
     return [...voters, ...outgoing].includes(transfer.to);

@@ -1,4 +1,6 @@
-/** A leader reads without asking its followers exactly while a quorum's responses give it a lease. */
+/**
+ * A leader reads without asking its followers exactly while a quorum's responses give it a lease.
+ */
 import type { Replica } from "../../../engine/region/replica.ts";
 import { type StoreStep, verify, isQuorum } from "./step.ts";
 
@@ -7,10 +9,27 @@ export function checkLeaseRead(step: StoreStep, { region, raft }: Replica, isLoc
   const { config, peers, history } = raft;
   const { configuration } = history.at(-1)!;
   const renews = (voter: number): boolean =>
-    voter === config.id || peers.some(({ peer, echoedMs }) => peer === voter && step.nowMs < echoedMs + config.leaseMs);
+    voter === config.id ||
+    peers.some(({ peer, echoedMs }) => peer === voter && step.nowMs < echoedMs + config.leaseMs);
   if (isQuorum(configuration, (voter) => voter === config.id)) return;
   const hasLease =
-    raft.role === "leader" && config.checkQuorum && raft.transfer === undefined && raft.applied >= raft.termStart && isQuorum(configuration, renews);
-  if (isLocal) verify(step, "read index", hasLease ? undefined : "serves a read without a lease or a read index", region.id);
-  else verify(step, "redundant work", hasLease ? "asks for a read index although it has a lease" : undefined, region.id);
+    raft.role === "leader" &&
+    config.checkQuorum &&
+    raft.transfer === undefined &&
+    raft.applied >= raft.termStart &&
+    isQuorum(configuration, renews);
+  if (isLocal)
+    verify(
+      step,
+      "read index",
+      hasLease ? undefined : "serves a read without a lease or a read index",
+      region.id,
+    );
+  else
+    verify(
+      step,
+      "redundant work",
+      hasLease ? "asks for a read index although it has a lease" : undefined,
+      region.id,
+    );
 }

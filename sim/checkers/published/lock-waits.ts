@@ -1,4 +1,6 @@
-/** Lock waits last as long as requested, reach the deadlock detector, and end if they form a cycle. */
+/**
+ * Lock waits last as long as requested, reach the deadlock detector, and end if they form a cycle.
+ */
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
@@ -12,16 +14,24 @@ import type { Waiter } from "../../../engine/concurrency/wait-queues.ts";
 
 export function checkLockWaits(step: StoreStep): void {
   const [before, after] = [step.before.transactions, step.after.transactions];
-  if (before.detector.graph !== after.detector.graph) verify(step, "lock manager", cycleProblem(step));
+  if (before.detector.graph !== after.detector.graph)
+    verify(step, "lock manager", cycleProblem(step));
   if (step.inputs.length > 1 || step.after.disk.failure !== undefined) return;
   if (before.waitQueues !== after.waitQueues) verify(step, "lock manager", waitersProblem(step));
   const [input] = step.inputs;
-  if (input?.type !== "received" || input.message.type !== "detector" || !step.before.disk.opened) return;
+  if (input?.type !== "received" || input.message.type !== "detector" || !step.before.disk.opened)
+    return;
   const { message } = input.message;
   if (message.type === "deadlock") {
     const { number, holder } = message.wait;
-    const isLeft = activeWaiters(step.after).some(({ ticket, lock }) => ticket === number && lock.lockVersion === holder);
-    verify(step, "lock manager", isLeft ? `keeps request ${number} waiting in a deadlock` : undefined);
+    const isLeft = activeWaiters(step.after).some(
+      ({ ticket, lock }) => ticket === number && lock.lockVersion === holder,
+    );
+    verify(
+      step,
+      "lock manager",
+      isLeft ? `keeps request ${number} waiting in a deadlock` : undefined,
+    );
   } else if (message.type === "waits" && firstRegion(step.after)?.raft.role === "leader") {
     const lost = message.begun.find((wait) => !isHandled(step, wait.waiter));
     verify(step, "lock manager", lost && `ignores the reported wait of transaction ${lost.waiter}`);
@@ -29,16 +39,24 @@ export function checkLockWaits(step: StoreStep): void {
 }
 
 const activeWaiters = ({ transactions }: StoreState): readonly Waiter[] =>
-  [...tree.entries(transactions.waitQueues)].flatMap(([, queue]) => queue.filter(({ released }) => released === undefined));
+  [...tree.entries(transactions.waitQueues)].flatMap(([, queue]) =>
+    queue.filter(({ released }) => released === undefined),
+  );
 
-const firstRegion = (state: StoreState): Replica | undefined => replicaIn(state, tree.get(state.replicas.byStart, "" as Key) ?? 0);
+const firstRegion = (state: StoreState): Replica | undefined =>
+  replicaIn(state, tree.get(state.replicas.byStart, "" as Key) ?? 0);
 
 const edgesOf = ({ after, nowMs }: StoreStep): readonly Wait[] =>
-  [...tree.entries(after.transactions.detector.graph)].flatMap(([, edges]) => edges.filter(({ expiresAt }) => expiresAt > nowMs));
+  [...tree.entries(after.transactions.detector.graph)].flatMap(([, edges]) =>
+    edges.filter(({ expiresAt }) => expiresAt > nowMs),
+  );
 
 /** True if the local detector has a wait of the transaction, or a message about one is sent. */
 function isHandled(step: StoreStep, startTs: bigint): boolean {
-  const waits = [...edgesOf(step), ...step.after.transactions.detector.suspicions.map(({ wait }) => wait)];
+  const waits = [
+    ...edgesOf(step),
+    ...step.after.transactions.detector.suspicions.map(({ wait }) => wait),
+  ];
   for (const effect of step.effects) {
     if (effect.type !== "send" || effect.message.type !== "detector") continue;
     const { message } = effect.message;
@@ -54,34 +72,48 @@ function waitersProblem(step: StoreStep): Problem {
   const first = firstRegion(after);
   const knowsDetector = first?.region.peers.some(({ id }) => id === first.raft.leader) === true;
   for (const { ticket, startTs, until } of current.filter((waiter) => !old.includes(waiter))) {
-    if (knowsDetector && !isHandled(step, startTs)) return `does not report the wait of transaction ${startTs}`;
+    if (knowsDetector && !isHandled(step, startTs))
+      return `does not report the wait of transaction ${startTs}`;
     const call = tree.get(after.transactions.running, idKey(ticket))?.call;
     if (call?.method !== "KvPessimisticLock") return "lets a request wait that takes no lock";
-    const allowedMs = Math.min(Number(call.request.waitTimeout) || Infinity, after.config.pessimistic.waitMs);
-    const isFirstWait = tree.get(before.transactions.running, idKey(ticket))?.waitsUntil === undefined;
-    if (isFirstWait && until !== nowMs + allowedMs) return `lets a request wait for ${until - nowMs} ms instead of ${allowedMs}`;
+    const allowedMs = Math.min(
+      Number(call.request.waitTimeout) || Infinity,
+      after.config.pessimistic.waitMs,
+    );
+    const isFirstWait =
+      tree.get(before.transactions.running, idKey(ticket))?.waitsUntil === undefined;
+    if (isFirstWait && until !== nowMs + allowedMs)
+      return `lets a request wait for ${until - nowMs} ms instead of ${allowedMs}`;
   }
   for (const { ticket, until } of old) {
-    const reply = step.effects.find((effect) => effect.type === "reply" && effect.ticket === ticket);
+    const reply = step.effects.find(
+      (effect) => effect.type === "reply" && effect.ticket === ticket,
+    );
     if (reply?.type !== "reply" || reply.reply.method !== "KvPessimisticLock") continue;
-    if (nowMs < until && reply.reply.response.errors[0]?.locked !== undefined) return "times a lock wait out early";
+    if (nowMs < until && reply.reply.response.errors[0]?.locked !== undefined)
+      return "times a lock wait out early";
   }
   return undefined;
 }
 
 /** The edge that would close a cycle belongs among the suspicions instead. */
 function cycleProblem(step: StoreStep): Problem {
-  for (let edges = edgesOf(step); edges.length > 0; ) {
+  for (let edges = edgesOf(step); edges.length > 0;) {
     const waiting = new Set(edges.map(({ waiter }) => waiter));
     const blocked = edges.filter(({ waiter, holder }) => waiter !== holder && waiting.has(holder));
-    if (blocked.length === edges.length) return `misses a deadlock among transactions ${[...waiting].join(", ")}`;
+    if (blocked.length === edges.length)
+      return `misses a deadlock among transactions ${[...waiting].join(", ")}`;
     edges = blocked;
   }
   return undefined;
 }
 
 /** `reply` answers a request of this step. */
-export function checkLockReply(step: StoreStep, ticket: Ticket, { method, response }: TikvReply): void {
+export function checkLockReply(
+  step: StoreStep,
+  ticket: Ticket,
+  { method, response }: TikvReply,
+): void {
   if (method !== "KvPessimisticLock") {
     const { running } = step.after.transactions;
     if (running.size === 0 || !tree.has(running, idKey(ticket))) return;
@@ -89,6 +121,11 @@ export function checkLockReply(step: StoreStep, ticket: Ticket, { method, respon
   }
   const chain = response.errors[0]?.deadlock?.waitChain;
   if (chain === undefined) return;
-  const isCycle = chain.length > 1 && chain.every(({ txn }, at) => chain.at(at - 1)?.waitForTxn === txn);
-  verify(step, "lock manager", isCycle ? undefined : "reports a deadlock whose waits form no cycle");
+  const isCycle =
+    chain.length > 1 && chain.every(({ txn }, at) => chain.at(at - 1)?.waitForTxn === txn);
+  verify(
+    step,
+    "lock manager",
+    isCycle ? undefined : "reports a deadlock whose waits form no cycle",
+  );
 }

@@ -13,32 +13,53 @@ import type { StoreState } from "../../../engine/store/state.ts";
 import { type StoreStep, type Problem, verify } from "./step.ts";
 
 export function checkMemoryLocks(step: StoreStep): void {
-  const [before, after] = [step.before.transactions.held.tables, step.after.transactions.held.tables];
+  const [before, after] = [
+    step.before.transactions.held.tables,
+    step.after.transactions.held.tables,
+  ];
   if (before.size + after.size === 0) return;
-  for (const key of new Set([...tree.entries(before), ...tree.entries(after)].map(([region]) => region))) {
-    const [old, replica] = [tree.get(step.before.replicas.byId, key), tree.get(step.after.replicas.byId, key)];
-    if (old?.raft.role !== "leader" || replica?.raft.role !== "leader" || old.raft.term !== replica.raft.term) continue;
+  for (const key of new Set(
+    [...tree.entries(before), ...tree.entries(after)].map(([region]) => region),
+  )) {
+    const [old, replica] = [
+      tree.get(step.before.replicas.byId, key),
+      tree.get(step.after.replicas.byId, key),
+    ];
+    if (
+      old?.raft.role !== "leader" ||
+      replica?.raft.role !== "leader" ||
+      old.raft.term !== replica.raft.term
+    )
+      continue;
     if (old === replica && before === after) continue;
-    const problem = lossProblem(step, old, replica) ?? lateGrantProblem(step, old, replica) ?? handoverProblem(step, old, replica);
+    const problem =
+      lossProblem(step, old, replica) ??
+      lateGrantProblem(step, old, replica) ??
+      handoverProblem(step, old, replica);
     verify(step, "lock manager", problem, replica.region.id);
   }
 }
 
 function lockedKeys({ transactions }: StoreState, { region, raft }: Replica): readonly Key[] {
   const held = tree.get(transactions.held.tables, idKey(region.id));
-  return held === undefined || held.term < raft.term ? [] : Array.from(tree.entries(held.locks), ([key]) => key);
+  return held === undefined || held.term < raft.term
+    ? []
+    : Array.from(tree.entries(held.locks), ([key]) => key);
 }
 
 function lossProblem({ before, after }: StoreStep, old: Replica, replica: Replica): Problem {
   if (before.transactions.destroying.size > 0) return undefined;
   const isWritten = (key: Key): boolean =>
     [...tree.entries(before.transactions.running)].some(
-      ([, { operations }]) => replica.applied > old.applied && operations.some((one) => one.type === "delete_range" || one.key === key),
+      ([, { operations }]) =>
+        replica.applied > old.applied &&
+        operations.some((one) => one.type === "delete_range" || one.key === key),
     );
   for (const key of lockedKeys(before, old)) {
     if (key < old.region.startKey) continue;
-const owner = key >= replica.region.startKey ? replica : splitOffAt(after, key);
-    if (owner !== undefined && !lockedKeys(after, owner).includes(key) && !isWritten(key)) return "loses an in-memory lock while it leads";
+    const owner = key >= replica.region.startKey ? replica : splitOffAt(after, key);
+    if (owner !== undefined && !lockedKeys(after, owner).includes(key) && !isWritten(key))
+      return "loses an in-memory lock while it leads";
   }
   return undefined;
 }
@@ -47,7 +68,13 @@ const owner = key >= replica.region.startKey ? replica : splitOffAt(after, key);
 function splitOffAt({ replicas }: StoreState, key: Key): Replica | undefined {
   for (const [, replica] of tree.entries(replicas.byId)) {
     const { region, raft } = replica;
-    if (region.startKey <= key && key < region.endKey && raft.term === raft.log.baseTerm && raft.log.last === raft.log.base) return replica;
+    if (
+      region.startKey <= key &&
+      key < region.endKey &&
+      raft.term === raft.log.baseTerm &&
+      raft.log.last === raft.log.base
+    )
+      return replica;
   }
   return undefined;
 }
@@ -56,20 +83,34 @@ function lateGrantProblem({ before, after }: StoreStep, old: Replica, replica: R
   const isLeaving = ({ raft, merge }: Replica): boolean => (raft.transfer ?? merge) !== undefined;
   if (!isLeaving(old) || !isLeaving(replica)) return undefined;
   const known = lockedKeys(before, old);
-  return lockedKeys(after, replica).every((key) => known.includes(key)) ? undefined : "grants an in-memory lock during a transfer or merge";
+  return lockedKeys(after, replica).every((key) => known.includes(key))
+    ? undefined
+    : "grants an in-memory lock during a transfer or merge";
 }
 
-function handoverProblem({ world, before, inputs }: StoreStep, old: Replica, { raft, applied }: Replica): Problem {
+function handoverProblem(
+  { world, before, inputs }: StoreStep,
+  old: Replica,
+  { raft, applied }: Replica,
+): Problem {
   const isOrdered = inputs.length === 1 && inputs[0]?.type === "placement_answer";
-  if (!isOrdered || old.raft.transfer !== undefined || raft.transfer === undefined) return undefined;
-  const missing = new Set(lockedKeys(before, old).filter((key) => !tree.has(before.transactions.latches.queues, key)));
-  if (missing.size === 0 || old.raft.uncommittedBytes >= raft.config.maxUncommittedBytes) return undefined;
+  if (!isOrdered || old.raft.transfer !== undefined || raft.transfer === undefined)
+    return undefined;
+  const missing = new Set(
+    lockedKeys(before, old).filter((key) => !tree.has(before.transactions.latches.queues, key)),
+  );
+  if (missing.size === 0 || old.raft.uncommittedBytes >= raft.config.maxUncommittedBytes)
+    return undefined;
   for (let index = applied + 1; index <= raft.log.last; index++) {
     const { type, data } = entryAt(raft.log, index as LogIndex);
     const entry = type === "normal" && data.length > 0 ? decodeEntry(data, world.wire) : undefined;
-    if (entry?.type === "split" && old.damaged === undefined) return "replicates its in-memory locks behind a split, which voids them";
+    if (entry?.type === "split" && old.damaged === undefined)
+      return "replicates its in-memory locks behind a split, which voids them";
     if (entry?.type !== "write") continue;
-    for (const operation of entry.operations) if (operation.type === "put") missing.delete(operation.key);
+    for (const operation of entry.operations)
+      if (operation.type === "put") missing.delete(operation.key);
   }
-  return missing.size === 0 ? undefined : "starts a leader transfer without replicating its in-memory locks";
+  return missing.size === 0
+    ? undefined
+    : "starts a leader transfer without replicating its in-memory locks";
 }

@@ -26,7 +26,12 @@ import { groupRecord, processRecord } from "./state.ts";
 import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
 import { checkVotes } from "./votes.ts";
 import { checkAccounting } from "../resources/accounting.ts";
-import { isAuditDue, checkDeadlines, overdueOnPlacement, overdueOnStore } from "../resources/deadlines.ts";
+import {
+  isAuditDue,
+  checkDeadlines,
+  overdueOnPlacement,
+  overdueOnStore,
+} from "../resources/deadlines.ts";
 import { checkInputIsHandled } from "../resources/ignored-input.ts";
 import { checkRaftWork } from "../resources/raft-work.ts";
 import { checkLogRetention, checkEntrySizes } from "../resources/sizes.ts";
@@ -52,8 +57,8 @@ export function observeStore(
   recordSyncs(step);
   recordRequests(step);
   checkScheduler(step);
-checkMemoryLocks(step);
-checkLockWaits(step);
+  checkMemoryLocks(step);
+  checkLockWaits(step);
   checkStoreSafePoints(step);
   for (const effect of effects) checkStoreEffect(step, effect);
   for (const [previous, replica] of changes) {
@@ -63,12 +68,13 @@ checkLockWaits(step);
     checkPeer(peerStep(step, replica.region.id, old.raft, replica.raft));
     checkAppliedIndex(step, old, replica);
     checkLogRetention(step, old, replica);
-checkEntrySizes(step, old, replica);
-checkSnapshotWork(step, old, replica);
-if (isSingleRequest(step) && old.raft.reads !== replica.raft.reads) checkLeaseRead(step, old, false);
+    checkEntrySizes(step, old, replica);
+    checkSnapshotWork(step, old, replica);
+    if (isSingleRequest(step) && old.raft.reads !== replica.raft.reads)
+      checkLeaseRead(step, old, false);
   }
   if (after.disk.failure !== undefined) return checkAllAnswered(step);
-if (!after.disk.opened || !isAuditDue(step, after.config.region.raft.heartbeatMs)) return;
+  if (!after.disk.opened || !isAuditDue(step, after.config.region.raft.heartbeatMs)) return;
   checkDeadlines(step, overdueOnStore(step));
   checkAccounting(step);
 }
@@ -78,13 +84,13 @@ function checkStoreEffect(step: StoreStep, effect: StoreEffect): void {
     case "send":
       return checkMessage(step, effect.message);
     case "reply":
-checkLockReply(step, effect.ticket, effect.reply);
+      checkLockReply(step, effect.ticket, effect.reply);
       return checkReply(step, effect.ticket, effect.reply);
     case "refuse":
     case "run_plugin":
       return checkReply(step, effect.ticket, undefined);
     case "ask_placement": {
-checkPdCall(step, effect.ticket);
+      checkPdCall(step, effect.ticket);
       const { method, request } = effect.call;
       if (method === "RegionHeartbeat") checkRegionHeartbeat(step, request);
       else if (method === "ReportMinResolvedTS") checkMinResolvedTs(step, request.minResolvedTs);
@@ -168,9 +174,9 @@ function checkPeer(peer: PeerStep | undefined): void {
   if (peer === undefined || peer.before === peer.after) return;
   checkVotes(peer);
   checkLeader(peer);
-checkConfigurationChange(peer);
-checkRaftWork(peer);
-checkInputIsHandled(peer);
+  checkConfigurationChange(peer);
+  checkRaftWork(peer);
+  checkInputIsHandled(peer);
   checkDurableIndexes(peer);
   if (peer.after.commit <= peer.group.commit) return;
   checkNewCommits(peer);

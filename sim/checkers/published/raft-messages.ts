@@ -26,9 +26,9 @@ export function recordRaftMessage(
     if (readFloors.size > MAX_READ_FLOORS) readFloors.delete(readFloors.keys().next().value ?? "");
   } else if (message.type === "vote_response") {
     if (!message.granted) return;
-const sent = responsesOf(group, from, message.term);
-if (message.pre) sent.preVotes.add(to);
-else sent.vote = to;
+    const sent = responsesOf(group, from, message.term);
+    if (message.pre) sent.preVotes.add(to);
+    else sent.vote = to;
   } else if (message.type === "append_response" || message.type === "heartbeat_response") {
     const sent = responsesOf(group, from, message.term);
     sent.sentAt = Math.max(sent.sentAt, message.sentAt);
@@ -39,7 +39,7 @@ else sent.vote = to;
 
 export function checkRaftMessage(peer: PeerStep, to: number, message: RaftMessage): void {
   const { step, region, group, after } = peer;
-checkMessageIsNeeded(peer, to, message);
+  checkMessageIsNeeded(peer, to, message);
   switch (message.type) {
     case "append_request":
     case "heartbeat_request":
@@ -126,11 +126,14 @@ function timeoutNowProblem(
   term: number,
 ): Problem {
   if (before.role !== "leader" || before.term !== after.term) return undefined;
-const { index } = responsesOf(group, to, term);
-if (after.role !== "leader") {
-const isEligible = after.history.at(-1)!.configuration.voters.includes(to as PeerId) && index >= before.commit;
-return isEligible || before.transfer !== undefined || step.inputs.length > 1 ? undefined : `resigns in favour of peer ${to}, which cannot win`;
-}
+  const { index } = responsesOf(group, to, term);
+  if (after.role !== "leader") {
+    const isEligible =
+      after.history.at(-1)!.configuration.voters.includes(to as PeerId) && index >= before.commit;
+    return isEligible || before.transfer !== undefined || step.inputs.length > 1
+      ? undefined
+      : `resigns in favour of peer ${to}, which cannot win`;
+  }
   if ((before.transfer ?? after.transfer) === undefined) {
     return `lets peer ${to} campaign and keeps its lease`;
   }

@@ -12,7 +12,12 @@ import { membersText, rangeText } from "../../trace/region-text.ts";
 export function checkRegion(step: StoreStep, before: Replica | undefined, after: Replica): void {
   const { region, incoming } = after;
   if (region !== before?.region && isInitialized(region)) {
-    verify(step, "region epochs", epochProblem(step, before, after) ?? (before && confVerProblem(before, after)), region.id);
+    verify(
+      step,
+      "region epochs",
+      epochProblem(step, before, after) ?? (before && confVerProblem(before, after)),
+      region.id,
+    );
   }
   if (incoming?.complete === true && before?.incoming?.complete !== true) {
     const { disk } = step.machine;
@@ -45,15 +50,21 @@ function epochProblem(step: StoreStep, before: Replica | undefined, { region }: 
   return undefined;
 }
 
-/** PD counts an operator's progress by it: one for each peer that an entry adds, removes or changes. */
+/**
+ * PD counts an operator's progress by it: one for each peer that an entry adds, removes or changes.
+ */
 function confVerProblem(before: Replica, { region, raft, applied }: Replica): Problem {
   const changes = raft.history.filter(({ index }) => index > before.applied && index <= applied);
-  if (changes.length !== 1 || raft.log.base > before.applied || !isInitialized(before.region)) return undefined;
-  const roleIn = ({ peers }: Replica["region"], id: number): number | undefined => peers.find((peer) => peer.id === id)?.role;
+  if (changes.length !== 1 || raft.log.base > before.applied || !isInitialized(before.region))
+    return undefined;
+  const roleIn = ({ peers }: Replica["region"], id: number): number | undefined =>
+    peers.find((peer) => peer.id === id)?.role;
   const ids = new Set([...before.region.peers, ...region.peers].map(({ id }) => id));
   const changed = [...ids].filter((id) => roleIn(before.region, id) !== roleIn(region, id)).length;
   const raised = epochOf(region).confVer - epochOf(before.region).confVer;
-  return raised === changed ? undefined : `raises conf_ver by ${raised} for ${changed} changed peers`;
+  return raised === changed
+    ? undefined
+    : `raises conf_ver by ${raised} for ${changed} changed peers`;
 }
 
 export function checkStoreMessage(step: StoreStep, message: StoreMessage): void {

@@ -53,7 +53,7 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
         ? `serves ${call.method} at entry ${replica.applied}; ${commit} was committed when it arrived`
         : undefined;
     verify(step, "read index", problem, context.regionId);
-if (isSingleRequest(step)) checkLeaseRead(step, replica, true);
+    if (isSingleRequest(step)) checkLeaseRead(step, replica, true);
   }
   if (call.method === "KvGet" || call.method === "KvBatchGet" || call.method === "KvScan") {
     checkReadTs(step, replica, call, request);

@@ -40,7 +40,7 @@ export interface TimestampAt {
 /** What a peer has sent in one term: its vote, and the greatest values that it has acknowledged. */
 export interface Responses {
   vote: number;
-readonly preVotes: Set<number>;
+  readonly preVotes: Set<number>;
   index: number;
   round: number;
   sentAt: number;
@@ -94,7 +94,13 @@ export function groupRecord({ checks: { published } }: World, region: number): G
 export function responsesOf({ responses }: GroupRecord, peer: number, term: number): Responses {
   const known = responses.get(peer)?.get(term);
   if (known !== undefined) return known;
-  const none = { vote: 0, preVotes: new Set<number>(), index: 0, round: 0, sentAt: Number.MIN_SAFE_INTEGER };
+  const none = {
+    vote: 0,
+    preVotes: new Set<number>(),
+    index: 0,
+    round: 0,
+    sentAt: Number.MIN_SAFE_INTEGER,
+  };
   responses.set(peer, (responses.get(peer) ?? new Map<number, Responses>()).set(term, none));
   return none;
 }

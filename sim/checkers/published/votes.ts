@@ -58,11 +58,17 @@ function campaignProblem(peer: PeerStep): Problem {
       (message.term > before.heardTerm || message.sentAt >= before.heardSentAt),
   );
   const { id, preVote } = after.config;
-const agrees = (voter: number): boolean => voter === id || responsesOf(peer.group, voter, after.term).preVotes.has(id);
-if (preVote && !isReleased && after.role === "candidate" && !isQuorum(after.history.at(-1)!.configuration, agrees)) {
-return `campaigns in term ${after.term} without a quorum of pre-votes`;
-}
-const objection = leaseObjection(peer, isReleased);
+  const agrees = (voter: number): boolean =>
+    voter === id || responsesOf(peer.group, voter, after.term).preVotes.has(id);
+  if (
+    preVote &&
+    !isReleased &&
+    after.role === "candidate" &&
+    !isQuorum(after.history.at(-1)!.configuration, agrees)
+  ) {
+    return `campaigns in term ${after.term} without a quorum of pre-votes`;
+  }
+  const objection = leaseObjection(peer, isReleased);
   return objection && `campaigns ${objection}`;
 }
 

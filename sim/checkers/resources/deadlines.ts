@@ -86,14 +86,15 @@ function* overdueInRaft(raft: RaftState, nowMs: number): Overdue {
     yield `a leader transfer begun at ${transfer.fencedMs}`;
   }
   for (const { peer, state, commitSent, next } of peers) {
-if (state === "replicate" && next > raft.log.base && commitSent < raft.commit) yield `peer ${peer} uninformed of commits after ${commitSent}`;
-}
-const silent = peers.filter(({ heardMs }) => nowMs > heardMs + config.electionMs);
+    if (state === "replicate" && next > raft.log.base && commitSent < raft.commit)
+      yield `peer ${peer} uninformed of commits after ${commitSent}`;
+  }
+  const silent = peers.filter(({ heardMs }) => nowMs > heardMs + config.electionMs);
   const isActive = (voter: number): boolean => silent.every(({ peer }) => peer !== voter);
   if (config.checkQuorum && !isQuorum(raft.history.at(-1)!.configuration, isActive)) {
     // The first read round postpones the next check of the quorum once.
-const reading = raft.reads.rounds.length > 0 ? "reads and " : "";
-yield `${reading}a leadership without a quorum since ${Math.max(...silent.map(({ heardMs }) => heardMs))}`;
+    const reading = raft.reads.rounds.length > 0 ? "reads and " : "";
+    yield `${reading}a leadership without a quorum since ${Math.max(...silent.map(({ heardMs }) => heardMs))}`;
   }
 }
 
@@ -113,18 +114,19 @@ function* overdueInReplica(
   ) {
     yield `a hibernating peer with Raft work after entry ${applied}`;
   }
-  
+
   for (const { since, index = Infinity } of reads) {
     if (nowMs > since + readTimeoutMs || index <= applied) yield `a read waiting since ${since}`;
   }
   for (const { peer, state, pendingSnapshot } of raft.peers) {
-if (state === "snapshot" && !outgoing.some(({ to }) => to === peer)) yield `peer ${peer} waiting for snapshot ${pendingSnapshot}, which nobody sends`;
-}
-for (const { to, sending } of outgoing) {
+    if (state === "snapshot" && !outgoing.some(({ to }) => to === peer))
+      yield `peer ${peer} waiting for snapshot ${pendingSnapshot}, which nobody sends`;
+  }
+  for (const { to, sending } of outgoing) {
     if (sending === undefined) {
-if (raft.role !== "leader") yield `a snapshot request as a follower of term ${raft.term}`;
-continue;
-}
+      if (raft.role !== "leader") yield `a snapshot request as a follower of term ${raft.term}`;
+      continue;
+    }
     if (nowMs > sending.cutAt + snapshotGiveUpMs)
       yield `a snapshot for peer ${to} stalled since ${sending.cutAt}`;
     if (nowMs > sending.sentAt + chunkRetryMs)

@@ -10,21 +10,37 @@ export function checkInputIsHandled(peer: PeerStep): void {
   const { step, region, before, after } = peer;
   if (step.inputs.length > 1 || before.term !== after.term) return;
   const [input] = step.inputs;
-  if (input?.type === "tick" && after.role === "leader") return verify(step, "stalled work", handOverProblem(peer), region);
-  if (input?.type !== "received" || input.message.type !== "raft" || !("region" in input.message)) return;
+  if (input?.type === "tick" && after.role === "leader")
+    return verify(step, "stalled work", handOverProblem(peer), region);
+  if (input?.type !== "received" || input.message.type !== "raft" || !("region" in input.message))
+    return;
   const { from, to, message } = input.message;
   if (to !== after.config.id || message.term !== after.term || before.role !== after.role) return;
-  const problem = after.role === "leader" ? leaderProblem(peer, from, message) : followerProblem(peer, from, message);
-  verify(step, "stalled work", problem && `${problem} after a ${message.type} from peer ${from}`, region);
+  const problem =
+    after.role === "leader"
+      ? leaderProblem(peer, from, message)
+      : followerProblem(peer, from, message);
+  verify(
+    step,
+    "stalled work",
+    problem && `${problem} after a ${message.type} from peer ${from}`,
+    region,
+  );
 }
 
-function followerProblem({ step, before, after }: PeerStep, from: number, message: RaftMessage): Problem {
+function followerProblem(
+  { step, before, after }: PeerStep,
+  from: number,
+  message: RaftMessage,
+): Problem {
   if (before.leader !== from) return undefined;
   switch (message.type) {
     case "timeout_now": {
       const isVoter = after.history.at(-1)!.configuration.voters.includes(after.config.id);
       const isFree = after.restoring === undefined && step.nowMs >= after.quietUntilMs;
-      return isVoter && isFree && message.sentAt >= before.heardSentAt ? "does not campaign" : undefined;
+      return isVoter && isFree && message.sentAt >= before.heardSentAt
+        ? "does not campaign"
+        : undefined;
     }
     case "heartbeat_request":
       return after.commit < message.commit ? "does not advance its commit index" : undefined;
@@ -32,17 +48,25 @@ function followerProblem({ step, before, after }: PeerStep, from: number, messag
       const { previousIndex, previousTerm, entries } = message;
       const last = entries.at(-1);
       if (last === undefined || last.index <= after.commit) return undefined;
-      const matches = previousIndex <= before.commit || termAt(before.log, previousIndex) === previousTerm;
-      if (matches && termAt(after.log, last.index) !== last.term) return "does not append matching entries";
-      return termAt(before.log, last.index) === last.term && after.log !== before.log ? "rewrites matching entries" : undefined;
+      const matches =
+        previousIndex <= before.commit || termAt(before.log, previousIndex) === previousTerm;
+      if (matches && termAt(after.log, last.index) !== last.term)
+        return "does not append matching entries";
+      return termAt(before.log, last.index) === last.term && after.log !== before.log
+        ? "rewrites matching entries"
+        : undefined;
     }
     case "snapshot": {
       const { index } = message.metadata;
       const isNeeded = after.commit < index || (after.lacking && index >= after.applied);
-      return isNeeded && after.restoring === undefined ? "does not install a complete snapshot" : undefined;
+      return isNeeded && after.restoring === undefined
+        ? "does not install a complete snapshot"
+        : undefined;
     }
     case "read_index_response":
-      return after.reads.forwarded.some(({ number }) => number === message.ticket) ? "keeps a read waiting" : undefined;
+      return after.reads.forwarded.some(({ number }) => number === message.ticket)
+        ? "keeps a read waiting"
+        : undefined;
     default:
       return undefined;
   }
@@ -53,41 +77,66 @@ function leaderProblem(peer: PeerStep, from: number, message: RaftMessage): Prob
   const old = before.peers.find((one) => one.peer === from);
   const progress = after.peers.find((one) => one.peer === from);
   if (old === undefined || progress === undefined) return undefined;
-  if (message.type === "snapshot_request") return progress.lackingMs < step.nowMs ? "does not note the loss of data" : undefined;
+  if (message.type === "snapshot_request")
+    return progress.lackingMs < step.nowMs ? "does not note the loss of data" : undefined;
   if (message.type !== "append_response" && message.type !== "heartbeat_response") return undefined;
   if (progress.heardMs < step.nowMs) return "does not note the contact";
-  if (progress.echoedMs < message.sentAt && message.sentAt <= step.nowMs) return "does not renew its lease";
+  if (progress.echoedMs < message.sentAt && message.sentAt <= step.nowMs)
+    return "does not renew its lease";
   if (message.type === "append_response") return responseProblem(peer, old, progress, message);
-  const lags = old.state !== "snapshot" && old.matched < before.log.last && old.next > before.log.base;
+  const lags =
+    old.state !== "snapshot" && old.matched < before.log.last && old.next > before.log.base;
   if (lags) return sends(step, from, "append_request") ? undefined : "does not probe a lagging log";
   const isCurrent = old.state === "replicate" && old.matched === after.log.last;
   return isCurrent && sends(step, from, "append_request") ? "probes a complete log" : undefined;
 }
 
-function responseProblem({ step, before, after }: PeerStep, old: Progress, progress: Progress, { index, rejected, hintIndex }: Message<"append_response">): Problem {
+function responseProblem(
+  { step, before, after }: PeerStep,
+  old: Progress,
+  progress: Progress,
+  { index, rejected, hintIndex }: Message<"append_response">,
+): Problem {
   if (rejected) {
-    const isCurrent = index > old.matched && (old.state === "replicate" || (old.state === "probe" && index === old.next - 1));
-    if (!isCurrent) return progress.next < old.next ? "lowers its next index for an old probe" : undefined;
+    const isCurrent =
+      index > old.matched &&
+      (old.state === "replicate" || (old.state === "probe" && index === old.next - 1));
+    if (!isCurrent)
+      return progress.next < old.next ? "lowers its next index for an old probe" : undefined;
     const limit = Math.max(old.matched + 1, Math.min(index, hintIndex + 1));
     return progress.next > limit && !after.lacking ? "does not lower its next index" : undefined;
   }
   if (progress.matched < index) return "does not raise its match index";
   if (progress.state === "snapshot" && index >= after.log.base) return "still waits for a snapshot";
   const isReady = after.transfer?.to === old.peer && index === before.log.last;
-  return isReady && !sends(step, old.peer, "timeout_now") ? "does not complete its transfer" : undefined;
+  return isReady && !sends(step, old.peer, "timeout_now")
+    ? "does not complete its transfer"
+    : undefined;
 }
 
 /** At a heartbeat, a leader without data transfers to a live voter that has its own. */
 function handOverProblem({ step: { nowMs }, before, after }: PeerStep): Problem {
-  if (!before.lacking || before.heartbeatAtMs === after.heartbeatAtMs || nowMs < before.heartbeatAtMs) return undefined;
+  if (
+    !before.lacking ||
+    before.heartbeatAtMs === after.heartbeatAtMs ||
+    nowMs < before.heartbeatAtMs
+  )
+    return undefined;
   if ((before.transfer ?? after.transfer) !== undefined) return undefined;
   const { voters } = before.history.at(-1)!.configuration;
   const sinceMs = nowMs - after.config.electionMs;
   const successor = before.peers.find(
-    ({ peer, heardMs, echoedMs, lackingMs }) => voters.includes(peer) && Math.min(heardMs, echoedMs) > sinceMs && lackingMs < sinceMs,
+    ({ peer, heardMs, echoedMs, lackingMs }) =>
+      voters.includes(peer) && Math.min(heardMs, echoedMs) > sinceMs && lackingMs < sinceMs,
   );
   return successor && `leads without data although peer ${successor.peer} could`;
 }
 
 const sends = ({ effects }: Step, to: number, type: RaftMessage["type"]): boolean =>
-  effects.some((effect) => effect.type === "send" && effect.message.type === "raft" && effect.message.to === to && effect.message.message.type === type);
+  effects.some(
+    (effect) =>
+      effect.type === "send" &&
+      effect.message.type === "raft" &&
+      effect.message.to === to &&
+      effect.message.message.type === type,
+  );

@@ -43,7 +43,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
     yield `PD call ${ticket} (${purpose.type})`;
   for (const number of storage.tree.pinned) yield `a pin on table ${number}`;
   if (world.leftOut.size === 0) yield* unsettledRegions(world, machine, state);
-if (transactions.waitQueues.size > 0) yield "lock waiters";
+  if (transactions.waitQueues.size > 0) yield "lock waiters";
   if (transactions.detector.graph.size > 0) yield "edges in its wait-for graph";
   if (transactions.destroying.size > 0) yield "an UnsafeDestroyRange in progress";
   const perRegion = {
@@ -72,14 +72,30 @@ if (transactions.waitQueues.size > 0) yield "lock waiters";
   yield* orphanFiles(machine, storage, tables.map(tableFile));
 }
 
-/** In a healthy cluster, the safe ts of a region without locks advances and idle leaders hibernate. */
-function* unsettledRegions({ stores, knobs }: World, machine: StoreMachine, state: StoreState): Items {
+/**
+ * In a healthy cluster, the safe ts of a region without locks advances and idle leaders hibernate.
+ */
+function* unsettledRegions(
+  { stores, knobs }: World,
+  machine: StoreMachine,
+  state: StoreState,
+): Items {
   const configs = stores.map((store) => store.state?.config ?? store.config);
-  const resolves = configs.every(({ region, resolveMs }) => region.raft.checkQuorum && resolveMs > 0 && resolveMs <= MAX_WAIT_MS);
-  const hibernates = !knobs.upgrades && allows(knobs.featureLevel, "hibernation") && configs.every(({ hibernation }) => (hibernation?.idleMs ?? Infinity) <= MAX_WAIT_MS);
+  const resolves = configs.every(
+    ({ region, resolveMs }) => region.raft.checkQuorum && resolveMs > 0 && resolveMs <= MAX_WAIT_MS,
+  );
+  const hibernates =
+    !knobs.upgrades &&
+    allows(knobs.featureLevel, "hibernation") &&
+    configs.every(({ hibernation }) => (hibernation?.idleMs ?? Infinity) <= MAX_WAIT_MS);
   for (const [key, replica] of tree.entries(state.replicas.byId)) {
     const { id, startKey: lower, endKey: upper } = replica.region;
-    if (hibernates && replica.raft.role === "leader" && tree.has(state.replicas.activity.awake, key)) yield `region ${id} awake`;
+    if (
+      hibernates &&
+      replica.raft.role === "leader" &&
+      tree.has(state.replicas.activity.awake, key)
+    )
+      yield `region ${id} awake`;
     if (!resolves) continue;
     const locks = viewOf(state, machine.watched).cursor("lock", { lower, upper });
     locks.seek(lower);

@@ -29,11 +29,20 @@ export function checkMessageIsNeeded(peer: PeerStep, to: number, message: RaftMe
   }
 }
 
-function needlessMessage({ step, before, after }: PeerStep, to: number, { type }: RaftMessage): Problem {
-  if (type === "heartbeat_request" && step.nowMs < before.heartbeatAtMs && before.reads.round === after.reads.round) {
+function needlessMessage(
+  { step, before, after }: PeerStep,
+  to: number,
+  { type }: RaftMessage,
+): Problem {
+  if (
+    type === "heartbeat_request" &&
+    step.nowMs < before.heartbeatAtMs &&
+    before.reads.round === after.reads.round
+  ) {
     return "sends a heartbeat that is not due";
   }
-  const awaitsSnapshot = ({ peers }: RaftState): boolean => peers.some(({ peer, state }) => peer === to && state === "snapshot");
+  const awaitsSnapshot = ({ peers }: RaftState): boolean =>
+    peers.some(({ peer, state }) => peer === to && state === "snapshot");
   if (type === "append_request" && awaitsSnapshot(before) && awaitsSnapshot(after)) {
     return `sends an append to peer ${to}, which waits for a snapshot`;
   }
@@ -41,17 +50,30 @@ function needlessMessage({ step, before, after }: PeerStep, to: number, { type }
 }
 
 function needlessRejection(peer: PeerStep): Problem {
-  const { step: { nowMs }, before, after: { log, config, heardMs, quietUntilMs } } = peer;
+  const {
+    step: { nowMs },
+    before,
+    after: { log, config, heardMs, quietUntilMs },
+  } = peer;
   const [request] = receivedBy(peer);
-  if (request?.type !== "vote_request" || request.term <= before.term || request.priority < config.priority) return undefined;
+  if (
+    request?.type !== "vote_request" ||
+    request.term <= before.term ||
+    request.priority < config.priority
+  )
+    return undefined;
   if (request.lastTerm < log.lastTerm || request.lastIndex < log.last) return undefined;
-  const mayBeLeased = before.role === "leader" || nowMs < Math.max(quietUntilMs, heardMs + config.electionMs);
-  return config.checkQuorum && mayBeLeased ? undefined : `rejects an eligible candidate for term ${request.term}`;
+  const mayBeLeased =
+    before.role === "leader" || nowMs < Math.max(quietUntilMs, heardMs + config.electionMs);
+  return config.checkQuorum && mayBeLeased
+    ? undefined
+    : `rejects an eligible candidate for term ${request.term}`;
 }
 
 function needlessRestore({ step, before, after }: PeerStep, index: LogIndex): Problem {
   if (step.inputs.length > 1) return undefined;
-  if (before.restoring !== undefined && before.restoring.ticket > after.durableTicket) return "installs two snapshots at once";
+  if (before.restoring !== undefined && before.restoring.ticket > after.durableTicket)
+    return "installs two snapshots at once";
   const hasEntry = !before.lacking && termAt(before.log, index) === after.log.baseTerm;
   return hasEntry ? `installs a snapshot at entry ${index}, which its log has` : undefined;
 }
@@ -60,22 +82,34 @@ function leaderStall({ after }: PeerStep): Problem {
   const { peers, log, config, reads, commit, termStart, durable } = after;
   for (const { peer, state, next, inflight, inflightBytes } of peers) {
     if (state !== "replicate" || next > log.last || next <= log.base) continue;
-    if (inflight.length >= 2 * config.maxInflightMessages || inflightBytes >= config.maxInflightBytes) continue;
+    if (
+      inflight.length >= 2 * config.maxInflightMessages ||
+      inflightBytes >= config.maxInflightBytes
+    )
+      continue;
     return `does not send entry ${next} to peer ${peer}, whose window has room`;
   }
-  if (reads.waiting.length > 0 && reads.rounds.length === 0 && commit >= termStart) return "starts no round for waiting reads";
+  if (reads.waiting.length > 0 && reads.rounds.length === 0 && commit >= termStart)
+    return "starts no round for waiting reads";
   const next = Math.max(commit + 1, termStart);
   if (next > log.last) return undefined;
   const holds = (voter: number): boolean =>
-    voter === config.id ? durable >= next : peers.some(({ peer, matched }) => peer === voter && matched >= next);
-  return isQuorum(after.history.at(-1)!.configuration, holds) ? `does not commit entry ${next}, which a quorum has` : undefined;
+    voter === config.id
+      ? durable >= next
+      : peers.some(({ peer, matched }) => peer === voter && matched >= next);
+  return isQuorum(after.history.at(-1)!.configuration, holds)
+    ? `does not commit entry ${next}, which a quorum has`
+    : undefined;
 }
 
 function leaderWaste(peer: PeerStep): Problem {
   const { step, before, after } = peer;
   const [input] = step.inputs;
   if (step.inputs.length > 1) return undefined;
-  if (input?.type !== "tick" && after.reads.rounds.length > Math.max(1, before.reads.rounds.length)) {
+  if (
+    input?.type !== "tick" &&
+    after.reads.rounds.length > Math.max(1, before.reads.rounds.length)
+  ) {
     return "starts a read round while another is in flight";
   }
   if (before.peers === after.peers || before.history !== after.history) return undefined;
@@ -87,20 +121,32 @@ function leaderWaste(peer: PeerStep): Problem {
 }
 
 /** For a step with a single input. */
-function transitionProblem(peer: PeerStep, old: Progress, { state, heardMs, matched }: Progress): Problem {
+function transitionProblem(
+  peer: PeerStep,
+  old: Progress,
+  { state, heardMs, matched }: Progress,
+): Problem {
   const { step, after } = peer;
   if (state === old.state) {
     const hasNews = state === "probe" && matched > old.matched && matched >= after.log.base;
     return hasNews ? "keeps probing a log that matches" : undefined;
   }
   if (state === "snapshot") {
-    return step.nowMs - heardMs >= after.config.electionMs ? "makes a snapshot for a silent peer" : undefined;
+    return step.nowMs - heardMs >= after.config.electionMs
+      ? "makes a snapshot for a silent peer"
+      : undefined;
   }
   const [message] = receivedBy(peer);
   if (old.state === "snapshot") {
-    const isUnrelated = step.inputs[0]?.type === "unreachable" || (message?.type === "append_response" && message.rejected);
+    const isUnrelated =
+      step.inputs[0]?.type === "unreachable" ||
+      (message?.type === "append_response" && message.rejected);
     return isUnrelated ? "stops waiting for a snapshot that is being sent" : undefined;
   }
-  const isStale = state === "probe" && message?.type === "append_response" && message.index <= old.matched && old.matched >= after.log.base;
+  const isStale =
+    state === "probe" &&
+    message?.type === "append_response" &&
+    message.index <= old.matched &&
+    old.matched >= after.log.base;
   return isStale && !after.lacking ? "goes back to probing after a stale response" : undefined;
 }

@@ -1,4 +1,7 @@
-/** A flush truncates the Raft log, batched entries are bounded, and a scan's page ends at the size that its client asks for. */
+/**
+ * A flush truncates the Raft log, batched entries are bounded, and a scan's page ends at the size
+ * that its client asks for.
+ */
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { entryAt } from "../../../engine/raft/log.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
@@ -25,13 +28,22 @@ export function checkLogRetention(step: StoreStep, before: Replica, after: Repli
 }
 
 /** Only a single request may exceed `batchBytes`. */
-export function checkEntrySizes(step: StoreStep, before: Replica, { pending, raft, region }: Replica): void {
+export function checkEntrySizes(
+  step: StoreStep,
+  before: Replica,
+  { pending, raft, region }: Replica,
+): void {
   if (pending === before.pending || raft.role !== "leader") return;
   const limit = step.after.config.region.batchBytes + ENTRY_HEADER_BYTES;
   for (const { index, term, parts } of pending) {
     if (index <= before.raft.log.last || term !== raft.term || parts.length < 2) continue;
     const { length } = entryAt(raft.log, index).data;
-    verify(step, "memory bounds", length > limit ? `batches ${length} bytes in one entry; the limit is ${limit}` : undefined, region.id);
+    verify(
+      step,
+      "memory bounds",
+      length > limit ? `batches ${length} bytes in one entry; the limit is ${limit}` : undefined,
+      region.id,
+    );
   }
 }
 

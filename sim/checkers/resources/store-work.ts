@@ -4,18 +4,28 @@ import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { type StoreStep, type Problem, verify, replicaIn } from "../published/step.ts";
+import type { PendingPdCall } from "../../../engine/store/state.ts";
 
 export function checkPdCall(step: StoreStep, ticket: Ticket): void {
   const call = tree.get(step.after.pd.calls.byTicket, idKey(ticket));
   if (call === undefined || step.inputs.length > 1) return;
-  verify(step, "redundant work", isNeedless(step, call) ? `calls PD without need (${call.purpose.type})` : undefined);
+  verify(
+    step,
+    "redundant work",
+    isNeedless(step, call) ? `calls PD without need (${call.purpose.type})` : undefined,
+  );
 }
 
-function isNeedless({ before, after, nowMs, inputs }: StoreStep, { purpose }: PendingPdCall): boolean {
+function isNeedless(
+  { before, after, nowMs, inputs }: StoreStep,
+  { purpose }: PendingPdCall,
+): boolean {
   const { resolver, oracle, synced } = before.transactions;
   switch (purpose.type) {
     case "resolved_timestamp": {
-      const leads = [...tree.entries(after.replicas.byId)].some(([, { raft }]) => raft.role === "leader");
+      const leads = [...tree.entries(after.replicas.byId)].some(
+        ([, { raft }]) => raft.role === "leader",
+      );
       return !leads || nowMs - resolver.askedAt < after.config.resolveMs;
     }
     case "oracle":
@@ -31,7 +41,11 @@ function isNeedless({ before, after, nowMs, inputs }: StoreStep, { purpose }: Pe
       return [before, after].every(({ transactions }) => transactions.running.size === 0);
     case "region_heartbeat": {
       const [old, replica] = [replicaIn(before, purpose.region), replicaIn(after, purpose.region)];
-      return inputs[0]?.type === "received" && old?.raft.role === "leader" && old.region === replica?.region;
+      return (
+        inputs[0]?.type === "received" &&
+        old?.raft.role === "leader" &&
+        old.region === replica?.region
+      );
     }
     default:
       return false;
@@ -39,36 +53,67 @@ function isNeedless({ before, after, nowMs, inputs }: StoreStep, { purpose }: Pe
 }
 
 export function checkSnapshotWork(step: StoreStep, before: Replica, after: Replica): void {
-  if (step.inputs.length > 1 || (before.outgoing === after.outgoing && before.incoming === after.incoming)) return;
-  verify(step, "redundant work", senderProblem(step, before, after) ?? receiverProblem(step, before, after), after.region.id);
+  if (
+    step.inputs.length > 1 ||
+    (before.outgoing === after.outgoing && before.incoming === after.incoming)
+  )
+    return;
+  verify(
+    step,
+    "redundant work",
+    senderProblem(step, before, after) ?? receiverProblem(step, before, after),
+    after.region.id,
+  );
 }
 
-function senderProblem({ inputs: [input], nowMs, after: { config }, machine }: StoreStep, before: Replica, after: Replica): Problem {
+function senderProblem(
+  { inputs: [input], nowMs, after: { config }, machine }: StoreStep,
+  before: Replica,
+  after: Replica,
+): Problem {
   if (machine.disk.harmed.size > 0) return undefined;
-  const ack = input?.type === "received" && input.message.type === "snapshot_ack" ? input.message : undefined;
+  const ack =
+    input?.type === "received" && input.message.type === "snapshot_ack" ? input.message : undefined;
   for (const { to, sending: old } of before.outgoing) {
     if (old === undefined) continue;
     const sending = after.outgoing.find((other) => other.to === to)?.sending;
     const own = ack?.from === to && ack.attempt === old.attempt ? ack : undefined;
     if (sending?.attempt !== old.attempt) {
-      const hasEnded = (own?.status ?? "more") !== "more" || nowMs - old.cutAt > config.region.snapshotGiveUpMs;
+      const hasEnded =
+        (own?.status ?? "more") !== "more" || nowMs - old.cutAt > config.region.snapshotGiveUpMs;
       if (!hasEnded) return `abandons its snapshot for peer ${to}`;
     } else if (sending.sentAt > old.sentAt && sending.sequence <= old.sequence && own?.next !== 0) {
-      if (nowMs - old.sentAt <= config.region.chunkRetryMs) return `sends a snapshot chunk to peer ${to} again before its timeout`;
+      if (nowMs - old.sentAt <= config.region.chunkRetryMs)
+        return `sends a snapshot chunk to peer ${to} again before its timeout`;
     }
   }
   return undefined;
 }
 
-function receiverProblem({ inputs: [input], world }: StoreStep, { incoming: old, raft }: Replica, after: Replica): Problem {
+function receiverProblem(
+  { inputs: [input], world }: StoreStep,
+  { incoming: old, raft }: Replica,
+  after: Replica,
+): Problem {
   const { incoming } = after;
   if (incoming !== undefined) {
     if (incoming.attempt < (old?.attempt ?? 0)) return "replaces a snapshot by an earlier attempt";
     if (incoming.attempt === old?.attempt) return undefined;
-    if (old?.complete === true && old.index === incoming.index) return "receives a complete snapshot again";
-    return !raft.lacking && incoming.index <= raft.commit ? "receives a snapshot that it does not need" : undefined;
+    if (old?.complete === true && old.index === incoming.index)
+      return "receives a complete snapshot again";
+    return !raft.lacking && incoming.index <= raft.commit
+      ? "receives a snapshot that it does not need"
+      : undefined;
   }
-  if (old === undefined || old.complete || old.index <= after.raft.commit || after.raft.config !== raft.config) return undefined;
-  const hasCause = (input?.type !== "received" && input?.type !== "tick") || world.stores.some(({ disk }) => disk.harmed.size > 0);
+  if (
+    old === undefined ||
+    old.complete ||
+    old.index <= after.raft.commit ||
+    after.raft.config !== raft.config
+  )
+    return undefined;
+  const hasCause =
+    (input?.type !== "received" && input?.type !== "tick") ||
+    world.stores.some(({ disk }) => disk.harmed.size > 0);
   return hasCause ? undefined : `discards the snapshot at ${old.index} while it arrives`;
 }

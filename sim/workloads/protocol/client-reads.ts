@@ -17,7 +17,8 @@ interface Readable<Options> {
   scan(options: Options & RangeOptions): AsyncIterable<KeyValue>;
 }
 
-export const clientKeys = ({ prefix }: StoreRound): Key[] => ["a", "a\0", "b", "c", "d", "e"].map((suffix) => Key(prefix + suffix));
+export const clientKeys = ({ prefix }: StoreRound): Key[] =>
+  ["a", "a\0", "b", "c", "d", "e"].map((suffix) => Key(prefix + suffix));
 
 /** Tells a missing value from an empty one. */
 export const optional = <T>(value: T | undefined): T[] => (value === undefined ? [] : [value]);
@@ -30,24 +31,55 @@ export async function readThrough<Options>(
   options: Options,
 ): Promise<[what: unknown, actual: unknown, expected: unknown]> {
   const present = round.keys.filter((key) => contents.has(key));
-  const pairsOf = (keys: Key[], keysOnly = false): Expected[] => keys.map((key) => ({ key, value: keysOnly ? ANY : contents.get(key) }));
+  const pairsOf = (keys: Key[], keysOnly = false): Expected[] =>
+    keys.map((key) => ({ key, value: keysOnly ? ANY : contents.get(key) }));
   const some = round.someOf(round.keys);
-  if (round.oneIn(4)) return [{ get: some[0] }, optional(await client.get(some[0]!, options)), optional(contents.get(some[0]!))];
+  if (round.oneIn(4))
+    return [
+      { get: some[0] },
+      optional(await client.get(some[0]!, options)),
+      optional(contents.get(some[0]!)),
+    ];
   if (round.oneIn(3)) {
     const found = await client.batchGet([...some, keyToBytes(some[0]!)], options);
-    return [{ batchGet: some }, found.toSorted((a, b) => compareBytes(a.key, b.key)), pairsOf(present.filter((key) => some.includes(key)))];
+    return [
+      { batchGet: some },
+      found.toSorted((a, b) => compareBytes(a.key, b.key)),
+      pairsOf(present.filter((key) => some.includes(key))),
+    ];
   }
   const { startKey, endKey } = round.range();
-  const range = round.oneOf<{ prefix?: Key; start?: Key; end?: Key }>([{ prefix: round.prefix }, { start: startKey }, { start: startKey, end: endKey }]);
-  const scan = { ...range, reverse: round.oneIn(2), keysOnly: round.oneIn(4), limit: round.oneOf([1, 3, 100]), pageSize: round.oneOf([1, 2, 100]) };
+  const range = round.oneOf<{ prefix?: Key; start?: Key; end?: Key }>([
+    { prefix: round.prefix },
+    { start: startKey },
+    { start: startKey, end: endKey },
+  ]);
+  const scan = {
+    ...range,
+    reverse: round.oneIn(2),
+    keysOnly: round.oneIn(4),
+    limit: round.oneOf([1, 3, 100]),
+    pageSize: round.oneOf([1, 2, 100]),
+  };
   const found: KeyValue[] = [];
   for await (const pair of client.scan({ ...options, ...scan })) found.push(pair);
-  const keys = present.filter((key) => inRange(key, range.start ?? EMPTY_KEY, range.end ?? EMPTY_KEY));
-  return [{ scan }, found, pairsOf((scan.reverse ? keys.reverse() : keys).slice(0, scan.limit), scan.keysOnly)];
+  const keys = present.filter((key) =>
+    inRange(key, range.start ?? EMPTY_KEY, range.end ?? EMPTY_KEY),
+  );
+  return [
+    { scan },
+    found,
+    pairsOf((scan.reverse ? keys.reverse() : keys).slice(0, scan.limit), scan.keysOnly),
+  ];
 }
 
 /** Expects the reason of a failure, or none. Other reasons than these may come from faults. */
-export async function expectFailure(round: Round, what: string, operation: Promise<unknown>, reason: FailureReason | undefined): Promise<void> {
+export async function expectFailure(
+  round: Round,
+  what: string,
+  operation: Promise<unknown>,
+  reason: FailureReason | undefined,
+): Promise<void> {
   const failure = await failureOf(operation);
   const isDefinite = failure === undefined || [reason, "exists", "misuse"].includes(failure.reason);
   if (!isDefinite) throw failure;

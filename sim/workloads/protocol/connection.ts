@@ -33,8 +33,8 @@ export class Connection {
   splitsLeft: number;
   /** Replies of flow control so far. */
   throttled = 0;
-/** Calls with an unknown result so far. */
-lost = 0;
+  /** Calls with an unknown result so far. */
+  lost = 0;
   /** Whether a round has ended early and may have left locks. */
   hasLeftovers = false;
   readonly #hasFaults: boolean;
@@ -46,7 +46,6 @@ lost = 0;
     scenario: Scenario,
     { node, name }: Pick<Client, "node" | "name">,
     ports: Ports,
-    
   ) {
     this.world = world;
     this.node = node;
@@ -54,7 +53,7 @@ lost = 0;
     this.splitsLeft = scenario.workload.splits;
     this.#hasFaults = scenario.faults.length > 0 || scenario.network !== "calm";
     const space = scenario.workload.protocol === "raw" ? "raw" : "transactional";
-const tikv: Transport["tikv"] = (address, call) => this.#attempt(address, call);
+    const tikv: Transport["tikv"] = (address, call) => this.#attempt(address, call);
     this.cluster = new Cluster(
       { ...ports, log: undefined, transport: { ...ports.transport, tikv } },
       endpointsOf(world),
@@ -75,7 +74,7 @@ const tikv: Transport["tikv"] = (address, call) => this.#attempt(address, call);
     return new Promise((resolve) => {
       const answered = (outcome: Outcome): void => {
         this.world.stirred = true;
-if (isUndetermined(outcome)) this.lost += 1;
+        if (isUndetermined(outcome)) this.lost += 1;
         resolve(outcome);
       };
       beginCall(this.world, this.node, to, request, CALL_US, { type: "callback", answered });
@@ -141,8 +140,12 @@ const isRunning = ({ state }: StoreMachine, call: TikvCall): boolean =>
   state !== undefined &&
   [...tree.entries(state.transactions.running)].some(([, running]) => running.call === call);
 
-/** True if the request may still take effect. PD gives UNAVAILABLE also for what it has proposed. */
+/**
+ * True if the request may still take effect. PD gives UNAVAILABLE also for what it has proposed.
+ */
 export function isUndetermined(outcome: Outcome): boolean {
-if (outcome.type !== "reply") return outcome.type === "lost" || outcome.code === UNAVAILABLE;
-return (outcome.reply.response as Partial<GetResponse>).regionError?.undeterminedResult !== undefined;
+  if (outcome.type !== "reply") return outcome.type === "lost" || outcome.code === UNAVAILABLE;
+  return (
+    (outcome.reply.response as Partial<GetResponse>).regionError?.undeterminedResult !== undefined
+  );
 }

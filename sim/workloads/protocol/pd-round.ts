@@ -1,7 +1,16 @@
-/** A round of requests to the placement driver. Its state is global, so each round begins by reading it. */
+/**
+ * A round of requests to the placement driver. Its state is global, so each round begins by reading
+ * it.
+ */
 import { methodOfPath } from "../../../engine/placement/methods.ts";
 import type { PlacementCall, PlacementReply } from "../../../engine/placement/types.ts";
-import { CLUSTER_SERVICE, KV_SERVICE, LEASE_SERVICE, MAINTENANCE_SERVICE, WATCH_SERVICE } from "../../../engine/protocol/gen/etcdserverpb.ts";
+import {
+  CLUSTER_SERVICE,
+  KV_SERVICE,
+  LEASE_SERVICE,
+  MAINTENANCE_SERVICE,
+  WATCH_SERVICE,
+} from "../../../engine/protocol/gen/etcdserverpb.ts";
 import { KEYSPACE_SERVICE } from "../../../engine/protocol/gen/keyspacepb.ts";
 import { META_STORAGE_SERVICE } from "../../../engine/protocol/gen/meta_storagepb.ts";
 import { PD_SERVICE, RequestHeader } from "../../../engine/protocol/gen/pdpb.ts";
@@ -20,8 +29,15 @@ type Responses = { [R in PlacementReply as R["method"]]: R["response"] };
 
 const ROWS: ReadonlyMap<string, MethodRow<unknown, unknown>> = new Map(
   [
-    PD_SERVICE, KEYSPACE_SERVICE, META_STORAGE_SERVICE, RESOURCE_MANAGER_SERVICE,
-    KV_SERVICE, LEASE_SERVICE, CLUSTER_SERVICE, MAINTENANCE_SERVICE, WATCH_SERVICE,
+    PD_SERVICE,
+    KEYSPACE_SERVICE,
+    META_STORAGE_SERVICE,
+    RESOURCE_MANAGER_SERVICE,
+    KV_SERVICE,
+    LEASE_SERVICE,
+    CLUSTER_SERVICE,
+    MAINTENANCE_SERVICE,
+    WATCH_SERVICE,
   ]
     .flatMap(({ methods }) => Object.values(methods) as MethodRow<unknown, unknown>[])
     .map((row) => [methodOfPath(row.path), row]),
@@ -30,33 +46,54 @@ const ROWS: ReadonlyMap<string, MethodRow<unknown, unknown>> = new Map(
 export class PdRound extends Round {
   attempts: Attempt<PlacementCall>[] = [];
 
-  async callOf<M extends PdMethod>(method: M, fields: Partial<Requests[M]>): Promise<PlacementCall> {
+  async callOf<M extends PdMethod>(
+    method: M,
+    fields: Partial<Requests[M]>,
+  ): Promise<PlacementCall> {
     const clusterId = await this.connection.cluster.placement.clusterId(this.backoff());
     const header = { ...RequestHeader.make({ clusterId }), source: "" };
-    return { method, request: ROWS.get(method)!.request.make({ header, ...fields }) } as PlacementCall;
+    return {
+      method,
+      request: ROWS.get(method)!.request.make({ header, ...fields }),
+    } as PlacementCall;
   }
 
   /** Retries until a leader answers. A gRPC status is returned like a response. */
-  async ask<M extends PdMethod>(method: M, fields: Partial<Requests[M]> = {}): Promise<Responses[M]> {
+  async ask<M extends PdMethod>(
+    method: M,
+    fields: Partial<Requests[M]> = {},
+  ): Promise<Responses[M]> {
     const { connection, world } = this;
     const call = await this.callOf(method, fields);
     let response: unknown;
     await this.until(`an answer to ${method}`, 10_000, async () => {
       // A deposed leader that does not know it yet is asked too.
-      const leaders = world.members.filter(({ state }) => state?.raft.role === "leader" && state.catalog.bootstrapped);
+      const leaders = world.members.filter(
+        ({ state }) => state?.raft.role === "leader" && state.catalog.bootstrapped,
+      );
       if (leaders.length === 0) return false;
-      const attempt: Attempt<PlacementCall> = { call, start: connection.position(), end: Infinity, response: undefined };
+      const attempt: Attempt<PlacementCall> = {
+        call,
+        start: connection.position(),
+        end: Infinity,
+        response: undefined,
+      };
       this.attempts.push(attempt);
       const outcome = await connection.call(this.oneOf(leaders), call);
       if (isUndetermined(outcome)) return false;
-      response = outcome.type === "reply" ? outcome.reply.response : { ...outcome, type: undefined };
+      response =
+        outcome.type === "reply" ? outcome.reply.response : { ...outcome, type: undefined };
       Object.assign(attempt, { response, end: connection.position() });
       return true;
     });
     return response as Responses[M];
   }
 
-  async expectAnswer<M extends PdMethod>(method: M, fields: Partial<Requests[M]>, expected: Expected): Promise<void> {
+  async expectAnswer<M extends PdMethod>(
+    method: M,
+    fields: Partial<Requests[M]>,
+    expected: Expected,
+  ): Promise<void> {
     this.expectIfNoLoss({ method, fields }, await this.ask(method, fields), expected);
   }
 
@@ -64,9 +101,15 @@ export class PdRound extends Round {
   async quiesce(): Promise<void> {
     const { queue, members } = this.world;
     const isOwn = ({ from }: Call): boolean => from === this.connection.node;
-    await this.until("lost requests to arrive", 20_000, () =>
-      queue.events.every((event) => event.type !== "request" || !isOwn(event.call)) &&
-      members.every(({ serving, state }) => state?.raft.role !== "leader" || ![...serving.values()].some(isOwn)),
+    await this.until(
+      "lost requests to arrive",
+      20_000,
+      () =>
+        queue.events.every((event) => event.type !== "request" || !isOwn(event.call)) &&
+        members.every(
+          ({ serving, state }) =>
+            state?.raft.role !== "leader" || ![...serving.values()].some(isOwn),
+        ),
     );
     // It changes nothing, but follows all earlier proposals in the log.
     const { attempts } = this;

@@ -36,7 +36,9 @@ export async function rawRound(round: StoreRound): Promise<void> {
 function rangeIn(round: StoreRound, region: KeyRange, key: Key): { startKey: Key; endKey: Key } {
   const { startKey, endKey } = round.range();
   const cut = within({ start: startKey, end: endKey }, region);
-  return isEmptyRange(cut) ? { startKey: key, endKey: keyAfter(key) } : { startKey: cut.start, endKey: cut.end };
+  return isEmptyRange(cut)
+    ? { startKey: key, endKey: keyAfter(key) }
+    : { startKey: cut.start, endKey: cut.end };
 }
 
 function writeRaw(round: StoreRound, cf: string, values: readonly Uint8Array[]): Promise<unknown> {
@@ -47,20 +49,39 @@ function writeRaw(round: StoreRound, cf: string, values: readonly Uint8Array[]):
   const ttl = (): bigint => (expires() ? round.oneOf([1n, 1n, 2n, 100n]) : 0n);
   const now = Math.floor(readClock(world.stores[0]!.clock, world.timeUs).wallMs / 1000);
   const pairOf = (one: Key): KvPair =>
-    KvPair.make({ key: one, value: round.value(), expiresAt: expires() && round.oneIn(3) ? now + round.oneOf([0, 1]) : 0 });
+    KvPair.make({
+      key: one,
+      value: round.value(),
+      expiresAt: expires() && round.oneIn(3) ? now + round.oneOf([0, 1]) : 0,
+    });
   const fields = { cf, key, value: round.oneOf(values), ttl: ttl(), forCas: round.oneIn(2) };
-  const swap = { previousValue: round.oneOf(values), previousNotExist: round.oneIn(3), delete: round.oneIn(4) };
+  const swap = {
+    previousValue: round.oneOf(values),
+    previousNotExist: round.oneIn(3),
+    delete: round.oneIn(4),
+  };
   const earlier = round.attempts.filter(({ call }) => /Put|Delete|Swap/.test(call.method));
   return pickWeighted<() => Promise<unknown>>(round.random, [
     [20, () => round.send(key, "RawPut", fields)],
     [20, () => round.send(key, "RawCompareAndSwap", { ...fields, ...swap })],
-    [12, () => round.sendByRegion(some, "RawBatchPut", (keys) => {
-      const ttls = Array.from({ length: round.oneOf([0, 1, 2, keys.length]) }, ttl);
-      return { ...fields, pairs: keys.map(pairOf), ttls, ttl: ttls[0] ?? 0n };
-    })],
+    [
+      12,
+      () =>
+        round.sendByRegion(some, "RawBatchPut", (keys) => {
+          const ttls = Array.from({ length: round.oneOf([0, 1, 2, keys.length]) }, ttl);
+          return { ...fields, pairs: keys.map(pairOf), ttls, ttl: ttls[0] ?? 0n };
+        }),
+    ],
     [4, () => round.send(key, "RawDelete", fields)],
     [4, () => round.sendByRegion(some, "RawBatchDelete", (keys) => ({ ...fields, keys }))],
-    [4, () => round.sendByRegion([key], "RawDeleteRange", (_, region) => ({ cf, ...rangeIn(round, region, key) }))],
+    [
+      4,
+      () =>
+        round.sendByRegion([key], "RawDeleteRange", (_, region) => ({
+          cf,
+          ...rangeIn(round, region, key),
+        })),
+    ],
     [earlier.length > 0 ? 8 : 0, () => round.replay(round.oneOf(earlier))],
     [1, () => round.split(key, true)],
   ])();
@@ -68,20 +89,43 @@ function writeRaw(round: StoreRound, cf: string, values: readonly Uint8Array[]):
 
 function readRaw(round: StoreRound, cf: string): Promise<unknown> {
   const key = round.oneOf(round.keys);
-  const readFrom = round.oneIn(3) ? ({ replica: "follower", stale: false, labels: undefined } as const) : undefined;
+  const readFrom = round.oneIn(3)
+    ? ({ replica: "follower", stale: false, labels: undefined } as const)
+    : undefined;
   const options = { ...REPEATABLE, readFrom };
   const limit = round.oneOf([0, 1, 2, 4, 100]);
   const scan = { cf, limit, eachLimit: limit, reverse: round.oneIn(2), keyOnly: round.oneIn(4) };
-  const directed = ({ startKey, endKey }: { startKey: Key; endKey: Key }): { startKey: Key; endKey: Key } =>
+  const directed = ({
+    startKey,
+    endKey,
+  }: {
+    startKey: Key;
+    endKey: Key;
+  }): { startKey: Key; endKey: Key } =>
     scan.reverse ? { startKey: endKey, endKey: startKey } : { startKey, endKey };
   const first = directed(round.range());
-  const ranges = [round.oneIn(3) ? { ...first, endKey: EMPTY_KEY } : first, directed(round.range())];
+  const ranges = [
+    round.oneIn(3) ? { ...first, endKey: EMPTY_KEY } : first,
+    directed(round.range()),
+  ];
   const page = { pageBytes: round.oneOf([0, 0, 1]), withExpiry: round.oneIn(2) };
   return round.oneOf<() => Promise<unknown>>([
     () => round.sendByRegion([key], "RawGet", () => ({ cf, key }), options),
     () => round.sendByRegion([key], "RawGetKeyTTL", () => ({ cf, key }), options),
-    () => round.sendByRegion(shuffled(round.random, round.someOf(round.keys)), "RawBatchGet", (keys) => ({ cf, keys }), options),
-    () => round.sendByRegion([key], "RawScan", (_, region) => ({ ...scan, ...page, ...directed(rangeIn(round, region, key)) }), options),
+    () =>
+      round.sendByRegion(
+        shuffled(round.random, round.someOf(round.keys)),
+        "RawBatchGet",
+        (keys) => ({ cf, keys }),
+        options,
+      ),
+    () =>
+      round.sendByRegion(
+        [key],
+        "RawScan",
+        (_, region) => ({ ...scan, ...page, ...directed(rangeIn(round, region, key)) }),
+        options,
+      ),
     () => round.sendByRegion([key], "RawBatchScan", () => ({ ...scan, ranges }), options),
     () => round.send(key, "RawChecksum", { ranges: [round.range(), round.range()] }),
   ])();

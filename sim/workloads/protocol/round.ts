@@ -24,13 +24,13 @@ const RETRY_MS = 10_000;
 const MAX_LOST = 5;
 
 export const hasManyLost = (attempts: readonly Attempt<unknown>[]): boolean =>
-attempts.slice(0, -MAX_LOST).filter(({ end }) => end === Infinity).length > MAX_LOST;
+  attempts.slice(0, -MAX_LOST).filter(({ end }) => end === Infinity).length > MAX_LOST;
 
 export interface OpenStream<Request, Reply> {
-readonly client: ClientStream<Request>;
-readonly replies: Reply[];
-/** The status, once it has ended. */
-code: number | undefined;
+  readonly client: ClientStream<Request>;
+  readonly replies: Reply[];
+  /** The status, once it has ended. */
+  code: number | undefined;
 }
 
 export class Round {
@@ -39,13 +39,13 @@ export class Round {
   readonly random: Random;
   /** Grows with each round of a run. */
   readonly id: string;
-readonly #lostBefore: number;
+  readonly #lostBefore: number;
 
   constructor(connection: Connection, random: Random, number: number) {
     this.connection = connection;
     this.world = connection.world;
     this.random = random;
-this.#lostBefore = connection.lost;
+    this.#lostBefore = connection.lost;
     this.id = String(number).padStart(5, "0");
   }
 
@@ -105,23 +105,27 @@ this.#lostBefore = connection.lost;
   }
 
   /** For an expectation that holds if each request of the round was executed exactly once. */
-expectIfNoLoss(what: unknown, actual: unknown, expected: unknown): void {
-if (this.connection.lost === this.#lostBefore) this.expect(what, actual, expected);
-else this.expectIfCalm(what, actual, expected);
-}
+  expectIfNoLoss(what: unknown, actual: unknown, expected: unknown): void {
+    if (this.connection.lost === this.#lostBefore) this.expect(what, actual, expected);
+    else this.expectIfCalm(what, actual, expected);
+  }
 
-stream<Request, Reply>(to: Machine, first: Request): OpenStream<Request, Reply> {
-const stream: OpenStream<Request, Reply> = {
-replies: [], code: undefined,
-client: openStream<Request, Reply>(this.world, this.connection.node, to, first, {
-message(reply, consumed) { stream.replies.push(reply); consumed(); },
-ended: (code) => (stream.code = code),
-}),
-};
-return stream;
-}
+  stream<Request, Reply>(to: Machine, first: Request): OpenStream<Request, Reply> {
+    const stream: OpenStream<Request, Reply> = {
+      replies: [],
+      code: undefined,
+      client: openStream<Request, Reply>(this.world, this.connection.node, to, first, {
+        message(reply, consumed) {
+          stream.replies.push(reply);
+          consumed();
+        },
+        ended: (code) => (stream.code = code),
+      }),
+    };
+    return stream;
+  }
 
-/** Reports the result of a search. Returns the model's final state if there is one. */
+  /** Reports the result of a search. Returns the model's final state if there is one. */
   conclude<State>(
     result: SearchResult<State>,
     history: readonly Attempt<unknown>[],

@@ -26,7 +26,6 @@ export type Fields<M extends StoreMethod> = Partial<
   readonly context?: Partial<Context>;
 };
 
-
 export function storeCall<M extends StoreMethod>(
   method: M,
   fields: Fields<M>,

@@ -20,23 +20,45 @@ interface Database {
 export async function txnClientRound(round: StoreRound): Promise<void> {
   round.keys = clientKeys(round);
   const client = new TxnClient(round.connection.cluster);
-  const database: Database = { client, states: [{ ts: await client.timestamp(PATIENCE), contents: new Map() }] };
+  const database: Database = {
+    client,
+    states: [{ ts: await client.timestamp(PATIENCE), contents: new Map() }],
+  };
   for (let i = 0; i < 6; i++) {
     await runTransaction(round, database);
     if (round.oneIn(6)) await round.split(round.oneOf(round.keys));
     const now = await client.timestamp(PATIENCE);
     const ts = round.oneOf([now, round.oneOf(database.states).ts - round.oneOf([0n, 1n])]);
     const contents = database.states.findLast((state) => state.ts <= ts)?.contents ?? new Map();
-    round.expect(...(await readThrough(round, await client.snapshot(ts, replicaOptions(round)), contents, PATIENCE)));
+    round.expect(
+      ...(await readThrough(
+        round,
+        await client.snapshot(ts, replicaOptions(round)),
+        contents,
+        PATIENCE,
+      )),
+    );
   }
-  const { transaction: safePoint } = await round.connection.cluster.placement.safePoints(round.backoff());
+  const { transaction: safePoint } = await round.connection.cluster.placement.safePoints(
+    round.backoff(),
+  );
   const ancient = await client.snapshot(1n);
-  await expectFailure(round, "a get at timestamp 1", ancient.get(round.prefix, PATIENCE), safePoint > 1n ? "expired" : undefined);
+  await expectFailure(
+    round,
+    "a get at timestamp 1",
+    ancient.get(round.prefix, PATIENCE),
+    safePoint > 1n ? "expired" : undefined,
+  );
   await expectFailure(round, "a snapshot at timestamp 0", client.snapshot(0n), "misuse");
 }
 
 const replicaOptions = (round: Round): ReplicaOptions =>
-  round.oneOf<ReplicaOptions>([{}, { replicaRead: "follower" }, { staleRead: true }, { replicaRead: "any", matchLabels: { host: "host2" } }]);
+  round.oneOf<ReplicaOptions>([
+    {},
+    { replicaRead: "follower" },
+    { staleRead: true },
+    { replicaRead: "any", matchLabels: { host: "host2" } },
+  ]);
 
 /** Applies committed writes; undefined is a delete. */
 function overlaid(contents: Contents, writes: ReadonlyMap<Key, string | undefined>): Contents {
@@ -48,7 +70,13 @@ async function runTransaction(round: StoreRound, database: Database): Promise<vo
   const { client, states } = database;
   const pessimistic = round.oneIn(2);
   const isolation = round.oneOf(["snapshot", "read_committed"]);
-  const mode = { pessimistic, isolation, asyncCommit: round.oneIn(2), onePC: round.oneIn(2), lockTtlMs: 3000 };
+  const mode = {
+    pessimistic,
+    isolation,
+    asyncCommit: round.oneIn(2),
+    onePC: round.oneIn(2),
+    lockTtlMs: 3000,
+  };
   const txn = await client.begin({ ...mode, ...replicaOptions(round), ...PATIENCE });
   const atStart = states.at(-1)!.contents;
   const contested = round.oneIn(2) ? await commitRival(round, database) : undefined;
@@ -82,7 +110,10 @@ async function commitRival(round: StoreRound, { client, states }: Database): Pro
   const [key, value] = [round.oneOf(round.keys), keyFromBytes(round.value())];
   const rival = await client.begin(PATIENCE);
   await rival.put(key, value);
-  states.push({ ts: (await rival.commit(PATIENCE))!, contents: new Map(states.at(-1)!.contents).set(key, value) });
+  states.push({
+    ts: (await rival.commit(PATIENCE))!,
+    contents: new Map(states.at(-1)!.contents).set(key, value),
+  });
   await rival.settled();
   return key;
 }
@@ -91,13 +122,21 @@ async function writeKeyOf(
   round: StoreRound,
   txn: Transaction,
   key: Key,
-  { writes, latest, pessimistic }: { writes: Map<Key, string | undefined>; latest: Contents; pessimistic: boolean },
+  {
+    writes,
+    latest,
+    pessimistic,
+  }: { writes: Map<Key, string | undefined>; latest: Contents; pessimistic: boolean },
 ): Promise<void> {
   const value = keyFromBytes(round.value());
   const current = overlaid(latest, writes).get(key);
   const action = round.oneOf(["put", "insert", "delete", "lock"]);
   if (action === "lock" && pessimistic) {
-    round.expect({ getForUpdate: key }, optional(await txn.getForUpdate(key, PATIENCE)), optional(current));
+    round.expect(
+      { getForUpdate: key },
+      optional(await txn.getForUpdate(key, PATIENCE)),
+      optional(current),
+    );
   } else if (action === "lock") {
     await txn.lockKeys([key], PATIENCE);
   } else if (action === "delete") {

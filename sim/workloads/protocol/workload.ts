@@ -58,24 +58,34 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
     [16, CONTENTION],
     [1, kind("many keys", TxnRound, manyKeysRound)],
     [2, kind("many versions", TxnRound, manyVersionsRound)],
-[2, kind("malformed records", TxnRound, malformedRecordRound)],
-[1, TXN_CLIENT],
+    [2, kind("malformed records", TxnRound, malformedRecordRound)],
+    [1, TXN_CLIENT],
   ],
-  contention: [[5, CONTENTION], [1, TXN_CLIENT]],
-scheduler: [[0, CONTENTION],
-[5, kind("lock waits", TxnRound, lockWaitRound)],
-[2, kind("a deadlock", TxnRound, deadlockRound)],
-[4, kind("a handover", TxnRound, handoverRound)],
-[2, kind("safe timestamps", TxnRound, safeTsRound)],
-[2, kind("rejections", TxnRound, rejectionRound)],
-[2, kind("ImportSST calls", TxnRound, importServiceRound)]],
-raw: [[2, kind("raw requests", StoreRound, rawRound)], [1, kind("RawClient calls", StoreRound, rawClientRound)]],
-placement: [[3, kind("safe points", PdRound, safePointRound)],
-[3, kind("etcd requests", PdRound, etcdRound)],
-[2, kind("region lookups", PdRound, regionLookupRound)],
-[1, kind("global config", PdRound, globalConfigRound)],
-[1, kind("resource groups", PdRound, resourceGroupRound)],
-[1, kind("cluster information", PdRound, clusterInfoRound)]],
+  contention: [
+    [5, CONTENTION],
+    [1, TXN_CLIENT],
+  ],
+  scheduler: [
+    [0, CONTENTION],
+    [5, kind("lock waits", TxnRound, lockWaitRound)],
+    [2, kind("a deadlock", TxnRound, deadlockRound)],
+    [4, kind("a handover", TxnRound, handoverRound)],
+    [2, kind("safe timestamps", TxnRound, safeTsRound)],
+    [2, kind("rejections", TxnRound, rejectionRound)],
+    [2, kind("ImportSST calls", TxnRound, importServiceRound)],
+  ],
+  raw: [
+    [2, kind("raw requests", StoreRound, rawRound)],
+    [1, kind("RawClient calls", StoreRound, rawClientRound)],
+  ],
+  placement: [
+    [3, kind("safe points", PdRound, safePointRound)],
+    [3, kind("etcd requests", PdRound, etcdRound)],
+    [2, kind("region lookups", PdRound, regionLookupRound)],
+    [1, kind("global config", PdRound, globalConfigRound)],
+    [1, kind("resource groups", PdRound, resourceGroupRound)],
+    [1, kind("cluster information", PdRound, clusterInfoRound)],
+  ],
 };
 
 /** Above the number of any round of the client. */
@@ -92,7 +102,9 @@ export function protocolClient(
     const connection = new Connection(world, scenario, { node, name }, ports);
     await operate(scenario.workload.thinkMs * 1000, async (random, number) => {
       // A run begins with one round of each kind.
-const drawn = ROUNDS[workload][number]?.[1] ?? pickNamed(random, "kind", ROUNDS[workload], (one) => one.name);
+      const drawn =
+        ROUNDS[workload][number]?.[1] ??
+        pickNamed(random, "kind", ROUNDS[workload], (one) => one.name);
       const { throttled } = connection;
       const failure = await failureOf(drawn.run(connection, random, number));
       countOutcome(world, name, `round of ${drawn.name}`, failure === undefined ? "ok" : "unknown");
@@ -112,12 +124,7 @@ const drawn = ROUNDS[workload][number]?.[1] ?? pickNamed(random, "kind", ROUNDS[
 /** After the faults a whole round must succeed, and all locks must be resolvable. */
 export function protocolAudit(world: World, node: number, scenario: Scenario): Audit {
   const client = asyncClient(world, node, AUDITOR, async (ports) => {
-    const connection = new Connection(
-      world,
-      scenario,
-      { node, name: AUDITOR },
-      ports,
-    );
+    const connection = new Connection(world, scenario, { node, name: AUDITOR }, ports);
     const random = seededDraws(world.decisions, "auditor");
     const [, first] = ROUNDS[scenario.workload.protocol!][0]!;
     let number = AUDIT_ROUND;

@@ -1,9 +1,23 @@
 /** The model of etcd's keys and leases: a list of changes, from which every read is computed. */
 import { EMPTY_KEY, inRange, Key, keyAfter, keyFromBytes } from "../../../../engine/base/bytes.ts";
 import type { PlacementCall } from "../../../../engine/placement/types.ts";
-import { PutRequest, RangeRequest, RangeRequest_SortOrder } from "../../../../engine/protocol/gen/etcdserverpb.ts";
-import type { Compare, DeleteRangeRequest, ResponseHeader, TxnRequest } from "../../../../engine/protocol/gen/etcdserverpb.ts";
-import { FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, OUT_OF_RANGE } from "../../../../engine/protocol/status.ts";
+import {
+  PutRequest,
+  RangeRequest,
+  RangeRequest_SortOrder,
+} from "../../../../engine/protocol/gen/etcdserverpb.ts";
+import type {
+  Compare,
+  DeleteRangeRequest,
+  ResponseHeader,
+  TxnRequest,
+} from "../../../../engine/protocol/gen/etcdserverpb.ts";
+import {
+  FAILED_PRECONDITION,
+  INVALID_ARGUMENT,
+  NOT_FOUND,
+  OUT_OF_RANGE,
+} from "../../../../engine/protocol/status.ts";
 import type { Expected } from "../match.ts";
 import type { Attempt, Model } from "../search.ts";
 
@@ -31,7 +45,13 @@ export const LEASE_SECONDS = 1000;
 const ABSENT = { value: "", createRevision: 0, modRevision: 0, version: 0, lease: 0n };
 /** By the numbers of the protocol's enums. */
 const SORT_FIELDS = ["key", "version", "createRevision", "modRevision", "value"] as const;
-export const COMPARED_FIELDS = ["version", "createRevision", "modRevision", "value", "lease"] as const;
+export const COMPARED_FIELDS = [
+  "version",
+  "createRevision",
+  "modRevision",
+  "value",
+  "lease",
+] as const;
 
 export const etcdModel = (revision: number): Model<EtcdState, Attempt<PlacementCall>> => ({
   initial: { revision, compacted: revision, changes: [], leases: [] },
@@ -40,12 +60,20 @@ export const etcdModel = (revision: number): Model<EtcdState, Attempt<PlacementC
     const execution = new Execution(state);
     const expected = execution.run(call);
     const { error } = execution;
-    return [error === undefined ? { state: execution.state, expected } : { state, expected: error }];
+    return [
+      error === undefined ? { state: execution.state, expected } : { state, expected: error },
+    ];
   },
 });
 
-export function pairsAt({ changes }: EtcdState, { key, rangeEnd }: KeySpan, revision: number = Infinity): EtcdPair[] {
-  const last = new Map(changes.filter((pair) => pair.modRevision <= revision).map((pair) => [pair.key, pair]));
+export function pairsAt(
+  { changes }: EtcdState,
+  { key, rangeEnd }: KeySpan,
+  revision: number = Infinity,
+): EtcdPair[] {
+  const last = new Map(
+    changes.filter((pair) => pair.modRevision <= revision).map((pair) => [pair.key, pair]),
+  );
   return [...last.values()]
     .filter((pair) => pair.version > 0 && inRange(pair.key, key, rangeEnd || keyAfter(key)))
     .sort((a, b) => signOf(a.key, b.key));
@@ -66,10 +94,17 @@ class Execution {
   run({ method, request }: PlacementCall): Expected {
     const { leases, compacted, revision } = this.state;
     switch (method) {
-      case "Range": case "Get": return this.#range(RangeRequest.make(request));
-      case "EtcdPut": case "Put": return this.#put(PutRequest.make(request));
-      case "DeleteRange": case "Delete": return this.#delete(request);
-      case "Txn": return this.#txn(request);
+      case "Range":
+      case "Get":
+        return this.#range(RangeRequest.make(request));
+      case "EtcdPut":
+      case "Put":
+        return this.#put(PutRequest.make(request));
+      case "DeleteRange":
+      case "Delete":
+        return this.#delete(request);
+      case "Txn":
+        return this.#txn(request);
       case "Compact":
         this.#require(request.revision > compacted, OUT_OF_RANGE, /has been compacted/);
         this.#require(request.revision <= revision, OUT_OF_RANGE, /future revision/);
@@ -85,12 +120,20 @@ class Execution {
         this.state = { ...this.state, leases: leases.filter((id) => id !== request.id) };
         return this.#reply({});
       case "LeaseKeepAlive":
-        return this.#reply({ id: request.id, ttl: leases.includes(request.id) ? LEASE_SECONDS : 0 });
+        return this.#reply({
+          id: request.id,
+          ttl: leases.includes(request.id) ? LEASE_SECONDS : 0,
+        });
       case "LeaseTimeToLive": {
         const { id, keys } = request;
         if (!leases.includes(id)) return this.#reply({ id, ttl: -1 });
         const ttl = (left: number): boolean => left > LEASE_SECONDS / 2 && left <= LEASE_SECONDS;
-        return this.#reply({ id, ttl, grantedTTL: LEASE_SECONDS, keys: keys ? this.#keysOf(id) : [] });
+        return this.#reply({
+          id,
+          ttl,
+          grantedTTL: LEASE_SECONDS,
+          keys: keys ? this.#keysOf(id) : [],
+        });
       }
       default:
         return this.#reply({ leases: leases.map((id) => ({ id })) });
@@ -103,7 +146,10 @@ class Execution {
 
   #reply(fields: Expected): Expected {
     const { revision } = this.state;
-    return { header: (header?: ResponseHeader): boolean => header?.revision === revision, ...fields };
+    return {
+      header: (header?: ResponseHeader): boolean => header?.revision === revision,
+      ...fields,
+    };
   }
 
   #keysOf(lease: bigint): Key[] {
@@ -113,7 +159,11 @@ class Execution {
 
   #change(pair: Omit<EtcdPair, "modRevision">): void {
     const revision = this.#before.revision + 1;
-    this.state = { ...this.state, revision, changes: [...this.state.changes, { ...pair, modRevision: revision }] };
+    this.state = {
+      ...this.state,
+      revision,
+      changes: [...this.state.changes, { ...pair, modRevision: revision }],
+    };
   }
 
   #range(request: RangeRequest): Expected {
@@ -125,8 +175,14 @@ class Execution {
     const field = SORT_FIELDS[request.sortTarget]!;
     const direction = request.sortOrder === RangeRequest_SortOrder.DESCEND ? -1 : 1;
     const kvs = all
-      .filter(({ modRevision: at }) => at >= request.minModRevision && at <= (request.maxModRevision || at))
-      .filter(({ createRevision: at }) => at >= request.minCreateRevision && at <= (request.maxCreateRevision || at))
+      .filter(
+        ({ modRevision: at }) =>
+          at >= request.minModRevision && at <= (request.maxModRevision || at),
+      )
+      .filter(
+        ({ createRevision: at }) =>
+          at >= request.minCreateRevision && at <= (request.maxCreateRevision || at),
+      )
       .sort((a, b) => direction * signOf(a[field], b[field]))
       .map((pair) => (request.keysOnly ? { ...pair, value: "" } : pair));
     const limit = request.limit || kvs.length;
@@ -135,7 +191,11 @@ class Execution {
 
   #put({ key, value, lease, ignoreValue, ignoreLease, prevKv }: PutRequest): Expected {
     const [previous] = pairsAt(this.state, { key, rangeEnd: EMPTY_KEY });
-    this.#require(previous !== undefined || !(ignoreValue || ignoreLease), INVALID_ARGUMENT, /key not found/);
+    this.#require(
+      previous !== undefined || !(ignoreValue || ignoreLease),
+      INVALID_ARGUMENT,
+      /key not found/,
+    );
     this.#require(lease === 0n || this.state.leases.includes(lease), NOT_FOUND, /lease not found/);
     const old = previous ?? ABSENT;
     this.#change({
@@ -158,7 +218,12 @@ class Execution {
     const succeeded = compare.every((one) => this.#holds(one));
     const responses = (succeeded ? success : failure).map((operation) => {
       const { case: kind, value: request } = operation.request!;
-      const method = { requestRange: "Range", requestPut: "Put", requestDeleteRange: "Delete", requestTxn: "Txn" }[kind];
+      const method = {
+        requestRange: "Range",
+        requestPut: "Put",
+        requestDeleteRange: "Delete",
+        requestTxn: "Txn",
+      }[kind];
       const value = this.run({ method, request } as PlacementCall);
       return { response: { case: kind.replace("request", "response"), value } };
     });

@@ -27,16 +27,26 @@ export const FOREVER: bigint = 2n ** 63n - 1n;
 export const PD_OK: Expected = { header: { clusterId: ANY } };
 export const BAD_ARGUMENT: Expected = { code: INVALID_ARGUMENT, message: ANY };
 
-export const pdError = (message: RegExp): Expected => ({ header: { clusterId: ANY, error: { type: Boolean, message } } });
+export const pdError = (message: RegExp): Expected => ({
+  header: { clusterId: ANY, error: { type: Boolean, message } },
+});
 
 /** Timestamps above `lastIssued` must be far ahead of the oracle. */
-export const gcModel = (initial: SafePointState, lastIssued: bigint): Model<SafePointState, Attempt<PlacementCall>> => ({
+export const gcModel = (
+  initial: SafePointState,
+  lastIssued: bigint,
+): Model<SafePointState, Attempt<PlacementCall>> => ({
   initial,
   isRead: ({ call }) => call.method.startsWith("Get"),
   transitions(before, { call }) {
-    const { target, safePoint, barrierTs, timestamp, ttl } = call.request as Partial<Record<string, bigint>>;
-    const isAhead = (target ?? safePoint ?? barrierTs ?? timestamp ?? 0n) > lastIssued && ttl !== 0n;
-    const [state, reply] = isAhead ? [before, pdError(/ahead of|larger than/)] : execute(before, call);
+    const { target, safePoint, barrierTs, timestamp, ttl } = call.request as Partial<
+      Record<string, bigint>
+    >;
+    const isAhead =
+      (target ?? safePoint ?? barrierTs ?? timestamp ?? 0n) > lastIssued && ttl !== 0n;
+    const [state, reply] = isAhead
+      ? [before, pdError(/ahead of|larger than/)]
+      : execute(before, call);
     return [{ state, expected: "code" in reply ? reply : { ...PD_OK, ...reply } }];
   },
 });
@@ -49,12 +59,18 @@ function execute(state: SafePointState, call: PlacementCall): Change {
       if (request.target < state.txn) return [state, pdError(/ErrDecreasingTxnSafePoint/)];
       const txn = allowed(state, request.target);
       const blockerDescription = txn < request.target ? new RegExp(`BarrierTS:${txn}`) : "";
-      return [{ ...state, txn }, { oldTxnSafePoint: state.txn, newTxnSafePoint: txn, blockerDescription }];
+      return [
+        { ...state, txn },
+        { oldTxnSafePoint: state.txn, newTxnSafePoint: txn, blockerDescription },
+      ];
     }
     case "AdvanceGCSafePoint":
       if (request.target < state.gc) return [state, pdError(/ErrDecreasingGCSafePoint/)];
       if (request.target > state.txn) return [state, pdError(/ExceedsTxnSafePoint/)];
-      return [{ ...state, gc: request.target }, { oldGcSafePoint: state.gc, newGcSafePoint: request.target }];
+      return [
+        { ...state, gc: request.target },
+        { oldGcSafePoint: state.gc, newGcSafePoint: request.target },
+      ];
     case "UpdateGCSafePoint":
     case "UpdateGCSafePointV2": {
       const gc = later(state.gc, allowed(state, request.safePoint));
@@ -62,21 +78,37 @@ function execute(state: SafePointState, call: PlacementCall): Change {
     }
     case "UpdateServiceGCSafePoint":
     case "UpdateServiceSafePointV2":
-      return updateService(state, { id: keyFromBytes(request.serviceId), isGlobal, ts: request.safePoint, ttl: request.ttl });
+      return updateService(state, {
+        id: keyFromBytes(request.serviceId),
+        isGlobal,
+        ts: request.safePoint,
+        ttl: request.ttl,
+      });
     case "SetGCBarrier":
     case "SetGlobalGCBarrier": {
-      const barrier = { id: request.barrierId, isGlobal, ts: request.barrierTs, ttl: request.ttlSeconds };
+      const barrier = {
+        id: request.barrierId,
+        isGlobal,
+        ts: request.barrierTs,
+        ttl: request.ttlSeconds,
+      };
       if (["", "gc_worker"].includes(barrier.id) || barrier.ttl <= 0n) return [state, BAD_ARGUMENT];
       if (barrier.ts < state.txn) return [state, pdError(/BehindTxnSafePoint/)];
       return [withBarrier(state, barrier), { newBarrierInfo: infoOf(barrier) }];
     }
     case "DeleteGCBarrier":
     case "DeleteGlobalGCBarrier": {
-      const old = state.barriers.find((one) => one.id === request.barrierId && one.isGlobal === isGlobal);
-      return old ? [withBarrier(state, { ...old, ttl: 0n }), { deletedBarrierInfo: infoOf(old) }] : [state, {}];
+      const old = state.barriers.find(
+        (one) => one.id === request.barrierId && one.isGlobal === isGlobal,
+      );
+      return old
+        ? [withBarrier(state, { ...old, ttl: 0n }), { deletedBarrierInfo: infoOf(old) }]
+        : [state, {}];
     }
     case "SetExternalTimestamp":
-      return request.timestamp > state.external ? [{ ...state, external: request.timestamp }, {}] : [state, pdError(/external/)];
+      return request.timestamp > state.external
+        ? [{ ...state, external: request.timestamp }, {}]
+        : [state, pdError(/external/)];
     default:
       return [state, readState(state, call)];
   }
@@ -120,12 +152,20 @@ const allowed = ({ barriers }: SafePointState, target: bigint): bigint =>
 
 /** A TTL of 0 removes it. */
 function withBarrier(state: SafePointState, barrier: Barrier): SafePointState {
-  const others = state.barriers.filter(({ id, isGlobal }) => id !== barrier.id || isGlobal !== barrier.isGlobal);
-  return { ...state, barriers: [...others, barrier].filter(({ ttl }) => ttl > 0n).sort((a, b) => (a.id < b.id ? -1 : 1)) };
+  const others = state.barriers.filter(
+    ({ id, isGlobal }) => id !== barrier.id || isGlobal !== barrier.isGlobal,
+  );
+  return {
+    ...state,
+    barriers: [...others, barrier]
+      .filter(({ ttl }) => ttl > 0n)
+      .sort((a, b) => (a.id < b.id ? -1 : 1)),
+  };
 }
 
 const infoOf = ({ id, ts, ttl }: Barrier): Expected => ({
   barrierId: id,
   barrierTs: ts,
-  ttlSeconds: ttl === FOREVER ? ttl : (left: bigint): boolean => left > ttl / 2n && left <= ttl + 1n,
+  ttlSeconds:
+    ttl === FOREVER ? ttl : (left: bigint): boolean => left > ttl / 2n && left <= ttl + 1n,
 });

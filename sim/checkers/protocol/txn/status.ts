@@ -98,7 +98,8 @@ export function modelCleanup(
   if (commitVersion === undefined)
     rollBack(table, key, startVersion, { protects: true, collapses: false });
   else if (lock !== undefined) table.unlock(key, startVersion);
-return { commitVersion }; }
+  return { commitVersion };
+}
 
 export function modelHeartbeat(table: Table, request: TxnHeartBeatRequest): Expected {
   const { primaryLock: key, startVersion: startTs } = request;

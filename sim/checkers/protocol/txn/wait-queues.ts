@@ -1,4 +1,6 @@
-/** The model of lock waiting: who waits for whom, who is woken first, and which wait is a deadlock. */
+/**
+ * The model of lock waiting: who waits for whom, who is woken first, and which wait is a deadlock.
+ */
 import { keyToBytes } from "../../../../engine/base/bytes.ts";
 import type { Key } from "../../../../engine/base/bytes.ts";
 import { fingerprint64 } from "../../../../engine/base/farmhash.ts";
@@ -33,7 +35,9 @@ export class WaitModel {
     const own = this.granted.find((one) => one.key === key && one.txn === txn);
     if (own !== undefined && mode === "shared") return [{ request }];
     const others = this.granted.filter((one) => one.key === key && one !== own).sort(oldestFirst);
-    const canShare = [request, ...others, ...this.queueOf(key)].every((one) => one.mode === "shared");
+    const canShare = [request, ...others, ...this.queueOf(key)].every(
+      (one) => one.mode === "shared",
+    );
     if (others[0] !== undefined && !canShare) return this.#wait(request, others[0].txn);
     this.granted = [...this.granted.filter((one) => one !== own), request];
     return [{ request }];
@@ -49,7 +53,11 @@ export class WaitModel {
       const next = remaining.find(({ txn }) => txn !== request.txn);
       if (next !== undefined) return this.#wait(request, next.txn);
       if (remaining.length > 0) return this.request(request);
-      const error = writeConflict("PessimisticRetry", { key, startTs: request.txn }, { startTs: lock.txn, commitTs });
+      const error = writeConflict(
+        "PessimisticRetry",
+        { key, startTs: request.txn },
+        { startTs: lock.txn, commitTs },
+      );
       const ends = request.mode === "fair" ? this.request(request) : [{ request, error }];
       return ends.map((end) => ({ ...end, isDelayed: i > 0 }));
     });
@@ -61,12 +69,14 @@ export class WaitModel {
 
   /** As `GetLockWaitInfo` lists them, oldest transaction first. */
   entries(): Expected[] {
-    return [...this.waits.keys()].sort(oldestFirst).map((one) => entryOf(one, this.waits.get(one)!));
+    return [...this.waits.keys()]
+      .sort(oldestFirst)
+      .map((one) => entryOf(one, this.waits.get(one)!));
   }
 
   #wait(request: LockRequest, holder: bigint): WaitEnd[] {
     const chain: Expected[] = [];
-    for (let at = holder; at !== request.txn; ) {
+    for (let at = holder; at !== request.txn;) {
       const edge = [...this.waits].find(([{ txn }]) => txn === at);
       if (edge === undefined) {
         this.waits.set(request, holder);
@@ -77,7 +87,13 @@ export class WaitModel {
     }
     const { key: deadlockKey, keyHash: deadlockKeyHash } = chain.at(-1)!;
     const waitChain = [...chain, entryOf(request, holder)];
-    const deadlock = { lockTs: holder, lockKey: request.key, deadlockKey, deadlockKeyHash, waitChain };
+    const deadlock = {
+      lockTs: holder,
+      lockKey: request.key,
+      deadlockKey,
+      deadlockKeyHash,
+      waitChain,
+    };
     return [{ request, error: { deadlock } }];
   }
 }

@@ -1,9 +1,19 @@
 /** Concurrent requests to etcd's KV and Lease services and to `MetaStorage`, with every option. */
 import { EMPTY_BYTES, EMPTY_KEY, Key, keyAfter, prefixEnd } from "../../../../engine/base/bytes.ts";
 import { DeleteRangeRequest } from "../../../../engine/protocol/gen/etcdserverpb.ts";
-import type { Compare, PutRequest, RangeRequest, RequestOp, TxnRequest } from "../../../../engine/protocol/gen/etcdserverpb.ts";
+import type {
+  Compare,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from "../../../../engine/protocol/gen/etcdserverpb.ts";
 import { EventType, GlobalConfigItem } from "../../../../engine/protocol/gen/pdpb.ts";
-import { COMPARED_FIELDS, etcdModel, LEASE_SECONDS } from "../../../checkers/protocol/etcd/model.ts";
+import {
+  COMPARED_FIELDS,
+  etcdModel,
+  LEASE_SECONDS,
+} from "../../../checkers/protocol/etcd/model.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";
 import { linearize } from "../../../checkers/protocol/search.ts";
 import { below, between, pickWeighted, sample } from "../../../random.ts";
@@ -43,18 +53,37 @@ class Requests {
   async send(): Promise<void> {
     const round = this.#round;
     const lease = { id: round.oneOf(LEASES), ttl: LEASE_SECONDS, keys: !round.oneIn(3) };
-    const { header } = await pickWeighted<() => Promise<{ header: { revision: number } | undefined }>>(round.random, [
+    const { header } = await pickWeighted<
+      () => Promise<{ header: { revision: number } | undefined }>
+    >(round.random, [
       [12, () => round.ask(round.oneOf(["Range", "Range", "Get"]), this.#range())],
       [10, () => round.ask(round.oneOf(["EtcdPut", "Put"]), this.#put(round.oneOf(this.#keys)))],
-      [3, () => round.ask(round.oneOf(["DeleteRange", "Delete"]), { ...this.#span(), prevKv: round.oneIn(2) })],
+      [
+        3,
+        () =>
+          round.ask(round.oneOf(["DeleteRange", "Delete"]), {
+            ...this.#span(),
+            prevKv: round.oneIn(2),
+          }),
+      ],
       [10, () => round.ask("Txn", this.#txn(this.#keys))],
       [3, () => round.ask("LeaseGrant", lease)],
-      [6, () => round.ask(round.oneOf(["LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases"]), lease)],
-      [1, () => {
-        const revision = this.#nearRevision();
-        this.lastCompaction = Math.max(this.lastCompaction, revision);
-        return round.ask("Compact", { revision, physical: true });
-      }],
+      [
+        6,
+        () =>
+          round.ask(
+            round.oneOf(["LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases"]),
+            lease,
+          ),
+      ],
+      [
+        1,
+        () => {
+          const revision = this.#nearRevision();
+          this.lastCompaction = Math.max(this.lastCompaction, revision);
+          return round.ask("Compact", { revision, physical: true });
+        },
+      ],
     ])();
     this.#revision = header?.revision ?? this.#revision;
   }
@@ -95,7 +124,14 @@ class Requests {
     const round = this.#round;
     const [ignoreValue, ignoreLease] = [round.oneIn(8), round.oneIn(8)];
     const lease = !ignoreLease && round.oneIn(3) ? round.oneOf(LEASES) : 0n;
-    return { key, value: ignoreValue ? EMPTY_BYTES : this.#value(), lease, ignoreValue, ignoreLease, prevKv: round.oneIn(2) };
+    return {
+      key,
+      value: ignoreValue ? EMPTY_BYTES : this.#value(),
+      lease,
+      ignoreValue,
+      ignoreLease,
+      prevKv: round.oneIn(2),
+    };
   }
 
   /** No branch writes a key twice, which etcd forbids. */
@@ -106,18 +142,31 @@ class Requests {
         () => ({ case: "requestPut", value: this.#put(key) }),
         () => ({ case: "requestPut", value: this.#put(key) }),
         () => ({ case: "requestRange", value: { ...this.#range(), revision: 0 } }),
-        () => ({ case: "requestDeleteRange", value: DeleteRangeRequest.make({ key, prevKv: true }) }),
+        () => ({
+          case: "requestDeleteRange",
+          value: DeleteRangeRequest.make({ key, prevKv: true }),
+        }),
         () => ({ case: "requestTxn", value: this.#txn([key]) }),
       ])(),
     });
     const compare = Array.from({ length: below(round.random, 3) }, (): Compare => {
       const target = round.oneOf([0, 1, 2, 3, 4]);
       const revision = round.oneIn(3) ? 0 : this.#nearRevision();
-      const value = [below(round.random, 3), revision, revision, this.#value(), round.oneOf([0n, 1n])][target];
+      const value = [
+        below(round.random, 3),
+        revision,
+        revision,
+        this.#value(),
+        round.oneOf([0n, 1n]),
+      ][target];
       const targetUnion = { case: COMPARED_FIELDS[target], value } as Compare["targetUnion"];
       return { ...this.#span(), target, targetUnion, result: round.oneOf([0, 1, 2, 3]) };
     });
-    return { compare, success: round.someOf(writable).map(operation), failure: round.someOf(writable, 1).map(operation) };
+    return {
+      compare,
+      success: round.someOf(writable).map(operation),
+      failure: round.someOf(writable, 1).map(operation),
+    };
   }
 }
 
@@ -129,15 +178,25 @@ export async function globalConfigRound(round: PdRound): Promise<void> {
   for (let i = 0; i < 4; i++) {
     const changes = round.someOf(names).map((name) => {
       const value = `${name}${i}`;
-      const change = round.oneOf([{ value }, { payload: bytesOf(value) }, { kind: EventType.DELETE }]);
+      const change = round.oneOf([
+        { value },
+        { payload: bytesOf(value) },
+        { kind: EventType.DELETE },
+      ]);
       if ("kind" in change) stored.delete(name);
       else stored.set(name, value);
       return GlobalConfigItem.make({ name, ...change });
     });
     await round.expectAnswer("StoreGlobalConfig", { configPath, changes }, {});
-    const items = names.map((name) => ({ name, payload: stored.get(name), error: stored.has(name) ? undefined : Boolean }));
+    const items = names.map((name) => ({
+      name,
+      payload: stored.get(name),
+      error: stored.has(name) ? undefined : Boolean,
+    }));
     await round.expectAnswer("LoadGlobalConfig", { configPath, names }, { items, revision: ANY });
-    const listed = items.filter(({ error }) => !error).map(({ name, payload }) => ({ name: configPath + name, payload }));
+    const listed = items
+      .filter(({ error }) => !error)
+      .map(({ name, payload }) => ({ name: configPath + name, payload }));
     await round.expectAnswer("LoadGlobalConfig", { configPath }, { items: listed, revision: ANY });
   }
 }

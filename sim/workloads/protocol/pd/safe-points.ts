@@ -34,7 +34,9 @@ export async function safePointRound(round: PdRound): Promise<void> {
 function sendGcRequest(round: PdRound, ts: bigint): Promise<unknown> {
   const id = round.oneOf(round.oneIn(5) ? ["gc_worker", "gc_worker", ""] : SERVICES);
   const ttl = round.oneOf([0n, 1000n, FOREVER, FOREVER]);
-  const keyspace = round.oneIn(2) ? ({ case: "keyspaceId", value: 0xffff_ffff } as const) : undefined;
+  const keyspace = round.oneIn(2)
+    ? ({ case: "keyspaceId", value: 0xffff_ffff } as const)
+    : undefined;
   // Each request takes the fields that it has.
   const fields = {
     keyspace,
@@ -52,10 +54,24 @@ function sendGcRequest(round: PdRound, ts: bigint): Promise<unknown> {
     includeGlobalGcBarriers: round.oneIn(2),
   };
   const method = round.oneOf([
-    "AdvanceTxnSafePoint", "AdvanceTxnSafePoint", "AdvanceGCSafePoint", "UpdateGCSafePoint", "UpdateGCSafePointV2",
-    "UpdateServiceGCSafePoint", "UpdateServiceSafePointV2", "SetGCBarrier", "SetGlobalGCBarrier", "DeleteGCBarrier",
-    "DeleteGlobalGCBarrier", "SetExternalTimestamp", "GetExternalTimestamp", "GetGCState", "GetAllKeyspacesGCStates",
-    "GetGCSafePoint", "GetGCSafePointV2", "GetAllGCSafePointV2",
+    "AdvanceTxnSafePoint",
+    "AdvanceTxnSafePoint",
+    "AdvanceGCSafePoint",
+    "UpdateGCSafePoint",
+    "UpdateGCSafePointV2",
+    "UpdateServiceGCSafePoint",
+    "UpdateServiceSafePointV2",
+    "SetGCBarrier",
+    "SetGlobalGCBarrier",
+    "DeleteGCBarrier",
+    "DeleteGlobalGCBarrier",
+    "SetExternalTimestamp",
+    "GetExternalTimestamp",
+    "GetGCState",
+    "GetAllKeyspacesGCStates",
+    "GetGCSafePoint",
+    "GetGCSafePointV2",
+    "GetAllGCSafePointV2",
   ]);
   return round.ask(method, fields);
 }
@@ -63,7 +79,15 @@ function sendGcRequest(round: PdRound, ts: bigint): Promise<unknown> {
 /** A barrier stops holding the safe point after its TTL. */
 async function expireBarrier(round: PdRound): Promise<void> {
   const target = await round.connection.cluster.placement.timestamp(round.backoff());
-  await round.ask("SetGCBarrier", { barrierId: SERVICES[0]!, barrierTs: target - 1n, ttlSeconds: 1n });
+  await round.ask("SetGCBarrier", {
+    barrierId: SERVICES[0]!,
+    barrierTs: target - 1n,
+    ttlSeconds: 1n,
+  });
   await round.sleep(1300);
-  await round.expectAnswer("AdvanceTxnSafePoint", { target }, { ...PD_OK, oldTxnSafePoint: ANY, newTxnSafePoint: target });
+  await round.expectAnswer(
+    "AdvanceTxnSafePoint",
+    { target },
+    { ...PD_OK, oldTxnSafePoint: ANY, newTxnSafePoint: target },
+  );
 }

@@ -78,7 +78,7 @@ async function repeatEnding(round: TxnRound, txn: Txn): Promise<void> {
   if (status === undefined) return;
   if (round.oneIn(2)) return resolveKeys(round, txn, status, round.someOf(round.keys));
   await replayWrite(round, txn);
-const fields = { startVersion: txn.startTs, keys: [txn.primary] };
+  const fields = { startVersion: txn.startTs, keys: [txn.primary] };
   if (status > 0n) await round.send(txn.primary, "KvCommit", { ...fields, commitVersion: status });
   await round.send(txn.primary, "KvBatchRollback", fields);
 }

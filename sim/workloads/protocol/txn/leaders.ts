@@ -25,16 +25,25 @@ export async function useZones(round: TxnRound): Promise<void> {
     if ((await round.locate(zone)).start !== zone) await round.split(zone);
   }
   // These also wake the regions, and wait for their leaders.
-  for (const key of round.keys) await round.send(key, "KvGet", { key, version: await round.timestamp() });
+  for (const key of round.keys)
+    await round.send(key, "KvGet", { key, version: await round.timestamp() });
 }
 
 /** The replicas of the key's region, its leader first. */
 export function peersOf({ world }: Round, key: Key): [Leader, ...Leader[]] {
   const all = world.stores
     .flatMap((machine) => replicasOf(machine).map((replica) => ({ machine, replica })))
-    .filter(({ replica: { region } }) => region.peers.length > 0 && inRange(encodeMemcomparable(key), region.startKey, region.endKey))
+    .filter(
+      ({ replica: { region } }) =>
+        region.peers.length > 0 &&
+        inRange(encodeMemcomparable(key), region.startKey, region.endKey),
+    )
     .map(({ machine, replica }) => {
-      const route = { regionId: replica.region.id, regionEpoch: replica.region.regionEpoch, peer: replica.peer };
+      const route = {
+        regionId: replica.region.id,
+        regionEpoch: replica.region.regionEpoch,
+        peer: replica.peer,
+      };
       return { machine, replica, route };
     });
   const leader = all.find(({ replica }) => replica.raft.role === "leader");
@@ -50,11 +59,14 @@ export async function moveLeader(round: TxnRound, key: Key): Promise<void> {
   let orderedMs = -Infinity;
   await round.until("a leader transfer", 20_000, () => {
     const there = replicasOf(target).find((one) => one.region.id === region);
-    if (there?.raft.role === "leader" && there.region.peers.length === world.knobs.replicas) return true;
+    if (there?.raft.role === "leader" && there.region.peers.length === world.knobs.replicas)
+      return true;
     if (round.nowMs - orderedMs < 2000) return false;
     orderedMs = round.nowMs;
-    if (world.knobs.replicas > 1) transferLeader(world, { type: "transfer_region", region, store: target.name });
-    else rearrange(world, { type: "rearrange_region", region, voters: [target.name], learners: [] });
+    if (world.knobs.replicas > 1)
+      transferLeader(world, { type: "transfer_region", region, store: target.name });
+    else
+      rearrange(world, { type: "rearrange_region", region, voters: [target.name], learners: [] });
     return false;
   });
   await round.send(key, "KvGet", { key, version: await round.timestamp() });
@@ -72,9 +84,14 @@ export async function handoverRound(round: TxnRound): Promise<void> {
   await (splits ? round.split(keyAfter(key)) : moveLeader(round, key));
   await round.sleep(2 * round.world.knobs.tickMs);
   for (const primaryLock of round.keys) {
-    const response = await round.send(primaryLock, "KvTxnHeartBeat", { primaryLock, startVersion: txn.startTs });
+    const response = await round.send(primaryLock, "KvTxnHeartBeat", {
+      primaryLock,
+      startVersion: txn.startTs,
+    });
     if (splits && peersOf(round, key)[0].machine !== before.machine) continue;
-    round.expectIfCalm(`a heartbeat after a ${splits ? "split" : "leader transfer"}`, response, { lockTtl: 3000 });
+    round.expectIfCalm(`a heartbeat after a ${splits ? "split" : "leader transfer"}`, response, {
+      lockTtl: 3000,
+    });
   }
   await settleAll(round);
   await round.check(true);

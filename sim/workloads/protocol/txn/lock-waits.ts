@@ -25,10 +25,16 @@ interface Waiting {
   reply?: { readonly atMs: number; readonly errors: readonly KeyError[] };
 }
 
-async function requestLock(round: TxnRound, { txn, key, mode }: LockRequest, waitTimeout: bigint): Promise<Waiting> {
+async function requestLock(
+  round: TxnRound,
+  { txn, key, mode }: LockRequest,
+  waitTimeout: bigint,
+): Promise<Waiting> {
   const sending = round.send(key, "KvPessimisticLock", {
     context: { resourceGroupTag: bytesOf(mode) },
-    mutations: [Mutation.make({ key, op: mode === "shared" ? Op.SharedPessimisticLock : Op.PessimisticLock })],
+    mutations: [
+      Mutation.make({ key, op: mode === "shared" ? Op.SharedPessimisticLock : Op.PessimisticLock }),
+    ],
     startVersion: txn,
     forUpdateTs: await round.timestamp(),
     wakeUpMode: wakeUpModeOf(mode === "fair"),
@@ -42,7 +48,13 @@ async function requestLock(round: TxnRound, { txn, key, mode }: LockRequest, wai
   return waiting;
 }
 
-function expectReply(round: TxnRound, what: unknown, { reply }: Waiting, error: Expected | undefined, [fromMs, toMs]: Span): void {
+function expectReply(
+  round: TxnRound,
+  what: unknown,
+  { reply }: Waiting,
+  error: Expected | undefined,
+  [fromMs, toMs]: Span,
+): void {
   const atMs = (ms: number): boolean => ms >= fromMs && ms <= toMs;
   round.expectIfCalm({ what, fromMs, toMs }, reply, { atMs, errors: error && [error] });
 }
@@ -54,11 +66,18 @@ export async function lockWaitRound(round: TxnRound): Promise<void> {
   const { tickMs, lockWaitMs } = round.world.knobs;
   const model = new WaitModel();
   const open = new Map<LockRequest, Waiting>();
-  const modes = round.oneOf<LockRequest["mode"][]>([["normal", "fair"], ["fair"], ["normal", "fair", "shared", "shared"]]);
+  const modes = round.oneOf<LockRequest["mode"][]>([
+    ["normal", "fair"],
+    ["fair"],
+    ["normal", "fair", "shared", "shared"],
+  ]);
   const endMs = round.nowMs + lockWaitMs / 2;
   while (round.nowMs < endMs) {
-    while (round.txns.filter(({ statuses }) => statuses.size === 0).length < 5) await round.begin(round.keys[0]!);
-    const idle = round.txns.filter((one) => one.statuses.size === 0 && ![...open.keys()].some(({ txn }) => txn === one.startTs));
+    while (round.txns.filter(({ statuses }) => statuses.size === 0).length < 5)
+      await round.begin(round.keys[0]!);
+    const idle = round.txns.filter(
+      (one) => one.statuses.size === 0 && ![...open.keys()].some(({ txn }) => txn === one.startTs),
+    );
     const txn = round.oneOf(idle);
     const held = model.granted.filter((lock) => lock.txn === txn.startTs);
     const beganMs = round.nowMs;
@@ -70,17 +89,27 @@ export async function lockWaitRound(round: TxnRound): Promise<void> {
       ends = model.release(lock, await releaseLock(round, txn, lock, held.length === 1));
     } else {
       const request = { txn: txn.startTs, key: round.oneOf(round.keys), mode: round.oneOf(modes) };
-      open.set(request, await requestLock(round, request, round.oneOf([0n, BigInt(lockWaitMs - 200), 2n ** 63n - 1n])));
+      open.set(
+        request,
+        await requestLock(
+          round,
+          request,
+          round.oneOf([0n, BigInt(lockWaitMs - 200), 2n ** 63n - 1n]),
+        ),
+      );
       ends = model.request(request);
     }
     const promptMs = round.nowMs + PROMPT_MS;
     await round.sleep(PROMPT_MS + delayMs);
     for (const { request, error, isDelayed } of ends) {
-      const span: Span = isDelayed === true ? [beganMs + WAKE_DELAY_MS, round.nowMs] : [beganMs, promptMs];
+      const span: Span =
+        isDelayed === true ? [beganMs + WAKE_DELAY_MS, round.nowMs] : [beganMs, promptMs];
       expectReply(round, request, open.get(request)!, error, span);
       open.delete(request);
     }
-    const infos = await joinAll(round.world.stores.map((store) => round.callStore(store, "GetLockWaitInfo", {})));
+    const infos = await joinAll(
+      round.world.stores.map((store) => round.callStore(store, "GetLockWaitInfo", {})),
+    );
     const entries = infos.flatMap((info) => info.entries).sort((a, b) => Number(a.txn - b.txn));
     round.expectIfCalm("GetLockWaitInfo", entries, model.entries());
   }
@@ -95,14 +124,24 @@ export async function lockWaitRound(round: TxnRound): Promise<void> {
 }
 
 /** By a one-phase commit or by a pessimistic rollback. Returns the commit timestamp, or 0. */
-async function releaseLock(round: TxnRound, txn: Txn, { key, mode }: LockRequest, isLast: boolean): Promise<bigint> {
+async function releaseLock(
+  round: TxnRound,
+  txn: Txn,
+  { key, mode }: LockRequest,
+  isLast: boolean,
+): Promise<bigint> {
   const fields = { startVersion: txn.startTs, forUpdateTs: await round.timestamp() };
   if (!isLast || mode === "shared" || round.oneIn(2)) {
     await round.send(key, "KVPessimisticRollback", { ...fields, keys: [key] });
     return 0n;
   }
   const mutations = [Mutation.make({ key, value: round.value() })];
-  const { onePcCommitTs } = await round.send(key, "KvPrewrite", { ...fields, mutations, primaryLock: key, tryOnePc: true });
+  const { onePcCommitTs } = await round.send(key, "KvPrewrite", {
+    ...fields,
+    mutations,
+    primaryLock: key,
+    tryOnePc: true,
+  });
   txn.statuses.add(onePcCommitTs);
   return onePcCommitTs;
 }

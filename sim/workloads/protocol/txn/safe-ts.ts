@@ -1,4 +1,6 @@
-/** The safe timestamp stops exactly below a lock, on every replica, and moves on after its commit. */
+/**
+ * The safe timestamp stops exactly below a lock, on every replica, and moves on after its commit.
+ */
 import { keyAfter } from "../../../../engine/base/bytes.ts";
 import type { Key } from "../../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
@@ -21,13 +23,24 @@ export async function safeTsRound(round: TxnRound): Promise<void> {
   await lockPlain(round, await round.begin(keyAfter(key)), [keyAfter(key)]);
   const txn = await prewritePlain(round, [key], () => round.oneOf([Op.Put, Op.Del]));
   const pushedTs = await round.timestamp();
-  await round.send(key, "KvCheckTxnStatus", { primaryKey: key, lockTs: txn.startTs, callerStartTs: pushedTs });
+  await round.send(key, "KvCheckTxnStatus", {
+    primaryKey: key,
+    lockTs: txn.startTs,
+    callerStartTs: pushedTs,
+  });
   await awaitSafeTs(round, key, pushedTs);
   for (const { machine, replica, route } of peersOf(round, key)) {
-    const read = (version: bigint): Promise<GetResponse> => round.callStore(machine, "KvGet", { key, version }, { ...route, staleRead: true });
-    const dataIsNotReady = { regionId: replica.region.id, peerId: replica.peer.id, safeTs: pushedTs };
+    const read = (version: bigint): Promise<GetResponse> =>
+      round.callStore(machine, "KvGet", { key, version }, { ...route, staleRead: true });
+    const dataIsNotReady = {
+      regionId: replica.region.id,
+      peerId: replica.peer.id,
+      safeTs: pushedTs,
+    };
     round.expectIfCalm("a stale read at the safe ts", await read(pushedTs), { notFound: true });
-    round.expectIfCalm("a stale read above it", await read(pushedTs + 1n), { regionError: { message: ANY, dataIsNotReady } });
+    round.expectIfCalm("a stale read above it", await read(pushedTs + 1n), {
+      regionError: { message: ANY, dataIsNotReady },
+    });
     const { safeTs } = await round.callStore(machine, "GetStoreSafeTS", {});
     round.expectIfCalm("the store's safe ts", safeTs, (ts: bigint) => ts > 0n && ts <= pushedTs);
   }
@@ -43,24 +56,39 @@ export async function safeTsRound(round: TxnRound): Promise<void> {
 
 async function safeTsAt(round: TxnRound, machine: StoreMachine, key: Key): Promise<bigint> {
   const startKey = encodeMemcomparable(key);
-  return (await round.callStore(machine, "GetStoreSafeTS", { keyRange: { startKey, endKey: keyAfter(startKey) } })).safeTs;
+  return (
+    await round.callStore(machine, "GetStoreSafeTS", {
+      keyRange: { startKey, endKey: keyAfter(startKey) },
+    })
+  ).safeTs;
 }
 
 async function awaitSafeTs(round: TxnRound, key: Key, ts: bigint): Promise<void> {
   for (const { machine } of peersOf(round, key)) {
     const withinMs = 3 * round.world.knobs.resolveMs + 500;
-    await round.until(`the safe ts of ${machine.name}`, withinMs, async () => (await safeTsAt(round, machine, key)) >= ts);
+    await round.until(
+      `the safe ts of ${machine.name}`,
+      withinMs,
+      async () => (await safeTsAt(round, machine, key)) >= ts,
+    );
   }
 }
 
-/** A store confirms a leader only if all its fields are right, and takes no safe ts from the future. */
+/**
+ * A store confirms a leader only if all its fields are right, and takes no safe ts from the future.
+ */
 async function checkLeader(round: TxnRound, key: Key): Promise<void> {
   const peers = peersOf(round, key);
   const { region, peer, raft, applied } = peers[0].replica;
   const { machine } = round.oneOf(peers);
   const epoch = region.regionEpoch!;
   const ts = round.latest + (10_000n << 18n);
-  const right = LeaderInfo.make({ regionId: region.id, peerId: peer.id, term: raft.term, regionEpoch: epoch });
+  const right = LeaderInfo.make({
+    regionId: region.id,
+    peerId: peer.id,
+    term: raft.term,
+    regionEpoch: epoch,
+  });
   const regions = [
     right,
     { ...right, readState: { appliedIndex: applied, safeTs: ts } },
@@ -73,5 +101,9 @@ async function checkLeader(round: TxnRound, key: Key): Promise<void> {
   ];
   const response = await round.callStore(machine, "CheckLeader", { regions, ts });
   round.expectIfCalm("CheckLeader", response, { regions: [region.id, region.id, region.id], ts });
-  round.expectIfCalm("the safe ts after it", await safeTsAt(round, machine, key), (safe: bigint) => safe > 1n && safe < ts);
+  round.expectIfCalm(
+    "the safe ts after it",
+    await safeTsAt(round, machine, key),
+    (safe: bigint) => safe > 1n && safe < ts,
+  );
 }

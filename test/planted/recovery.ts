@@ -1,0 +1,33 @@
+/** Planted bugs of disaster recovery. */
+import type { PlantedBug } from "./bug.ts";
+
+export const RECOVERY_BUGS: readonly PlantedBug[] = [
+  {
+    id: "U01",
+    name: "unsafe recovery does not apply the entries that a survivor does not know to be committed",
+    source: "design note 028",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/recovery/detach.ts",
+        find: "slice(log, nextIndex(replica.applied), log.last)",
+        replace: "slice(log, nextIndex(replica.applied), log.last).slice(0, 0)",
+      },
+    ],
+    scenarios: ["unsafe-recovery"],
+  },
+  {
+    id: "U02",
+    name: "recover-pd continues after the highest id that a store has seen",
+    source: "design note 028",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/recovery/rebuild.ts",
+        find: "ID_MARGIN = 100_000_000",
+        replace: "ID_MARGIN = 1",
+      },
+    ],
+    scenarios: ["lost-placement"],
+  },
+];
