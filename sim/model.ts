@@ -87,7 +87,8 @@ export interface World {
   operationsInFlight: number;
   /** Which faults may start (`faults/suspension.ts`). */
   allowedFaults: "all" | "mild" | "none";
-  /** Whether clients begin new operations. */
+  readonly onCall: ((call: unknown) => void) | undefined;
+/** Whether clients begin new operations. */
   clientsActive: boolean;
   /** Clients that stand still, and until when: what comes for them waits. */
   readonly still: Map<Client, number>;

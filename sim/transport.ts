@@ -63,7 +63,8 @@ export function beginCall(
   timeoutUs: number,
   owner: Owner,
 ): Call {
-  const id = world.nextCall;
+  world.onCall?.(request);
+const id = world.nextCall;
   world.nextCall = id + 1;
   const call: Call = { id, request, from, to, owner, over: false, ticket: undefined };
   const type = messageType(world.network.lanes, "call", request.method);

@@ -1,0 +1,1 @@
+export const UNREAD_FIELDS: readonly string[] = [];
