@@ -52,8 +52,8 @@ export interface Options {
   /** Called when nothing more happens, and the checks of what was seen begin. */
   readonly onChecks: (() => void) | undefined;
   /** Gets every request and stream message that a node sends to a server. */
-readonly onCall?: (call: unknown) => void;
-/** Shown the world as it is at the end of the run. */
+  readonly onCall?: (call: unknown) => void;
+  /** Shown the world as it is at the end of the run. */
   readonly inspect: ((world: World) => void) | undefined;
   /** Keeps the hash after every event, for comparing runs. */
   readonly recorded: boolean;
@@ -149,7 +149,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     losesGroups: scenario.faults.some((fault) => "regardless" in fault && fault.regardless),
     operationsInFlight: 0,
     allowedFaults: "all",
-onCall: options.onCall,
+    onCall: options.onCall,
     clientsActive: true,
     still: new Map(),
     stirred: false,

@@ -88,7 +88,7 @@ export interface World {
   /** Which faults may start (`faults/suspension.ts`). */
   allowedFaults: "all" | "mild" | "none";
   readonly onCall: ((call: unknown) => void) | undefined;
-/** Whether clients begin new operations. */
+  /** Whether clients begin new operations. */
   clientsActive: boolean;
   /** Clients that stand still, and until when: what comes for them waits. */
   readonly still: Map<Client, number>;

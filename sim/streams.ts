@@ -113,7 +113,7 @@ class Stream<Call, Reply> implements ClientStream<Call> {
   }
 
   #request(input: StreamInput<Call>): void {
-if ("call" in input) this.#world.onCall?.(input.call);
+    if ("call" in input) this.#world.onCall?.(input.call);
     this.#transmit("call", input, () => {
       this.#unread.push(input);
       this.#deliver();

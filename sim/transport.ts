@@ -64,7 +64,7 @@ export function beginCall(
   owner: Owner,
 ): Call {
   world.onCall?.(request);
-const id = world.nextCall;
+  const id = world.nextCall;
   world.nextCall = id + 1;
   const call: Call = { id, request, from, to, owner, over: false, ticket: undefined };
   const type = messageType(world.network.lanes, "call", request.method);

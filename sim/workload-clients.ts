@@ -38,7 +38,7 @@ const MIN_IMPORT_THINK_US = 150_000;
 
 /** All clients of the workload, and the auditor. */
 export function clientCount({ workload }: Scenario): number {
-  const single = (workload.splits > 0 ? 1 : 0) + (workload.replicaCounts.length > 0 ? 1 : 0);
+  const single = (hasSplitter(workload) ? 1 : 0) + (workload.replicaCounts.length > 0 ? 1 : 0);
   return (
     workload.registers +
     workload.inserts +
@@ -113,7 +113,7 @@ export function addClients(
   const border = borderOf(bank, workloadState);
   if (border !== undefined && workload.splits > 0) {
     add((node, name) => transactionalSplitter(world, node, name, workload.splits, border));
-  } else if (workload.splits > 0) {
+  } else if (hasSplitter(workload)) {
     const options = { slots: knobs.slots, most: workload.splits, thinkUs: 1_500_000 };
     add((node, name) => splitClient(world, node, name, options));
   }
@@ -167,6 +167,10 @@ export function addClients(
     add((node, name) => membershipClient(world, node, name, options));
   }
 }
+
+/** Rounds that check the timing of replies make their own splits. */
+const hasSplitter = ({ splits, protocol }: Scenario["workload"]): boolean =>
+  splits > 0 && protocol !== "scheduler";
 
 /** Keys of the transactional workload, as a splitter wants them; undefined where there is none. */
 function borderOf(

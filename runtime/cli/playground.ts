@@ -45,7 +45,10 @@ export function addPlayground(program: Command): void {
     .option(
       "--keyspace <names>",
       "use API version 2, and create these keyspaces (separated by commas)",
-      (names: string, earlier: readonly string[] = []) => [...earlier, ...names.split(",")],
+      (names: string, earlier: readonly string[] | undefined) => [
+        ...(earlier ?? []),
+        ...names.split(","),
+      ],
     )
     .option("--tidb <path>", "also run this tidb-server binary on the cluster")
     .action(async (options: Options) => {

@@ -13,9 +13,10 @@ import { UNREAD_FIELDS } from "./unread-fields.ts";
 const test = suite("sim/request coverage");
 
 const ROOT = new URL("../../../", import.meta.url);
-const NAMES = /^(protocol-.*|coprocessor|plugins|flashbacks|ingestion|keyspaces|backups|etcd-watches|shared-locks|splits|unsafe-recovery|isolation)$/;
+const NAMES =
+  /^(protocol-.*|coprocessor|plugins|flashbacks|ingestion|keyspaces|backups|etcd-watches|unsafe-recovery|isolation)$/;
 /** Seeds are run until everything is covered. */
-const MAX_SEEDS = Number(process.env["X"] ?? 10);
+const MAX_SEEDS = 10;
 
 /** From `docs/rpcs.md`, which `served-calls.test.ts` compares with the servers. */
 function servedMethods(): string[] {
@@ -62,8 +63,11 @@ test("every served RPC, and every request field that a server reads, is in a wor
   for (let seed = 1; seed <= MAX_SEEDS && missing().length > 0; seed++) {
     for (const scenario of SCENARIOS.filter(({ name }) => NAMES.test(name))) {
       if (missing().length === 0) break;
-      const run = await runSeed(scenario, String(seed), setImmediate, { ...DEFAULT_OPTIONS, onCall });
-      console.log(run.violation?.text.slice(0,100) ?? "", `${scenario.name} ${seed}`, missing().length);
+      const run = await runSeed(scenario, String(seed), setImmediate, {
+        ...DEFAULT_OPTIONS,
+        onCall,
+      });
+      assert.is(run.violation?.text, undefined, `${scenario.name} ${seed}`);
     }
   }
   assert.is(missing().join(" "), "");

@@ -7,13 +7,13 @@ const test = suite("tidb/keyspaces");
 
 for (const keyspace of ["", "DEFAULT"]) {
   test(`queries, an index and ANALYZE work with keyspace-name = "${keyspace}"`, async () => {
-    process.env["KEYSPACE_NAME"] = keyspace;
-    const deployment = await deploy({ stores: 1, storeConfig: "storage.api-version = 2" }).finally(
-      () => delete process.env["KEYSPACE_NAME"],
+    const deployment = await deploy(
+      { stores: 1, storeConfig: "storage.api-version = 2" },
+      `keyspace-name = "${keyspace}"`,
     );
     const sql = await session("test", deployment.tidb);
     const column = async (query: string): Promise<string> =>
-      (await sql(query)).map((row) => String(Object.values(row)[0])).join();
+      (await sql(query)).map((row) => row[0]).join();
     assert.match(await column("select @@tidb_config"), `"keyspace-name": "${keyspace}"`);
     const ids = Array.from({ length: 2000 }, (_, i) => i);
     await sql("create table t (id int primary key, a int, b int)");

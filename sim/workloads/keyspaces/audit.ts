@@ -93,6 +93,12 @@ async function disable(tenant: Tenant): Promise<void> {
     method: "GetAllKeyspaces",
     request: { header, startKeyspace: undefined, limit: 0 },
   }));
+  const page = await placement.call(tenant.backoff(), "GetAllKeyspaces", (header) => ({
+    method: "GetAllKeyspaces",
+    request: { header, startKeyspace: { case: "startId", value: 1 }, limit: 1 },
+  }));
+  const paged = page.keyspaces.map(({ name }) => name).join();
+  tenant.checker.expect(paged === KEYSPACES[1], `the page after DEFAULT has ${paged}`);
   const names = all.keyspaces.map(({ name }) => name).join();
   tenant.checker.expect(names === KEYSPACES.join(), `PD lists the keyspaces ${names}`);
   tenant.checker.expect(one.keyspace?.state === state, "a change of state is lost");

@@ -54,6 +54,9 @@ export async function fetchPages(
     data: query.plan,
     startTs,
     pagingSize: BigInt(query.pageRows),
+    // These end a page too, when a filter passes few of the rows.
+    maxKeysRead: BigInt(4 * query.pageRows),
+    pagingSizeBytes: BigInt(500 * query.pageRows),
   };
   const pages: Page[] = [];
   let known: Record<"resolvedLocks" | "committedLocks", bigint[]> = {

@@ -150,7 +150,9 @@ func (t *tenant) expire(ctx context.Context) error {
 func (t *tenant) clear(ctx context.Context) error {
 	t.keys, t.rawValues, t.txnValues = nil, nil, nil
 	_, err := t.txn.DeleteRange(ctx, nil, nil, 1)
-	return errors.Join(err, t.raw.DeleteRange(ctx, []byte{0}, nil))
+	// v2.0.7 does not cut an unbounded raw range to regions, so that one starts in the last.
+	last := []byte{0xff}
+	return errors.Join(err, t.raw.DeleteRange(ctx, nil, last), t.raw.DeleteRange(ctx, last, nil))
 }
 
 func refusals(ctx context.Context) error {

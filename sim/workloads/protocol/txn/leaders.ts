@@ -80,7 +80,8 @@ export async function handoverRound(round: TxnRound): Promise<void> {
   const txn = await round.begin(key);
   await lockPlain(round, txn, round.keys);
   const [before] = peersOf(round, key);
-  const splits = round.oneIn(3);
+  // A single replica is moved by demoting its leader, which is no transfer.
+  const splits = round.oneIn(3) || round.world.knobs.replicas === 1;
   await (splits ? round.split(keyAfter(key)) : moveLeader(round, key));
   await round.sleep(2 * round.world.knobs.tickMs);
   for (const primaryLock of round.keys) {
