@@ -8,7 +8,7 @@ import { ANY, show } from "../../../checkers/protocol/match.ts";
 import type { Expected } from "../../../checkers/protocol/match.ts";
 import { untilItSucceeds } from "../../leftovers.ts";
 import { bytesOf } from "../round.ts";
-import type { Fields, StoreMethod } from "../store-round.ts";
+import type { StoreMethod } from "../store-round.ts";
 import { peersOf, useZones } from "./leaders.ts";
 import type { TxnRound } from "./txn-round.ts";
 
