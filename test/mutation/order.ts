@@ -6,8 +6,9 @@ const REPLICATION: readonly string[] = [
   "swarm",
   "rearrangements",
   "deposed-leaders",
+"replica-repair","steady-reads","protocol-scheduler",
   "missed-merges",
-  "rotting-disks",
+  
   "late-handovers",
   "struck-snapshots",
   "brief-stays",
@@ -20,21 +21,21 @@ const REPLICATION: readonly string[] = [
   "late-removals",
   "power-loss",
   "splits",
-  "joining-members",
+  "joining-members","protocol-raw","unsafe-recovery","keyspaces","rotting-disks",
 ];
 
 const TRANSACTIONS: readonly string[] = [
-  "isolation",
+  "protocol-transactions","protocol-scheduler","isolation","protocol-transactions","protocol-faults","lock-contention",
   "bank",
   "flashbacks",
   "shared-locks",
   "late-calls",
-  "ingestion",
+  "protocol-transactions","protocol-scheduler","keyspaces","ingestion",
   "coprocessor",
   "swarm-transactions",
   "late-collections",
   "merges-transactions",
-  "hibernation",
+  "protocol-transactions","hibernation",
   "churn-transactions",
 ];
 
