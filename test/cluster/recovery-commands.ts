@@ -11,9 +11,11 @@ export const FAST_STORE =
 /** The exit status, a space and the output. */
 export const run = (program: string, args: readonly string[]): Promise<string> =>
   new Promise((resolve) => {
-    execFile(program, args, (error, stdout, stderr) =>
-      resolve(`${error?.code ?? 0} ${stdout}${stderr}`),
+    const child = execFile(program, args, { timeout: 120_000 }, (error, stdout, stderr) =>
+      resolve(`${error?.signal ?? error?.code ?? 0} ${stdout}${stderr}`),
     );
+// pd-ctl reads further arguments from a pipe.
+child.stdin?.end();
   });
 
 export const flagOf = ({ args }: Node, name: string): string =>

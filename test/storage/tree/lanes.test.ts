@@ -2,7 +2,7 @@ import * as assert from "uvu/assert";
 import { Key } from "../../../engine/base/bytes.ts";
 import { RegionId } from "../../../engine/base/ids.ts";
 import { TOMBSTONE } from "../../../engine/storage/table/types.ts";
-import { pressure } from "../../../engine/storage/lsm/pressure.ts";
+import { awaitsRetry, pressure } from "../../../engine/storage/lsm/pressure.ts";
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import { reserve, stackOf, withMemtable } from "../../../engine/storage/state.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
@@ -253,6 +253,21 @@ test("received files that fail are the owner's to give up, and nothing else stop
   rig.settle();
   assert.not(rig.disk.list().includes(file));
   assert.equal(rig.state.tree.doomed, []);
+});
+
+test("a table whose removal the disk refuses is removed by a retry", () => {
+  const rig = new TreeRig().start();
+  const { state, number } = reserve(rig.state);
+  rig.state = state;
+  const file = tableFile(number);
+  rig.input({ type: "files", ticket: rig.ticket(), operations: [{ type: "create", file }] });
+  rig.settle().disk.become({ ...HEALTHY_DISK, spaceFailure: 1 });
+  rig.input({ type: "discard", numbers: [number] });
+  rig.settle().disk.become(HEALTHY_DISK);
+  assert.equal([rig.disk.list().includes(file), awaitsRetry(rig.state)], [true, true]);
+  rig.input({ type: "retry" });
+  rig.settle();
+  assert.equal([rig.disk.list().includes(file), awaitsRetry(rig.state)], [false, false]);
 });
 
 test("what waits to be written of tables that are given up is left undone", () => {
