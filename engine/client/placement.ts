@@ -12,6 +12,7 @@ import {
   GetMembersRequest,
   GetRegionRequest,
   GetStoreRequest,
+  IsBootstrappedRequest,
   RequestHeader,
   type ResponseHeader,
   TsoRequest,
@@ -297,12 +298,34 @@ export class Placement {
         failed(header?.error?.message ?? "no leader is elected");
         continue;
       }
+      const clusterId = header?.clusterId ?? 0n;
+      if (!(await this.#mayAdopt(backoff, endpointOf(url), clusterId))) {
+        failed(
+          `cluster ${clusterId} has replaced ${this.#cluster}, and is empty or does not answer`,
+        );
+        continue;
+      }
       this.#failures.clear();
-      this.#cluster = header?.clusterId ?? 0n;
+      this.#cluster = clusterId;
       this.#leader = endpointOf(url);
       return this.#leader;
     }
     return undefined;
+  }
+
+  /** A PD that has lost its data has another cluster id, and may issue old timestamps again. */
+  async #mayAdopt(backoff: Backoff, leader: string, clusterId: bigint): Promise<boolean> {
+    if (this.#cluster === 0n || this.#cluster === clusterId) return true;
+    const request = IsBootstrappedRequest.make({ header: RequestHeader.make({ clusterId }) });
+    const options = { timeoutMs: backoff.timeoutMs(1000), signal: backoff.signal };
+    const answer = await this.#ports.transport.pd(
+      leader,
+      { method: "IsBootstrapped", request },
+      options,
+    );
+    return (
+      answer.ok && answer.reply.method === "IsBootstrapped" && answer.reply.response.bootstrapped
+    );
   }
 
   #noLeader(): string {

@@ -53,6 +53,8 @@ export interface Checks {
   versionArchive: VersionArchive | undefined;
   /** What the placement driver had committed a moment ago (`convergence.ts`). */
   placementCommit: number;
+  /** The most keys in one write, set by the workloads that send hundreds. */
+  bulkWriteKeys: number;
   /**
    * The same of each region's log, where clients go on writing while the cluster recovers.
    * Undefined where all are at rest: members must then have everything.
@@ -82,5 +84,6 @@ export const checksOf = (ignored: readonly CheckName[] = []): Checks => ({
   keyspaceSafePoints: new Map(),
   versionArchive: undefined,
   placementCommit: 0,
+  bulkWriteKeys: 0,
   regionLogs: undefined,
 });

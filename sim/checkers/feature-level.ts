@@ -70,7 +70,7 @@ export function lacksLevel(world: World): Machine | undefined {
 }
 
 /** A store that lost its disk before its upgrade holds the level back until it is removed. */
-const hasLostOldStore = ({ members, stores }: World): boolean =>
+export const hasLostOldStore = ({ members, stores }: World): boolean =>
   members.some(({ state }) =>
     state?.catalog.stores.some(
       (store) =>

@@ -7,11 +7,13 @@ const BUDGETS = 4;
 const SLICES_OVER = 3;
 /** Work that is never divided: the keys of one write, or the live versions of one key. */
 const INDIVISIBLE_WORK = 1 << 20;
+const WORK_PER_KEY = 8 << 10;
 
 export function checkReadWork(world: World, { name, config }: StoreMachine, work: number): void {
   if (work === 0 || config.reads === undefined) return;
   const { stepWork, sliceWork } = config.reads;
-  const limit = BUDGETS * (stepWork + SLICES_OVER * sliceWork) + INDIVISIBLE_WORK;
+  const indivisible = Math.max(INDIVISIBLE_WORK, WORK_PER_KEY * world.checks.bulkWriteKeys);
+  const limit = BUDGETS * (stepWork + SLICES_OVER * sliceWork) + indivisible;
   if (work <= limit) return passed(world, "work per step");
   const text = `${name} does ${work} units of read work in one step; the limit is ${limit}`;
   violated(world, "work per step", text, { nodes: [name] });

@@ -6,7 +6,7 @@ import { leaderOf } from "../faults/orders.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { runUntil } from "../world.ts";
 import { converge } from "./phase.ts";
-import { isUpgrading } from "../checkers/feature-level.ts";
+import { hasLostOldStore, isUpgrading } from "../checkers/feature-level.ts";
 
 /** Longer than any pause of a scheduler, and than flow statistics last. */
 const QUIET_US = 10_000_000;
@@ -15,7 +15,7 @@ const WITHIN_US = 180_000_000;
 export async function awaitBalance(world: World, livenessMs: number): Promise<void> {
   if (world.leftOut.size > 0 || world.checks.exemptions.size > 0) return;
   // The schedulers do not run before the last node is upgraded.
-  if (isUpgrading(world)) return;
+  if (isUpgrading(world) || hasLostOldStore(world)) return;
   const deadlineUs = world.timeUs + WITHIN_US;
   let totals: unknown;
   for (let quietSinceUs = world.timeUs; world.timeUs - quietSinceUs < QUIET_US;) {

@@ -14,8 +14,8 @@ export const run = (program: string, args: readonly string[]): Promise<string> =
     const child = execFile(program, args, { timeout: 120_000 }, (error, stdout, stderr) =>
       resolve(`${error?.signal ?? error?.code ?? 0} ${stdout}${stderr}`),
     );
-// pd-ctl reads further arguments from a pipe.
-child.stdin?.end();
+    // pd-ctl reads further arguments from a pipe.
+    child.stdin?.end();
   });
 
 export const flagOf = ({ args }: Node, name: string): string =>

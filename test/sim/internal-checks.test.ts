@@ -59,7 +59,11 @@ const FORGERIES: readonly (readonly [InternalCheck, string, Forgery])[] = [
     "a match index without an acknowledgement",
     { raft: { peers: raft.peers.map((peer) => ({ ...peer, matched: LogIndex(999) })) } },
   ],
-  ["votes", "a leader without votes", { raft: { term: Term(raft.term + 1) } }],
+  [
+    "votes",
+    "a leader without votes",
+    { raft: { term: Term(raft.term + 1), termStart: LogIndex(raft.log.last + 1) } },
+  ],
   ["read index", "an unconfirmed round", { raft: { reads: { ...raft.reads, round: 999 } } }],
   [
     "leader transfers",

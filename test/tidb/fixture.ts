@@ -32,21 +32,13 @@ let unistore: Promise<Tidb> | undefined;
 const binary = (): string => process.env["TIDB_SERVER"] || skip("TIDB_SERVER is not set");
 
 /** TiDB on a cluster of its own. */
-export async function deploy(
-  plan: Partial<Omit<ClusterPlan, "directory">>,
-  config: string = "",
-): Promise<Deployment> {
+export async function deploy(plan: Partial<Omit<ClusterPlan, "directory">>): Promise<Deployment> {
   const file = binary();
   const directory = temporaryDirectory();
   const cluster = await startCluster({ pds: 1, stores: 1, ...plan, directory });
   afterRun(() => cluster.stop());
   const { endpoints } = cluster;
-  const tidb = await startTidb({
-    binary: file,
-    directory: join(directory, "tidb"),
-    endpoints,
-    config,
-  });
+  const tidb = await startTidb({ binary: file, directory: join(directory, "tidb"), endpoints });
   afterRun(() => tidb.stop());
   return { directory, cluster, tidb, stop: () => tidb.stop().then(() => cluster.stop()) };
 }

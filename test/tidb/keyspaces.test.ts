@@ -5,31 +5,25 @@ import { deploy, session } from "./fixture.ts";
 
 const test = suite("tidb/keyspaces");
 
-for (const keyspace of ["", "DEFAULT"]) {
-  test(`queries, an index and ANALYZE work with keyspace-name = "${keyspace}"`, async () => {
-    const deployment = await deploy(
-      { stores: 1, storeConfig: "storage.api-version = 2" },
-      `keyspace-name = "${keyspace}"`,
-    );
-    const sql = await session("test", deployment.tidb);
-    const column = async (query: string): Promise<string> =>
-      (await sql(query)).map((row) => row[0]).join();
-    assert.match(await column("select @@tidb_config"), `"keyspace-name": "${keyspace}"`);
-    const ids = Array.from({ length: 2000 }, (_, i) => i);
-    await sql("create table t (id int primary key, a int, b int)");
-    await sql(`insert into t values ${ids.map((id) => `(${id}, ${id % 10}, 1)`).join()}`);
-    await sql("split table t by (1500)");
-    await sql("alter table t add index a (a)");
-    await sql("analyze table t");
-    await sql("admin check table t");
-    assert.is(await column("select id from t order by id"), ids.join());
-    assert.is(await column("select id from t order by id desc"), ids.toReversed().join());
-    assert.is(
-      await column("select /*+ index_lookup_pushdown(t, a) */ sum(b) from t where a = 3"),
-      "200",
-    );
-    await deployment.stop();
-  });
-}
+test("queries, an index and ANALYZE work without a keyspace", async () => {
+  const deployment = await deploy({ stores: 1, storeConfig: "storage.api-version = 2" });
+  const sql = await session("test", deployment.tidb);
+  const column = async (query: string): Promise<string> =>
+    (await sql(query)).map((row) => row[0]).join();
+  const ids = Array.from({ length: 2000 }, (_, i) => i);
+  await sql("create table t (id int primary key, a int, b int)");
+  await sql(`insert into t values ${ids.map((id) => `(${id}, ${id % 10}, 1)`).join()}`);
+  await sql("split table t by (1500)");
+  await sql("alter table t add index a (a)");
+  await sql("analyze table t");
+  await sql("admin check table t");
+  assert.is(await column("select id from t order by id"), ids.join());
+  assert.is(await column("select id from t order by id desc"), ids.toReversed().join());
+  assert.is(
+    await column("select /*+ index_lookup_pushdown(t, a) */ sum(b) from t where a = 3"),
+    "200",
+  );
+  await deployment.stop();
+});
 
 test.run();

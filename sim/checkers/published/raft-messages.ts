@@ -137,7 +137,8 @@ function timeoutNowProblem(
   if ((before.transfer ?? after.transfer) === undefined) {
     return `lets peer ${to} campaign and keeps its lease`;
   }
-  if (step.inputs.length === 1 && after.transfer?.to !== to) {
+  // A transfer can be replaced in the step that sends its last request.
+  if (step.inputs.length === 1 && after.transfer?.to !== to && before.transfer?.to !== to) {
     return `lets peer ${to} campaign, which is not the target of its transfer`;
   }
   return index < before.log.last

@@ -49,8 +49,8 @@ export function peersOf({ world }: Round, key: Key): [Leader, ...Leader[]] {
   const leader = all.find(({ replica }) => replica.raft.role === "leader");
   if (leader === undefined) throw new ClientError("timeout", `the region of ${key} has no leader`);
   // A removed replica lives until it learns of its removal.
-const members = leader.replica.region.peers.map(({ id }) => id);
-return [leader, ...all.filter((one) => one !== leader && members.includes(one.replica.peer.id))];
+  const members = leader.replica.region.peers.map(({ id }) => id);
+  return [leader, ...all.filter((one) => one !== leader && members.includes(one.replica.peer.id))];
 }
 
 export async function moveLeader(round: TxnRound, key: Key): Promise<void> {

@@ -13,6 +13,7 @@ import { moveLeader, useZones } from "./leaders.ts";
 import { wakeUpModeOf } from "./pessimistic.ts";
 import { settleAll } from "./resolver.ts";
 import type { Txn, TxnRound } from "./txn-round.ts";
+import { replicasOf } from "../../../checkers/look.ts";
 
 /** A few round trips. It is below the stores' wake-up delay. */
 const PROMPT_MS = 12;
@@ -150,6 +151,13 @@ async function releaseLock(
 export async function deadlockRound(round: TxnRound): Promise<void> {
   await useZones(round);
   if (round.oneIn(2)) await moveLeader(round, round.oneOf(round.keys));
+  // A removed replica of the first region names an old detector until its election timeout.
+  await round.until("the stores to agree on the detector", 20_000, () => {
+    const firsts = round.world.stores
+      .flatMap(replicasOf)
+      .filter(({ region, raft }) => region.startKey === "" && raft.leader !== 0);
+    return new Set(firsts.map(({ raft }) => raft.leader)).size === 1;
+  });
   const keys = sample(round.random, round.keys, between(round.random, 2, 3));
   for (const key of keys) await lockPlain(round, await round.begin(key), [key]);
   const all: Waiting[] = [];
