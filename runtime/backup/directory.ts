@@ -29,7 +29,8 @@ export class FileDirectory implements Directory {
     const { path } = this;
     const created = await attempt(`create ${path}`, async () => {
       const first = await mkdir(path, { recursive: true });
-      for (let at = path; first !== undefined && at.startsWith(first); at = dirname(at)) {
+      if (first === undefined) return undefined;
+      for (let at = path; at.startsWith(first); at = dirname(at)) {
         await syncDirectory(dirname(at));
       }
       return first;

@@ -16,6 +16,7 @@ import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { RECOVERY_BUGS } from "./recovery.ts";
 import { RESOURCE_BUGS } from "./resources.ts";
+import { PROTOCOL_BUGS } from "./protocol.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
@@ -229,4 +230,5 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...RECOVERY_BUGS,
   ...PUSH_DOWN_BUGS,
   ...BACKUP_BUGS,
+  ...PROTOCOL_BUGS,
 ];

@@ -71,7 +71,8 @@ export async function splitAndScatter(
     }));
     if (i > 0 && regions.length > 1) created.push(regions[0]!);
   }
-  for (let i = 0; i < created.length && stores > 1; i += SCATTER_BATCH) {
+  if (stores <= 1) return;
+  for (let i = 0; i < created.length; i += SCATTER_BATCH) {
     await bestEffort(() => scatter(data, created.slice(i, i + SCATTER_BATCH), stores));
   }
 }

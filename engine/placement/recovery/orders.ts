@@ -17,6 +17,8 @@ import { ALREADY_RUNNING, NOT_RUNNING } from "./apply.ts";
 import {
   type RecoveryCommand,
   type RecoveryOrder,
+  endRun,
+  wholeMs,
   isRecovering,
   isSurvivor,
   isUnregistered,
@@ -45,13 +47,6 @@ export function afterRebuild(leadership: Leadership, catalog: Catalog, now: Now)
     oracle: { ...oracle, physical: Math.max(oracle.physical, catalog.windowEnd) },
   };
 }
-
-export const endRun = (run: RecoveryRun, now: Now, failure: string): RecoveryCommand => ({
-  type: "set_run",
-  run: { ...run, endedMs: wholeMs(now), failure },
-});
-
-const wholeMs = ({ wallMs }: Now): number => Math.max(1, Math.floor(wallMs));
 
 function commandOf(context: CallContext, order: RecoveryOrder): RecoveryCommand | string {
   const { catalog, now } = context;

@@ -13,11 +13,11 @@ import { type Registry, scan, versionOf } from "../catalog/registry.ts";
 import { storeById } from "../catalog/stores.ts";
 import { takeIds } from "../leadership.ts";
 import { type Turn, amend } from "../turn.ts";
-import { endRun } from "./orders.ts";
 import { type RecoveryStep, type ReportedReplica, noObservations, planStep } from "./planner.ts";
 import {
   type RecoveryCommand,
   type RecoveryRound,
+  endRun,
   isRecovering,
   isSurvivor,
   isUnregistered,

@@ -8,6 +8,7 @@ import type {
   RecoveryRun,
 } from "../../protocol/gen/recoverypb.ts";
 import type { Observations } from "./planner.ts";
+import type { Now } from "../../base/time.ts";
 
 export interface RecoveryRecord {
   /**
@@ -62,3 +63,10 @@ export const isSurvivor = (store: Store): boolean =>
 
 /** `recover-pd` records a store without an address if it could not ask it. */
 export const isUnregistered = (store: Store): boolean => store.address === "";
+
+export const endRun = (run: RecoveryRun, now: Now, failure: string): RecoveryCommand => ({
+  type: "set_run",
+  run: { ...run, endedMs: wholeMs(now), failure },
+});
+
+export const wholeMs = ({ wallMs }: Now): number => Math.max(1, Math.floor(wallMs));

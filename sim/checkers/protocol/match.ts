@@ -46,7 +46,8 @@ export function show(value: unknown): string {
     if (value.length <= SHOWN_CHARACTERS) return JSON.stringify(value);
     return `${JSON.stringify(value.slice(0, SHOWN_CHARACTERS).trimEnd())}(${value.length} bytes)`;
   }
-  if (typeof value !== "object" || value instanceof RegExp) return String(value);
+  if (value instanceof RegExp) return String(value);
+  if (typeof value !== "object") return `${value as bigint | number | boolean | undefined}`;
   if (Array.isArray(value)) {
     const more = value.length > SHOWN_ITEMS ? `, ${value.length - SHOWN_ITEMS} more` : "";
     return `[${value.slice(0, SHOWN_ITEMS).map(show).join(", ")}${more}]`;

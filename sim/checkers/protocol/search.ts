@@ -101,7 +101,8 @@ function interner(): (value: unknown) => string {
   const byObject = new Map<unknown, string>();
   const byContent = new Map<string, string>();
   const idOf = (value: unknown): string => {
-    if (typeof value !== "object") return String(value as string);
+    if (typeof value !== "object")
+      return `${value as string | bigint | number | boolean | undefined}`;
     const known = byObject.get(value);
     if (known !== undefined) return known;
     const entries = value instanceof Map ? [...value] : Object.entries(value as object);

@@ -33,7 +33,7 @@ export function storeCall<M extends StoreMethod>(
 ): TikvCall {
   const context = route && Context.make({ ...route, ...fields.context });
   const { request } = TIKV_SERVICE.methods[method];
-  return { method, request: request.make({ ...fields, context } as never) } as TikvCall;
+  return { method, request: request.make({ ...fields, context }) } as TikvCall;
 }
 
 export class StoreRound extends Round {
@@ -85,7 +85,7 @@ export class StoreRound extends Round {
         recordings.set(call, { attempts: this.attempts, bounds: located });
       return call;
     });
-    return sent.type === "reply" ? (sent.response as never) : undefined;
+    return sent.type === "reply" ? sent.response : undefined;
   }
 
   /** Sends to the region of `key`, wherever that is. */

@@ -1,5 +1,4 @@
 /** List-append transactions in every commit mode, judged by the simulator's isolation checkers. */
-import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import type { TxnClient } from "../../../runtime/client/index.ts";
 import type { Access, Transaction } from "../../../sim/checkers/transactions/history.ts";
 import { checkIsolation } from "../../../sim/checkers/transactions/isolation.ts";
@@ -71,9 +70,7 @@ export class Lists {
       if (one.outcome !== "unknown" || one.commitTs !== undefined) continue;
       const { key, value } = one.accesses.find((access) => access.type === "append")!;
       const isVisible = async (at: bigint): Promise<boolean> =>
-        listOf(await (await client.snapshot(at as Timestamp)).get(key, FINAL_TIMEOUT)).includes(
-          value,
-        );
+        listOf(await (await client.snapshot(at)).get(key, FINAL_TIMEOUT)).includes(value);
       let [before, commitTs]: [bigint, bigint] = [
         one.startTs!,
         await client.timestamp(FINAL_TIMEOUT),

@@ -7,7 +7,7 @@ import { replicasOf } from "../../../checkers/look.ts";
 import type { Placed } from "../../../checkers/look.ts";
 import { rearrange } from "../../../faults/orders.ts";
 import type { Round } from "../round.ts";
-import { lockPlain } from "./bulk.ts";
+import { lockPlain } from "./plain.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
 

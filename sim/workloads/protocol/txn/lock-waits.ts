@@ -8,7 +8,7 @@ import { between, sample } from "../../../random.ts";
 import type { Span } from "../../../scenario.ts";
 import { failureOf } from "../../library.ts";
 import { bytesOf, joinAll } from "../round.ts";
-import { lockPlain } from "./bulk.ts";
+import { lockPlain } from "./plain.ts";
 import { moveLeader, useZones } from "./leaders.ts";
 import { wakeUpModeOf } from "./pessimistic.ts";
 import { settleAll } from "./resolver.ts";

@@ -9,7 +9,7 @@ import { withoutGarbage } from "../../../checkers/protocol/txn/maintenance.ts";
 import { pickWeighted } from "../../../random.ts";
 import { untilItSucceeds } from "../../leftovers.ts";
 import { storeCall } from "../store-round.ts";
-import { lockPlain, prewritePlain } from "./bulk.ts";
+import { lockPlain, prewritePlain } from "./plain.ts";
 import { readSnapshot } from "./readers.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";

@@ -9,7 +9,7 @@ import { LeaderInfo, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { GetResponse } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";
 import type { StoreMachine } from "../../../model.ts";
-import { endPlain, lockPlain, prewritePlain } from "./bulk.ts";
+import { endPlain, lockPlain, prewritePlain } from "./plain.ts";
 import { peersOf, useZones } from "./leaders.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
