@@ -61,8 +61,7 @@ export function enterTreeInput(
         ...tree,
         stalled: false,
         settled: false,
-        doomed: [...tree.doomed, ...tree.undeleted],
-        undeleted: [],
+        undeleted: tree.undeleted.map(({ file }) => ({ file, isDue: true })),
       });
     default:
       return unreachable(input);

@@ -47,32 +47,50 @@ export function failTreeWrite(
   const { writing } = state.tree;
   assert(writing !== undefined, "a write is under way");
   const now: TreeState = { ...state.tree, writing: undefined };
+  const undeleted =
+    reason === "missing" ? now.undeleted : [...now.undeleted, { file, isDue: false }];
   switch (writing.type) {
     case "removal": {
       // The files before `file` are gone.
       const at = writing.numbers.indexOf(tableNumber(file) ?? 0);
       const done = new Set(at < 0 ? writing.numbers : writing.numbers.slice(0, at + 1));
-      const refused = reason === "missing" ? [] : [...done].slice(Math.max(at, 0));
+
       return withTree(state, {
         ...now,
         doomed: now.doomed.filter((n) => !done.has(n)),
-        undeleted: [...now.undeleted, ...refused],
+        undeleted,
       });
     }
-    case "files":
-      effects.push({ type: "files_failed", ticket: writing.request.ticket, reason, file });
-      return withTree(state, { ...now, files: now.files.slice(1) });
+    case "files": {
+      const { ticket, operations } = writing.request;
+      effects.push({ type: "files_failed", ticket, reason, file });
+      const isRemoval = operations.every(({ type }) => type === "remove");
+      return withTree(state, {
+        ...now,
+        ...(isRemoval && { undeleted }),
+        files: now.files.slice(1),
+      });
+    }
     case "edit":
-      if (isDone(writing, file)) return withTree(state, afterEdit(state, now, writing, effects));
+      if (isDone(writing, file))
+        return withTree(state, afterEdit(state, { ...now, undeleted }, writing, effects));
       if (reason !== "no_space" || !isHarmless(writing, file)) return undefined;
       effects.push({ type: "stalled", reason, file });
-      return withTree(state, withoutEdit(now, writing, state.config.lsm.manifestBytes));
+      // A failed rewrite leaves its temporary file.
+      return withTree(
+        state,
+        withoutEdit(
+          writing.rewrites ? { ...now, undeleted } : now,
+          writing,
+          state.config.lsm.manifestBytes,
+        ),
+      );
     default:
       return unreachable(writing);
   }
 }
 
-/** Whether only the manifest before could not be removed: the next start does. */
+/** Whether only the manifest before could not be removed. */
 const isDone = ({ rewrites, manifest }: EditWriting, file: FileName): boolean =>
   rewrites && file === manifestFile(manifest.number - 1);
 

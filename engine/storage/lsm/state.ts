@@ -5,7 +5,7 @@
 import type { Key } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import type { KeyRange } from "../../base/range.ts";
-import type { DiskOperation } from "../disk.ts";
+import type { DiskOperation, FileName } from "../disk.ts";
 import type { TableMeta } from "../table/types.ts";
 import type { ColumnFamily } from "../types.ts";
 import type { Debt } from "./compaction/debt.ts";
@@ -35,8 +35,8 @@ export interface TreeState extends Facts {
   readonly files: readonly FilesRequest[];
   /** Tables that nothing names any more; their files go when no job reads them. */
   readonly doomed: readonly number[];
-  /** Obsolete tables that the disk has refused to remove. `retry` tries again. */
-  readonly undeleted: readonly number[];
+  /** Obsolete files that the disk has refused to remove. `retry` makes them due again. */
+  readonly undeleted: readonly { readonly file: FileName; readonly isDue: boolean }[];
   /** Tables that suspended reads still use. Their files are kept. */
   readonly pinned: ReadonlySet<number>;
   /** The one write of this lane under way. */
@@ -218,5 +218,6 @@ export const isIdle = (now: TreeState): boolean =>
       now.extractions.length === 0 &&
       now.files.length === 0 &&
       now.doomed.length === 0 &&
+      now.undeleted.length === 0 &&
       now.compactions.length === 0 &&
       now.condemned.size === 0;

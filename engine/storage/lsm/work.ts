@@ -227,6 +227,19 @@ function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState
     );
     return beginLane(state, { type: "removal", ticket, numbers }, operations, effects);
   }
+  const again = now.undeleted.find(({ isDue }) => isDue);
+  if (again !== undefined) {
+    const rest = withTree(state, {
+      ...now,
+      undeleted: now.undeleted.filter((one) => one !== again),
+    });
+    return beginLane(
+      rest,
+      { type: "removal", ticket, numbers: [] },
+      [{ type: "remove", file: again.file }],
+      effects,
+    );
+  }
   const due = now.stalled ? undefined : nextEdit(state);
   if (due !== undefined) return writeEdit(state, due, effects);
   const request = now.files[0];
