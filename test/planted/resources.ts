@@ -80,7 +80,7 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    scenarios: ["bank"],
+    scenarios: ["lock-contention"],
   },
   {
     id: "L07",

@@ -32,6 +32,7 @@ import { deadlockRound, lockWaitRound } from "./txn/lock-waits.ts";
 import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
 import { safeTsRound } from "./txn/safe-ts.ts";
 import { TxnRound } from "./txn/txn-round.ts";
+import { cleanStopRound } from "./txn/clean-stop.ts";
 
 export type ProtocolWorkload = "transactions" | "contention" | "scheduler" | "raw" | "placement";
 
@@ -73,6 +74,7 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
     [2, kind("safe timestamps", TxnRound, safeTsRound)],
     [2, kind("rejections", TxnRound, rejectionRound)],
     [2, kind("ImportSST calls", TxnRound, importServiceRound)],
+    [0, kind("a clean stop", TxnRound, cleanStopRound)],
   ],
   raw: [
     [2, kind("raw requests", StoreRound, rawRound)],
