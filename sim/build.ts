@@ -73,7 +73,6 @@ export interface Options {
   readonly guests: number;
   /** Checks whose violations do not end the run. */
   readonly ignoredChecks?: readonly CheckName[];
-  readonly onInputs?: World["onInputs"];
 }
 
 export const DEFAULT_OPTIONS: Options = {
@@ -156,7 +155,6 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     drain,
     timeline: options.timeline,
     eventLog: options.eventLog,
-    onInputs: options.onInputs,
   };
   for (let i = 0; i < knobs.stores; i++) stores.push(storeMachine(world, i));
   for (const store of stores) installPlugins(store, scenario.plugins ?? new Map());

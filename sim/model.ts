@@ -95,8 +95,6 @@ export interface World {
   /** Set where a promise was settled: what waits for it goes on before the next event. */
   stirred: boolean;
   readonly drain: Drain;
-  /** Is shown the inbox of each server before its step. */
-  readonly onInputs?: ((machine: Machine) => void) | undefined;
   /** Takes down what happens, for a picture; undefined where nobody wants one. */
   readonly timeline: Recorder | undefined;
   /** Keeps every event, and holds the run where it is told to; undefined outside a debugger. */

@@ -27,7 +27,6 @@ export function givePlacement(
 
 /** Takes the inputs of the step that begins now. */
 export function takeInputs<M extends Machine>(world: World, machine: M): M["inbox"] {
-  world.onInputs?.(machine);
   const { inbox } = machine;
   machine.inbox =
     inbox.length > 1 && buggify(world, machine, "single_input") ? inbox.splice(1) : [];

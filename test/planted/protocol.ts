@@ -4,11 +4,15 @@ import type { PlantedBug } from "./bug.ts";
 export const PROTOCOL_BUGS: readonly PlantedBug[] = [
   {
     id: "V01",
-    name: "the rollback of a late fair lock of a committed transaction reports damage",
+    name: "a read sees an in-memory lock that an entry of the same step has replaced",
     source: "Rutile",
     tier: 2,
     edits: [
-      { file: "engine/mvcc/key/rollback.ts", find: " && !lock.lockedWithConflict)", replace: ")" },
+      {
+        file: "engine/store/scheduler/memory.ts",
+        find: "applyResults.slice(handled + 1)",
+        replace: "applyResults.slice(handled + 1, 0)",
+      },
     ],
     scenarios: ["protocol-transactions"],
   },
