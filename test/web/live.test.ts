@@ -61,15 +61,18 @@ async function address(page: Page): Promise<string> {
 const seconds = async (page: Page): Promise<number> =>
   Number.parseFloat((await page.locator("#time").textContent()) ?? "");
 
+/** Waits until the virtual time that the page shows is above `limit` seconds. */
+const passes = (page: Page, limit: number): Promise<void> =>
+  until(page, `Number.parseFloat(document.querySelector("#time").textContent) > ${limit}`);
+
 played(
   "a cluster runs soon after the page is opened, and the page asks nothing of anybody",
   async (stage) => {
     const { page, complaints, requests } = await stage.live();
     const before = await seconds(page);
     assert.ok((await leader(page)).startsWith("store"));
-    await page.waitForTimeout(600);
-    assert.ok((await seconds(page)) > before + 0.1);
-    assert.ok(Number(await page.locator("canvas").getAttribute("data-in-sight")) > 10);
+    await passes(page, before + 0.1);
+    await until(page, `Number(document.querySelector("canvas").dataset.inSight) > 10`);
     assert.equal(complaints, []);
     // The page itself, and the worker out of it.
     assert.ok(requests.every((url) => url.startsWith("file:") || url.startsWith("blob:")));
@@ -181,10 +184,11 @@ played("clocks, disks and processes are troubled from their menus", async (stage
 
 played("in the past things are as they were; a deed there begins another course", async (stage) => {
   const { page } = await stage.live();
+  // The page opens at 1.5 s. On a slow machine a click is applied at exactly that time.
+  await passes(page, 1.5);
   const first = await leader(page);
   await page.getByLabel(`Crash ${first}`).click();
   await says(page, first, "down");
-  await page.waitForTimeout(500);
   await page
     .locator(".time input")
     .evaluate((slider: { value: string; dispatchEvent(e: Event): void }) => {
@@ -207,7 +211,8 @@ played("an address brings the moment back, in Node too, to the same trace", asyn
   const { page } = await stage.live();
   await page.getByLabel("Pause store 2").click();
   await page.getByLabel("Isolate store 3").click();
-  await page.waitForTimeout(700);
+  await until(page, `document.querySelectorAll(".deeds li").length === 2`);
+  await passes(page, (await seconds(page)) + 0.3);
   await page.keyboard.press("Escape");
   await page.locator("#play").click();
   const hash = await address(page);
@@ -310,18 +315,15 @@ played("a simulation that has stopped says so, and another one is begun", async 
   await dialog.getByRole("button").click();
   await says(page, "store 2", "● up");
   assert.ok((await leader(page)).startsWith("store"));
-  const before = await seconds(page);
-  await page.waitForTimeout(600);
-  assert.ok((await seconds(page)) > before + 0.1);
+  await passes(page, (await seconds(page)) + 0.1);
   assert.match((await page.getByLabel("Earlier branches").textContent()) ?? "", "actions: 1");
 });
 
 played("a moment far into a run is shown while it is played up to there", async (stage) => {
   const play = writePlay({ cluster: FIRST_PLAN, actions: [] });
-  const beganMs = performance.now();
   const { page } = await stage.live(`#${addressOf(play, 3_600_000_000)}`);
   await until(page, `document.querySelectorAll(".node").length === 4`);
-  assert.ok(performance.now() - beganMs < 15_000);
+  assert.ok((await seconds(page)) < 3600);
   // Whoever has enough of it builds another one.
   await page.keyboard.press("b");
   const dialog = page.locator("dialog[open]");
