@@ -131,6 +131,9 @@ export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
   if (m.term > draft.term && !pre) becomeFollower(turn, m.term, NOBODY);
   const isFree = pre ? m.term > draft.term : m.term === draft.term && isVoteFree(draft, from);
   if (!isFree || !isLogAsGood(draft, m) || isOutranked(turn, m)) {
+    // A candidate outside this member's configuration learns its term only from refusals, and is
+    // refused again if this member campaigns before it retries. A new timeout gives it a chance.
+    if (isUnknownCandidate(draft, from, m)) drawTimeout(turn);
     send(turn, from, { type: "vote_response", term: draft.term, pre, granted: false });
   } else if (pre) {
     send(turn, from, { type: "vote_response", term: m.term, pre, granted: true });
@@ -146,6 +149,9 @@ export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
 function isVoteFree(draft: Draft, candidate: PeerId): boolean {
   return draft.vote === candidate || (draft.vote === NOBODY && draft.leader === NOBODY);
 }
+
+const isUnknownCandidate = (draft: Draft, from: PeerId, m: VoteRequest): boolean =>
+  draft.role === "candidate" && isLogAsGood(draft, m) && !voters(draft).includes(from);
 
 /** Section 5.4.1: later last term, or the same and at least as long. */
 function isLogAsGood(draft: Draft, m: VoteRequest): boolean {

@@ -1,5 +1,6 @@
 /** Check-quorum, pre-vote and priority: groups that keep, or get, a leader. */
 import { equal, is, ok } from "uvu/assert";
+import { LogIndex, Term } from "../../engine/base/ids.ts";
 import { suite } from "../harness.ts";
 import { Cluster, id, votersOf } from "./cluster.ts";
 import * as talk from "./conversation.ts";
@@ -111,6 +112,22 @@ test("a candidate that hears nobody does not keep the others from leading, whate
       member.tick(member.state.config.electionMs - 1);
     }
     ok(drawn.size > 15, `the seed ${seed} draws ${drawn.size} timeouts in 20 rounds`);
+  }
+});
+
+test("without pre-vote, a voter that does not know the only electable candidate lets it win", () => {
+  for (let seed = 1; seed <= 200; seed++) {
+    const group = new Cluster({ voters: 0, config: { preVote: false } });
+    // Member 1 is lost, and member 2 has missed the promotion of member 3.
+    const at = (index: number, ...voters: number[]) => ({
+      index: LogIndex(index),
+      term: Term(1),
+      configuration: votersOf(...voters),
+    });
+    group.add(id(2), at(1, 1, 2), { seed });
+    group.add(id(3), at(2, 1, 2, 3), { seed: 1000 + seed });
+    while (group.leaders().length === 0 && group.now < 25_000) group.run(500);
+    equal(group.leaders(), [3], `seed ${seed}`);
   }
 });
 
