@@ -191,6 +191,7 @@ export class Cluster {
       const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
       backoff.reached = true;
       if (answer.ok) {
+        this.#stores.noteReply(route.peer.storeId);
         assert(answer.reply.method === call.method, "an answer is to the call that was made");
         const response = this.#keys.response(answer.reply) as ResponseOf<M>;
         const { regionError } = response as { readonly regionError?: RegionError | undefined };
@@ -290,6 +291,10 @@ export class Cluster {
     }
     const final = finalFailure({ reason, code, message });
     if (final !== undefined) throw final;
+    // Otherwise each region on a store that hangs would cost a timeout of its own.
+    if (reason === "lost" && this.#stores.noteLoss(route.peer.storeId, route.region.id)) {
+      this.#regions.turnFrom(route.peer.storeId);
+    }
     if (reason === "lost" && !repeatable) {
       throw new ClientError(
         "undetermined",

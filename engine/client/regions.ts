@@ -55,6 +55,18 @@ export class RegionCache {
     else this.#routes = tree.set(this.#routes, startKey, { region, peer, misses });
   }
 
+  /** Every region that is routed to the store gets its next member, which knows the leader. */
+  turnFrom(storeId: number): void {
+    const run = tree.edit(this.#routes);
+    for (const [startKey, route] of tree.entries(this.#routes)) {
+      if (route.peer.storeId !== storeId) continue;
+      const { peers } = route.region;
+      const at = peers.findIndex(({ id }) => id === route.peer.id);
+      run.set(startKey, { ...route, peer: peers[(at + 1) % peers.length]! });
+    }
+    this.#routes = run.done();
+  }
+
   forget({ region }: Route): void {
     if (tree.get(this.#routes, region.startKey)?.region.id !== region.id) return;
     this.#routes = tree.remove(this.#routes, region.startKey);

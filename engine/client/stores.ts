@@ -1,4 +1,4 @@
-/** The client's store cache: addresses, labels, and which stores recently failed a replica read. */
+/** The client's store cache: addresses, labels, and which stores have recently failed. */
 import type { Peer, Store } from "../protocol/gen/metapb.ts";
 import { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
@@ -10,6 +10,15 @@ const AVOID_MS = 10_000;
 /** Operators change labels while a store runs. */
 const LABELS_TTL_MS = 60_000;
 const REFRESH_TIMEOUT_MS = 3000;
+/** Calls that fail together count as one sign that a store is unreachable. */
+const UNREACHABLE_INTERVAL_MS = 1000;
+
+/** Of a store whose last call was lost. */
+interface Silence {
+  /** The region of the first lost call. */
+  readonly region: number;
+  reportedMs: number;
+}
 
 interface Labelled {
   readonly labels: Store["labels"];
@@ -22,6 +31,7 @@ export class StoreCache {
   readonly #addresses = new Map<number, string>();
   readonly #labels = new Map<number, Labelled>();
   readonly #avoidedUntilMs = new Map<number, number>();
+  readonly #silences = new Map<number, Silence>();
 
   constructor(ports: Ports, placement: Placement) {
     this.#ports = ports;
@@ -35,6 +45,21 @@ export class StoreCache {
 
   forgetAddress(id: number): void {
     this.#addresses.delete(id);
+  }
+
+  noteReply(id: number): void {
+    this.#silences.delete(id);
+  }
+
+  /** True if the store seems unreachable: calls for two regions are lost with no reply between. */
+  noteLoss(id: number, region: number): boolean {
+    const silence = this.#silences.get(id) ?? { region, reportedMs: -Infinity };
+    this.#silences.set(id, silence);
+    const nowMs = this.#ports.clock.nowMs();
+    if (silence.region === region || nowMs - silence.reportedMs < UNREACHABLE_INTERVAL_MS)
+      return false;
+    silence.reportedMs = nowMs;
+    return true;
   }
 
   /** Leaves the store out of `matching` for a while. */
