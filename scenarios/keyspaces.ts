@@ -8,4 +8,5 @@ export const keyspaces: Scenario = {
   workload: { ...NO_WORKLOAD, keyspaces: true, thinkMs: 150 },
   network: "calm",
   safetyMs: 12_000,
+  extreme: [...merges.extreme, "placementCheckpointEntries"],
 };

@@ -16,6 +16,7 @@ export const INTERNAL_CHECKS = [
   "deadlines",
   "stalled work",
   "redundant work",
+  "region errors",
   "accounting",
   "memory bounds",
   "leaks",

@@ -12,6 +12,8 @@ const POLL_US = 100_000;
 const RELEASE_S = 90;
 /** GC may scan only a few records per tick. */
 const RECLAIM_S = 240;
+/** A store keeps an upload that is not ingested for so long. */
+const UPLOAD_S = 600;
 const RECLAIM_POLL_S = 3;
 const SPACE_CHECK_MS = 200;
 
@@ -40,16 +42,19 @@ export async function awaitRelease(world: World): Promise<void> {
 
 export async function awaitSpaceBound(world: World): Promise<void> {
   let stores = healed(world, world.stores);
+  const uploading = stores.filter(({ state }) => (state?.imports.uploads.length ?? 0) > 0);
+  const limitOf = (store: StoreMachine): number =>
+    RECLAIM_S + (uploading.includes(store) ? UPLOAD_S : 0);
   for (let idleS = 0; isRunning(world); idleS += RECLAIM_POLL_S) {
     // The live data in a corrupt table cannot be measured.
     stores = stores.filter(
       (store) =>
         store.disk.damaged().length === 0 && excessSpace(world, store, LOOSE) !== undefined,
     );
-    const [store] = stores;
-    if (store === undefined) return passed(world, "disk space");
-    if (idleS >= RECLAIM_S) {
-      const text = `after ${RECLAIM_S} idle seconds ${excessSpace(world, store, LOOSE)}`;
+    if (stores.length === 0) return passed(world, "disk space");
+    const store = stores.find((one) => idleS >= limitOf(one));
+    if (store !== undefined) {
+      const text = `after ${limitOf(store)} idle seconds ${excessSpace(world, store, LOOSE)}`;
       return violated(world, "disk space", text, { nodes: [store.name] });
     }
     stores.forEach(enableReclamation);

@@ -7,7 +7,10 @@ import { LogIndex, RegionId, StoreId, Term, Ticket } from "../../engine/base/ids
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { acquire } from "../../engine/concurrency/latches.ts";
+import { Context, RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
+import { epochNotMatch, notLeader, regionErrorReply } from "../../engine/region/errors.ts";
+import type { RegionError } from "../../engine/region/errors.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { StoreMessage } from "../../engine/region/types.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
@@ -161,6 +164,23 @@ for (const [check, title, forgery] of FORGERIES) {
 test("a timeout may be overdue at one audit, but not at two", () => {
   const late = { raft: { heartbeatAtMs: 1 } };
   assert.equal([checkOf(late), checkOf(late)], [undefined, "deadlines"]);
+});
+
+test("region errors rejects NotLeader from a leader, and accepts an outdated epoch", () => {
+  const checkOfReply = (version: number, error: RegionError) => {
+    world.checks.violation = undefined;
+    const context = Context.make({ regionId: region, regionEpoch: { confVer: 1, version } });
+    const call = { method: "RawGet", request: RawGetRequest.make({ context }) } as const;
+    const ticket = Ticket(1);
+    const effects = [{ type: "reply", ticket, reply: regionErrorReply("RawGet", error) } as const];
+    const inputs = [{ type: "request", ticket, call } as const];
+    observeStore(world, machine, healthy, inputs, { state: healthy, effects }, []);
+    return violatedCheck();
+  };
+  const { version } = replica.region.regionEpoch!;
+  assert.is(checkOfReply(version, notLeader(region, undefined)), "region errors");
+  assert.is(checkOfReply(version, epochNotMatch([])), "region errors");
+  assert.is(checkOfReply(version + 1, epochNotMatch([])), undefined);
 });
 
 test("allocator bounds rejects a lower id bound", () => {

@@ -8,6 +8,7 @@ import { epochOf } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { checkLeaseRead } from "./lease-reads.ts";
+import { checkRegionError } from "./region-errors.ts";
 import { safeTsIn } from "./resolved-ts.ts";
 import { type OpenRequest, groupRecord } from "./state.ts";
 import { type StoreStep, verify, replicaIn } from "./step.ts";
@@ -41,6 +42,7 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
     return verify(step, "accounting", `answers request ${ticket} (${reply?.method}) twice`);
   }
   const { call, commit } = request;
+  if (reply !== undefined) checkRegionError(step, call, reply);
   const context = contextOf(call);
   if (context === undefined || reply === undefined || !returnsData(reply)) return;
   checkPageSize(step, call, reply);

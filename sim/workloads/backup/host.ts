@@ -54,7 +54,7 @@ export function simulatedRun(
       fileBytes: pick(random, [200, 2000]),
       pageKeys: pick(random, [4, 16, 256]),
       batchBytes: pick(random, [200, 4000]),
-      regionBytes: pick(random, [1000, 1 << 20, 1 << 20, 1 << 20]),
+      regionBytes: pick(random, [200, 1000, 1 << 20, 1 << 20]),
     },
     onPhase: () => undefined,
   };

@@ -3,10 +3,10 @@
  * and waits until the old versions of all others are gone. At last it disables a keyspace.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
-import { REPEATABLE } from "../../../engine/client/cluster.ts";
+import { type Cluster, REPEATABLE } from "../../../engine/client/cluster.ts";
 import { regions, type WatchCall, type WatchReply } from "../../../engine/placement/index.ts";
 import { type KeyspaceMeta, KeyspaceState } from "../../../engine/protocol/gen/keyspacepb.ts";
-import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { Op, ScanRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { isDecodable } from "../../../engine/region/borders.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
@@ -52,6 +52,8 @@ export function keyspaceAudit(
       return (await each(others, versionCount)).every((count) => count === 1);
     });
     await each([held], (tenant) => tenant.readPast(random));
+    audit.doing = "sends requests of API version 1";
+    await untilItSucceeds(ports, () => checkVersion1(cluster, held));
     audit.doing = "disables a keyspace";
     await each([held], disable);
     await untilItWorks(ports, () => watchesChange(world, node, held));
@@ -74,6 +76,26 @@ async function versionCount(tenant: Tenant): Promise<number> {
     request: { context, key },
   }));
   return info?.writes.filter(({ type }) => type === Op.Put).length ?? 0;
+}
+
+/** Without a keyspace, only TiDB's keys are served. */
+async function checkVersion1(cluster: Cluster, tenant: Tenant): Promise<void> {
+  const version = await cluster.placement.timestamp(tenant.backoff());
+  for (const [startKey, endKey, isServed] of [
+    ["t1", "t2", true],
+    ["m", "n", true],
+    ["t", "y", false],
+    ["x", "y", false],
+  ] as [Key, Key, boolean][]) {
+    const { error } = await cluster.send(tenant.backoff(), startKey, REPEATABLE, (context) => ({
+      method: "KvScan",
+      request: ScanRequest.make({ context, startKey, endKey, version, limit: 1 }),
+    }));
+    tenant.checker.expect(
+      isServed ? error === undefined : error?.abort.includes("api-version") === true,
+      `a scan of API version 1 from ${startKey} to ${endKey} gives "${error?.abort ?? "no error"}"`,
+    );
+  }
 }
 
 /** Disables keyspace 1, and reads its state back. */

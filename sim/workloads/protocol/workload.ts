@@ -20,6 +20,7 @@ import { PdRound } from "./pd-round.ts";
 import { resourceGroupRound } from "./pd/resource-groups.ts";
 import { safePointRound } from "./pd/safe-points.ts";
 import { clusterInfoRound, regionLookupRound } from "./pd/topology.ts";
+import { rawBackupRound } from "./raw-backup.ts";
 import { rawClientRound } from "./raw-client.ts";
 import { rawRound } from "./raw-requests.ts";
 import { StoreRound } from "./store-round.ts";
@@ -28,6 +29,7 @@ import { manyKeysRound, manyVersionsRound } from "./txn/bulk.ts";
 import { contentionRound } from "./txn/contention.ts";
 import { importServiceRound } from "./txn/import-service.ts";
 import { handoverRound } from "./txn/leaders.ts";
+import { deadlineRound, limitsRound, memoryLockRound } from "./txn/limits.ts";
 import { deadlockRound, lockWaitRound } from "./txn/lock-waits.ts";
 import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
 import { safeTsRound } from "./txn/safe-ts.ts";
@@ -75,10 +77,14 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
     [2, kind("rejections", TxnRound, rejectionRound)],
     [2, kind("ImportSST calls", TxnRound, importServiceRound)],
     [0, kind("a clean stop", TxnRound, cleanStopRound)],
+    [0, kind("limits", TxnRound, limitsRound)],
+    [1, kind("a deadline", TxnRound, deadlineRound)],
+    [1, kind("in-memory locks", TxnRound, memoryLockRound)],
   ],
   raw: [
     [2, kind("raw requests", StoreRound, rawRound)],
     [1, kind("RawClient calls", StoreRound, rawClientRound)],
+    [0, kind("a raw backup", StoreRound, rawBackupRound)],
   ],
   placement: [
     [3, kind("safe points", PdRound, safePointRound)],

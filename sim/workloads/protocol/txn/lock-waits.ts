@@ -1,4 +1,5 @@
 /** Rounds of lock waiting. They need a calm cluster, as they check when each reply comes. */
+import { Key } from "../../../../engine/base/bytes.ts";
 import { Mutation, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { KeyError, LockInfo } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Expected } from "../../../checkers/protocol/match.ts";
@@ -147,9 +148,13 @@ async function releaseLock(
   return onePcCommitTs;
 }
 
-/** A cycle across stores has exactly one victim, also after leaders have moved. */
+/**
+ * A cycle across stores has exactly one victim, also after leaders have moved, and if its
+ * transactions wait for another one as well.
+ */
 export async function deadlockRound(round: TxnRound): Promise<void> {
   await useZones(round);
+  round.keys = round.keys.map((key) => Key(key.padEnd(round.oneOf([0, 20, 40, 80]))));
   if (round.oneIn(2)) await moveLeader(round, round.oneOf(round.keys));
   // A removed replica of the first region names an old detector until its election timeout.
   await round.until("the stores to agree on the detector", 20_000, () => {
@@ -160,9 +165,13 @@ export async function deadlockRound(round: TxnRound): Promise<void> {
   });
   const keys = sample(round.random, round.keys, between(round.random, 2, 3));
   for (const key of keys) await lockPlain(round, await round.begin(key), [key]);
+  const cycle = [...round.txns];
+  const others = round.keys.filter((key) => !keys.includes(key));
+  for (const key of others) await lockPlain(round, await round.begin(key), [key]);
   const all: Waiting[] = [];
-  for (const [i, { startTs: txn }] of round.txns.entries()) {
-    all.push(await requestLock(round, { txn, key: keys.at(i - 1)!, mode: "normal" }, 0n));
+  for (const [i, { startTs: txn }] of cycle.entries()) {
+    for (const key of [keys.at(i - 1)!, ...others])
+      all.push(await requestLock(round, { txn, key, mode: "normal" }, 0n));
     await round.sleep(round.oneOf([0, 0, 150]));
   }
   await joinAll(all.map(({ done }) => done));
