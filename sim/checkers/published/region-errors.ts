@@ -10,6 +10,7 @@ import { isDetached } from "../../../engine/region/detached.ts";
 import { isMergeSource } from "../../../engine/region/merge/state.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { isSynced } from "../../../engine/store/scheduler/sync.ts";
+import type { OpenRequest } from "./state.ts";
 import { replicaIn, type StoreStep, verify } from "./step.ts";
 
 /** These are also rejected by the target of a merge, and after a change of members. */
@@ -19,15 +20,23 @@ const EPOCH_CHANGES: ReadonlySet<TikvCall["method"]> = new Set([
   "KvFlashbackToVersion",
 ]);
 
-export function checkRegionError(step: StoreStep, call: TikvCall, { response }: TikvReply): void {
+export function checkRegionError(
+  step: StoreStep,
+  { call, arrivedMs }: OpenRequest,
+  { response }: TikvReply,
+): void {
   const error = (response as { readonly regionError?: RegionError }).regionError;
   const context = (call.request as { readonly context?: Context }).context;
   if (error === undefined || context === undefined || EPOCH_CHANGES.has(call.method)) return;
   const replica = steadyReplica(step, context.regionId);
   if (replica === undefined) return;
-  const problem = isNeedless(step, replica, context, error)
-    ? `rejects ${call.method} without cause: ${error.message}`
-    : undefined;
+  const isEarly =
+    error.readIndexNotReady?.reason.includes("timed out") === true &&
+    step.nowMs - arrivedMs < step.after.config.region.readTimeoutMs;
+  const problem =
+    isEarly || isNeedless(step, replica, context, error)
+      ? `rejects ${call.method} without cause: ${error.message}`
+      : undefined;
   verify(step, "region errors", problem, context.regionId);
 }
 

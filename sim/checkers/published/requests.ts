@@ -10,6 +10,7 @@ import type { StoreState } from "../../../engine/store/state.ts";
 import { checkLeaseRead } from "./lease-reads.ts";
 import { checkRegionError } from "./region-errors.ts";
 import { safeTsIn } from "./resolved-ts.ts";
+import { checkMaxTsOfWrite } from "./scheduler.ts";
 import { type OpenRequest, groupRecord } from "./state.ts";
 import { type StoreStep, verify, replicaIn } from "./step.ts";
 import { checkPageSize } from "../resources/sizes.ts";
@@ -17,7 +18,7 @@ import { checkPageSize } from "../resources/sizes.ts";
 type SnapshotRead = Extract<TikvCall, { method: "KvGet" | "KvBatchGet" | "KvScan" }>;
 
 /** Call before the step's commit indexes are recorded. */
-export function recordRequests({ world, record, before, inputs }: StoreStep): void {
+export function recordRequests({ world, record, nowMs, before, inputs }: StoreStep): void {
   const { groups, issuedTs } = world.checks.published;
   for (const input of inputs) {
     if (input.type !== "request") continue;
@@ -25,6 +26,7 @@ export function recordRequests({ world, record, before, inputs }: StoreStep): vo
     const commit = groups.get(context?.regionId ?? -1)?.commit ?? 0;
     record.requests.set(input.ticket, {
       call: input.call,
+      arrivedMs: nowMs,
       commit,
       issuedTs,
       safePoint: safePointFor(before, context) ?? 0n,
@@ -42,7 +44,10 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
     return verify(step, "accounting", `answers request ${ticket} (${reply?.method}) twice`);
   }
   const { call, commit } = request;
-  if (reply !== undefined) checkRegionError(step, call, reply);
+  if (reply !== undefined) {
+    checkRegionError(step, request, reply);
+    checkMaxTsOfWrite(step, request, reply);
+  }
   const context = contextOf(call);
   if (context === undefined || reply === undefined || !returnsData(reply)) return;
   checkPageSize(step, call, reply);

@@ -2,9 +2,13 @@
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import { keyOfVersion } from "../../../engine/mvcc/keys.ts";
-import { groupRecord } from "./state.ts";
+import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import { groupRecord, type OpenRequest } from "./state.ts";
 import { type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
 import type { Running } from "../../../engine/store/scheduler/state.ts";
+
+const LOCKS_PER_ENTRY = 256;
 
 /** Call before the step's reads are recorded: they may have come after its writes. */
 export function checkScheduler(step: StoreStep): void {
@@ -20,10 +24,44 @@ export function checkScheduler(step: StoreStep): void {
     )
       continue;
     verify(step, "latches", latchProblem(step, write), write.region);
+    verify(step, "memory bounds", batchProblem(write), write.region);
     if (write.memoryLocks.length > 0)
       verify(step, "max_ts", minCommitTsProblem(step, write), write.region);
   }
   if (before.waitQueues.size > 0) checkWakeUps(step);
+}
+
+/** A write that has also read a key protects that read like any other. */
+export function checkMaxTsOfWrite(
+  step: StoreStep,
+  { call, issuedTs }: OpenRequest,
+  reply: TikvReply,
+): void {
+  if (reply.method !== "KvPrewrite" && reply.method !== "KvPessimisticLock") return;
+  const { regionError, errors } = reply.response;
+  const ts = readTsOf(call);
+  if (regionError !== undefined || errors.length > 0 || ts === undefined || ts > issuedTs) return;
+  const { maxTs } = step.after.transactions.concurrency;
+  const problem = `answers ${call.method}, which has read at ${ts}, with max_ts ${maxTs}`;
+  verify(step, "max_ts", maxTs < ts ? problem : undefined);
+}
+
+function readTsOf({ method, request }: TikvCall): bigint | undefined {
+  if (method === "KvPrewrite") {
+    const reads = request.mutations.some(({ op }) => op === Op.Insert || op === Op.CheckNotExists);
+    return reads ? request.startVersion : undefined;
+  }
+  if (method !== "KvPessimisticLock" || request.mutations.length === 0) return undefined;
+  return request.returnValues || request.checkExistence ? request.forUpdateTs : undefined;
+}
+
+/** A command that finds its locks by a scan changes a bounded number per entry. */
+function batchProblem({ call: { method, request }, operations }: Running): Problem {
+  if (method !== "KvResolveLock" && method !== "KVPessimisticRollback") return undefined;
+  const locks = operations.filter(({ cf }) => cf === "lock").length;
+  return request.keys.length === 0 && locks > LOCKS_PER_ENTRY
+    ? `changes ${locks} locks in one entry of ${method}`
+    : undefined;
 }
 
 function latchProblem({ after }: StoreStep, { ticket, call, operations }: Running): Problem {

@@ -61,6 +61,8 @@ export interface ProcessRecord {
 /** A request, and the state at its arrival. */
 export interface OpenRequest {
   readonly call: TikvCall;
+  /** Monotonic. */
+  readonly arrivedMs: number;
   readonly commit: number;
   readonly issuedTs: bigint;
   readonly safePoint: bigint;

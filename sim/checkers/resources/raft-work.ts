@@ -8,6 +8,7 @@ import type { Progress } from "../../../engine/raft/progress.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { RaftMessage } from "../../../engine/raft/types.ts";
 import { type PeerStep, type Problem, verify, receivedBy, isQuorum } from "../published/step.ts";
+import { probeProblem } from "./probes.ts";
 
 export function checkRaftWork(peer: PeerStep): void {
   const { step, region, before, after } = peer;
@@ -22,6 +23,8 @@ export function checkRaftWork(peer: PeerStep): void {
 export function checkMessageIsNeeded(peer: PeerStep, to: number, message: RaftMessage): void {
   const { step, region, before, after } = peer;
   if (step.inputs.length > 1) return;
+  const problem = probeProblem(peer, to, message);
+  if (problem !== undefined) return verify(step, "redundant work", problem, region);
   if (message.type === "vote_response" && !message.granted) {
     verify(step, "stalled work", needlessRejection(peer), region);
   } else if (before.role === "leader" && after.role === "leader") {

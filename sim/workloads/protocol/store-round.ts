@@ -133,7 +133,9 @@ export class StoreRound extends Round {
   async split(key: Key, isRawKv: boolean = false): Promise<void> {
     if (this.connection.splitsLeft <= 0) return;
     this.connection.splitsLeft -= 1;
-    const fields = this.oneIn(2) ? { splitKey: key, isRawKv } : { splitKeys: [key], isRawKv };
+    const fields = this.oneIn(2)
+      ? { splitKey: key, isRawKv }
+      : { splitKeys: this.oneOf<Key[]>([[key], [key, key]]), isRawKv };
     const { regions } = await this.send(key, "SplitRegion", fields);
     this.expect(fields, regions.at(-1)?.startKey, isRawKv ? key : encodeMemcomparable(key));
   }

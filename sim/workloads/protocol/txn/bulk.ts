@@ -11,7 +11,7 @@ import { endPlain, lockPlain, prewritePlain } from "./plain.ts";
 import type { TxnRound } from "./txn-round.ts";
 
 export async function manyKeysRound(round: TxnRound): Promise<void> {
-  const count = round.oneOf([13, 14, 20, 40, 258, 300]);
+  const count = round.oneOf([13, 14, 20, 258, 300]);
   const keys = Array.from({ length: count }, (_, i) => Key(`${round.prefix}${100 + i}`));
   const edges = [keys[0]!, round.oneOf(keys), keys.at(-1)!];
   round.keys = keys;

@@ -156,7 +156,10 @@ const LOCK_ONLY: ReadonlySet<string> = new Set([
  * nothing.
  */
 export async function malformedRecordRound(round: TxnRound): Promise<void> {
-  const key = Key(`${round.prefix}a`);
+  for (const suffix of "abcd") await meetMalformedRecord(round, Key(round.prefix + suffix));
+}
+
+async function meetMalformedRecord(round: TxnRound, key: Key): Promise<void> {
   round.keys = [key];
   const ts = await round.timestamp();
   const cf = round.oneOf(["lock", "write"]);
