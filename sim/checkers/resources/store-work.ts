@@ -23,8 +23,9 @@ function isNeedless(
   const { resolver, oracle, synced } = before.transactions;
   switch (purpose.type) {
     case "resolved_timestamp": {
-      const leads = [...tree.entries(after.replicas.byId)].some(
-        ([, { raft }]) => raft.role === "leader",
+      // A leader can step down later in the same tick.
+      const leads = [before, after].some(({ replicas }) =>
+        [...tree.entries(replicas.byId)].some(([, { raft }]) => raft.role === "leader"),
       );
       return !leads || nowMs - resolver.askedAt < after.config.resolveMs;
     }
@@ -35,7 +36,9 @@ function isNeedless(
     case "max_timestamp": {
       const point = tree.get(synced, idKey(purpose.region));
       const isSynced = point?.term === purpose.term && point.mergedAt === purpose.mergedAt;
-      return isSynced || replicaIn(after, purpose.region)?.raft.role === "follower";
+      const follows = (state: StoreStep["after"]): boolean =>
+        replicaIn(state, purpose.region)?.raft.role === "follower";
+      return isSynced || (follows(before) && follows(after));
     }
     case "detector":
       return [before, after].every(({ transactions }) => transactions.running.size === 0);
