@@ -3,7 +3,9 @@
  * with its data and log below one directory, which is kept between runs.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startNode } from "./node-process.ts";
 import type { NodeProcess } from "./node-process.ts";
@@ -208,11 +210,13 @@ export class Playground {
   /** A JSON page; undefined while the server does not answer with 200. */
   async #get(path: string, address = this.pdAddress): Promise<unknown> {
     try {
-      const response = await fetch(`http://${address}${path}`, {
-        signal: AbortSignal.timeout(1000),
+      // `fetch` refuses the ports that browsers block, and TiDB's status port is one of them.
+      const response = await new Promise<IncomingMessage>((resolve, reject) => {
+        const options = { signal: AbortSignal.timeout(1000), agent: false };
+        get(`http://${address}${path}`, options, resolve).on("error", reject);
       });
-      const page: unknown = await response.json();
-      return response.ok ? page : undefined;
+      const page = await json(response);
+      return response.statusCode === 200 ? page : undefined;
     } catch {
       // It is starting.
       return undefined;

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
+import { portsFrom } from "../../runtime/playground/playground.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/playground");
@@ -71,6 +72,20 @@ test("a --tidb that cannot be run is refused before any node starts", () =>
     const [status, said] = await run(["--data-dir", directory, "--tidb", join(directory, "none")]);
     assert.is(status, 2);
     assert.match(said, /^error: --tidb: cannot run .*none/);
+  }));
+
+test("nodes and TiDB are found on ports that `fetch` refuses, as it does 10080", () =>
+  withDirectory(async (directory) => {
+    const mock = join(directory, "tidb-server");
+    const script = `#!${process.execPath}
+      const port = process.argv.find((one) => one.startsWith("-status=")).slice(8);
+      require("node:http").createServer((_, reply) => reply.end("{}")).listen(port, "127.0.0.1");`;
+    writeFileSync(mock, script, { mode: 0o755 });
+    const portBase = 6669 - portsFrom(0, 1).status - 2;
+    const args = [`--data-dir=${join(directory, "data")}`, `--port-base=${portBase}`];
+    const [status, said] = await run([...args, "--stores=1", `--tidb=${mock}`, "--once"], 60_000);
+    assert.is(status, 0, said);
+    assert.match(said, /✓ TiDB/);
   }));
 
 test.run();
