@@ -131,7 +131,12 @@ test("results of many pages and regions are complete and in order", async () => 
     found.sort((a, b) => a - b),
     ids,
   );
-  await sql("analyze table t all columns with 100 samples");
+  const analyze = () => sql("analyze table t all columns with 100 samples");
+  // TiDB adds the new column's statistics in the background, and takes its locks in another order.
+  await analyze().catch((error: Error) => {
+    assert.match(error.message, "Deadlock found");
+    return analyze();
+  });
   await sql("admin check table t");
 });
 

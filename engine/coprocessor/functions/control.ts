@@ -1,6 +1,7 @@
 /** IF, CASE, IFNULL, COALESCE and ELT. Only the chosen argument is evaluated. */
 import type { Call, Evaluator, Signatures } from "../expression/expression.ts";
 import { argument, argumentsFrom, signature } from "../expression/signature.ts";
+import { makeTime } from "../time/time.ts";
 import type { Kind } from "../types/field-type.ts";
 import { SCALAR_KINDS, forKinds } from "./families.ts";
 
@@ -11,6 +12,14 @@ export const CONTROL: Signatures = {
     [`IfNull${name}`]: signature(kind, (call) => coalesce(call, kind)),
     [`Coalesce${name}`]: signature(kind, (call) => coalesce(call, kind)),
   })),
+  // Unlike IFNULL, TiDB's COALESCE shows every time with the precision of its result type.
+  CoalesceTime: signature("time", (call) => {
+    const first = coalesce(call, "time");
+    return (columns, row) => {
+      const time = first(columns, row);
+      return time && makeTime(time.ymd, time.micros, time.type, call.type.decimal);
+    };
+  }),
   Elt: signature("bytes", (call) => {
     const position = argument(call, 0, "int");
     const choices = argumentsFrom(call, 1, "bytes");

@@ -36,6 +36,8 @@ export const PATTERNS: Signatures = {
   RegexpInStrSig: signature("int", (call) => searching<"int">(call, 2, 5, matchedPosition)),
   RegexpReplaceSig: signature("bytes", (call) => {
     const templateAt = argument(call, 2, "bytes");
+    // As in TiDB, a constant NULL comes before an error in the pattern.
+    if (call.args[2]?.constant === null) return () => null;
     return searching<"bytes">(call, 3, 5, (search, columns, row) => {
       const template = templateAt(columns, row);
       if (template === null) return null;

@@ -43,6 +43,7 @@ test("regular expressions take positions, occurrences and match types", () => {
   assert.is(evaluate(call("RegexpReplaceSig", TEXT, "abé", "(b)(.)", "\\2\\1")), "aéb");
   assert.is(evaluate(call("RegexpReplaceSig", TEXT, "baa😀", "a*", "-")), "-b-😀-");
   assert.is(evaluate(call("RegexpLikeSig", INT, "a", "(")), "error 1139");
+  assert.is(evaluate(call("RegexpReplaceSig", TEXT, "a", "(", null)), "NULL");
 });
 
 test("patterns and results have bounds", () => {

@@ -12,7 +12,13 @@ import {
   timeToPacked,
   writeChunkTime,
 } from "../../../engine/coprocessor/time/codec.ts";
-import { DATE, DATETIME, formatTime, TIMESTAMP } from "../../../engine/coprocessor/time/time.ts";
+import {
+  DATE,
+  DATETIME,
+  formatTime,
+  makeTime,
+  TIMESTAMP,
+} from "../../../engine/coprocessor/time/time.ts";
 import { requestZone, UTC } from "../../../engine/coprocessor/time/zone.ts";
 import { platformZones } from "../../../runtime/coprocessor/zones.ts";
 import { suite } from "../../harness.ts";
@@ -179,6 +185,11 @@ test("an infinite double, which DEGREES can return, is an invalid date", () => {
 test("a YEAR beyond the range of a time keeps its low 14 bits", () => {
   check("CastIntAsTime", [constant(MysqlType.Year, 16_384 + 2024)], "2024-00-00 00:00:00");
   check("CastIntAsTime", [constant(MysqlType.Year, -(2n ** 63n))], "0000-00-00 00:00:00");
+});
+
+test("COALESCE gives a time the precision of its result type", () => {
+  const value = constant(MysqlType.Datetime, makeTime(packDate(2000, 1, 2), 0, DATETIME, 0));
+  check("CoalesceTime", [null, value], "2000-01-02 00:00:00.000", { decimal: 3 });
 });
 
 test.run();

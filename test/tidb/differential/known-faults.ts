@@ -28,6 +28,10 @@ const withoutZeroFractions = (outcome: Outcome): string =>
 const withoutZeroClocks = (outcome: Outcome): string =>
   JSON.stringify(outcome).replace(/-00-00 00:00:00(\.0+)?"/g, '-00-00"');
 
+/** For a grouped query, whose second column is COUNT(*). */
+const countedRows = ({ rows }: Outcome): number =>
+  rows.reduce((sum, row) => sum + Number(row[1]), 0);
+
 const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
   // ORDER BY a column and a vector distance. No request is sent.
   "TiDB fails to plan the query": ({ pushed }) => fails(pushed, /^Can't find column/),
@@ -38,9 +42,10 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
 
   // TiDB prints the seconds as "1e-07" or "-0" and cannot parse that. MySQL returns the time.
   // HOUR and the like turn that error into NULL.
-  "TiDB's MAKETIME fails on tiny seconds": ({ query, pushed, local }) =>
-    fails(local, /time value: '-?\d+:\d+:(-0|[\d.]+e-\d+)'/) ||
-    (/(hour|minute|second)\(maketime\(/.test(query.pushed) && hasMoreNulls(local, pushed)),
+  "TiDB's MAKETIME fails on tiny seconds": ({ query, pushed, local, byRow }) =>
+    [local, byRow].some((one) => fails(one, /time value: '-?\d+:\d+:(-0|[\d.]+e-\d+)'/)) ||
+    (/(hour|minute|second)\((ifnull\(|coalesce\()?maketime\(/.test(query.pushed) &&
+      hasMoreNulls(local, pushed)),
 
   // It asks the integer signature of IF or COALESCE for a string, and reports an internal error.
   "TiDB cannot read a function of BIT values as a string": ({ query, local }) =>
@@ -53,6 +58,13 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
   // The cast returns any integer but declares four digits, and only the local plan clips to them.
   "TiDB clips a cast to YEAR in a sum": ({ query }) =>
     /(sum|avg)\(cast\(\w+ as year/.test(query.pushed),
+
+  // Its group key holds each value's own scale, so 0.00 and 0.000 are two groups. In the pushed
+  // plan they are one, as in MySQL.
+  "TiDB groups equal decimals of different scales apart": ({ query, pushed, local }) =>
+    /group by .*(coalesce|ifnull|if|case)\b.*c_(dec|money|wide|whole)/.test(query.pushed) &&
+    pushed.rows.length < local.rows.length &&
+    countedRows(pushed) === countedRows(local),
 
   // It prints the infinite sum as 0.
   "TiDB ignores the overflow of a sum of doubles": ({ pushed, local }) =>
