@@ -1,9 +1,11 @@
 /** Operators that an administrator asks for. Each function returns why it refuses, if it does. */
 import { unreachable } from "../../base/assert.ts";
 import { hex, inRange } from "../../base/bytes.ts";
+import { StoreState } from "../../protocol/gen/metapb.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { isJoint, isVoter } from "../catalog/peer.ts";
 import { byId, type RegionInfo } from "../catalog/registry.ts";
+import { storeById } from "../catalog/stores.ts";
 import { MAX_REPLICAS } from "../policy/settings.ts";
 import { MAX_SPLIT_KEYS } from "../schedule/check-region.ts";
 import { isDown, isPending } from "../schedule/checker.ts";
@@ -118,6 +120,12 @@ function goalProblem(
   const stores = [...voters, ...learners];
   if (stores.length > MAX_REPLICAS) return `a region has at most ${MAX_REPLICAS} peers`;
   if (new Set(stores).size < stores.length) return "a store can hold only one peer of a region";
+  // A failed store that is started again answers the leader until PD refuses it.
+  const removed = voters.filter(
+    (id) => storeById(context.catalog.stores, id)?.state === StoreState.Tombstone,
+  );
+  if (2 * removed.length >= voters.length)
+    return `the voters would have no quorum without the removed store ${removed.join(", ")}`;
   const known = viewOf(context).stores;
   const unfit = stores.find(
     (id) => peerOn(info, id) === undefined && known.get(id)?.health !== "up",
