@@ -2,6 +2,7 @@ import * as assert from "uvu/assert";
 import { borderAt, Model } from "../../bench/scale/model.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import { createWire } from "../../engine/base/wire.ts";
+import { TICK_MS } from "../../engine/placement/config.ts";
 import { policyTuple, readPolicy } from "../../engine/placement/policy/codec.ts";
 import {
   bundleEdits,
@@ -49,6 +50,15 @@ test("3 to 5 to 3 stores end even with the fewest moves, and then nothing moves"
   settle(model);
   assert.equal(model.loads().peers, [0, 0, 70, 70, 70]);
   assert.is(model.counts.added, 168);
+});
+
+test("leaders are balanced also when ticks come only every 750 ms", () => {
+  const model = modelOf(3, 6);
+  const { member } = model;
+  const tick = member.tick.bind(member);
+  member.tick = () => (member.nowMs % 750 === 0 ? tick() : void (member.nowMs += TICK_MS));
+  settle(model);
+  assert.equal(model.loads().leaders, [2, 2, 2]);
 });
 
 test("a move goes on when the peer that is to leave wins an election", () => {

@@ -2,7 +2,7 @@
  * The periodic work of scheduling. Timestamps are served by the same thread, so a tick does a
  * bounded amount: a batch of operators, a batch of the patrol, and at most one busy scheduler.
  */
-import { EMPTY_KEY } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { byId, reportedCount, size } from "../catalog/registry.ts";
@@ -12,6 +12,7 @@ import { continueBulkJobs } from "./bulk-jobs.ts";
 import { checkRegion, isWellPlaced } from "./check-region.ts";
 import { canSchedule, isSchedulerEnabled, viewOf } from "./cluster-view.ts";
 import { finishOperator, requestHeartbeat, runningOperator } from "./controller.ts";
+import { minBy } from "./filters.ts";
 import { refreshLoads } from "./hot-cache.ts";
 import { isTimedOut } from "./progress.ts";
 import { balanceLeaders } from "./schedulers/balance-leader.ts";
@@ -24,6 +25,8 @@ import { checkMerge, pruneSplits } from "./merge-checker.ts";
 
 /** How long periodic work pauses after a round that found nothing to do. */
 const IDLE_MS = 1000;
+/** A scheduler that has been due for longer goes first. */
+const MAX_OVERDUE_MS = 3000;
 const OPERATORS_PER_TICK = 128;
 /** Regions for each `patrol-region-interval`, as in PD. */
 const PATROL_BATCH = 128;
@@ -72,7 +75,7 @@ export function tickScheduling(context: CallContext): void {
   }
   if (settings["halt-scheduling"]) return;
   if (isDue(context, "patrol")) patrol(context);
-  const scheduler = SCHEDULERS.find(({ name }) => isDue(context, name));
+  const scheduler = nextScheduler(context);
   if (scheduler === undefined) return;
   const { name, run, busyMs } = scheduler;
   const isEnabled = isSchedulerEnabled(context, name);
@@ -80,6 +83,16 @@ export function tickScheduling(context: CallContext): void {
   const isPaused =
     context.now.wallMs < (context.catalog.policy.schedulers.get(name)?.pausedUntilMs ?? 0);
   setTimer(context, name, isEnabled && !isPaused && run(context) ? busyMs : IDLE_MS);
+}
+
+/** The first that is due. With slow ticks that would always be one of the first two. */
+function nextScheduler(context: CallContext): Scheduler | undefined {
+  const { scheduling, sinceMs } = context.leadership;
+  const dueMs = ({ name }: Scheduler): number =>
+    tree.get(scheduling.timers, name as Key) ?? sinceMs;
+  const oldest = minBy(SCHEDULERS, dueMs)!;
+  if (context.now.monotonicMs - dueMs(oldest) > MAX_OVERDUE_MS) return oldest;
+  return SCHEDULERS.find(({ name }) => isDue(context, name));
 }
 
 /** Ends operators whose regions no longer report, and asks for the heartbeats of the others. */
