@@ -6,8 +6,9 @@ import { Timestamp } from "../../engine/base/timestamp.ts";
 import { garbageFilter } from "../../engine/mvcc/garbage-filter.ts";
 import { keyOfVersion, encodeKey, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
 import { decodeWrite, encodeWrite, type Write } from "../../engine/mvcc/record/write.ts";
-import { NO_CHANGE, UNKNOWN_CHANGE } from "../../engine/mvcc/record/last-change.ts";
+import { UNKNOWN_CHANGE } from "../../engine/mvcc/record/last-change.ts";
 import { sweep } from "../../engine/mvcc/sweep.ts";
+import { ImportRequest, Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { ColumnFamily, KvOperation } from "../../engine/storage/types.ts";
 import { suite } from "../harness.ts";
 import { Store } from "./store.ts";
@@ -47,7 +48,7 @@ function recordOf(at: number, kind: Kind): Write {
     shortValue: kind === "s" ? text(`s${at}`) : undefined,
     overlappedRollback: false,
     gcFence: undefined,
-    lastChange: kind === "k" || kind === "r" ? UNKNOWN_CHANGE : NO_CHANGE,
+    lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
   };
 }
@@ -206,6 +207,34 @@ test("a version that came back behind its fence goes again, after what is older"
   sweepAll(store, 30, 1);
   assert.is(seenFrom(store, 30), before);
   assert.equal(entriesOf(store, "write"), []);
+});
+
+test("a replica that has collected before it applies an ingestion reads what the leader reads", () => {
+  fc.assert(
+    fc.property(
+      anyHistory,
+      fc.integer({ min: 1, max: LAST }),
+      fc.integer({ min: 0, max: LAST }),
+      fc.constantFrom(Op.Put, Op.Del),
+      (history, commitTs, safePoint, op) => {
+        const [leader, follower] = [storeOf(history), storeOf(history)];
+        // An ingestion at the timestamp of a transaction's commit is refused.
+        fc.pre(history.flat().every(([at]) => at !== commitTs));
+        const mutations = KEYS.map((key) =>
+          Mutation.make({ op, key: key as Key, value: text("ingested") }),
+        );
+        const request = ImportRequest.make({ mutations, commitVersion: BigInt(commitTs) });
+        leader.evaluate({ method: "KvImport", request });
+        assert.ok(leader.last!.operations.length >= KEYS.length);
+        sweepAll(follower, safePoint, 1000);
+        follower.apply(leader.last!.operations);
+        assert.is(seenFrom(follower, safePoint), seenFrom(leader, safePoint));
+        for (const store of [leader, follower]) sweepAll(store, safePoint, 1000);
+        assert.equal(entriesOf(follower, "write"), entriesOf(leader, "write"));
+      },
+    ),
+    { includeErrorInReport: true, numRuns: 100 },
+  );
 });
 
 test("a sweep leaps over versions above the safe point, and says that there are some", () => {

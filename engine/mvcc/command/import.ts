@@ -12,7 +12,7 @@ import type { Version } from "../read/versions.ts";
 import { hasLongValue, SHORT_VALUE_BYTES } from "../record/fields.ts";
 import { type LastChange, UNKNOWN_CHANGE } from "../record/last-change.ts";
 import { holdersOf, type Lock } from "../record/lock.ts";
-import type { Write } from "../record/write.ts";
+import { isChange, type Write } from "../record/write.ts";
 import { hasNoVersions } from "./prewrite.ts";
 import { REFUSE } from "./refuse.ts";
 
@@ -67,7 +67,9 @@ function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): 
   const versions = reader.versions(key);
   const newest = isEmpty ? undefined : versions.newest();
   let at: Version | undefined = newest;
+  let nextChangeTs = ZERO_TIMESTAMP;
   for (; at !== undefined && at.commitTs > commitTs; at = versions.older()) {
+    if (isChange(at.write)) nextChangeTs = at.commitTs;
     if (!skips(at.write.lastChange, commitTs)) continue;
     draft.putWrite(key, at.commitTs, { ...at.write, lastChange: UNKNOWN_CHANGE });
   }
@@ -84,8 +86,9 @@ function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): 
     startTs: commitTs,
     shortValue: isLong ? undefined : value,
     overlappedRollback: replaced?.type === "rollback" || replaced?.overlappedRollback === true,
-    // A fence of 0 hides nothing, but makes point reads look for newer versions in older tables.
-    gcFence: at === newest ? undefined : ZERO_TIMESTAMP,
+    // A replica that applies this late may have collected a newer delete: the fence then hides the
+    // version. Any fence, also 0, makes point reads look for newer versions in older tables.
+    gcFence: at === newest ? undefined : nextChangeTs,
     lastChange: UNKNOWN_CHANGE,
     txnSource: 0n,
   });

@@ -73,7 +73,8 @@ export function modelIngest(
     const value = op === Op.Put ? keyFromBytes(bytes) : "";
     if (old?.op === op && old.value === value) continue;
     const hasRollback = rollbackOf(table.row(key), ts) !== undefined;
-    const fence = writes.some(({ commitTs }) => commitTs > ts) ? 0n : undefined;
+    const newer = writes.filter(({ commitTs }) => commitTs > ts);
+    const fence = newer.length === 0 ? undefined : (newer.findLast(changesData)?.commitTs ?? 0n);
     table.putWrite(key, { op, value, startTs: ts, commitTs: ts, hasRollback, fence });
   }
   return {};
