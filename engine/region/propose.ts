@@ -154,10 +154,10 @@ export function dropProposal(
 
 function dropError(replica: Replica, reason: DropReason): RegionError {
   switch (reason) {
+    // As in TiKV. Rust's client retries `NotLeader`, but gives `ServerIsBusy` to its caller.
     case "not_leader":
-      return notLeader(replica.region.id, undefined);
     case "transferring":
-      return serverIsBusy("leadership is being transferred", 100);
+      return notLeader(replica.region.id, undefined);
     case "change_in_progress":
     case "invalid_change":
     case "quorum_behind":

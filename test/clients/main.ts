@@ -58,11 +58,22 @@ async function runTransactional(client: RealClient): Promise<void> {
   const { storeConfig } = client;
   const begun = performance.now();
   await withCluster({ pds: 1, stores: 3, storeConfig }, async (cluster, directory) => {
+    if (client.needsStableLeaders === true) await pauseSchedulers(cluster, 3600);
     if (client.transactions === "split") await splitAt(cluster, BOUNDS, false);
     await runRules(client, "transactions", cluster);
+    await pauseSchedulers(cluster, 0);
     if (client.bank) await runBank(client, cluster, join(directory, "outcomes"), tally);
   });
   console.log(`# transactions with ${client.name}: ${secondsSince(begun)}`);
+}
+
+/** A pause of 0 seconds resumes them. */
+async function pauseSchedulers(cluster: Cluster, seconds: number): Promise<void> {
+  const reply = await fetch(`http://${cluster.endpoints}/pd/api/v1/schedulers/all`, {
+    method: "POST",
+    body: JSON.stringify({ delay: seconds }),
+  });
+  if (!reply.ok) throw new Error(await reply.text());
 }
 
 /** API version 2: raw and transactional data in one cluster with small regions. */

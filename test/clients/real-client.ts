@@ -24,6 +24,8 @@ export interface RealClient {
    * are split for it.
    */
   readonly transactions: "none" | "splitting" | "split";
+  /** Whether it fails a commit on a new leader's `MaxTimestampNotSynced`, instead of retrying. */
+  readonly needsStableLeaders?: boolean;
   /** Whether its transactions run the bank, too. */
   readonly bank: boolean;
   /** Whether it has the flag `--keyspace` and the subcommand `keyspaces`. */
@@ -100,7 +102,15 @@ async function rustClient(): Promise<Found> {
   const file = join(target, "debug", "rutile-test-client");
   return {
     name,
-    client: { name, file, args: [], transactions: "split", bank: true, storeConfig: LOCKS_KEPT },
+    client: {
+      name,
+      file,
+      args: [],
+      transactions: "split",
+      needsStableLeaders: true,
+      bank: true,
+      storeConfig: LOCKS_KEPT,
+    },
   };
 }
 

@@ -1,5 +1,8 @@
 import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
+import { bytes, contextOf } from "./calls.ts";
 import { MergeCluster } from "./merge-cluster.ts";
 
 const test = suite("store: leader transfer to a failed store");
@@ -7,8 +10,7 @@ const test = suite("store: leader transfer to a failed store");
 const isTransferring = (cluster: MergeCluster): boolean =>
   cluster.leaderAt("a").replica.raft.transfer !== undefined;
 
-test("a transfer is aborted after an election timeout although reads keep coming", () => {
-  const cluster = new MergeCluster();
+function beginTransferToCrashedStore(cluster: MergeCluster): void {
   const target = cluster.follower();
   const { region, raft } = cluster.leaderAt("a").replica;
   // A restarted peer replicates at once, but does not campaign for an election timeout.
@@ -22,6 +24,28 @@ test("a transfer is aborted after an election timeout although reads keep coming
   });
   cluster.crash(target);
   cluster.placement.leaders.clear();
+}
+
+test("a write during a transfer gets NotLeader without a hint, which every client retries", () => {
+  const cluster = new MergeCluster();
+  beginTransferToCrashedStore(cluster);
+  const { node, replica } = cluster.leaderAt("a");
+  const request = RawPutRequest.make({
+    context: contextOf(replica),
+    key: Key("a"),
+    value: bytes("new"),
+  });
+  const reply = cluster.call(node, { method: "RawPut", request });
+  const error = reply.method === "RawPut" ? reply.response.regionError : undefined;
+  assert.equal(error?.notLeader, { regionId: replica.region.id, leader: undefined });
+  assert.is(error?.serverIsBusy, undefined);
+  assert.is(cluster.get("a"), "left");
+});
+
+test("a transfer is aborted after an election timeout although reads keep coming", () => {
+  const cluster = new MergeCluster();
+  beginTransferToCrashedStore(cluster);
+  const { raft } = cluster.leaderAt("a").replica;
   for (let ms = 0; ms < 2 * raft.config.electionMs; ms += 50) {
     assert.is(cluster.get("a"), "left");
     cluster.run(50);

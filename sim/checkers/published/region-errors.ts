@@ -66,7 +66,11 @@ function isNeedless(
   if (error.regionNotFound !== undefined) {
     return replica.damaged === undefined && !isDetached(replica) && machine.disk.harmed.size === 0;
   }
-  if (error.notLeader !== undefined) return raft.role === "leader";
+  if (error.notLeader !== undefined) {
+    const isTransferring =
+      (raft.transfer ?? replicaIn(before, region.id)?.raft.transfer) !== undefined;
+    return raft.role === "leader" && !(isTransferring && error.notLeader.leader === undefined);
+  }
   if (error.proposalInMergingMode !== undefined) return !isMergeSource(replica);
   if (error.regionNotInitialized !== undefined) return isInitialized(region);
   if (error.mismatchPeerId !== undefined) return context.peer?.id === replica.peer.id;
