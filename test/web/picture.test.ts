@@ -1,32 +1,13 @@
 import * as assert from "uvu/assert";
-import { skip, suite } from "../harness.ts";
+import { suite } from "../harness.ts";
 import { longTimeline, smallTimeline } from "./timelines.ts";
 import { busiestFrame } from "./strokes.ts";
-import {
-  chromiumPath,
-  inSight,
-  settled,
-  type Theatre,
-  theatre,
-  until,
-} from "../../bench/browser.ts";
+import { inSight, settled, until } from "../../bench/browser.ts";
+import { playedIn } from "./played.ts";
 
 const test = suite("the picture in Chromium");
 
-const path = chromiumPath();
-
-/** A test with a browser of its own; skipped where the machine has no browser. */
-function played(title: string, body: (stage: Theatre) => Promise<void>): void {
-  if (path === undefined) return test(title, () => skip("Chromium is not installed"));
-  test(title, async () => {
-    const stage = await theatre(path);
-    try {
-      await body(stage);
-    } finally {
-      await stage.close();
-    }
-  });
-}
+const played = playedIn(test);
 
 played("a picture loads without complaint, asks nothing of anybody, and draws", async (stage) => {
   const { page, complaints, requests } = await stage.open(smallTimeline());
