@@ -1,9 +1,9 @@
 /**
  * Runs every `*.test.js` below this folder, or those whose path contains one of the arguments, and
- * ends with the line `N passed, N failed, N skipped`. The slow tests in `cluster/` and `tidb/` run
- * only with `--cluster` or `--tidb`, or when an argument selects them.
- * An argument that selects nothing is an error. Without arguments the files run in `TEST_JOBS`
- * processes, by default one per core and at most four.
+ * ends with the line `N passed, N failed, N skipped`. A group of slow tests runs only with its
+ * flag, such as `--cluster`, or when an argument selects its files. An argument that selects
+ * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
+ * core and at most four.
  */
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -17,8 +17,22 @@ Object.assign(globalThis, { UVU_DEFER: 1 });
 const { cleanUp, counts, forgottenSuites } = await import("./harness.ts");
 
 const root = fileURLToPath(new URL(".", import.meta.url));
-const SLOW_FOLDERS = ["cluster", "tidb"];
-const only = SLOW_FOLDERS.find((folder) => process.argv.includes(`--${folder}`));
+/** The path prefixes of each group of slow tests. */
+const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
+  cluster: ["cluster/"],
+  tidb: ["tidb/"],
+  browser: ["web/live.", "web/picture."],
+  seeds: [
+    "sim/coverage.",
+    "sim/determinism.",
+    "sim/regressions.",
+    "sim/request-coverage.",
+    "sim/schedule.",
+    "simulation/guide.",
+  ],
+};
+const groups = Object.keys(SLOW_GROUPS);
+const only = groups.find((group) => process.argv.includes(`--${group}`));
 const [shardFlag, shard = 0, shards = 1] =
   /^--shard=(\d+)\/(\d+)$/.exec(process.argv.at(-1)!) ?? [];
 const wanted = process.argv
@@ -30,7 +44,10 @@ const files = readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((_, index) => index % Number(shards) === Number(shard));
 
 function isSelected(file: string): boolean {
-  const slow = SLOW_FOLDERS.find((folder) => file.startsWith(folder + sep));
+  const path = file.replaceAll(sep, "/");
+  const slow = groups.find((group) =>
+    SLOW_GROUPS[group]!.some((prefix) => path.startsWith(prefix)),
+  );
   if (wanted.length === 0) return slow === only;
   return (only === undefined || slow === only) && wanted.some((part) => file.includes(part));
 }
@@ -38,7 +55,7 @@ function isSelected(file: string): boolean {
 const unmatched = wanted.filter((part) => !files.some((file) => file.includes(part)));
 if (unmatched.length > 0 || files.length === 0) {
   console.error(
-    `no test file matches ${unmatched.join(", ") || (only === undefined ? root : `${only}/`)}`,
+    `no test file matches ${unmatched.join(", ") || (only === undefined ? root : `--${only}`)}`,
   );
   console.log("0 passed, 1 failed, 0 skipped");
   process.exit(1);

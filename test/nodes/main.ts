@@ -22,7 +22,9 @@ const here = underNode(process.version, process.execPath);
 const folder = mkdtempSync(join(tmpdir(), "rutile-nodes-"));
 try {
   console.log(`${(await here.traces()).size} seeds ${here.name}`);
-  for (const version of VERSIONS) await compare(installed(version));
+  for (const version of VERSIONS) {
+    if (`v${version}` !== process.version) await compare(installed(version));
+  }
   const browser = await inChromium();
   if (browser === undefined) {
     skipped += 1;
