@@ -35,6 +35,11 @@ export interface DriverOptions<State, Input, Effect> {
 export interface Driver<State, Input> {
   /** Queues an input for the step at the end of this turn. */
   readonly push: (input: Input) => void;
+  /**
+   * Queues an input for a second step of the next turn, so that the replies to what has arrived by
+   * then do not wait for the long work that it starts.
+   */
+  readonly defer: (input: Input) => void;
   start(): void;
   /** Takes no more inputs and makes no more steps. */
   stop(): void;
@@ -58,6 +63,7 @@ export function createDriver<State, Input, Effect>(
   const counts: DriverCounts = { steps: 0, inputs: 0, effects: 0, busyMs: 0 };
   let state = options.state;
   let queue: Input[] = [];
+  const deferred: Input[] = [];
   let scheduled = false;
   let stopped = false;
   let timer: NodeJS.Timeout | undefined;
@@ -70,9 +76,13 @@ export function createDriver<State, Input, Effect>(
 
   const turn = (): void => {
     scheduled = false;
-    if (stopped || queue.length === 0) return;
     const inputs = queue;
     queue = [];
+    run(inputs);
+  };
+
+  const run = (inputs: readonly Input[]): void => {
+    if (stopped || inputs.length === 0) return;
     const now = readClocks();
     try {
       const next = machine.step(state, now, inputs);
@@ -99,13 +109,24 @@ export function createDriver<State, Input, Effect>(
   const push = (input: Input): void => {
     if (stopped) return;
     queue.push(input);
+    schedule();
+  };
+
+  const schedule = (): void => {
     if (scheduled) return;
     scheduled = true;
     setImmediate(turn);
   };
 
+  const defer = (input: Input): void => {
+    if (deferred.push(input) > 1) return;
+    schedule();
+    setImmediate(() => run(deferred.splice(0)));
+  };
+
   return {
     push,
+    defer,
     stop,
     counts,
     get state() {

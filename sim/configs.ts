@@ -79,6 +79,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
     reads: {
       sliceWork: knobs.readSliceWork,
       stepWork: 8 * knobs.readSliceWork,
+      resumeWork: 8 * knobs.readSliceWork,
       replyBytes: 64 << 20,
     },
     hibernation: { idleMs: knobs.hibernateMs, checkMs: 2 * knobs.electionMs },

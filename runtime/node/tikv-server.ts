@@ -343,7 +343,7 @@ class Store {
         this.#plugins.submit(effect.ticket, effect.request);
         return;
       case "yield":
-        this.#driver.push({ type: "resume" });
+        this.#driver.defer({ type: "resume" });
         return;
       case "log":
         logEffect(this.#logger, effect);

@@ -33,7 +33,7 @@ const ROWS = Array.from({ length: 150 }, (_, id): Row => [id, Math.floor(id / 50
 
 function filled(replyBytes: number = 1 << 20): TableCluster {
   const cluster = new TableCluster(1, {
-    reads: { sliceWork: 1 << 18, stepWork: 1 << 20, replyBytes },
+    reads: { sliceWork: 1 << 18, stepWork: 1 << 20, resumeWork: 1 << 20, replyBytes },
   });
   cluster.commit(ROWS.map((row) => putRow(row)));
   return cluster;

@@ -24,7 +24,7 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, id) 
 function uncompacted(sliceWork: number): TableCluster {
   const { storage, throttle } = testConfig(1);
   return new TableCluster(1, {
-    reads: { sliceWork, stepWork: 4 * sliceWork, replyBytes: 1 << 20 },
+    reads: { sliceWork, stepWork: 4 * sliceWork, resumeWork: 4 * sliceWork, replyBytes: 1 << 20 },
     memtableBytes: 30_000,
     storage: { ...storage, lsm: { ...storage.lsm, compactions: 0 } },
     throttle: { ...throttle, softTables: 1000, hardTables: 2000 },

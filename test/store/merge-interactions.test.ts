@@ -26,7 +26,9 @@ test("hibernating regions merge without an election, and the result hibernates",
 });
 
 test("suspended scans of the source and the target end with EpochNotMatch", () => {
-  const cluster = new MergeCluster({ reads: { sliceWork: 1, stepWork: 1, replyBytes: 1 << 20 } });
+  const cluster = new MergeCluster({
+    reads: { sliceWork: 1, stepWork: 1, resumeWork: 1, replyBytes: 1 << 20 },
+  });
   for (let i = 0; i < 200; i++) cluster.put(`${i % 2 === 0 ? "b" : "y"}${i}`, "value");
   const tickets = ["a", "z"].map((key) => {
     const { node, replica } = cluster.leaderAt(key);

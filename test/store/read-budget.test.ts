@@ -16,7 +16,7 @@ import { testConfig } from "./harness.ts";
 
 const test = suite("store: read budgets");
 
-const READS = { sliceWork: 4096, stepWork: 16_384, replyBytes: 1 << 20 };
+const READS = { sliceWork: 4096, stepWork: 16_384, resumeWork: 16_384, replyBytes: 1 << 20 };
 const KEYS = numberedKeys(200);
 const END = "z" as Key;
 
@@ -54,6 +54,15 @@ function rawPage(reply: TikvReply | undefined): kv.RawScanResponse {
   if (reply?.method !== "RawScan") throw new Error("no reply to the scan");
   return reply.response;
 }
+
+test("a suspended read does the work of its own budget in each step", () => {
+  const stepsWith = (resumeWork: number): number => {
+    const cluster = uncompacted({ ...READS, resumeWork });
+    cluster.put(KEYS);
+    return sliced(cluster, rawScan(cluster.context())).steps;
+  };
+  assert.ok(stepsWith(READS.sliceWork) > 2 * stepsWith(4 * READS.sliceWork));
+});
 
 test("raw reads in slices equal the same reads in one piece", () => {
   const cluster = uncompacted();

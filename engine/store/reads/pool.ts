@@ -73,13 +73,13 @@ export function startRead(
 export function resumeReads(turn: StoreTurn): void {
   const { work } = turn.staged;
   if (!work.resumes || turn.readPool.tasks.length === 0) return;
-  const { stepWork, replyBytes } = turn.staged.work.config;
+  const { resumeWork, replyBytes } = turn.staged.work.config;
   const queue = withoutAbandoned(turn, turn.readPool.tasks);
   // When partial replies fill their memory, the largest finishes first.
   const isFull = heldBytes(queue) >= replyBytes;
   if (isFull) queue.sort((a, b) => b.bytes - a.bytes);
   let at = 0;
-  while (at < queue.length && work.resumedReads < stepWork) {
+  while (at < queue.length && work.resumedReads < resumeWork) {
     const task = queue[at++]!;
     const error = regionChange(turn, task);
     if (error !== undefined) {

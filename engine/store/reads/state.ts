@@ -9,8 +9,10 @@ import type { StoreConfig } from "../types.ts";
 export interface ReadConfig {
   /** Work after which a request lets others run. */
   readonly sliceWork: number;
-  /** Work per step, each for new reads, suspended reads, new writes and suspended writes. */
+  /** Work per step, each for new reads, new writes and suspended writes. */
   readonly stepWork: number;
+  /** Work per step for suspended reads. A point read waits this long during a scan. */
+  readonly resumeWork: number;
   /** Largest reply. Also bounds the partial replies, and the flushed memtables, that reads hold. */
   readonly replyBytes: number;
 }
@@ -18,6 +20,7 @@ export interface ReadConfig {
 const defaultReads = (memoryBytes: number): ReadConfig => ({
   sliceWork: 256 << 10,
   stepWork: 2 << 20,
+  resumeWork: 512 << 10,
   replyBytes: Math.min(Math.max(Math.floor(memoryBytes / 8), 64 << 20), 1 << 30),
 });
 
