@@ -185,7 +185,7 @@ test("over random reports it agrees with a plain list", () => {
     }
     for (const letter of ["", "a", "bb", "c", "z"] as Key[]) {
       const holding = list.find(({ region }) => inRange(letter, region.startKey, region.endKey));
-      assert.is(byKey(registry, letter), holding);
+      assert.equal(byKey(registry, letter), holding);
     }
     for (let store = 1; store <= 3; store++) {
       const peers = list.filter(({ region }) => region.peers[0]?.storeId === store).length;
@@ -199,13 +199,15 @@ test("over random reports it agrees with a plain list", () => {
       assert.is(regionsOn(registry, store).size, peers);
     }
     for (let id = 1; id <= 6; id++) {
-      assert.is(
+      assert.equal(
         byId(registry, id),
         list.find(({ region }) => region.id === id),
       );
     }
   });
-  fc.assert(property, { includeErrorInReport: true });
+  // A repeated report leaves the earlier, equal object in the registry.
+  const repeated = [reportOf({ id: 1 }), reportOf({ id: 1 })];
+  fc.assert(property, { includeErrorInReport: true, examples: [[repeated]] });
 });
 
 test.run();

@@ -71,7 +71,11 @@ test("a checksum of many pairs takes several steps, and others are served betwee
   assert.not(story.isAnswered(whole));
   assert.is(said(cluster.call(node, getCall(story.context, "a", LATE))), "none");
   assert.not(story.isAnswered(whole));
-  cluster.run(500);
+  // The harness ignores `yield` effects, so the test resumes the read as a driver would.
+  for (let steps = 0; steps < 30 && !story.isAnswered(whole); steps++) {
+    node.inbox.push({ type: "resume" });
+    cluster.settle();
+  }
   const reply = cluster.replies.get(whole);
   if (reply?.method !== "RawChecksum") throw new Error("no sum");
   assert.is(reply.response.totalKvs, COUNT);
