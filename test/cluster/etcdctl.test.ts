@@ -76,7 +76,7 @@ test("put, get, watch, lease, lock and elect work, also after the leader is kill
     if (binary === undefined) skip("ETCDCTL is not set");
     const members = await nodes.founders(["a", "b", "c"]);
     await Promise.all(members.map((member) => member.start()));
-    await until("the feature level is 2", async () => (await members[0]?.level()) === 2);
+    await until("the feature level is 3", async () => (await members[0]?.level()) === 3);
     const { name } = await members[0]!.api<{ name: string }>("leader");
     const [a, b] = members.filter((member) => member.name !== name);
     try {

@@ -47,7 +47,7 @@ export async function restartEmpty(members: readonly Node[]): Promise<void> {
   await Promise.all(members.map((member) => member.stop("SIGKILL")));
   for (const member of members) rmSync(flagOf(member, "data-dir"), { recursive: true });
   await Promise.all(members.map((member) => member.start()));
-  await until("the members have a leader", async () => (await members[0]!.level()) === 2);
+  await until("the members have a leader", async () => (await members[0]!.level()) === 3);
 }
 
 export async function post(member: Node, path: string, body: unknown): Promise<string> {
