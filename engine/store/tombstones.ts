@@ -32,7 +32,7 @@ export interface PeerCheck {
 }
 
 const WATERMARK = 0 as RegionId;
-const MAX_TOMBSTONES = 1024;
+export const MAX_TOMBSTONES = 1024;
 const CHECKS_PER_FLUSH = 256;
 
 export const tombstoneWatermark = (turn: StoreTurn): number =>

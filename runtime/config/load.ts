@@ -21,6 +21,7 @@ export const loadProblem = (file: LoadFile): string | undefined =>
   ]);
 
 export const loadSettings = (file: LoadFile): LoadConfig => ({
+  ...DEFAULT_LOAD,
   splitQps: file["split.qps-threshold"] ?? DEFAULT_LOAD.splitQps,
   splitBytesPerSecond: file["split.byte-threshold"] ?? DEFAULT_LOAD.splitBytesPerSecond,
   detectMs: (file["split.detect-times"] ?? DEFAULT_LOAD.detectMs / 1000) * 1000,

@@ -63,9 +63,10 @@ export function lsmSettings(file: LsmFile, memtableBytes: number): LsmConfig {
     file["rocksdb.defaultcf.max-bytes-for-level-base"] ?? levelZeroTables * memtableBytes;
   const compressFrom = codecs === undefined ? DEFAULT_LSM.compressFrom : fromLevel(codecs);
   return {
+    ...DEFAULT_LSM,
     table: {
+      ...DEFAULT_LSM.table,
       blockBytes: file["rocksdb.defaultcf.block-size"] ?? DEFAULT_LSM.table.blockBytes,
-      restartInterval: DEFAULT_LSM.table.restartInterval,
       // Level 0 is what flushes write.
       compression: compressFrom === 0 ? "lz4" : "none",
       filterBits:

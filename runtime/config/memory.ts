@@ -4,10 +4,7 @@
  */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
-
-const MIB = 1024 * 1024;
-const MEMTABLE_BYTES = 128 * MIB;
-const CACHE_BYTES = 128 * MIB;
+import { DEFAULT_BASE } from "../../engine/store/defaults.ts";
 
 /** In bytes. */
 export interface MemoryShares {
@@ -44,10 +41,10 @@ export function memoryShares(file: MemoryFile): MemoryShares {
     limit,
     cache:
       file["storage.block-cache.capacity"] ??
-      (said === undefined ? Math.min(CACHE_BYTES, share) : share),
+      (said === undefined ? Math.min(DEFAULT_BASE.cacheBytes, share) : share),
     memtable:
       file["rocksdb.defaultcf.write-buffer-size"] ??
-      Math.min(MEMTABLE_BYTES, Math.floor(limit / 16), Math.floor(heap / 8)),
+      Math.min(DEFAULT_BASE.memtableBytes, Math.floor(limit / 16), Math.floor(heap / 8)),
   };
 }
 

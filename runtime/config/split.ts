@@ -1,4 +1,5 @@
 /** When regions are split by their size, under TiKV's names. */
+import { DEFAULT_STORE, splitKeys, splitLimit } from "../../engine/store/defaults.ts";
 import type { SplitConfig } from "../../engine/store/types.ts";
 import type { Values } from "./file.ts";
 
@@ -13,9 +14,6 @@ export const SPLIT_SCHEMA = {
 } as const;
 
 type SplitFile = Values<typeof SPLIT_SCHEMA>;
-
-const MIB = 2 ** 20;
-const KEYS_PER_MIB = 10_000;
 
 /** One line that says what is wrong, if anything is. */
 export function splitProblem(file: SplitFile): string | undefined {
@@ -34,20 +32,21 @@ export function splitProblem(file: SplitFile): string | undefined {
 
 /** What is not said follows from the size of a part, as in TiKV. */
 export function splitSettings(file: SplitFile): SplitConfig {
-  const partBytes = file["coprocessor.region-split-size"] ?? 256 * MIB;
-  const partKeys =
-    file["coprocessor.region-split-keys"] ?? Math.ceil((partBytes / MIB) * KEYS_PER_MIB);
+  const { split } = DEFAULT_STORE;
+  const partBytes = file["coprocessor.region-split-size"] ?? split.bytes.part;
+  const partKeys = file["coprocessor.region-split-keys"] ?? splitKeys(partBytes);
   return {
-    checkMs: file["raftstore.split-region-check-tick-interval"] ?? 10_000,
+    ...split,
+    checkMs: file["raftstore.split-region-check-tick-interval"] ?? split.checkMs,
     bytes: {
       part: partBytes,
-      max: file["coprocessor.region-max-size"] ?? Math.floor(partBytes * 1.5),
+      max: file["coprocessor.region-max-size"] ?? splitLimit(partBytes).max,
     },
     keys: {
       part: partKeys,
-      max: file["coprocessor.region-max-keys"] ?? Math.floor(partKeys * 1.5),
+      max: file["coprocessor.region-max-keys"] ?? splitLimit(partKeys).max,
     },
-    atOnce: file["coprocessor.batch-split-limit"] ?? 10,
+    atOnce: file["coprocessor.batch-split-limit"] ?? split.atOnce,
     ...(file["coprocessor.raw-borders"] === true ? { rawBorders: true } : {}),
   };
 }

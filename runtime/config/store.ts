@@ -1,4 +1,10 @@
-/** The engine's `StoreConfig` from a configuration file: defaults, bounds and consistency. */
+/** The engine's `StoreConfig` from a configuration file, and the file's bounds and consistency. */
+import {
+  DEFAULT_STORE,
+  defaultStoreSettings,
+  LEASE_PERCENT,
+  type StoreSettings,
+} from "../../engine/store/defaults.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { MAX_FRAME_BYTES } from "../network/network.ts";
 import { allProblems, boundsProblem } from "./bounds.ts";
@@ -10,25 +16,15 @@ import type { TikvFile } from "./tikv-schema.ts";
 import { loadProblem, loadSettings } from "./load.ts";
 
 /** The version that is told to the placement driver and to clients that look for features. */
-export const TIKV_VERSION = "8.5.0";
+export const TIKV_VERSION: string = DEFAULT_STORE.version;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
+/** The unit in which the file states Raft's timeouts. */
 export const DEFAULT_TICK_MS = 100;
-const DEFAULT_ENTRY_BYTES = 8 * MIB;
-const MAX_TS_SYNC_MS = 15_000;
-const MAX_TS_DRIFT_MS = 60_000;
-const DEFAULT_HEARTBEAT_TICKS = 2;
-const DEFAULT_ELECTION_TICKS = 10;
-const DEFAULT_SOFT_DEBT_BYTES = 512 * MIB;
-const DEFAULT_HARD_DEBT_BYTES = 4096 * MIB;
-
-/**
- * Of an election timeout, the part that a lease may last: it is safe between two clocks of which
- * one runs up to a quarter faster than the other.
- */
-const LEASE_PERCENT = 80;
+const DEFAULT_HEARTBEAT_TICKS = DEFAULT_STORE.region.raft.heartbeatMs / DEFAULT_TICK_MS;
+const DEFAULT_ELECTION_TICKS = DEFAULT_STORE.region.raft.electionMs / DEFAULT_TICK_MS;
 
 /**
  * Entries are at most half as long as a message that followers take, and a store reads whole log
@@ -84,11 +80,11 @@ function consistencyProblem(file: TikvFile): string | undefined {
     return `raftstore.raft-store-max-leader-lease must be at most ${LEASE_PERCENT}% of the election timeout`;
   }
   const locks = file["pessimistic-txn.in-memory-peer-size-limit"] ?? 0;
-  if (locks > (file["raftstore.raft-entry-max-size"] ?? DEFAULT_ENTRY_BYTES)) {
+  if (locks > (file["raftstore.raft-entry-max-size"] ?? DEFAULT_STORE.region.maxEntryBytes)) {
     return "pessimistic-txn.in-memory-peer-size-limit must be at most raftstore.raft-entry-max-size: the locks are handed over in one entry";
   }
-  const drift = file["storage.max-ts.max-drift"] ?? MAX_TS_DRIFT_MS;
-  if (drift <= (file["storage.max-ts.cache-sync-interval"] ?? MAX_TS_SYNC_MS)) {
+  const drift = file["storage.max-ts.max-drift"] ?? DEFAULT_STORE.maxTs.driftMs;
+  if (drift <= (file["storage.max-ts.cache-sync-interval"] ?? DEFAULT_STORE.maxTs.syncMs)) {
     return "storage.max-ts.max-drift must be greater than storage.max-ts.cache-sync-interval";
   }
   return undefined;
@@ -98,115 +94,105 @@ type DebtLimits = Pick<StoreConfig["throttle"], "softDebtBytes" | "hardDebtBytes
 
 const debtLimits = (file: TikvFile): DebtLimits => ({
   softDebtBytes:
-    file["storage.flow-control.soft-pending-compaction-bytes-limit"] ?? DEFAULT_SOFT_DEBT_BYTES,
+    file["storage.flow-control.soft-pending-compaction-bytes-limit"] ??
+    DEFAULT_STORE.throttle.softDebtBytes,
   hardDebtBytes:
-    file["storage.flow-control.hard-pending-compaction-bytes-limit"] ?? DEFAULT_HARD_DEBT_BYTES,
+    file["storage.flow-control.hard-pending-compaction-bytes-limit"] ??
+    DEFAULT_STORE.throttle.hardDebtBytes,
 });
-
-type StoreSettings = Omit<
-  StoreConfig,
-  "address" | "statusAddress" | "labels" | "capacityBytes" | "seed"
->;
 
 export function storeSettings(file: TikvFile): StoreSettings {
   const tickMs = file["raftstore.raft-base-tick-interval"] ?? DEFAULT_TICK_MS;
-  const heartbeatTicks = file["raftstore.raft-heartbeat-ticks"] ?? DEFAULT_HEARTBEAT_TICKS;
-  const electionMs =
-    tickMs * (file["raftstore.raft-election-timeout-ticks"] ?? DEFAULT_ELECTION_TICKS);
-  const appendBytes = file["raftstore.raft-max-size-per-msg"] ?? MIB;
-  const maxEntryBytes = file["raftstore.raft-entry-max-size"] ?? DEFAULT_ENTRY_BYTES;
-  const leaseMs =
-    file["raftstore.raft-store-max-leader-lease"] ?? (electionMs * LEASE_PERCENT) / 100;
   const { limit: memoryBytes, cache: cacheBytes, memtable: memtableBytes } = memoryShares(file);
-  const freezeLogBytes = file["raft-engine.purge-threshold"] ?? 128 * MIB;
-  const pipelined = file["pessimistic-txn.pipelined"] ?? true;
+  const defaults = defaultStoreSettings({
+    memoryBytes,
+    cacheBytes,
+    memtableBytes,
+    freezeLogBytes: file["raft-engine.purge-threshold"] ?? DEFAULT_STORE.freezeLogBytes,
+    electionMs: tickMs * (file["raftstore.raft-election-timeout-ticks"] ?? DEFAULT_ELECTION_TICKS),
+  });
+  const { collection, throttle, space, maxTs, storage } = defaults;
+  const softTables = file["storage.flow-control.l0-files-threshold"] ?? throttle.softTables;
   return {
-    version: TIKV_VERSION,
-    tickMs: Math.min(50, tickMs),
-    storeHeartbeatMs: file["raftstore.pd-store-heartbeat-tick-interval"] ?? 3000,
-    regionHeartbeatMs: file["raftstore.pd-heartbeat-tick-interval"] ?? 3000,
+    ...defaults,
+    tickMs: Math.min(defaults.tickMs, tickMs),
+    storeHeartbeatMs:
+      file["raftstore.pd-store-heartbeat-tick-interval"] ?? defaults.storeHeartbeatMs,
+    regionHeartbeatMs: file["raftstore.pd-heartbeat-tick-interval"] ?? defaults.regionHeartbeatMs,
     resolveMs:
       file["resolved-ts.enable"] === false
         ? 0
-        : (file["resolved-ts.advance-ts-interval"] ?? 20_000),
+        : (file["resolved-ts.advance-ts-interval"] ?? defaults.resolveMs),
     collection: {
-      pollMs: 10_000,
-      sweepRecords: file["gc.batch-keys"] ?? 512,
-      inCompactions: file["gc.enable-compaction-filter"] ?? true,
+      ...collection,
+      sweepRecords: file["gc.batch-keys"] ?? collection.sweepRecords,
+      inCompactions: file["gc.enable-compaction-filter"] ?? collection.inCompactions,
     },
     split: splitSettings(file),
     load: loadSettings(file),
-    memtableBytes,
-    cacheBytes,
     throttle: {
-      softFrozenBytes: 2 * memtableBytes,
-      hardFrozenBytes: 5 * memtableBytes,
-      softTables: file["storage.flow-control.l0-files-threshold"] ?? 12,
-      hardTables: 3 * (file["storage.flow-control.l0-files-threshold"] ?? 12),
+      ...throttle,
+      softTables,
+      hardTables: softTables * (throttle.hardTables / throttle.softTables),
       ...debtLimits(file),
-      bytesPerSecond: 32 * MIB,
-      lineBytes: 4 * MIB,
-      lineMs: 2000,
-      memoryBytes,
-      reserveBytes: file["storage.reserve-space"] ?? 256 * MIB,
+      reserveBytes: file["storage.reserve-space"] ?? throttle.reserveBytes,
     },
-    freezeLogBytes,
-    space: {
-      checkMs: file["raftstore.region-compact-check-interval"] ?? 5000,
-      logBytes: Math.min(freezeLogBytes, Math.floor(memoryBytes / 8)),
-      gcSpeedup: 8,
-    },
-    pessimistic: {
-      // As in TiKV, `pipelined = false` alone makes locks durable.
-      inMemory: pipelined && (file["pessimistic-txn.in-memory"] ?? true),
-      regionBytes: file["pessimistic-txn.in-memory-peer-size-limit"] ?? 512 * KIB,
-      storeBytes: file["pessimistic-txn.in-memory-instance-size-limit"] ?? 100 * MIB,
-      pipelined,
-      waitMs: file["pessimistic-txn.wait-for-lock-timeout"] ?? 1000,
-      wakeDelayMs: file["pessimistic-txn.wake-up-delay-duration"] ?? 20,
-    },
-    hibernation:
-      file["raftstore.hibernate-regions"] === false
-        ? undefined
-        : { idleMs: 2 * electionMs, checkMs: 30 * electionMs },
+    space: { ...space, checkMs: file["raftstore.region-compact-check-interval"] ?? space.checkMs },
+    pessimistic: pessimisticSettings(file, defaults.pessimistic),
+    hibernation: file["raftstore.hibernate-regions"] === false ? undefined : defaults.hibernation,
     maxTs: {
-      action: file["storage.max-ts.action-on-invalid-update"] ?? "error",
-      syncMs: file["storage.max-ts.cache-sync-interval"] ?? MAX_TS_SYNC_MS,
-      driftMs: file["storage.max-ts.max-drift"] ?? MAX_TS_DRIFT_MS,
+      action: file["storage.max-ts.action-on-invalid-update"] ?? maxTs.action,
+      syncMs: file["storage.max-ts.cache-sync-interval"] ?? maxTs.syncMs,
+      driftMs: file["storage.max-ts.max-drift"] ?? maxTs.driftMs,
     },
-    region: {
-      raft: {
-        heartbeatMs: tickMs * heartbeatTicks,
-        electionMs,
-        leaseMs: Math.floor(leaseMs),
-        preVote: true,
-        checkQuorum: true,
-        priority: 0,
-        maxAppendBytes: appendBytes,
-        maxApplyBytes: 4 * MIB,
-        maxInflightMessages: file["raftstore.raft-max-inflight-msgs"] ?? 256,
-        maxInflightBytes: 16 * MIB,
-        maxUncommittedBytes: 64 * MIB,
-      },
-      raw:
-        file["storage.api-version"] === 2
-          ? { ttlEnabled: true, apiV2: true }
-          : { ttlEnabled: file["storage.enable-ttl"] ?? false },
-      maxKeyBytes: file["storage.max-key-size"] ?? 8 * KIB,
-      maxEntryBytes,
-      batchBytes: 256 * KIB,
-      chunkBytes: MIB,
-      chunkRetryMs: 1000,
-      snapshotGiveUpMs: 30_000,
-      readTimeoutMs: Math.max(2000, 2 * electionMs),
-      downAfterMs: file["raftstore.max-peer-down-duration"] ?? 600_000,
-      retainedEntries: file["raftstore.raft-log-gc-count-limit"] ?? 10_000,
-    },
+    region: regionSettings(file, defaults.region, tickMs),
     storage: {
-      segmentBytes:
-        file["raft-engine.target-file-size"] ?? Math.min(32 * MIB, Math.floor(memoryBytes / 32)),
-      sliceBytes: 256 * KIB,
+      ...storage,
+      segmentBytes: file["raft-engine.target-file-size"] ?? storage.segmentBytes,
       lsm: lsmSettings(file, memtableBytes),
     },
+  };
+}
+
+function pessimisticSettings(
+  file: TikvFile,
+  defaults: StoreConfig["pessimistic"],
+): StoreConfig["pessimistic"] {
+  const pipelined = file["pessimistic-txn.pipelined"] ?? defaults.pipelined;
+  return {
+    ...defaults,
+    // As in TiKV, `pipelined = false` alone makes locks durable.
+    inMemory: pipelined && (file["pessimistic-txn.in-memory"] ?? defaults.inMemory),
+    regionBytes: file["pessimistic-txn.in-memory-peer-size-limit"] ?? defaults.regionBytes,
+    storeBytes: file["pessimistic-txn.in-memory-instance-size-limit"] ?? defaults.storeBytes,
+    pipelined,
+    waitMs: file["pessimistic-txn.wait-for-lock-timeout"] ?? defaults.waitMs,
+    wakeDelayMs: file["pessimistic-txn.wake-up-delay-duration"] ?? defaults.wakeDelayMs,
+  };
+}
+
+function regionSettings(
+  file: TikvFile,
+  defaults: StoreConfig["region"],
+  tickMs: number,
+): StoreConfig["region"] {
+  const { raft } = defaults;
+  return {
+    ...defaults,
+    raft: {
+      ...raft,
+      heartbeatMs: tickMs * (file["raftstore.raft-heartbeat-ticks"] ?? DEFAULT_HEARTBEAT_TICKS),
+      leaseMs: Math.floor(file["raftstore.raft-store-max-leader-lease"] ?? raft.leaseMs),
+      maxAppendBytes: file["raftstore.raft-max-size-per-msg"] ?? raft.maxAppendBytes,
+      maxInflightMessages: file["raftstore.raft-max-inflight-msgs"] ?? raft.maxInflightMessages,
+    },
+    raw:
+      file["storage.api-version"] === 2
+        ? { ttlEnabled: true, apiV2: true }
+        : { ttlEnabled: file["storage.enable-ttl"] ?? defaults.raw.ttlEnabled },
+    maxKeyBytes: file["storage.max-key-size"] ?? defaults.maxKeyBytes,
+    maxEntryBytes: file["raftstore.raft-entry-max-size"] ?? defaults.maxEntryBytes,
+    downAfterMs: file["raftstore.max-peer-down-duration"] ?? defaults.downAfterMs,
+    retainedEntries: file["raftstore.raft-log-gc-count-limit"] ?? defaults.retainedEntries,
   };
 }

@@ -17,7 +17,7 @@ export interface ReadConfig {
   readonly replyBytes: number;
 }
 
-const defaultReads = (memoryBytes: number): ReadConfig => ({
+export const defaultReads = (memoryBytes: number): ReadConfig => ({
   sliceWork: 256 << 10,
   stepWork: 2 << 20,
   resumeWork: 512 << 10,

@@ -1,0 +1,139 @@
+/**
+ * The default settings of a store. The runtime applies a configuration file to them, and the
+ * simulator scales them. Those of a placement member are in `placement/config.ts`.
+ */
+import { DEFAULT_LSM } from "../storage/lsm/config.ts";
+import { DEFAULT_LOAD } from "./load/state.ts";
+import { defaultReads } from "./reads/state.ts";
+import { MAX_TOMBSTONES } from "./tombstones.ts";
+import type { SizeLimit, StoreConfig } from "./types.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+type Optional = "load" | "maxTombstones" | "reads";
+
+/** Everything that is not one store's own. */
+export type StoreSettings = Omit<
+  StoreConfig,
+  "address" | "statusAddress" | "labels" | "capacityBytes" | "seed" | Optional
+> &
+  Required<Pick<StoreConfig, Optional>>;
+
+/** The settings from which other defaults are derived. */
+export interface BaseSettings {
+  readonly memoryBytes: number;
+  readonly cacheBytes: number;
+  readonly memtableBytes: number;
+  readonly freezeLogBytes: number;
+  readonly electionMs: number;
+}
+
+/** On a machine with little memory the runtime lowers the first three. */
+export const DEFAULT_BASE: BaseSettings = {
+  memoryBytes: 4096 * MIB,
+  cacheBytes: 128 * MIB,
+  memtableBytes: 128 * MIB,
+  freezeLogBytes: 128 * MIB,
+  electionMs: 1000,
+};
+
+/**
+ * The part of an election timeout that a lease may last. It is safe between two clocks of which one
+ * runs up to a quarter faster than the other.
+ */
+export const LEASE_PERCENT = 80;
+
+/** A region is split when it is half as large again as a part, as in TiKV. */
+export const splitLimit = (part: number): SizeLimit => ({ part, max: Math.floor(part * 1.5) });
+
+/** The default number of keys in a part of this size. */
+export const splitKeys = (partBytes: number): number => Math.ceil((partBytes / MIB) * 10_000);
+
+const SPLIT_BYTES = 256 * MIB;
+
+export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSettings {
+  const { memoryBytes, cacheBytes, memtableBytes, freezeLogBytes, electionMs } = base;
+  // Level 1 holds about as much as level 0 does when it is compacted.
+  const levelBytes = DEFAULT_LSM.levelZeroTables * memtableBytes;
+  return {
+    version: "8.5.0",
+    tickMs: 50,
+    storeHeartbeatMs: 3000,
+    regionHeartbeatMs: 3000,
+    resolveMs: 20_000,
+    collection: { pollMs: 10_000, sweepRecords: 512, inCompactions: true },
+    split: {
+      checkMs: 10_000,
+      bytes: splitLimit(SPLIT_BYTES),
+      keys: splitLimit(splitKeys(SPLIT_BYTES)),
+      atOnce: 10,
+    },
+    load: DEFAULT_LOAD,
+    maxTombstones: MAX_TOMBSTONES,
+    memtableBytes,
+    cacheBytes,
+    throttle: {
+      softFrozenBytes: 2 * memtableBytes,
+      hardFrozenBytes: 5 * memtableBytes,
+      softTables: 12,
+      hardTables: 36,
+      softDebtBytes: 512 * MIB,
+      hardDebtBytes: 4096 * MIB,
+      bytesPerSecond: 32 * MIB,
+      lineBytes: 4 * MIB,
+      lineMs: 2000,
+      memoryBytes,
+      reserveBytes: 256 * MIB,
+    },
+    freezeLogBytes,
+    space: {
+      checkMs: 5000,
+      logBytes: Math.min(freezeLogBytes, Math.floor(memoryBytes / 8)),
+      gcSpeedup: 8,
+    },
+    pessimistic: {
+      inMemory: true,
+      regionBytes: 512 * KIB,
+      storeBytes: 100 * MIB,
+      pipelined: true,
+      waitMs: 1000,
+      wakeDelayMs: 20,
+    },
+    reads: defaultReads(memoryBytes),
+    hibernation: { idleMs: 2 * electionMs, checkMs: 30 * electionMs },
+    maxTs: { action: "error", syncMs: 15_000, driftMs: 60_000 },
+    region: {
+      raft: {
+        heartbeatMs: 200,
+        electionMs,
+        leaseMs: Math.floor((electionMs * LEASE_PERCENT) / 100),
+        preVote: true,
+        checkQuorum: true,
+        priority: 0,
+        maxAppendBytes: MIB,
+        maxApplyBytes: 4 * MIB,
+        maxInflightMessages: 256,
+        maxInflightBytes: 16 * MIB,
+        maxUncommittedBytes: 64 * MIB,
+      },
+      raw: { ttlEnabled: false },
+      maxKeyBytes: 8 * KIB,
+      maxEntryBytes: 8 * MIB,
+      batchBytes: 256 * KIB,
+      chunkBytes: MIB,
+      chunkRetryMs: 1000,
+      snapshotGiveUpMs: 30_000,
+      readTimeoutMs: Math.max(2000, 2 * electionMs),
+      downAfterMs: 600_000,
+      retainedEntries: 10_000,
+    },
+    storage: {
+      segmentBytes: Math.min(32 * MIB, Math.floor(memoryBytes / 32)),
+      sliceBytes: 256 * KIB,
+      lsm: { ...DEFAULT_LSM, levelBytes, debtBytes: levelBytes },
+    },
+  };
+}
+
+export const DEFAULT_STORE: StoreSettings = defaultStoreSettings();
