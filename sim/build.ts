@@ -35,7 +35,7 @@ import { bankAudit } from "./workloads/bank-audit.ts";
 import { type Bank, bankOf } from "./workloads/bank.ts";
 import { recordedAudit } from "./workloads/isolation/audit.ts";
 import { type WorkloadState, workloadStateOf } from "./workloads/isolation/state.ts";
-import { deployMember, firstLevel } from "./machines/first-start.ts";
+import { deployMember } from "./machines/first-start.ts";
 import { EtcdWorkload } from "./workloads/etcd/workload.ts";
 import { addClients, clientCount } from "./workload-clients.ts";
 import { installPlugins } from "./machines/plugins.ts";
@@ -242,7 +242,7 @@ function storeMachine(world: World, i: number): StoreMachine {
     id: 0 as StoreId,
     config: {
       ...storeConfig(world.knobs, i, seedOf(world, name)),
-      maxLevel: firstLevel(world.knobs),
+      maxLevel: world.knobs.firstLevel,
     },
     state: undefined,
     inbox: [],

@@ -25,6 +25,8 @@ export interface Knobs {
   readonly featureLevel: number;
   /** Whether the nodes start with the old build. */
   readonly upgrades: boolean;
+  /** The highest feature level of the build that the nodes start with. */
+  readonly firstLevel: number;
   /** See `ClusterShape`; 0 if no member uses `--join`. */
   readonly founders: number;
   readonly catalogChunkBytes: number;
@@ -112,6 +114,22 @@ export interface Knobs {
  */
 export const MAX_DRIFT = 60_000;
 
+/** An upgrade starts from any earlier level. */
+function drawLevels(
+  decisions: Decisions,
+  { faults }: Scenario,
+): Pick<Knobs, "featureLevel" | "upgrades" | "firstLevel"> {
+  const featureLevel = settle(decisions, "featureLevel", LATEST_LEVEL, LATEST_LEVEL);
+  const upgrades = faults.some(({ type }) => type === "upgrade");
+  if (!upgrades) return { featureLevel, upgrades, firstLevel: featureLevel };
+  const earlier = Array.from(
+    { length: Math.max(1, featureLevel - BASE_LEVEL) },
+    (_, i) => BASE_LEVEL + i,
+  );
+  const drawn = pick(seededDraws(decisions, "knob/firstLevel"), earlier);
+  return { featureLevel, upgrades, firstLevel: settle(decisions, "firstLevel", drawn, BASE_LEVEL) };
+}
+
 export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference: boolean): Knobs {
   const { cluster: shape } = scenario;
   const drawn = chance(seededDraws(decisions, "knob"), 500_000);
@@ -143,9 +161,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     turnDelayUs: setting("turnDelayUs", 20, [1, 500, 3000]),
     turnUs: setting("turnUs", 20, [1, 400, 2000]),
     byReference,
-    upgrades: scenario.faults.some(({ type }) => type === "upgrade"),
+    ...drawLevels(decisions, scenario),
     founders: pick(seededDraws(decisions, "knob/founders"), scenario.cluster.founders ?? [0]),
-    featureLevel: settle(decisions, "featureLevel", LATEST_LEVEL, LATEST_LEVEL),
     tickMs: setting("tickMs", 50, [20, 100]),
     heartbeatMs: setting("heartbeatMs", 150, [50, 300]),
     electionMs,

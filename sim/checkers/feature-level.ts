@@ -1,55 +1,86 @@
 /**
- * Feature level: while any node of an upgrade runs the old build, every message and every file of
- * every node has that build's format. When none does, all nodes reach the new level.
+ * Feature level: while any node supports only a released level, every message and every file of
+ * every node has the format of that release. After an upgrade, all nodes reach the new level.
  */
 import { readU32 } from "../../engine/base/big-endian.ts";
 import { hex, keyFromBytes } from "../../engine/base/bytes.ts";
-import { BASE_LEVEL, LATEST_LEVEL, levelOfTag } from "../../engine/base/features.ts";
+import { BASE_LEVEL, type FeatureLevel, levelOfTag } from "../../engine/base/features.ts";
 import type { WriteEffect } from "../../engine/storage/disk.ts";
 import { FRAME_BYTES, HEADER_BYTES } from "../../engine/storage/frame.ts";
 import type { Machine, World } from "../model.ts";
-import { BASE_FILE_NAME, BASE_FORMATS, BASE_MAGIC } from "./base-formats.ts";
+import { BASE_FORMATS } from "./base-formats.ts";
+import { LEVEL_2_FORMATS } from "./level-2-formats.ts";
+import type { LevelFormats, Shape } from "./shapes.ts";
 import { passed, violated } from "./verdict.ts";
 import { isSurvivor } from "../../engine/placement/recovery/state.ts";
 
-export const isOldBuild = ({ config }: Machine): boolean => config.maxLevel === BASE_LEVEL;
+const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
+  [1, BASE_FORMATS],
+  [2, LEVEL_2_FORMATS],
+]);
+
+export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>
+  config.maxLevel === knobs.firstLevel;
 
 export const isUpgrading = (world: World): boolean =>
-  world.knobs.upgrades && world.servers.some(isOldBuild);
+  world.knobs.upgrades && world.servers.some((machine) => isOldBuild(world, machine));
 
-export function checkFormat(
-  world: World,
-  machine: Machine,
-  kind: "message" | "log" | "manifest",
-  bytes: Uint8Array,
-): void {
-  if (BASE_FORMATS[machine.kind][kind](bytes, world.wire)) passed(world, "feature level");
-  else report(world, machine, `a new ${kind} format (${hex(bytes.subarray(0, 80))})`);
+/**
+ * The formats that the nodes are limited to: during an upgrade, and throughout a run at level 2.
+ * Undefined if they may use all of this build's.
+ */
+function frozenFormats(world: World): LevelFormats | undefined {
+  const { featureLevel, firstLevel } = world.knobs;
+  if (isUpgrading(world)) return RELEASED.get(firstLevel);
+  return featureLevel === BASE_LEVEL ? undefined : RELEASED.get(featureLevel);
+}
+
+/** `encode` is called only if the formats are limited. */
+export function checkMessage(world: World, machine: Machine, encode: () => Uint8Array): void {
+  const formats = frozenFormats(world);
+  if (formats !== undefined)
+    checkShape(world, machine, "message", formats[machine.kind].message, encode());
 }
 
 export function checkWrite(world: World, machine: Machine, { operations }: WriteEffect): void {
+  const formats = frozenFormats(world);
+  if (formats === undefined) return;
   for (const operation of operations) {
-    if (operation.type === "create" && !BASE_FILE_NAME.test(operation.file))
+    if (operation.type === "create" && !formats.fileName.test(operation.file))
       report(world, machine, `the file ${operation.file}`);
     if (operation.type !== "append") continue;
     const { file, bytes } = operation;
-    const kind = (["log", "manifest"] as const).find((prefix) => file.startsWith(prefix));
+    const kind = (["log", "manifest", "catalog"] as const).find((prefix) =>
+      file.startsWith(prefix),
+    );
     if (kind === undefined) continue;
     const magic: string = keyFromBytes(bytes.subarray(0, 8));
     let at = magic.startsWith("RUTILE") ? HEADER_BYTES : 0;
-    if (at > 0 && magic !== BASE_MAGIC[kind])
+    if (at > 0 && (kind === "catalog" || !formats.magic[kind].includes(magic)))
       report(world, machine, `version ${bytes[7]} of ${file}`);
+    const shape = kind === "catalog" ? formats.catalogChunk : formats[machine.kind][kind];
     while (at < bytes.length) {
       const end = at + FRAME_BYTES + readU32(bytes, at + 24);
-      checkFormat(world, machine, kind, bytes.subarray(at + FRAME_BYTES, end));
+      checkShape(world, machine, kind, shape, bytes.subarray(at + FRAME_BYTES, end));
       at = end;
     }
-    if (kind === "manifest") checkTables(world, machine);
+    if (kind === "manifest") checkTables(world, machine, formats);
   }
 }
 
+function checkShape(
+  world: World,
+  machine: Machine,
+  kind: string,
+  shape: Shape,
+  bytes: Uint8Array,
+): void {
+  if (shape(bytes, world.wire)) passed(world, "feature level");
+  else report(world, machine, `a new ${kind} format (${hex(bytes.subarray(0, 80))})`);
+}
+
 /** Tables are written by jobs, and are complete before the manifest names them. */
-function checkTables(world: World, machine: Machine): void {
+function checkTables(world: World, machine: Machine, formats: LevelFormats): void {
   const disk = machine.disk.observer();
   const damaged = machine.disk.damaged();
   for (const file of disk
@@ -57,7 +88,7 @@ function checkTables(world: World, machine: Machine): void {
     .filter((name) => name.startsWith("table") && !damaged.includes(name))) {
     const read = disk.read(file, Math.max(0, (disk.size(file) ?? 0) - 8), 8);
     const magic: string = read.ok ? keyFromBytes(read.bytes) : "";
-    if (magic.startsWith("RUTILET") && magic !== BASE_MAGIC.table)
+    if (magic.startsWith("RUTILET") && !formats.magic.table.includes(magic))
       report(world, machine, `a new version of ${file}`);
   }
 }
@@ -66,22 +97,22 @@ function checkTables(world: World, machine: Machine): void {
 export function lacksLevel(world: World): Machine | undefined {
   if (!world.knobs.upgrades || isUpgrading(world) || world.leftOut.size > 0) return undefined;
   if (hasLostOldStore(world)) return undefined;
-  return world.servers.find(({ state }) => state?.storage.log.level !== LATEST_LEVEL);
+  return world.servers.find(({ state }) => state?.storage.log.level !== world.knobs.featureLevel);
 }
 
 /** A store that lost its disk before its upgrade holds the level back until it is removed. */
-export const hasLostOldStore = ({ members, stores }: World): boolean =>
+export const hasLostOldStore = ({ members, stores, knobs }: World): boolean =>
   members.some(({ state }) =>
     state?.catalog.stores.some(
       (store) =>
         isSurvivor(store) &&
-        levelOfTag(store.gitHash) === BASE_LEVEL &&
+        levelOfTag(store.gitHash) === (knobs.upgrades ? knobs.firstLevel : BASE_LEVEL) &&
         stores.every(({ id }) => id !== store.id),
     ),
   );
 
 function report(world: World, machine: Machine, what: string): void {
-  const old = world.servers.find(isOldBuild)?.name ?? "";
-  const text = `${machine.name} uses ${what} while ${old} supports only feature level ${BASE_LEVEL}`;
-  violated(world, "feature level", text, { nodes: [machine.name, old] });
+  const { name, config } = world.servers.find((one) => isOldBuild(world, one)) ?? machine;
+  const text = `${machine.name} uses ${what} while ${name} supports only feature level ${config.maxLevel}`;
+  violated(world, "feature level", text, { nodes: [machine.name, name] });
 }

@@ -1,9 +1,8 @@
 /**
  * An operator restarts one node with the new build, or rolls it back. The old build is the same
- * code limited to the base level. One node, drawn by the seed, goes last; there is no rollback
- * after it.
+ * code limited to the level of a release. One node, drawn by the seed, goes last; there is no
+ * rollback after it.
  */
-import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
 import { isOldBuild, isUpgrading } from "../checkers/feature-level.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { isAlive } from "../machines/inbox.ts";
@@ -35,7 +34,8 @@ export function upgrade(
   const machine = candidates(world, rollback).find((one) => one.name === name);
   if (machine === undefined) return undefined;
   crash(world, machine, "process");
-  machine.config = { ...machine.config, maxLevel: rollback ? BASE_LEVEL : LATEST_LEVEL };
+  const { firstLevel, featureLevel } = world.knobs;
+  machine.config = { ...machine.config, maxLevel: rollback ? firstLevel : featureLevel };
   startLater(world, machine, downUs);
   return { end: undefined };
 }
@@ -49,6 +49,6 @@ function candidates(world: World, rollback: boolean): readonly Machine[] {
   )
     return [];
   const last = pick(seededDraws(world.decisions, "upgraded last"), world.servers);
-  const others = world.servers.filter((one) => one !== last && isOldBuild(one) !== rollback);
+  const others = world.servers.filter((one) => one !== last && isOldBuild(world, one) !== rollback);
   return (others.length === 0 && !rollback ? [last] : others).filter(isAlive);
 }

@@ -1,14 +1,10 @@
 /** The settings of a node's first start that depend on how the scenario deploys its cluster. */
-import { BASE_LEVEL } from "../../engine/base/features.ts";
 import type { PlacementConfig } from "../../engine/placement/config.ts";
 import type { Knobs } from "../knobs.ts";
 
-export const firstLevel = ({ upgrades, featureLevel }: Knobs): number =>
-  upgrades ? BASE_LEVEL : featureLevel;
-
 export function deployMember(knobs: Knobs, common: PlacementConfig): PlacementConfig {
   const { founders, catalogChunkBytes: chunkBytes } = knobs;
-  const config = { ...common, chunkBytes, maxLevel: firstLevel(knobs) };
+  const config = { ...common, chunkBytes, maxLevel: knobs.firstLevel };
   if (founders === 0) return config;
   return config.id > founders
     ? withJoin(config)

@@ -23,7 +23,7 @@ import { givePlacement, takeInputs } from "./inbox.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
 import { checkOperators } from "../checkers/scheduling.ts";
-import { checkFormat, isUpgrading } from "../checkers/feature-level.ts";
+import { checkMessage } from "../checkers/feature-level.ts";
 import { performStream } from "../streams.ts";
 import { observePlacement } from "../checkers/published/observe.ts";
 
@@ -138,8 +138,7 @@ function send(
   // The transport needs the address from the engine.
   if (machine.state && engine.findMember(machine.state, to) === undefined) return;
   const payload = world.knobs.byReference ? message : codec.encodeMessage(message, world.wire);
-  if (isUpgrading(world))
-    checkFormat(world, machine, "message", codec.encodeMessage(message, world.wire));
+  checkMessage(world, machine, () => codec.encodeMessage(message, world.wire));
   const levels = machine.state && engine.levelsOf(machine.state);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {

@@ -19,7 +19,7 @@ import { coverLine } from "../search/store-coverage.ts";
 import { narrate, seconds } from "../trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "./inbox.ts";
-import { checkWrite, isUpgrading } from "../checkers/feature-level.ts";
+import { checkWrite } from "../checkers/feature-level.ts";
 
 /** Answers the call of this ticket, unless it was cancelled. */
 export function answer(world: World, machine: Machine, ticket: Ticket, outcome: Outcome): void {
@@ -31,7 +31,7 @@ export function answer(world: World, machine: Machine, ticket: Ticket, outcome: 
 
 /** Hands a write to the disk. */
 export function write(world: World, machine: Machine, effect: WriteEffect): void {
-  if (isUpgrading(world)) checkWrite(world, machine, effect);
+  checkWrite(world, machine, effect);
   machine.disk.submit(effect);
   startWrite(world, machine, effect.lane);
 }

@@ -27,7 +27,7 @@ import type { PeerLevels } from "../../engine/base/features.ts";
 import { replaysFirstRelease } from "../knobs.ts";
 import { pdClientOf } from "./pd-client.ts";
 import { checkReadWork } from "../checkers/read-work.ts";
-import { checkFormat, isUpgrading } from "../checkers/feature-level.ts";
+import { checkMessage } from "../checkers/feature-level.ts";
 import { performStream } from "../streams.ts";
 import { startPlugin } from "./plugins.ts";
 import { SIMULATED_PORTS } from "./eval-ports.ts";
@@ -212,8 +212,7 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
   const payload = world.knobs.byReference
     ? message
     : engine.encodeStoreMessage(message, world.wire);
-  if (isUpgrading(world))
-    checkFormat(world, machine, "message", engine.encodeStoreMessage(message, world.wire));
+  checkMessage(world, machine, () => engine.encodeStoreMessage(message, world.wire));
   const levels = machine.state && engine.levelsOf(machine.state);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {

@@ -92,7 +92,7 @@ function coverPrewrite(
   { errors, minCommitTs, onePcCommitTs }: PrewriteResponse,
 ): void {
   if (errors.length > 0) return;
-  if (isUpgrading(world) && !world.servers.every(isOldBuild))
+  if (isUpgrading(world) && !world.servers.every((machine) => isOldBuild(world, machine)))
     reached(world, "prewrite between versions");
   if (onePcCommitTs > 0n) reached(world, "one-phase commit");
   else if (useAsyncCommit || tryOnePc) {

@@ -5,9 +5,10 @@ import { createWire } from "../../engine/base/wire.ts";
 import { withLevel } from "../../engine/storage/state.ts";
 import { rollingUpgrade } from "../../scenarios/rolling-upgrade.ts";
 import { BASE_FORMATS } from "../../sim/checkers/base-formats.ts";
+import { LEVEL_2_FORMATS } from "../../sim/checkers/level-2-formats.ts";
 import { runUntil } from "../../sim/world.ts";
 import { suite } from "../harness.ts";
-import { running, THREE, violation } from "./running.ts";
+import { QUICK, running, THREE, violation } from "./running.ts";
 
 const test = suite("sim/feature level");
 
@@ -32,13 +33,39 @@ test("a new message, a new field and a new kind of entry do not have the base fo
   assert.not(fits([6, []]));
 });
 
-test("a store that takes the new level beside an old node is caught", async () => {
-  const world = await running({ ...THREE, faults: rollingUpgrade.faults });
-  for (const store of world.stores) {
-    store.state &&= { ...store.state, storage: withLevel(store.state.storage, LATEST_LEVEL) };
-  }
-  await runUntil(world, 8_000_000);
-  assert.match(violation(world), /store \d uses .* supports only feature level 1/);
+test("a new command, setting, catalog section and tuple item do not have the format of level 2", () => {
+  const wire = createWire();
+  const { store, placement, catalogChunk } = LEVEL_2_FORMATS;
+  const isLogged = (command: unknown): boolean =>
+    placement.log(wire.encode([1, [[1, 1, null, [[5, 2, 0, wire.encode(command)]]]]]), wire);
+  assert.ok(isLogged([17, 2]));
+  assert.not(isLogged([17, 3]));
+  assert.not(isLogged([19, 1]));
+  assert.ok(isLogged([20, [[0, [["max-replicas", 5]]]]]));
+  assert.not(isLogged([20, [[0, [["max-witnesses", 1]]]]]));
+  assert.ok(catalogChunk(wire.encode([["etcd", [1, 0, 0]]]), wire));
+  assert.not(catalogChunk(wire.encode([["etcd", [1, 0, 0, 0]]]), wire));
+  assert.not(catalogChunk(wire.encode([["quotas", []]]), wire));
+  assert.ok(store.message(wire.encode([6, 1n, [[2, 6, 9]]]), wire));
+  assert.not(store.message(wire.encode([6, 1n, [[2, 6, 9, 9]]]), wire));
+  assert.not(store.message(wire.encode([8, 1]), wire));
 });
+
+for (const firstLevel of [1, 2]) {
+  test(`a store that takes the new level beside a node of level ${firstLevel} is caught`, async () => {
+    const scenario = { ...THREE, faults: rollingUpgrade.faults };
+    const schedule = { ...QUICK.schedule, settings: { firstLevel } };
+    const world = await running(scenario, true, { ...QUICK, schedule });
+    for (const store of world.stores) {
+      assert.is(store.state?.storage.log.level, firstLevel);
+      store.state &&= { ...store.state, storage: withLevel(store.state.storage, LATEST_LEVEL) };
+    }
+    await runUntil(world, 8_000_000);
+    assert.match(
+      violation(world),
+      new RegExp(`store \\d uses .* only feature level ${firstLevel}`),
+    );
+  });
+}
 
 test.run();

@@ -21,8 +21,12 @@ export const THREE: Scenario = {
 export const QUICK: Options = { ...DEFAULT_OPTIONS, schedule: { ...WHOLE, byReference: true } };
 
 /** A calm world that has been running for a while. */
-export async function running(scenario: Scenario = THREE, clients = true): Promise<World> {
-  const { world } = build(scenario, "1", drain, QUICK);
+export async function running(
+  scenario: Scenario = THREE,
+  clients = true,
+  options: Options = QUICK,
+): Promise<World> {
+  const { world } = build(scenario, "1", drain, options);
   for (const machine of world.servers) startLater(world, machine, 1000);
   if (clients) for (const client of world.clients) client.start();
   await runUntil(world, 3_000_000);

@@ -1,0 +1,170 @@
+/**
+ * Everything that release 0.2.0 writes and sends: the formats of level 1, and what level 2 adds. It
+ * is independent of the engine's codecs, so a new tag, setting, catalog section or tuple item that
+ * is not gated on a later level fails here. Never extend it.
+ */
+import {
+  addressed,
+  BASE_FORMATS,
+  batchOf,
+  CATALOG_COMMAND,
+  CATALOG_CONTEXT,
+  editOf,
+  EMPTY,
+  entryOf,
+  IDS,
+  METADATA,
+  raftMessageOf,
+  REGION_COMMAND,
+  REGION_CONTEXT,
+  REPLICA,
+  SAFE_POINTS,
+  storeMessageOf,
+  TABLE,
+} from "./base-formats.ts";
+import {
+  atom,
+  atoms,
+  either,
+  encoded,
+  endingWith,
+  flat,
+  is,
+  type LevelFormats,
+  list,
+  type Shape,
+  tuple,
+} from "./shapes.ts";
+
+const REGION_ENTRY = entryOf(
+  either(REGION_COMMAND, encoded(tuple(is(5), is(0, 1, 2, 3, 4, 5), ...atoms(3)))),
+  REGION_CONTEXT,
+);
+const MERGE_STATE = tuple(is(0, 1, 2), atom);
+const REPLICA_META = either(
+  REPLICA,
+  encoded(either(tuple(is(0), ...atoms(2), MERGE_STATE), tuple(is(1), ...atoms(5)))),
+);
+const SNAPSHOT_HEAD = encoded(
+  endingWith([atom, METADATA, list(TABLE), either(atom, tuple(atom, list(flat(2))))], MERGE_STATE),
+);
+const STORE_MESSAGE = either(
+  storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD),
+  tuple(is(6), atom, list(flat(3))),
+  tuple(is(7), atom, list(flat(3)), IDS),
+  tuple(is(10), ...atoms(4)),
+  tuple(is(16)),
+);
+
+const SETTING_NAMES = `
+  max-replicas location-labels isolation-level enable-placement-rules key-type
+  max-store-down-time max-snapshot-count max-pending-peer-count patrol-region-interval
+  leader-schedule-limit leader-schedule-policy region-schedule-limit replica-schedule-limit
+  hot-region-schedule-limit hot-region-cache-hits-threshold merge-schedule-limit
+  max-merge-region-size max-merge-region-keys split-merge-interval enable-one-way-merge
+  enable-cross-table-merge tolerant-size-ratio low-space-ratio high-space-ratio
+  enable-make-up-replica enable-remove-down-replica enable-replace-offline-replica
+  enable-remove-extra-replica enable-location-replacement halt-scheduling default-add-peer-limit
+  default-remove-peer-limit`;
+const SETTINGS = list(tuple(is(...SETTING_NAMES.trim().split(/\s+/)), either(atom, list(atom))));
+const SCHEDULER = is(
+  "balance-leader-scheduler",
+  "balance-region-scheduler",
+  "balance-hot-region-scheduler",
+  "evict-slow-store-scheduler",
+  "evict-leader-scheduler",
+);
+const PAIRS = list(flat(2));
+const RULE_GROUP = flat(3);
+const RULE = tuple(
+  ...atoms(6),
+  is("voter", "leader", "follower", "learner"),
+  atom,
+  list(tuple(atom, is("in", "notIn", "exists", "notExists"), list(atom))),
+  list(atom),
+  atom,
+);
+const RULE_EDIT = either(
+  tuple(is(0), RULE),
+  tuple(is(1), ...atoms(3)),
+  tuple(is(2), RULE_GROUP),
+  tuple(is(3)),
+);
+const LABEL_RULES = list(tuple(atom, atom, list(flat(4)), PAIRS));
+const POLICY_CHANGE = either(
+  tuple(is(0), SETTINGS),
+  tuple(is(1), ...atoms(3)),
+  tuple(is(2), atom, is("add-peer", "remove-peer"), atom),
+  tuple(is(3), atom, PAIRS, atom),
+  tuple(is(4)),
+  tuple(is(5, 6), SCHEDULER, atom),
+  tuple(is(7), ...atoms(2)),
+  tuple(is(8), list(RULE_EDIT)),
+  tuple(is(9), LABEL_RULES, list(atom)),
+  tuple(is(10), atom),
+);
+const POLICY = tuple(
+  SETTINGS,
+  list(tuple(atom, tuple(...atoms(5), PAIRS))),
+  list(tuple(SCHEDULER, flat(2))),
+  tuple(list(RULE), list(tuple(atom, RULE_GROUP))),
+  LABEL_RULES,
+);
+
+const COMMAND = either(
+  CATALOG_COMMAND,
+  tuple(is(17), is(2)),
+  tuple(is(18), either(tuple(is(0), ...atoms(2)), tuple(is(1), atom), tuple(is(2), list(atom)))),
+  tuple(is(20), list(POLICY_CHANGE)),
+  tuple(is(21), either(tuple(is(0, 1), atom), tuple(is(2, 3), ...atoms(2)))),
+  tuple(
+    is(26),
+    either(
+      tuple(is(0), ...atoms(3), PAIRS),
+      tuple(is(1), ...atoms(3)),
+      tuple(is(2), atom, PAIRS, PAIRS),
+    ),
+  ),
+  tuple(is(27), atom, CATALOG_COMMAND),
+);
+const ADDRESS = tuple(atom, list(atom), list(atom), atom);
+const PEERS = list(endingWith([atom, atom, is(0, 1, 2)], ADDRESS));
+const CATALOG_ENTRY = entryOf(encoded(COMMAND), either(CATALOG_CONTEXT, encoded(PEERS)));
+
+const PAGES = list(
+  either(
+    tuple(is("policy"), POLICY),
+    tuple(is("regions", "etcd_keys", "etcd_history"), list(atom)),
+    tuple(is("etcd"), flat(3)),
+    tuple(is("etcd_leases"), list(flat(3))),
+    tuple(is("recovery"), tuple(atom, atom, list(atom))),
+    tuple(is("keyspaces"), list(tuple(atom, atom, either(is(null), SAFE_POINTS)))),
+  ),
+);
+const HEAD = endingWith([...atoms(6), IDS, IDS, SAFE_POINTS, atom, PEERS], is(2), PAGES);
+const CHUNK = encoded(either(HEAD, PAGES));
+/** A catalog of one chunk, or the number and size of its file. */
+const STORED_CATALOG: Shape = encoded(either(HEAD, flat(2)));
+const PLACEMENT_MESSAGE = either(
+  addressed(is(0), raftMessageOf(CATALOG_ENTRY)),
+  addressed(is(1), atom, METADATA, encoded(HEAD)),
+  endingWith([is(2), atom, atom, PEERS], ADDRESS),
+  addressed(is(3), atom, METADATA, atom, atom, CHUNK),
+  addressed(is(4), ...atoms(3)),
+);
+
+export const LEVEL_2_FORMATS: LevelFormats = {
+  store: {
+    message: encoded(STORE_MESSAGE),
+    log: batchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META)),
+    manifest: editOf(REPLICA_META),
+  },
+  placement: {
+    message: encoded(PLACEMENT_MESSAGE),
+    log: batchOf(CATALOG_ENTRY, STORED_CATALOG, STORED_CATALOG),
+    manifest: editOf(STORED_CATALOG),
+  },
+  catalogChunk: CHUNK,
+  fileName: /^((log|table|catalog)-\d{16}|manifest-\d{16}(\.tmp)?)$/,
+  magic: { ...BASE_FORMATS.magic, log: ["RUTILEL\x02", "RUTILEL\x03"] },
+};
