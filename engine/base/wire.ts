@@ -39,7 +39,14 @@ export interface Wire {
   readonly decodeWith: <T>(bytes: Uint8Array, read: (value: unknown) => T) => Decoded<T>;
 }
 
-export function createWire(): Wire {
+/**
+ * The most items in a message from a peer. One byte can decode to an object, so a limit on bytes
+ * does not bound memory.
+ */
+export const MAX_PEER_ITEMS: number = 1 << 21;
+
+/** `maxItems` bounds what is decoded, and counts the items of all arrays and objects. */
+export function createWire(maxItems: number = Number.POSITIVE_INFINITY): Wire {
   const encoder = new Encoder({ extensionCodec: WIRE_DATA, useBigInt64: true });
   const decoder = new Decoder({
     extensionCodec: WIRE_DATA,
@@ -48,7 +55,8 @@ export function createWire(): Wire {
     keyDecoder: null,
   });
   const decodeWith = <T>(bytes: Uint8Array, read: (value: unknown) => T): Decoded<T> => {
-    if (!hasItems(bytes)) return { ok: false, reason: "not wire data: items are missing" };
+    const problem = checkItems(bytes, maxItems);
+    if (problem !== undefined) return { ok: false, reason: `not wire data: ${problem}` };
     let value: unknown;
     try {
       value = decoder.decode(plain(bytes));
@@ -181,14 +189,15 @@ const NUMBER_BYTES = [
 ];
 
 /**
- * Whether `bytes` can have all items that its arrays and objects announce, at a byte each or more.
- * The decoder makes an array before it reads its items, so a few bytes of arrays in arrays would
- * take gigabytes.
+ * Says what is wrong if arrays and objects announce more items than `maxItems`, or than `bytes` can
+ * hold. The decoder makes an array before it reads its items, so a few bytes of arrays in arrays
+ * would take gigabytes.
  */
-function hasItems(bytes: Uint8Array): boolean {
+function checkItems(bytes: Uint8Array, maxItems: number): string | undefined {
   let at = 0;
-  for (let left = 1; left > 0; left--) {
-    if (left > bytes.length - at) return false;
+  for (let left = 1, seen = 0; left > 0; left--, seen++) {
+    if (left > bytes.length - at) return "items are missing";
+    if (seen + left > maxItems) return `more than ${maxItems} items`;
     const head = bytes[at++]!;
     // Small numbers are their own heads.
     if (head < 0x80 || head >= 0xe0) continue;
@@ -197,7 +206,7 @@ function hasItems(bytes: Uint8Array): boolean {
     else if (head < 0xc0) at += head & 0x1f;
     else {
       const end = at + NUMBER_BYTES[head - 0xc0]!;
-      if (end > bytes.length) return false;
+      if (end > bytes.length) return "items are missing";
       let size = 0;
       while (at < end) size = 256 * size + bytes[at++]!;
       if (head >= 0xdc) left += head < 0xde ? size : 2 * size;
@@ -205,7 +214,7 @@ function hasItems(bytes: Uint8Array): boolean {
       else if (head >= 0xd9 || (head >= 0xc4 && head <= 0xc6)) at += size;
     }
   }
-  return true;
+  return undefined;
 }
 
 /** The same bytes as an exact `Uint8Array`, so that views of them are exact ones too. */

@@ -23,6 +23,7 @@ import {
 import type { Footprint } from "../mvcc/calls.ts";
 import type { Snapshot } from "../mvcc/read/snapshot.ts";
 import { IsolationLevel, LockInfo } from "../protocol/gen/kvrpcpb.ts";
+import { MAX_REQUEST_FIELDS } from "../protocol/reader.ts";
 import { type Concurrency, conflictWith, raise } from "./concurrency.ts";
 
 /** A read that a follower is about to answer. */
@@ -111,6 +112,6 @@ export function decodeVerdicts(note: Uint8Array, wire: Wire): Verdicts | undefin
 }
 
 function lockOf(value: unknown, what: string): LockInfo {
-  const decoded = LockInfo.decode(expectBytes(value, what));
+  const decoded = LockInfo.decode(expectBytes(value, what), MAX_REQUEST_FIELDS);
   return decoded.ok ? decoded.value : malformed(`${what}: not a lock`);
 }

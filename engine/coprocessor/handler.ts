@@ -2,7 +2,7 @@
 import type { Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { MessageCodec } from "../protocol/codec.ts";
-import { createReader } from "../protocol/reader.ts";
+import { createReader, MAX_REQUEST_FIELDS } from "../protocol/reader.ts";
 import type { EvalPorts } from "./expression/ports.ts";
 import { reject } from "./failure.ts";
 import type { Scanner, ScanSource } from "./scan/scanner.ts";
@@ -38,7 +38,7 @@ export interface Handler {
 }
 
 export function decodePlan<T>(codec: MessageCodec<T>, data: Uint8Array): T {
-  const reader = createReader(data, MAX_NESTING);
+  const reader = createReader(data, MAX_REQUEST_FIELDS, MAX_NESTING);
   const plan = codec.read(reader, data.length);
   return reader.failure === undefined ? plan : reject(`malformed ${codec.name}: ${reader.failure}`);
 }

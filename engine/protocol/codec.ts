@@ -9,7 +9,8 @@ import type { Writer } from "./writer.ts";
 
 /** A decoded value, or a sentence that says what is wrong with the bytes and where. */
 export type Decoded<T> =
-  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly reason: string };
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly reason: string; readonly hasTooManyFields?: true };
 
 /** How one message type is made, written and read. */
 export interface MessageCodec<T> {
@@ -22,9 +23,9 @@ export interface MessageCodec<T> {
   /**
    * The message in `bytes`. Fields of type `bytes` are views of the argument (borrowed): copy them
    * before the buffer is used again. Unknown fields are skipped; where a singular field comes twice
-   * the last one stands.
+   * the last one stands. Give `maxFields` for bytes that a client sent.
    */
-  decode(bytes: Uint8Array): Decoded<T>;
+  decode(bytes: Uint8Array, maxFields?: number): Decoded<T>;
   /**
    * Puts `value` in front of what `writer` already holds. For nested messages and pooled buffers.
    */
@@ -48,12 +49,14 @@ export function messageCodec<T>(
       write(writer, value);
       return writtenBytes(writer);
     },
-    decode: (bytes) => {
-      const reader = createReader(bytes);
+    decode: (bytes, maxFields) => {
+      const reader = createReader(bytes, maxFields);
       const value = read(reader, bytes.length);
-      return reader.failure === undefined
-        ? { ok: true, value }
-        : { ok: false, reason: `${name}: ${reader.failure}` };
+      if (reader.failure === undefined) return { ok: true, value };
+      const reason = `${name}: ${reader.failure}`;
+      return reader.fields > reader.maxFields
+        ? { ok: false, reason, hasTooManyFields: true }
+        : { ok: false, reason };
     },
     write,
     read,

@@ -20,14 +20,40 @@ export interface Reader {
   /** How many messages of a type that can hold itself are open. */
   depth: number;
   readonly maxDepth: number;
+  /** How many fields have been read, at any depth. Each element of a repeated field is one. */
+  fields: number;
+  readonly maxFields: number;
 }
 
 /** Deeper nesting than any sender makes; less than what would exhaust the call stack. */
 const MAX_DEPTH = 100;
 const TWO_32 = 4_294_967_296;
 
-export function createReader(bytes: Uint8Array, maxDepth: number = MAX_DEPTH): Reader {
-  return { bytes, at: 0, failure: undefined, high: 0, depth: 0, maxDepth };
+/**
+ * The most fields of a request. Two bytes can decode to an object, so a limit on bytes does not
+ * bound memory or time.
+ */
+export const MAX_REQUEST_FIELDS: number = 1 << 21;
+/** For stored data and replies. A small integer, which V8 compares faster than infinity. */
+const ANY_FIELDS = 0x3fff_ffff;
+
+export function createReader(
+  bytes: Uint8Array,
+  maxFields: number = ANY_FIELDS,
+  maxDepth: number = MAX_DEPTH,
+): Reader {
+  return { bytes, at: 0, failure: undefined, high: 0, depth: 0, maxDepth, fields: 0, maxFields };
+}
+
+/** The tag that starts a field. */
+export function tag(r: Reader): number {
+  count(r);
+  return uint32(r);
+}
+
+/** Counts a field, or an element of a packed one. */
+export function count(r: Reader): void {
+  if (++r.fields > r.maxFields) fail(r, `the message has more than ${r.maxFields} fields`);
 }
 
 /** Notes the first failure and stops every loop over this reader. */
@@ -167,9 +193,9 @@ export function string(r: Reader): string {
 }
 
 /** Passes over the field with this tag, whatever it is. */
-export function skip(r: Reader, tag: number): void {
-  if (tag >>> 3 === 0) return fail(r, "a field has the number 0");
-  switch (tag & 7) {
+export function skip(r: Reader, fieldTag: number): void {
+  if (fieldTag >>> 3 === 0) return fail(r, "a field has the number 0");
+  switch (fieldTag & 7) {
     case 0:
       varint64(r);
       return;
@@ -179,7 +205,7 @@ export function skip(r: Reader, tag: number): void {
       r.at = nestedEnd(r);
       return;
     case 3:
-      return skipGroup(r, tag >>> 3);
+      return skipGroup(r, fieldTag >>> 3);
     case 5:
       return skipBytes(r, 4);
     default:
@@ -187,9 +213,9 @@ export function skip(r: Reader, tag: number): void {
   }
 }
 
-function skipBytes(r: Reader, count: number): void {
-  if (r.at + count > r.bytes.length) fail(r, "a number is cut off");
-  else r.at += count;
+function skipBytes(r: Reader, size: number): void {
+  if (r.at + size > r.bytes.length) fail(r, "a number is cut off");
+  else r.at += size;
 }
 
 /**
@@ -199,10 +225,10 @@ function skipBytes(r: Reader, count: number): void {
 function skipGroup(r: Reader, field: number): void {
   const open = [field];
   while (open.length > 0 && r.failure === undefined) {
-    const tag = uint32(r);
-    if ((tag & 7) === 3) open.push(tag >>> 3);
-    else if ((tag & 7) !== 4) skip(r, tag);
-    else if (open.pop() !== tag >>> 3) fail(r, "a group ends that is not open");
+    const inner = tag(r);
+    if ((inner & 7) === 3) open.push(inner >>> 3);
+    else if ((inner & 7) !== 4) skip(r, inner);
+    else if (open.pop() !== inner >>> 3) fail(r, "a group ends that is not open");
   }
 }
 

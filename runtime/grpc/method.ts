@@ -2,18 +2,15 @@
  * What the gRPC layer needs to know of a method: its path, how its messages are encoded, and which
  * sides stream. The service tables of `engine/protocol` have this shape.
  */
+import type { Decoded } from "../../engine/protocol/codec.ts";
 import type { Writer } from "../../engine/protocol/writer.ts";
-
-/** A decoded message, or what is wrong with the bytes. */
-export type Decoded<T> =
-  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly reason: string };
 
 /** How one message type travels. */
 export interface Codec<T> {
   /** Puts `message` in front of what `writer` holds. */
   write(writer: Writer, message: T): void;
   /** May keep views of `bytes`. */
-  decode(bytes: Uint8Array): Decoded<T>;
+  decode(bytes: Uint8Array, maxFields?: number): Decoded<T>;
 }
 
 export interface Method<Request = unknown, Response = unknown> {

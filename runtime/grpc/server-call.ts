@@ -40,6 +40,7 @@ export interface Route {
   readonly method: Method;
   readonly handler: Handler;
   readonly maxMessageBytes: number;
+  readonly maxMessageFields: number;
   /** Shared by all calls of the server. */
   readonly frames: FrameWriter;
   /** Incomplete request messages of all calls of the server. */
@@ -238,8 +239,10 @@ export class ServerCall implements StreamListener {
       this.abort(status.INTERNAL, "the call has more than one request message");
       return;
     }
-    const decoded = this.method.request.decode(bytes);
+    const decoded = this.method.request.decode(bytes, this.#route.maxMessageFields);
     if (decoded.ok) this.#route.handler.message(this, decoded.value);
+    else if (decoded.hasTooManyFields === true)
+      this.abort(status.RESOURCE_EXHAUSTED, `the request is too large: ${decoded.reason}`);
     else this.abort(status.INTERNAL, `the request is malformed: ${decoded.reason}`);
   }
 

@@ -4,6 +4,7 @@
  * more than its own call.
  */
 import type { Socket } from "node:net";
+import { MAX_REQUEST_FIELDS } from "../../engine/protocol/reader.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
 import type { Headers } from "../http2/hpack.ts";
 import { ServerSession } from "../http2/session.ts";
@@ -53,6 +54,8 @@ const SESSION_WINDOW_BYTES = 16 << 20;
 const MAX_STREAMS = 8192;
 const MAX_HEADER_BYTES = 64 << 10;
 const MIB = 1 << 20;
+/** A message may have one field for this many bytes of the message limit. */
+const BYTES_PER_FIELD = 32;
 
 /** The limits of a store's server, as shares of its `memory-usage-limit`. */
 export function limitsFor(memoryBytes: number): {
@@ -140,12 +143,17 @@ function routesOf(
 ): ReadonlyMap<string, Route> {
   const routes = new Map<string, Route>();
   const frames = new FrameWriter();
+  const maxMessageFields = Math.min(
+    MAX_REQUEST_FIELDS,
+    Math.ceil(options.maxMessageBytes / BYTES_PER_FIELD),
+  );
   for (const { service, handler } of options.services) {
     for (const method of Object.values(service.methods)) {
       routes.set(method.path, {
         method,
         handler,
         maxMessageBytes: options.maxMessageBytes,
+        maxMessageFields,
         frames,
         incomplete,
         ended,

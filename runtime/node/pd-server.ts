@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { PeerId } from "../../engine/base/ids.ts";
-import { createWire } from "../../engine/base/wire.ts";
+import { createWire, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
 import * as engine from "../../engine/placement/index.ts";
 import type {
   PlacementCall,
@@ -149,7 +149,7 @@ class Member {
   readonly #disk: FileDisk;
   readonly #logger: Logger;
   readonly #failed: Failed;
-  readonly #wire = createWire();
+  readonly #wire = createWire(MAX_PEER_ITEMS);
   readonly #driver: Driver<PlacementState, PlacementInput>;
   readonly #requests: Requests;
   readonly #orders: Requests;

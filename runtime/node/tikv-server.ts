@@ -5,7 +5,7 @@
 import type { Socket } from "node:net";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { StoreId, Ticket } from "../../engine/base/ids.ts";
-import { createWire } from "../../engine/base/wire.ts";
+import { createWire, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
 import { runStoreJob } from "../../engine/store/jobs.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import {
@@ -149,7 +149,7 @@ class Store {
   readonly #disk: FileDisk;
   readonly #logger: Logger;
   readonly #failed: Failed;
-  readonly #wire = createWire();
+  readonly #wire = createWire(MAX_PEER_ITEMS);
   readonly #requests: Requests;
   readonly #imports = new Streams<ImportCall>((input) => this.#driver.push(input));
   readonly #driver: Driver<StoreState, StoreInput>;

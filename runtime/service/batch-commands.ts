@@ -28,6 +28,9 @@ export type ObserveCommand = (method: string, milliseconds: number) => void;
 /** What a command is answered with that this version does not know, or that the store refused. */
 const NO_ANSWER: BatchCommandsResponse_Response = { cmd: undefined };
 
+/** Of one message, whose commands all start in one turn. Clients send up to 128 by default. */
+const MAX_COMMANDS = 16_384;
+
 /** Replies beyond this size are encoded at once, so that they count as unsent. */
 const MESSAGE_BYTES = 256 << 10;
 
@@ -151,6 +154,10 @@ export function createBatchHandler(
     message(call, message) {
       const batch = batchOf(call, feedback);
       const { requests: commands, requestIds } = message as BatchCommandsRequest;
+      if (commands.length > MAX_COMMANDS) {
+        const cause = `the message has ${commands.length} commands, the limit is ${MAX_COMMANDS}`;
+        return call.abort(status.RESOURCE_EXHAUSTED, cause);
+      }
       const arrivedAt = performance.now();
       for (const [i, command] of commands.entries()) {
         const requestId = requestIds[i] ?? 0;

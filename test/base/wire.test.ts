@@ -190,4 +190,13 @@ function assertNothing(): never {
   throw new AssertionError("planted");
 }
 
+test("a decoder with a limit counts the items of all arrays and objects", () => {
+  const limited = wire.createWire(7);
+  assert.ok(limited.decode(encode([[1, 2], { a: 3 }])).ok);
+  assert.equal(limited.decode(encode([[1, 2, 3], { a: 3 }])), {
+    ok: false,
+    reason: "not wire data: more than 7 items",
+  });
+});
+
 test.run();

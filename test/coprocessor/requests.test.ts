@@ -104,6 +104,9 @@ test("an unsupported or malformed request gets an error that names the cause", (
     columns: ROWS.map(() => tipb.ColumnInfo.make({ columnId: 4 })),
   });
   assert.match(cluster.ids([tipb.Executor.make({ tblScan })]), "column 4 more than 32 times");
+  // Field 5, the output offsets, packed.
+  const offsets = concatBytes([Uint8Array.of(0x2a, 0x80, 0x80, 0x80, 1), new Uint8Array(1 << 21)]);
+  assert.match(cluster.query({ data: offsets }).otherError, "more than 2097152 fields");
   assert.match(cluster.ids([]), "1 to 256 executors");
   assert.match(cluster.ids([limit(1)]), "must start with a scan");
   assert.match(
@@ -138,6 +141,12 @@ test("a checksum covers keys and values, under their old prefix if there is a ru
     };
     assert.equal(tipb.ChecksumResponse.decode(data), { ok: true, value });
   }
+});
+
+test("the checksum of an empty range has its three zeros on the wire", () => {
+  const ranges = [{ start: keyOfRow(1000), end: keyOfRow(2000) }];
+  const { data } = filled().query({ tp: RequestType.Checksum, data: EMPTY_BYTES, ranges });
+  assert.equal([...data], [0x08, 0, 0x10, 0, 0x18, 0]);
 });
 
 test("ANALYZE counts all rows, and samples by number or by rate", () => {

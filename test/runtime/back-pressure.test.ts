@@ -151,16 +151,19 @@ test("a write with a large reply waits for room, and never runs twice", () =>
 test("requests beyond the queue's bound get ServerIsBusy", () =>
   withStore(async ({ address }) => {
     const client = createGrpcClient(address);
+    let answers = 0;
     const isBusy = await new Promise<boolean>((resolve) => {
       const stream = client.stream(BatchCommands, {
-        message: ({ responses: [first] }) =>
-          resolve(
-            first?.cmd?.case === "rawGet" &&
-              first.cmd.value.regionError?.serverIsBusy !== undefined,
-          ),
+        message: ({ responses }) => {
+          const errors = responses.map(
+            ({ cmd }) => cmd?.case === "rawGet" && cmd.value.regionError,
+          );
+          if (errors.some((error) => error && error.serverIsBusy !== undefined)) resolve(true);
+          else if (++answers > 1024) resolve(false);
+        },
         ended: () => resolve(false),
       });
-      stream.send(batchOf(MAX_WAITING + 100));
+      for (let sent = 0; sent < MAX_WAITING + 4096; sent += 1024) stream.send(batchOf(1024));
     });
     client.close();
     assert.ok(isBusy);

@@ -5,7 +5,11 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES, Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import { HEALTH_SERVICE, PD_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
-import { RawGetRequest, RawGetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  RawBatchGetRequest,
+  RawGetRequest,
+  RawGetResponse,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import { TsoRequest, TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
 import {
   BatchCommandsEmptyRequest,
@@ -172,6 +176,34 @@ test("commands of a batch are requests, and the answers of a turn leave as one m
     responses.map(({ cmd }) => (cmd?.case === "rawGet" ? cmd.value.error : cmd?.case)),
   );
   assert.equal(errors, ["c", "a", "b"]);
+  await bench.close();
+});
+
+test("a message with too many fields or commands is refused before any of it runs", async () => {
+  const keys = Array.from({ length: 40_000 }, () => Key(""));
+  const value = RawBatchGetRequest.make({ keys });
+  const bench = await start(TIKV_SERVICE, (requests) =>
+    createBatchHandler(requests, () => undefined),
+  );
+  const endOf = (fields: Partial<BatchCommandsRequest>): Promise<string> =>
+    new Promise((resolve) => {
+      const stream = bench.client.stream(BatchCommands, {
+        message: () => resolve("answered"),
+        ended: ({ code, message }) => resolve(`${code} ${message}`),
+      });
+      stream.send(BatchCommandsRequest.make(fields));
+    });
+  for (const fields of [
+    { requests: [{ cmd: { case: "rawBatchGet", value } as const }] },
+    { requests: keys.map(() => ({ cmd: undefined })) },
+    { requestIds: keys.map(() => 0) },
+  ])
+    assert.match(await endOf(fields), /^8 the request is too large: .* more than 32768 fields/);
+  assert.is(
+    await endOf({ requests: keys.slice(0, 16_385).map(() => ({ cmd: undefined })) }),
+    "8 the message has 16385 commands, the limit is 16384",
+  );
+  assert.is(bench.asked.length, 0);
   await bench.close();
 });
 

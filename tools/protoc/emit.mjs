@@ -228,7 +228,7 @@ function emitRead({ name, fields, recursive }, properties) {
     ...locals,
     ...(recursive ? ["reader.enter(r);"] : []),
     `while (r.at < end) {`,
-    `const tag = reader.uint32(r);`,
+    `const tag = reader.tag(r);`,
     ...(fields.length === 0
       ? ["reader.skip(r, tag);"]
       : [
@@ -264,7 +264,7 @@ function emitReadCases(field) {
   return [
     label(2),
     `${local} ??= [];`,
-    `for (const stop = reader.nestedEnd(r); r.at < stop; ) ${local}.push(${readValue(kind)});`,
+    `for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r)) ${local}.push(${readValue(kind)});`,
     "break;",
     ...one,
   ];
@@ -282,7 +282,7 @@ function emitReadEntry({ local, mapKey, kind }) {
     `let entryValue: ${tsOf(kind)} = ${value.start};`,
     "const stop = reader.nestedEnd(r);",
     "while (r.at < stop) {",
-    "const entryTag = reader.uint32(r);",
+    "const entryTag = reader.tag(r);",
     `if (entryTag === ${tagOf(1, wireOf(mapKey))}) entryKey = ${readValue(mapKey)};`,
     `else if (entryTag === ${tagOf(2, wireOf(kind))}) entryValue = ${value.read};`,
     "else reader.skip(r, entryTag);",

@@ -30,7 +30,7 @@ export function readKeyspaceIdentity(r: Reader, end: number): KeyspaceIdentity {
   let namespaceId: number = 0;
   let keyspaceId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         namespaceId = reader.uint32(r);

@@ -35,7 +35,7 @@ export function readKeyRange(r: Reader, end: number): KeyRange {
   let start: Key = EMPTY_KEY;
   let end_: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         start = reader.key(r);
@@ -133,7 +133,7 @@ export function readRequest(r: Reader, end: number): Request {
   let allowBatchTaskDataMerge: boolean = false;
   let executeBatchTasksSerially: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = kvrpcpb.readContext(r, reader.nestedEnd(r));
@@ -326,7 +326,7 @@ export function readResponse(r: Reader, end: number): Response {
   let latestBucketsVersion: number = 0;
   let batchResponses: StoreBatchTaskResponse[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         data = reader.bytes(r);
@@ -472,7 +472,7 @@ export function readStoreBatchTask(r: Reader, end: number): StoreBatchTask {
   let taskId: bigint = 0n;
   let bucketsVersion: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -575,7 +575,7 @@ export function readStoreBatchTaskResponse(r: Reader, end: number): StoreBatchTa
   let execDetailsV2: kvrpcpb.ExecDetailsV2 | undefined;
   let dataMergedIntoResponse: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         data = reader.bytes(r);

@@ -45,7 +45,7 @@ export function readWaitForEntry(r: Reader, end: number): WaitForEntry {
   let resourceGroupTag: Uint8Array = EMPTY_BYTES;
   let waitTime: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         txn = reader.uint64(r);

@@ -34,7 +34,7 @@ export function readNotLeader(r: Reader, end: number): NotLeader {
   let regionId: number = 0;
   let leader: metapb.Peer | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -85,7 +85,7 @@ function makeIsWitness(partial: Partial<IsWitness> = {}): IsWitness {
 export function readIsWitness(r: Reader, end: number): IsWitness {
   let regionId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -132,7 +132,7 @@ export function readBucketVersionNotMatch(r: Reader, end: number): BucketVersion
   let version: bigint = 0n;
   let keys: Key[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         version = reader.uint64(r);
@@ -184,11 +184,12 @@ export function readDiskFull(r: Reader, end: number): DiskFull {
   let storeId: number[] | undefined;
   let reason: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         storeId ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) storeId.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          storeId.push(reader.safeUint64(r));
         break;
       case 8:
         (storeId ??= []).push(reader.safeUint64(r));
@@ -244,7 +245,7 @@ export function readStoreNotMatch(r: Reader, end: number): StoreNotMatch {
   let requestStoreId: number = 0;
   let actualStoreId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         requestStoreId = reader.safeUint64(r);
@@ -293,7 +294,7 @@ function makeRegionNotFound(partial: Partial<RegionNotFound> = {}): RegionNotFou
 export function readRegionNotFound(r: Reader, end: number): RegionNotFound {
   let regionId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -337,7 +338,7 @@ function makeRegionNotInitialized(
 export function readRegionNotInitialized(r: Reader, end: number): RegionNotInitialized {
   let regionId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -388,7 +389,7 @@ export function readKeyNotInRegion(r: Reader, end: number): KeyNotInRegion {
   let startKey: Key = EMPTY_KEY;
   let endKey: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -452,7 +453,7 @@ function makeEpochNotMatch(partial: Partial<EpochNotMatch> = {}): EpochNotMatch 
 export function readEpochNotMatch(r: Reader, end: number): EpochNotMatch {
   let currentRegions: metapb.Region[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (currentRegions ??= []).push(metapb.readRegion(r, reader.nestedEnd(r)));
@@ -506,7 +507,7 @@ export function readServerIsBusy(r: Reader, end: number): ServerIsBusy {
   let estimatedWaitMs: number = 0;
   let appliedIndex: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         reason = reader.string(r);
@@ -564,7 +565,7 @@ function makeStaleCommand(): StaleCommand {
 
 export function readStaleCommand(r: Reader, end: number): StaleCommand {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -597,7 +598,7 @@ export function readRaftEntryTooLarge(r: Reader, end: number): RaftEntryTooLarge
   let regionId: number = 0;
   let entrySize: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -641,7 +642,7 @@ function makeMaxTimestampNotSynced(): MaxTimestampNotSynced {
 
 export function readMaxTimestampNotSynced(r: Reader, end: number): MaxTimestampNotSynced {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -674,7 +675,7 @@ export function readReadIndexNotReady(r: Reader, end: number): ReadIndexNotReady
   let reason: string = "";
   let regionId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         reason = reader.string(r);
@@ -725,7 +726,7 @@ function makeProposalInMergingMode(
 export function readProposalInMergingMode(r: Reader, end: number): ProposalInMergingMode {
   let regionId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -773,7 +774,7 @@ export function readDataIsNotReady(r: Reader, end: number): DataIsNotReady {
   let peerId: number = 0;
   let safeTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -829,7 +830,7 @@ function makeRecoveryInProgress(partial: Partial<RecoveryInProgress> = {}): Reco
 export function readRecoveryInProgress(r: Reader, end: number): RecoveryInProgress {
   let regionId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -874,7 +875,7 @@ export function readFlashbackInProgress(r: Reader, end: number): FlashbackInProg
   let regionId: number = 0;
   let flashbackStartTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -925,7 +926,7 @@ function makeFlashbackNotPrepared(
 export function readFlashbackNotPrepared(r: Reader, end: number): FlashbackNotPrepared {
   let regionId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -970,7 +971,7 @@ export function readMismatchPeerId(r: Reader, end: number): MismatchPeerId {
   let requestPeerId: number = 0;
   let storePeerId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         requestPeerId = reader.safeUint64(r);
@@ -1019,7 +1020,7 @@ function makeUndeterminedResult(partial: Partial<UndeterminedResult> = {}): Unde
 export function readUndeterminedResult(r: Reader, end: number): UndeterminedResult {
   let message: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         message = reader.string(r);
@@ -1125,7 +1126,7 @@ export function readError(r: Reader, end: number): Error {
   let bucketVersionNotMatch: BucketVersionNotMatch | undefined;
   let undeterminedResult: UndeterminedResult | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         message = reader.string(r);

@@ -100,7 +100,7 @@ export function readResponseHeader(r: Reader, end: number): ResponseHeader {
   let revision: number = 0;
   let raftTerm: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         clusterId = reader.uint64(r);
@@ -202,7 +202,7 @@ export function readRangeRequest(r: Reader, end: number): RangeRequest {
   let minCreateRevision: number = 0;
   let maxCreateRevision: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -338,7 +338,7 @@ export function readRangeResponse(r: Reader, end: number): RangeResponse {
   let more: boolean = false;
   let count: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -422,7 +422,7 @@ export function readPutRequest(r: Reader, end: number): PutRequest {
   let ignoreValue: boolean = false;
   let ignoreLease: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -502,7 +502,7 @@ export function readPutResponse(r: Reader, end: number): PutResponse {
   let header: ResponseHeader | undefined;
   let prevKv: mvccpb.KeyValue | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -561,7 +561,7 @@ export function readDeleteRangeRequest(r: Reader, end: number): DeleteRangeReque
   let rangeEnd: Key = EMPTY_KEY;
   let prevKv: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -623,7 +623,7 @@ export function readDeleteRangeResponse(r: Reader, end: number): DeleteRangeResp
   let deleted: number = 0;
   let prevKvs: mvccpb.KeyValue[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -694,7 +694,7 @@ export function readRequestOp(r: Reader, end: number): RequestOp {
     | undefined;
   reader.enter(r);
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         request = { case: "requestRange", value: readRangeRequest(r, reader.nestedEnd(r)) };
@@ -785,7 +785,7 @@ export function readResponseOp(r: Reader, end: number): ResponseOp {
     | undefined;
   reader.enter(r);
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         response = { case: "responseRange", value: readRangeResponse(r, reader.nestedEnd(r)) };
@@ -889,7 +889,7 @@ export function readCompare(r: Reader, end: number): Compare {
     | undefined;
   let rangeEnd: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         result = reader.int32(r);
@@ -999,7 +999,7 @@ export function readTxnRequest(r: Reader, end: number): TxnRequest {
   let failure: RequestOp[] | undefined;
   reader.enter(r);
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (compare ??= []).push(readCompare(r, reader.nestedEnd(r)));
@@ -1069,7 +1069,7 @@ export function readTxnResponse(r: Reader, end: number): TxnResponse {
   let responses: ResponseOp[] | undefined;
   reader.enter(r);
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1134,7 +1134,7 @@ export function readCompactionRequest(r: Reader, end: number): CompactionRequest
   let revision: number = 0;
   let physical: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         revision = reader.safeInt64(r);
@@ -1183,7 +1183,7 @@ function makeCompactionResponse(partial: Partial<CompactionResponse> = {}): Comp
 export function readCompactionResponse(r: Reader, end: number): CompactionResponse {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1235,7 +1235,7 @@ export function readWatchRequest(r: Reader, end: number): WatchRequest {
     | { readonly case: "progressRequest"; readonly value: WatchProgressRequest }
     | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         requestUnion = {
@@ -1337,7 +1337,7 @@ export function readWatchCreateRequest(r: Reader, end: number): WatchCreateReque
   let watchId: number = 0;
   let fragment: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -1353,7 +1353,8 @@ export function readWatchCreateRequest(r: Reader, end: number): WatchCreateReque
         break;
       case 42:
         filters ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) filters.push(reader.int32(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          filters.push(reader.int32(r));
         break;
       case 40:
         (filters ??= []).push(reader.int32(r));
@@ -1436,7 +1437,7 @@ function makeWatchCancelRequest(partial: Partial<WatchCancelRequest> = {}): Watc
 export function readWatchCancelRequest(r: Reader, end: number): WatchCancelRequest {
   let watchId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         watchId = reader.safeInt64(r);
@@ -1473,7 +1474,7 @@ function makeWatchProgressRequest(): WatchProgressRequest {
 
 export function readWatchProgressRequest(r: Reader, end: number): WatchProgressRequest {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -1526,7 +1527,7 @@ export function readWatchResponse(r: Reader, end: number): WatchResponse {
   let fragment: boolean = false;
   let events: mvccpb.Event[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1626,7 +1627,7 @@ export function readLeaseGrantRequest(r: Reader, end: number): LeaseGrantRequest
   let ttl: number = 0;
   let id: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         ttl = reader.safeInt64(r);
@@ -1684,7 +1685,7 @@ export function readLeaseGrantResponse(r: Reader, end: number): LeaseGrantRespon
   let ttl: number = 0;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1749,7 +1750,7 @@ function makeLeaseRevokeRequest(partial: Partial<LeaseRevokeRequest> = {}): Leas
 export function readLeaseRevokeRequest(r: Reader, end: number): LeaseRevokeRequest {
   let id: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.int64(r);
@@ -1791,7 +1792,7 @@ function makeLeaseRevokeResponse(partial: Partial<LeaseRevokeResponse> = {}): Le
 export function readLeaseRevokeResponse(r: Reader, end: number): LeaseRevokeResponse {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1837,7 +1838,7 @@ function makeLeaseKeepAliveRequest(
 export function readLeaseKeepAliveRequest(r: Reader, end: number): LeaseKeepAliveRequest {
   let id: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.int64(r);
@@ -1888,7 +1889,7 @@ export function readLeaseKeepAliveResponse(r: Reader, end: number): LeaseKeepAli
   let id: bigint = 0n;
   let ttl: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1952,7 +1953,7 @@ export function readLeaseTimeToLiveRequest(r: Reader, end: number): LeaseTimeToL
   let id: bigint = 0n;
   let keys: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.int64(r);
@@ -2016,7 +2017,7 @@ export function readLeaseTimeToLiveResponse(r: Reader, end: number): LeaseTimeTo
   let grantedTTL: number = 0;
   let keys: Key[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -2083,7 +2084,7 @@ function makeLeaseLeasesRequest(): LeaseLeasesRequest {
 
 export function readLeaseLeasesRequest(r: Reader, end: number): LeaseLeasesRequest {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -2113,7 +2114,7 @@ function makeLeaseStatus(partial: Partial<LeaseStatus> = {}): LeaseStatus {
 export function readLeaseStatus(r: Reader, end: number): LeaseStatus {
   let id: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.int64(r);
@@ -2158,7 +2159,7 @@ export function readLeaseLeasesResponse(r: Reader, end: number): LeaseLeasesResp
   let header: ResponseHeader | undefined;
   let leases: LeaseStatus[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -2223,7 +2224,7 @@ export function readMember(r: Reader, end: number): Member {
   let clientURLs: string[] | undefined;
   let isLearner: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.safeUint64(r);
@@ -2293,7 +2294,7 @@ function makeMemberListRequest(partial: Partial<MemberListRequest> = {}): Member
 export function readMemberListRequest(r: Reader, end: number): MemberListRequest {
   let linearizable: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         linearizable = reader.bool(r);
@@ -2338,7 +2339,7 @@ export function readMemberListResponse(r: Reader, end: number): MemberListRespon
   let header: ResponseHeader | undefined;
   let members: Member[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -2386,7 +2387,7 @@ function makeStatusRequest(): StatusRequest {
 
 export function readStatusRequest(r: Reader, end: number): StatusRequest {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -2444,7 +2445,7 @@ export function readStatusResponse(r: Reader, end: number): StatusResponse {
   let dbSizeInUse: number = 0;
   let isLearner: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));

@@ -41,7 +41,7 @@ function makeHealthCheckRequest(partial: Partial<HealthCheckRequest> = {}): Heal
 export function readHealthCheckRequest(r: Reader, end: number): HealthCheckRequest {
   let service: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         service = reader.string(r);
@@ -83,7 +83,7 @@ function makeHealthCheckResponse(partial: Partial<HealthCheckResponse> = {}): He
 export function readHealthCheckResponse(r: Reader, end: number): HealthCheckResponse {
   let status: HealthCheckResponse_ServingStatus = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         status = reader.int32(r);

@@ -45,7 +45,7 @@ export function readRange(r: Reader, end: number): Range {
   let start: Key = EMPTY_KEY;
   let end_: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         start = reader.key(r);
@@ -115,7 +115,7 @@ export function readSSTMeta(r: Reader, end: number): SSTMeta {
   let endKeyExclusive: boolean = false;
   let apiVersion: kvrpcpb.APIVersion = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         uuid = reader.key(r);
@@ -209,7 +209,7 @@ function makeError(partial: Partial<Error> = {}): Error {
 export function readError(r: Reader, end: number): Error {
   let message: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         message = reader.string(r);
@@ -256,7 +256,7 @@ export function readPair(r: Reader, end: number): Pair {
   let value: Uint8Array = EMPTY_BYTES;
   let op: Pair_OP = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -314,7 +314,7 @@ export function readWriteBatch(r: Reader, end: number): WriteBatch {
   let commitTs: bigint = 0n;
   let pairs: Pair[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         commitTs = reader.uint64(r);
@@ -370,7 +370,7 @@ export function readWriteRequest(r: Reader, end: number): WriteRequest {
     | { readonly case: "batch"; readonly value: WriteBatch }
     | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         chunk = { case: "meta", value: readSSTMeta(r, reader.nestedEnd(r)) };
@@ -428,7 +428,7 @@ function makeWriteResponse(partial: Partial<WriteResponse> = {}): WriteResponse 
 export function readWriteResponse(r: Reader, end: number): WriteResponse {
   let metas: SSTMeta[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 18:
         (metas ??= []).push(readSSTMeta(r, reader.nestedEnd(r)));
@@ -474,7 +474,7 @@ export function readIngestRequest(r: Reader, end: number): IngestRequest {
   let context: kvrpcpb.Context | undefined;
   let sst: SSTMeta | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = kvrpcpb.readContext(r, reader.nestedEnd(r));
@@ -529,7 +529,7 @@ export function readMultiIngestRequest(r: Reader, end: number): MultiIngestReque
   let context: kvrpcpb.Context | undefined;
   let ssts: SSTMeta[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = kvrpcpb.readContext(r, reader.nestedEnd(r));
@@ -582,7 +582,7 @@ function makeIngestResponse(partial: Partial<IngestResponse> = {}): IngestRespon
 export function readIngestResponse(r: Reader, end: number): IngestResponse {
   let error: errorpb.Error | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         error = errorpb.readError(r, reader.nestedEnd(r));
@@ -640,7 +640,7 @@ export function readDuplicateDetectRequest(r: Reader, end: number): DuplicateDet
   let keyOnly: boolean = false;
   let minCommitTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = kvrpcpb.readContext(r, reader.nestedEnd(r));
@@ -717,7 +717,7 @@ export function readKvPair(r: Reader, end: number): KvPair {
   let value: Uint8Array = EMPTY_BYTES;
   let commitTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -781,7 +781,7 @@ export function readDuplicateDetectResponse(r: Reader, end: number): DuplicateDe
   let keyError: Error | undefined;
   let pairs: KvPair[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -838,7 +838,7 @@ function makeSwitchModeRequest(): SwitchModeRequest {
 
 export function readSwitchModeRequest(r: Reader, end: number): SwitchModeRequest {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -863,7 +863,7 @@ function makeSwitchModeResponse(): SwitchModeResponse {
 
 export function readSwitchModeResponse(r: Reader, end: number): SwitchModeResponse {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -887,7 +887,7 @@ function makeAddPartitionRangeRequest(): AddPartitionRangeRequest {
 
 export function readAddPartitionRangeRequest(r: Reader, end: number): AddPartitionRangeRequest {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -912,7 +912,7 @@ function makeAddPartitionRangeResponse(): AddPartitionRangeResponse {
 
 export function readAddPartitionRangeResponse(r: Reader, end: number): AddPartitionRangeResponse {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -939,7 +939,7 @@ export function readRemovePartitionRangeRequest(
   end: number,
 ): RemovePartitionRangeRequest {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -971,7 +971,7 @@ export function readRemovePartitionRangeResponse(
   end: number,
 ): RemovePartitionRangeResponse {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);

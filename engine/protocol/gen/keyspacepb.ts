@@ -63,7 +63,7 @@ export function readKeyspaceMeta(r: Reader, end: number): KeyspaceMeta {
   let stateChangedAt: number = 0;
   let config: Map<string, string> | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         keyspace = { case: "id", value: reader.uint32(r) };
@@ -86,7 +86,7 @@ export function readKeyspaceMeta(r: Reader, end: number): KeyspaceMeta {
           let entryValue: string = "";
           const stop = reader.nestedEnd(r);
           while (r.at < stop) {
-            const entryTag = reader.uint32(r);
+            const entryTag = reader.tag(r);
             if (entryTag === 10) entryKey = reader.string(r);
             else if (entryTag === 18) entryValue = reader.string(r);
             else reader.skip(r, entryTag);
@@ -175,7 +175,7 @@ export function readLoadKeyspaceRequest(r: Reader, end: number): LoadKeyspaceReq
   let header: pdpb.RequestHeader | undefined;
   let name: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readRequestHeader(r, reader.nestedEnd(r));
@@ -231,7 +231,7 @@ export function readLoadKeyspaceResponse(r: Reader, end: number): LoadKeyspaceRe
   let header: pdpb.ResponseHeader | undefined;
   let keyspace: KeyspaceMeta | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readResponseHeader(r, reader.nestedEnd(r));
@@ -295,7 +295,7 @@ export function readLoadKeyspaceByIDRequest(r: Reader, end: number): LoadKeyspac
     | { readonly case: "keyspaceIdentity"; readonly value: apipb.KeyspaceIdentity }
     | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readRequestHeader(r, reader.nestedEnd(r));
@@ -365,7 +365,7 @@ function makeWatchKeyspacesRequest(
 export function readWatchKeyspacesRequest(r: Reader, end: number): WatchKeyspacesRequest {
   let header: pdpb.RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readRequestHeader(r, reader.nestedEnd(r));
@@ -414,7 +414,7 @@ export function readWatchKeyspacesResponse(r: Reader, end: number): WatchKeyspac
   let header: pdpb.ResponseHeader | undefined;
   let keyspaces: KeyspaceMeta[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readResponseHeader(r, reader.nestedEnd(r));
@@ -481,7 +481,7 @@ export function readUpdateKeyspaceStateRequest(r: Reader, end: number): UpdateKe
     | undefined;
   let state: KeyspaceState = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readRequestHeader(r, reader.nestedEnd(r));
@@ -564,7 +564,7 @@ export function readUpdateKeyspaceStateResponse(
   let header: pdpb.ResponseHeader | undefined;
   let keyspace: KeyspaceMeta | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readResponseHeader(r, reader.nestedEnd(r));
@@ -631,7 +631,7 @@ export function readGetAllKeyspacesRequest(r: Reader, end: number): GetAllKeyspa
     | undefined;
   let limit: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readRequestHeader(r, reader.nestedEnd(r));
@@ -711,7 +711,7 @@ export function readGetAllKeyspacesResponse(r: Reader, end: number): GetAllKeysp
   let header: pdpb.ResponseHeader | undefined;
   let keyspaces: KeyspaceMeta[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = pdpb.readResponseHeader(r, reader.nestedEnd(r));

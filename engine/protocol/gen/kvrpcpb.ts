@@ -212,7 +212,7 @@ export function readGetRequest(r: Reader, end: number): GetRequest {
   let version: bigint = 0n;
   let needCommitTs: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -292,7 +292,7 @@ export function readGetResponse(r: Reader, end: number): GetResponse {
   let execDetailsV2: ExecDetailsV2 | undefined;
   let commitTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -401,7 +401,7 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
   let sampleStep: number = 0;
   let pageBytes: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -511,7 +511,7 @@ export function readScanResponse(r: Reader, end: number): ScanResponse {
   let error: KeyError | undefined;
   let hasMore: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -631,7 +631,7 @@ export function readPrewriteRequest(r: Reader, end: number): PrewriteRequest {
   let forUpdateTsConstraints: PrewriteRequest_ForUpdateTSConstraint[] | undefined;
   let txnFileChunks: bigint[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -653,7 +653,7 @@ export function readPrewriteRequest(r: Reader, end: number): PrewriteRequest {
         break;
       case 58:
         pessimisticActions ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           pessimisticActions.push(reader.int32(r));
         break;
       case 56:
@@ -690,7 +690,8 @@ export function readPrewriteRequest(r: Reader, end: number): PrewriteRequest {
         break;
       case 802:
         txnFileChunks ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) txnFileChunks.push(reader.uint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          txnFileChunks.push(reader.uint64(r));
         break;
       case 800:
         (txnFileChunks ??= []).push(reader.uint64(r));
@@ -819,7 +820,7 @@ export function readPrewriteRequest_ForUpdateTSConstraint(
   let index: number = 0;
   let expectedForUpdateTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         index = reader.uint32(r);
@@ -883,7 +884,7 @@ export function readPrewriteResponse(r: Reader, end: number): PrewriteResponse {
   let onePcCommitTs: bigint = 0n;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -1002,7 +1003,7 @@ export function readPessimisticLockRequest(r: Reader, end: number): PessimisticL
   let lockOnlyIfExists: boolean = false;
   let wakeUpMode: PessimisticLockWakeUpMode = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -1153,7 +1154,7 @@ export function readPessimisticLockKeyResult(r: Reader, end: number): Pessimisti
   let lockedWithConflictTs: bigint = 0n;
   let skipResolvingLock: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         type = reader.int32(r);
@@ -1246,7 +1247,7 @@ export function readPessimisticLockResponse(r: Reader, end: number): Pessimistic
   let execDetailsV2: ExecDetailsV2 | undefined;
   let results: PessimisticLockKeyResult[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -1265,7 +1266,8 @@ export function readPessimisticLockResponse(r: Reader, end: number): Pessimistic
         break;
       case 50:
         notFounds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) notFounds.push(reader.bool(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          notFounds.push(reader.bool(r));
         break;
       case 48:
         (notFounds ??= []).push(reader.bool(r));
@@ -1364,7 +1366,7 @@ export function readPessimisticRollbackRequest(r: Reader, end: number): Pessimis
   let forUpdateTs: bigint = 0n;
   let keys: Key[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -1440,7 +1442,7 @@ export function readPessimisticRollbackResponse(
   let errors: KeyError[] | undefined;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -1517,7 +1519,7 @@ export function readTxnHeartBeatRequest(r: Reader, end: number): TxnHeartBeatReq
   let minCommitTs: bigint = 0n;
   let isTxnFile: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -1607,7 +1609,7 @@ export function readTxnHeartBeatResponse(r: Reader, end: number): TxnHeartBeatRe
   let lockTtl: number = 0;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -1705,7 +1707,7 @@ export function readCheckTxnStatusRequest(r: Reader, end: number): CheckTxnStatu
   let verifyIsPrimary: boolean = false;
   let isTxnFile: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -1832,7 +1834,7 @@ export function readCheckTxnStatusResponse(r: Reader, end: number): CheckTxnStat
   let lockInfo: LockInfo | undefined;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -1932,7 +1934,7 @@ export function readCheckSecondaryLocksRequest(r: Reader, end: number): CheckSec
   let keys: Key[] | undefined;
   let startVersion: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -2007,7 +2009,7 @@ export function readCheckSecondaryLocksResponse(
   let commitTs: bigint = 0n;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -2106,7 +2108,7 @@ export function readCommitRequest(r: Reader, end: number): CommitRequest {
   let useAsyncCommit: boolean = false;
   let isTxnFile: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -2208,7 +2210,7 @@ export function readCommitResponse(r: Reader, end: number): CommitResponse {
   let commitVersion: bigint = 0n;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -2286,7 +2288,7 @@ export function readCleanupRequest(r: Reader, end: number): CleanupRequest {
   let startVersion: bigint = 0n;
   let currentTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -2357,7 +2359,7 @@ export function readCleanupResponse(r: Reader, end: number): CleanupResponse {
   let error: KeyError | undefined;
   let commitVersion: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -2426,7 +2428,7 @@ export function readBatchGetRequest(r: Reader, end: number): BatchGetRequest {
   let version: bigint = 0n;
   let needCommitTs: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -2500,7 +2502,7 @@ export function readBatchGetResponse(r: Reader, end: number): BatchGetResponse {
   let execDetailsV2: ExecDetailsV2 | undefined;
   let error: KeyError | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -2582,7 +2584,7 @@ export function readBatchRollbackRequest(r: Reader, end: number): BatchRollbackR
   let keys: Key[] | undefined;
   let isTxnFile: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -2655,7 +2657,7 @@ export function readBatchRollbackResponse(r: Reader, end: number): BatchRollback
   let error: KeyError | undefined;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -2729,7 +2731,7 @@ export function readScanLockRequest(r: Reader, end: number): ScanLockRequest {
   let limit: number = 0;
   let endKey: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -2810,7 +2812,7 @@ export function readScanLockResponse(r: Reader, end: number): ScanLockResponse {
   let locks: LockInfo[] | undefined;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -2899,7 +2901,7 @@ export function readResolveLockRequest(r: Reader, end: number): ResolveLockReque
   let isAsync: boolean = false;
   let isTxnFile: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -2993,7 +2995,7 @@ export function readResolveLockResponse(r: Reader, end: number): ResolveLockResp
   let error: KeyError | undefined;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -3058,7 +3060,7 @@ export function readGCRequest(r: Reader, end: number): GCRequest {
   let context: Context | undefined;
   let safePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -3112,7 +3114,7 @@ export function readGCResponse(r: Reader, end: number): GCResponse {
   let regionError: errorpb.Error | undefined;
   let error: KeyError | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -3174,7 +3176,7 @@ export function readDeleteRangeRequest(r: Reader, end: number): DeleteRangeReque
   let endKey: Key = EMPTY_KEY;
   let notifyOnly: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -3242,7 +3244,7 @@ export function readDeleteRangeResponse(r: Reader, end: number): DeleteRangeResp
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -3311,7 +3313,7 @@ export function readPrepareFlashbackToVersionRequest(
   let startTs: bigint = 0n;
   let version: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -3395,7 +3397,7 @@ export function readPrepareFlashbackToVersionResponse(
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -3466,7 +3468,7 @@ export function readFlashbackToVersionRequest(r: Reader, end: number): Flashback
   let startTs: bigint = 0n;
   let commitTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -3550,7 +3552,7 @@ export function readFlashbackToVersionResponse(r: Reader, end: number): Flashbac
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -3608,7 +3610,7 @@ export function readRawGetRequest(r: Reader, end: number): RawGetRequest {
   let key: Key = EMPTY_KEY;
   let cf: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -3676,7 +3678,7 @@ export function readRawGetResponse(r: Reader, end: number): RawGetResponse {
   let value: Uint8Array = EMPTY_BYTES;
   let notFound: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -3747,7 +3749,7 @@ export function readRawBatchGetRequest(r: Reader, end: number): RawBatchGetReque
   let keys: Key[] | undefined;
   let cf: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -3808,7 +3810,7 @@ export function readRawBatchGetResponse(r: Reader, end: number): RawBatchGetResp
   let regionError: errorpb.Error | undefined;
   let pairs: KvPair[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -3878,7 +3880,7 @@ export function readRawPutRequest(r: Reader, end: number): RawPutRequest {
   let ttl: bigint = 0n;
   let forCas: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -3960,7 +3962,7 @@ export function readRawPutResponse(r: Reader, end: number): RawPutResponse {
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -4028,7 +4030,7 @@ export function readRawBatchPutRequest(r: Reader, end: number): RawBatchPutReque
   let forCas: boolean = false;
   let ttls: bigint[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -4047,7 +4049,8 @@ export function readRawBatchPutRequest(r: Reader, end: number): RawBatchPutReque
         break;
       case 50:
         ttls ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) ttls.push(reader.uint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          ttls.push(reader.uint64(r));
         break;
       case 48:
         (ttls ??= []).push(reader.uint64(r));
@@ -4120,7 +4123,7 @@ export function readRawBatchPutResponse(r: Reader, end: number): RawBatchPutResp
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -4180,7 +4183,7 @@ export function readRawDeleteRequest(r: Reader, end: number): RawDeleteRequest {
   let cf: string = "";
   let forCas: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -4248,7 +4251,7 @@ export function readRawDeleteResponse(r: Reader, end: number): RawDeleteResponse
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -4310,7 +4313,7 @@ export function readRawBatchDeleteRequest(r: Reader, end: number): RawBatchDelet
   let cf: string = "";
   let forCas: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -4380,7 +4383,7 @@ export function readRawBatchDeleteResponse(r: Reader, end: number): RawBatchDele
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -4459,7 +4462,7 @@ export function readRawScanRequest(r: Reader, end: number): RawScanRequest {
   let pageBytes: number = 0;
   let withExpiry: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -4566,7 +4569,7 @@ export function readRawScanResponse(r: Reader, end: number): RawScanResponse {
   let kvs: KvPair[] | undefined;
   let hasMore: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -4637,7 +4640,7 @@ export function readRawDeleteRangeRequest(r: Reader, end: number): RawDeleteRang
   let endKey: Key = EMPTY_KEY;
   let cf: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -4707,7 +4710,7 @@ export function readRawDeleteRangeResponse(r: Reader, end: number): RawDeleteRan
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -4773,7 +4776,7 @@ export function readRawBatchScanRequest(r: Reader, end: number): RawBatchScanReq
   let cf: string = "";
   let reverse: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -4859,7 +4862,7 @@ export function readRawBatchScanResponse(r: Reader, end: number): RawBatchScanRe
   let regionError: errorpb.Error | undefined;
   let kvs: KvPair[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -4920,7 +4923,7 @@ export function readUnsafeDestroyRangeRequest(r: Reader, end: number): UnsafeDes
   let startKey: Key = EMPTY_KEY;
   let endKey: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -4983,7 +4986,7 @@ export function readUnsafeDestroyRangeResponse(r: Reader, end: number): UnsafeDe
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -5045,7 +5048,7 @@ export function readSplitRegionRequest(r: Reader, end: number): SplitRegionReque
   let splitKeys: Key[] | undefined;
   let isRawKv: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -5123,7 +5126,7 @@ export function readSplitRegionResponse(r: Reader, end: number): SplitRegionResp
   let regions: metapb.Region[] | undefined;
   let errors: KeyError[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -5206,7 +5209,7 @@ export function readMvccGetByKeyRequest(r: Reader, end: number): MvccGetByKeyReq
   let context: Context | undefined;
   let key: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -5265,7 +5268,7 @@ export function readMvccGetByKeyResponse(r: Reader, end: number): MvccGetByKeyRe
   let error: string = "";
   let info: MvccInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -5330,7 +5333,7 @@ export function readMvccGetByStartTsRequest(r: Reader, end: number): MvccGetBySt
   let context: Context | undefined;
   let startTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -5392,7 +5395,7 @@ export function readMvccGetByStartTsResponse(r: Reader, end: number): MvccGetByS
   let key: Key = EMPTY_KEY;
   let info: MvccInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -5547,7 +5550,7 @@ export function readContext(r: Reader, end: number): Context {
   let bucketsVersion: bigint = 0n;
   let clusterId: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -5578,7 +5581,8 @@ export function readContext(r: Reader, end: number): Context {
         break;
       case 106:
         resolvedLocks ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) resolvedLocks.push(reader.uint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          resolvedLocks.push(reader.uint64(r));
         break;
       case 104:
         (resolvedLocks ??= []).push(reader.uint64(r));
@@ -5606,7 +5610,8 @@ export function readContext(r: Reader, end: number): Context {
         break;
       case 178:
         committedLocks ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) committedLocks.push(reader.uint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          committedLocks.push(reader.uint64(r));
         break;
       case 176:
         (committedLocks ??= []).push(reader.uint64(r));
@@ -5808,7 +5813,7 @@ export function readResourceControlContext(r: Reader, end: number): ResourceCont
   let resourceGroupName: string = "";
   let overridePriority: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         resourceGroupName = reader.string(r);
@@ -5894,7 +5899,7 @@ export function readLockInfo(r: Reader, end: number): LockInfo {
   let sharedLockInfos: LockInfo[] | undefined;
   reader.enter(r);
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         primaryLock = reader.key(r);
@@ -6060,7 +6065,7 @@ export function readKeyError(r: Reader, end: number): KeyError {
   let sharedLockLost: SharedLockLost | undefined;
   let debugInfo: DebugInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         locked = readLockInfo(r, reader.nestedEnd(r));
@@ -6241,7 +6246,7 @@ export function readWriteConflict(r: Reader, end: number): WriteConflict {
   let conflictCommitTs: bigint = 0n;
   let reason: WriteConflict_Reason = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTs = reader.uint64(r);
@@ -6327,7 +6332,7 @@ export function readLockUpgradeConflict(r: Reader, end: number): LockUpgradeConf
   let ownerStartTs: bigint = 0n;
   let reason: LockUpgradeConflict_Reason = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -6393,7 +6398,7 @@ export function readSharedLockLost(r: Reader, end: number): SharedLockLost {
   let key: Key = EMPTY_KEY;
   let startTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -6442,7 +6447,7 @@ function makeAlreadyExist(partial: Partial<AlreadyExist> = {}): AlreadyExist {
 export function readAlreadyExist(r: Reader, end: number): AlreadyExist {
   let key: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -6496,7 +6501,7 @@ export function readDeadlock(r: Reader, end: number): Deadlock {
   let waitChain: deadlock.WaitForEntry[] | undefined;
   let deadlockKey: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         lockTs = reader.uint64(r);
@@ -6577,7 +6582,7 @@ export function readCommitTsExpired(r: Reader, end: number): CommitTsExpired {
   let key: Key = EMPTY_KEY;
   let minCommitTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTs = reader.uint64(r);
@@ -6643,7 +6648,7 @@ export function readTxnNotFound(r: Reader, end: number): TxnNotFound {
   let startTs: bigint = 0n;
   let primaryKey: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTs = reader.uint64(r);
@@ -6692,7 +6697,7 @@ function makeCommitTsTooLarge(partial: Partial<CommitTsTooLarge> = {}): CommitTs
 export function readCommitTsTooLarge(r: Reader, end: number): CommitTsTooLarge {
   let commitTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         commitTs = reader.uint64(r);
@@ -6746,7 +6751,7 @@ export function readAssertionFailed(r: Reader, end: number): AssertionFailed {
   let existingStartTs: bigint = 0n;
   let existingCommitTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTs = reader.uint64(r);
@@ -6816,7 +6821,7 @@ function makePrimaryMismatch(partial: Partial<PrimaryMismatch> = {}): PrimaryMis
 export function readPrimaryMismatch(r: Reader, end: number): PrimaryMismatch {
   let lockInfo: LockInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         lockInfo = readLockInfo(r, reader.nestedEnd(r));
@@ -6860,7 +6865,7 @@ function makeTxnLockNotFound(partial: Partial<TxnLockNotFound> = {}): TxnLockNot
 export function readTxnLockNotFound(r: Reader, end: number): TxnLockNotFound {
   let key: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -6905,7 +6910,7 @@ export function readMvccDebugInfo(r: Reader, end: number): MvccDebugInfo {
   let key: Key = EMPTY_KEY;
   let mvcc: MvccInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -6956,7 +6961,7 @@ function makeDebugInfo(partial: Partial<DebugInfo> = {}): DebugInfo {
 export function readDebugInfo(r: Reader, end: number): DebugInfo {
   let mvccInfo: MvccDebugInfo[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (mvccInfo ??= []).push(readMvccDebugInfo(r, reader.nestedEnd(r)));
@@ -7009,7 +7014,7 @@ export function readTimeDetail(r: Reader, end: number): TimeDetail {
   let kvReadWallTimeMs: number = 0;
   let totalRpcWallTimeNs: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         waitWallTimeMs = reader.safeUint64(r);
@@ -7090,7 +7095,7 @@ export function readTimeDetailV2(r: Reader, end: number): TimeDetailV2 {
   let kvGrpcProcessTimeNs: number = 0;
   let kvGrpcWaitTimeNs: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         waitWallTimeNs = reader.safeUint64(r);
@@ -7180,7 +7185,7 @@ export function readScanInfo(r: Reader, end: number): ScanInfo {
   let processed: number = 0;
   let readBytes: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         total = reader.safeInt64(r);
@@ -7242,7 +7247,7 @@ export function readScanDetail(r: Reader, end: number): ScanDetail {
   let lock: ScanInfo | undefined;
   let data: ScanInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         write = readScanInfo(r, reader.nestedEnd(r));
@@ -7343,7 +7348,7 @@ export function readScanDetailV2(r: Reader, end: number): ScanDetailV2 {
   let readPoolScheduleWaitNanos: number = 0;
   let totalVersionsSize: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         processedVersions = reader.safeUint64(r);
@@ -7479,7 +7484,7 @@ export function readExecDetails(r: Reader, end: number): ExecDetails {
   let timeDetail: TimeDetail | undefined;
   let scanDetail: ScanDetail | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         timeDetail = readTimeDetail(r, reader.nestedEnd(r));
@@ -7541,7 +7546,7 @@ export function readExecDetailsV2(r: Reader, end: number): ExecDetailsV2 {
   let writeDetail: WriteDetail | undefined;
   let timeDetailV2: TimeDetailV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         timeDetail = readTimeDetail(r, reader.nestedEnd(r));
@@ -7660,7 +7665,7 @@ export function readWriteDetail(r: Reader, end: number): WriteDetail {
   let throttleNanos: number = 0;
   let pessimisticLockWaitNanos: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         storeBatchWaitNanos = reader.safeUint64(r);
@@ -7827,7 +7832,7 @@ export function readKvPair(r: Reader, end: number): KvPair {
   let commitTs: bigint = 0n;
   let expiresAt: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         error = readKeyError(r, reader.nestedEnd(r));
@@ -7908,7 +7913,7 @@ export function readMutation(r: Reader, end: number): Mutation {
   let value: Uint8Array = EMPTY_BYTES;
   let assertion: Assertion = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         op = reader.int32(r);
@@ -7995,7 +8000,7 @@ export function readMvccWrite(r: Reader, end: number): MvccWrite {
   let lastChangeTs: bigint = 0n;
   let versionsToLastChange: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         type = reader.int32(r);
@@ -8096,7 +8101,7 @@ export function readMvccValue(r: Reader, end: number): MvccValue {
   let startTs: bigint = 0n;
   let value: Uint8Array = EMPTY_BYTES;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTs = reader.uint64(r);
@@ -8178,7 +8183,7 @@ export function readMvccLock(r: Reader, end: number): MvccLock {
   let lastChangeTs: bigint = 0n;
   let versionsToLastChange: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         type = reader.int32(r);
@@ -8209,7 +8214,8 @@ export function readMvccLock(r: Reader, end: number): MvccLock {
         break;
       case 82:
         rollbackTs ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) rollbackTs.push(reader.uint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          rollbackTs.push(reader.uint64(r));
         break;
       case 80:
         (rollbackTs ??= []).push(reader.uint64(r));
@@ -8311,7 +8317,7 @@ export function readMvccInfo(r: Reader, end: number): MvccInfo {
   let writes: MvccWrite[] | undefined;
   let values: MvccValue[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         lock = readMvccLock(r, reader.nestedEnd(r));
@@ -8380,7 +8386,7 @@ export function readTxnInfo(r: Reader, end: number): TxnInfo {
   let status: bigint = 0n;
   let isTxnFile: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         txn = reader.uint64(r);
@@ -8439,7 +8445,7 @@ export function readKeyRange(r: Reader, end: number): KeyRange {
   let startKey: Key = EMPTY_KEY;
   let endKey: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         startKey = reader.key(r);
@@ -8500,7 +8506,7 @@ export function readLeaderInfo(r: Reader, end: number): LeaderInfo {
   let regionEpoch: metapb.RegionEpoch | undefined;
   let readState: ReadState | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -8577,7 +8583,7 @@ export function readReadState(r: Reader, end: number): ReadState {
   let appliedIndex: number = 0;
   let safeTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         appliedIndex = reader.safeUint64(r);
@@ -8629,7 +8635,7 @@ export function readCheckLeaderRequest(r: Reader, end: number): CheckLeaderReque
   let regions: LeaderInfo[] | undefined;
   let ts: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (regions ??= []).push(readLeaderInfo(r, reader.nestedEnd(r)));
@@ -8683,11 +8689,12 @@ export function readCheckLeaderResponse(r: Reader, end: number): CheckLeaderResp
   let regions: number[] | undefined;
   let ts: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regions ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) regions.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          regions.push(reader.safeUint64(r));
         break;
       case 8:
         (regions ??= []).push(reader.safeUint64(r));
@@ -8740,7 +8747,7 @@ function makeStoreSafeTSRequest(partial: Partial<StoreSafeTSRequest> = {}): Stor
 export function readStoreSafeTSRequest(r: Reader, end: number): StoreSafeTSRequest {
   let keyRange: KeyRange | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         keyRange = readKeyRange(r, reader.nestedEnd(r));
@@ -8784,7 +8791,7 @@ function makeStoreSafeTSResponse(partial: Partial<StoreSafeTSResponse> = {}): St
 export function readStoreSafeTSResponse(r: Reader, end: number): StoreSafeTSResponse {
   let safeTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         safeTs = reader.uint64(r);
@@ -8832,7 +8839,7 @@ export function readRawGetKeyTTLRequest(r: Reader, end: number): RawGetKeyTTLReq
   let key: Key = EMPTY_KEY;
   let cf: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -8902,7 +8909,7 @@ export function readRawGetKeyTTLResponse(r: Reader, end: number): RawGetKeyTTLRe
   let ttl: bigint = 0n;
   let notFound: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -8990,7 +8997,7 @@ export function readRawCASRequest(r: Reader, end: number): RawCASRequest {
   let ttl: bigint = 0n;
   let delete_: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -9096,7 +9103,7 @@ export function readRawCASResponse(r: Reader, end: number): RawCASResponse {
   let previousNotExist: boolean = false;
   let previousValue: Uint8Array = EMPTY_BYTES;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -9170,7 +9177,7 @@ function makeGetLockWaitInfoRequest(
 export function readGetLockWaitInfoRequest(r: Reader, end: number): GetLockWaitInfoRequest {
   let context: Context | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -9222,7 +9229,7 @@ export function readGetLockWaitInfoResponse(r: Reader, end: number): GetLockWait
   let error: string = "";
   let entries: deadlock.WaitForEntry[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -9284,7 +9291,7 @@ function makeGetLockWaitHistoryRequest(
 export function readGetLockWaitHistoryRequest(r: Reader, end: number): GetLockWaitHistoryRequest {
   let context: Context | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -9336,7 +9343,7 @@ export function readGetLockWaitHistoryResponse(r: Reader, end: number): GetLockW
   let error: string = "";
   let entries: deadlock.WaitForEntry[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -9410,7 +9417,7 @@ export function readRawCoprocessorRequest(r: Reader, end: number): RawCoprocesso
   let ranges: KeyRange[] | undefined;
   let data: Uint8Array = EMPTY_BYTES;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -9492,7 +9499,7 @@ export function readRawCoprocessorResponse(r: Reader, end: number): RawCoprocess
   let error: string = "";
   let data: Uint8Array = EMPTY_BYTES;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -9556,7 +9563,7 @@ export function readRawChecksumRequest(r: Reader, end: number): RawChecksumReque
   let algorithm: ChecksumAlgorithm = 0;
   let ranges: KeyRange[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -9628,7 +9635,7 @@ export function readRawChecksumResponse(r: Reader, end: number): RawChecksumResp
   let totalKvs: number = 0;
   let totalBytes: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -9722,7 +9729,7 @@ export function readFlushRequest(r: Reader, end: number): FlushRequest {
   let lockTtl: number = 0;
   let assertionLevel: AssertionLevel = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -9823,7 +9830,7 @@ export function readFlushResponse(r: Reader, end: number): FlushResponse {
   let errors: KeyError[] | undefined;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -9893,7 +9900,7 @@ export function readBufferBatchGetRequest(r: Reader, end: number): BufferBatchGe
   let keys: Key[] | undefined;
   let version: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -9962,7 +9969,7 @@ export function readBufferBatchGetResponse(r: Reader, end: number): BufferBatchG
   let pairs: KvPair[] | undefined;
   let execDetailsV2: ExecDetailsV2 | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -10035,7 +10042,7 @@ function makeGetHealthFeedbackRequest(
 export function readGetHealthFeedbackRequest(r: Reader, end: number): GetHealthFeedbackRequest {
   let context: Context | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -10084,7 +10091,7 @@ export function readGetHealthFeedbackResponse(r: Reader, end: number): GetHealth
   let regionError: errorpb.Error | undefined;
   let healthFeedback: HealthFeedback | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));
@@ -10145,7 +10152,7 @@ export function readHealthFeedback(r: Reader, end: number): HealthFeedback {
   let feedbackSeqNo: number = 0;
   let slowScore: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         storeId = reader.safeUint64(r);
@@ -10206,7 +10213,7 @@ export function readBroadcastTxnStatusRequest(r: Reader, end: number): Broadcast
   let context: Context | undefined;
   let txnStatus: TxnStatus[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         context = readContext(r, reader.nestedEnd(r));
@@ -10271,7 +10278,7 @@ export function readTxnStatus(r: Reader, end: number): TxnStatus {
   let rolledBack: boolean = false;
   let isCompleted: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTs = reader.uint64(r);
@@ -10336,7 +10343,7 @@ function makeBroadcastTxnStatusResponse(): BroadcastTxnStatusResponse {
 
 export function readBroadcastTxnStatusResponse(r: Reader, end: number): BroadcastTxnStatusResponse {
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     reader.skip(r, tag);
   }
   reader.finish(r, end);
@@ -10373,7 +10380,7 @@ export function readImportRequest(r: Reader, end: number): ImportRequest {
   let commitVersion: bigint = 0n;
   let context: Context | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (mutations ??= []).push(readMutation(r, reader.nestedEnd(r)));
@@ -10436,7 +10443,7 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
   let regionError: errorpb.Error | undefined;
   let error: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         regionError = errorpb.readError(r, reader.nestedEnd(r));

@@ -53,7 +53,7 @@ export function readError(r: Reader, end: number): Error {
   let type: ErrorType = 0;
   let message: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         type = reader.int32(r);
@@ -105,7 +105,7 @@ export function readRequestHeader(r: Reader, end: number): RequestHeader {
   let clusterId: bigint = 0n;
   let source: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         clusterId = reader.uint64(r);
@@ -160,7 +160,7 @@ export function readResponseHeader(r: Reader, end: number): ResponseHeader {
   let error: Error | undefined;
   let revision: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         clusterId = reader.uint64(r);
@@ -231,7 +231,7 @@ export function readWatchRequest(r: Reader, end: number): WatchRequest {
   let startRevision: number = 0;
   let prevKv: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -309,7 +309,7 @@ export function readWatchResponse(r: Reader, end: number): WatchResponse {
   let compactRevision: number = 0;
   let events: Event[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -382,7 +382,7 @@ export function readGetRequest(r: Reader, end: number): GetRequest {
   let limit: number = 0;
   let revision: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -463,7 +463,7 @@ export function readGetResponse(r: Reader, end: number): GetResponse {
   let more: boolean = false;
   let count: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -542,7 +542,7 @@ export function readPutRequest(r: Reader, end: number): PutRequest {
   let lease: bigint = 0n;
   let prevKv: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -617,7 +617,7 @@ export function readPutResponse(r: Reader, end: number): PutResponse {
   let header: ResponseHeader | undefined;
   let prevKv: KeyValue | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -679,7 +679,7 @@ export function readDeleteRequest(r: Reader, end: number): DeleteRequest {
   let rangeEnd: Key = EMPTY_KEY;
   let prevKv: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -750,7 +750,7 @@ export function readDeleteResponse(r: Reader, end: number): DeleteResponse {
   let deleted: number = 0;
   let prevKvs: KeyValue[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -827,7 +827,7 @@ export function readKeyValue(r: Reader, end: number): KeyValue {
   let value: Uint8Array = EMPTY_BYTES;
   let lease: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -910,7 +910,7 @@ export function readEvent(r: Reader, end: number): Event {
   let kv: KeyValue | undefined;
   let prevKv: KeyValue | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         type = reader.int32(r);

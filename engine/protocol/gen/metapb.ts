@@ -65,7 +65,7 @@ export function readCluster(r: Reader, end: number): Cluster {
   let id: bigint = 0n;
   let maxPeerCount: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.uint64(r);
@@ -117,7 +117,7 @@ export function readStoreLabel(r: Reader, end: number): StoreLabel {
   let key: string = "";
   let value: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.string(r);
@@ -212,7 +212,7 @@ export function readStore(r: Reader, end: number): Store {
   let nodeState: NodeState = 0;
   let apiVersion: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.safeUint64(r);
@@ -352,7 +352,7 @@ export function readRegionEpoch(r: Reader, end: number): RegionEpoch {
   let confVer: number = 0;
   let version: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         confVer = reader.safeUint64(r);
@@ -416,46 +416,52 @@ export function readBucketStats(r: Reader, end: number): BucketStats {
   let readKeys: number[] | undefined;
   let writeKeys: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         readBytes ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) readBytes.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          readBytes.push(reader.safeUint64(r));
         break;
       case 8:
         (readBytes ??= []).push(reader.safeUint64(r));
         break;
       case 18:
         writeBytes ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) writeBytes.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          writeBytes.push(reader.safeUint64(r));
         break;
       case 16:
         (writeBytes ??= []).push(reader.safeUint64(r));
         break;
       case 26:
         readQps ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) readQps.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          readQps.push(reader.safeUint64(r));
         break;
       case 24:
         (readQps ??= []).push(reader.safeUint64(r));
         break;
       case 34:
         writeQps ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) writeQps.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          writeQps.push(reader.safeUint64(r));
         break;
       case 32:
         (writeQps ??= []).push(reader.safeUint64(r));
         break;
       case 42:
         readKeys ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) readKeys.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          readKeys.push(reader.safeUint64(r));
         break;
       case 40:
         (readKeys ??= []).push(reader.safeUint64(r));
         break;
       case 50:
         writeKeys ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) writeKeys.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          writeKeys.push(reader.safeUint64(r));
         break;
       case 48:
         (writeKeys ??= []).push(reader.safeUint64(r));
@@ -554,7 +560,7 @@ export function readBuckets(r: Reader, end: number): Buckets {
   let stats: BucketStats | undefined;
   let periodInMs: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -629,7 +635,7 @@ export function readBucketMeta(r: Reader, end: number): BucketMeta {
   let version: bigint = 0n;
   let keys: Key[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         version = reader.uint64(r);
@@ -697,7 +703,7 @@ export function readRegion(r: Reader, end: number): Region {
   let isInFlashback: boolean = false;
   let flashbackStartTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.safeUint64(r);
@@ -789,7 +795,7 @@ export function readPeer(r: Reader, end: number): Peer {
   let role: PeerRole = 0;
   let isWitness: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         id = reader.safeUint64(r);

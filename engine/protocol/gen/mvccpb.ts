@@ -58,7 +58,7 @@ export function readKeyValue(r: Reader, end: number): KeyValue {
   let value: Uint8Array = EMPTY_BYTES;
   let lease: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.key(r);
@@ -143,7 +143,7 @@ export function readEvent(r: Reader, end: number): Event {
   let kv: KeyValue | undefined;
   let prevKv: KeyValue | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         type = reader.int32(r);

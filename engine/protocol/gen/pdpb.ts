@@ -141,7 +141,7 @@ export function readWatchGlobalConfigRequest(r: Reader, end: number): WatchGloba
   let configPath: string = "";
   let revision: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         configPath = reader.string(r);
@@ -198,7 +198,7 @@ export function readWatchGlobalConfigResponse(r: Reader, end: number): WatchGlob
   let revision: number = 0;
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (changes ??= []).push(readGlobalConfigItem(r, reader.nestedEnd(r)));
@@ -263,7 +263,7 @@ export function readStoreGlobalConfigRequest(r: Reader, end: number): StoreGloba
   let changes: GlobalConfigItem[] | undefined;
   let configPath: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (changes ??= []).push(readGlobalConfigItem(r, reader.nestedEnd(r)));
@@ -316,7 +316,7 @@ function makeStoreGlobalConfigResponse(
 export function readStoreGlobalConfigResponse(r: Reader, end: number): StoreGlobalConfigResponse {
   let error: Error | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         error = readError(r, reader.nestedEnd(r));
@@ -365,7 +365,7 @@ export function readLoadGlobalConfigRequest(r: Reader, end: number): LoadGlobalC
   let names: string[] | undefined;
   let configPath: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (names ??= []).push(reader.string(r));
@@ -419,7 +419,7 @@ export function readLoadGlobalConfigResponse(r: Reader, end: number): LoadGlobal
   let items: GlobalConfigItem[] | undefined;
   let revision: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (items ??= []).push(readGlobalConfigItem(r, reader.nestedEnd(r)));
@@ -482,7 +482,7 @@ export function readGlobalConfigItem(r: Reader, end: number): GlobalConfigItem {
   let kind: EventType = 0;
   let payload: Uint8Array = EMPTY_BYTES;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         name = reader.string(r);
@@ -564,7 +564,7 @@ export function readRequestHeader(r: Reader, end: number): RequestHeader {
   let callerId: string = "";
   let callerComponent: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         clusterId = reader.uint64(r);
@@ -630,7 +630,7 @@ export function readResponseHeader(r: Reader, end: number): ResponseHeader {
   let clusterId: bigint = 0n;
   let error: Error | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         clusterId = reader.uint64(r);
@@ -684,7 +684,7 @@ export function readError(r: Reader, end: number): Error {
   let type: ErrorType = 0;
   let message: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         type = reader.int32(r);
@@ -739,7 +739,7 @@ export function readTsoRequest(r: Reader, end: number): TsoRequest {
   let count: number = 0;
   let dcLocation: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -805,7 +805,7 @@ export function readTimestamp(r: Reader, end: number): Timestamp {
   let logical: number = 0;
   let suffixBits: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         physical = reader.safeInt64(r);
@@ -868,7 +868,7 @@ export function readTsoResponse(r: Reader, end: number): TsoResponse {
   let count: number = 0;
   let timestamp: Timestamp | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -934,7 +934,7 @@ export function readBootstrapRequest(r: Reader, end: number): BootstrapRequest {
   let store: metapb.Store | undefined;
   let region: metapb.Region | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -999,7 +999,7 @@ export function readBootstrapResponse(r: Reader, end: number): BootstrapResponse
   let header: ResponseHeader | undefined;
   let replicationStatus: replication_modepb.ReplicationStatus | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1054,7 +1054,7 @@ function makeIsBootstrappedRequest(
 export function readIsBootstrappedRequest(r: Reader, end: number): IsBootstrappedRequest {
   let header: RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -1107,7 +1107,7 @@ export function readIsBootstrappedResponse(r: Reader, end: number): IsBootstrapp
   let bootstrapped: boolean = false;
   let featureLevel: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1168,7 +1168,7 @@ export function readAllocIDRequest(r: Reader, end: number): AllocIDRequest {
   let header: RequestHeader | undefined;
   let count: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -1226,7 +1226,7 @@ export function readAllocIDResponse(r: Reader, end: number): AllocIDResponse {
   let id: number = 0;
   let count: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1289,7 +1289,7 @@ export function readIsSnapshotRecoveringRequest(
 ): IsSnapshotRecoveringRequest {
   let header: RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -1342,7 +1342,7 @@ export function readIsSnapshotRecoveringResponse(
   let header: ResponseHeader | undefined;
   let marked: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1399,7 +1399,7 @@ export function readGetStoreRequest(r: Reader, end: number): GetStoreRequest {
   let header: RequestHeader | undefined;
   let storeId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -1456,7 +1456,7 @@ export function readGetStoreResponse(r: Reader, end: number): GetStoreResponse {
   let store: metapb.Store | undefined;
   let stats: StoreStats | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1521,7 +1521,7 @@ export function readPutStoreRequest(r: Reader, end: number): PutStoreRequest {
   let header: RequestHeader | undefined;
   let store: metapb.Store | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -1581,7 +1581,7 @@ export function readPutStoreResponse(r: Reader, end: number): PutStoreResponse {
   let replicationStatus: replication_modepb.ReplicationStatus | undefined;
   let featureLevel: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1644,7 +1644,7 @@ export function readGetAllStoresRequest(r: Reader, end: number): GetAllStoresReq
   let header: RequestHeader | undefined;
   let excludeTombstoneStores: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -1700,7 +1700,7 @@ export function readGetAllStoresResponse(r: Reader, end: number): GetAllStoresRe
   let header: ResponseHeader | undefined;
   let stores: metapb.Store[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1759,7 +1759,7 @@ export function readGetRegionRequest(r: Reader, end: number): GetRegionRequest {
   let regionKey: Key = EMPTY_KEY;
   let needBuckets: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -1832,7 +1832,7 @@ export function readGetRegionResponse(r: Reader, end: number): GetRegionResponse
   let pendingPeers: metapb.Peer[] | undefined;
   let buckets: metapb.Buckets | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -1929,7 +1929,7 @@ export function readGetRegionByIDRequest(r: Reader, end: number): GetRegionByIDR
   let regionId: number = 0;
   let needBuckets: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -1999,7 +1999,7 @@ export function readQueryRegionRequest(r: Reader, end: number): QueryRegionReque
   let keys: Key[] | undefined;
   let prevKeys: Key[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -2009,7 +2009,8 @@ export function readQueryRegionRequest(r: Reader, end: number): QueryRegionReque
         break;
       case 26:
         ids ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) ids.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          ids.push(reader.safeUint64(r));
         break;
       case 24:
         (ids ??= []).push(reader.safeUint64(r));
@@ -2090,21 +2091,22 @@ export function readQueryRegionResponse(r: Reader, end: number): QueryRegionResp
   let prevKeyIdMap: number[] | undefined;
   let regionsById: Map<number, RegionResponse> | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
         break;
       case 18:
         keyIdMap ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) keyIdMap.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          keyIdMap.push(reader.safeUint64(r));
         break;
       case 16:
         (keyIdMap ??= []).push(reader.safeUint64(r));
         break;
       case 26:
         prevKeyIdMap ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           prevKeyIdMap.push(reader.safeUint64(r));
         break;
       case 24:
@@ -2116,7 +2118,7 @@ export function readQueryRegionResponse(r: Reader, end: number): QueryRegionResp
           let entryValue: RegionResponse = RegionResponse.make();
           const stop = reader.nestedEnd(r);
           while (r.at < stop) {
-            const entryTag = reader.uint32(r);
+            const entryTag = reader.tag(r);
             if (entryTag === 8) entryKey = reader.safeUint64(r);
             else if (entryTag === 18) entryValue = readRegionResponse(r, reader.nestedEnd(r));
             else reader.skip(r, entryTag);
@@ -2203,7 +2205,7 @@ export function readRegionResponse(r: Reader, end: number): RegionResponse {
   let pendingPeers: metapb.Peer[] | undefined;
   let buckets: metapb.Buckets | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         region = metapb.readRegion(r, reader.nestedEnd(r));
@@ -2292,7 +2294,7 @@ export function readScanRegionsRequest(r: Reader, end: number): ScanRegionsReque
   let limit: number = 0;
   let endKey: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -2369,7 +2371,7 @@ export function readRegion(r: Reader, end: number): Region {
   let pendingPeers: metapb.Peer[] | undefined;
   let buckets: metapb.Buckets | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         region = metapb.readRegion(r, reader.nestedEnd(r));
@@ -2459,7 +2461,7 @@ export function readScanRegionsResponse(r: Reader, end: number): ScanRegionsResp
   let leaders: metapb.Peer[] | undefined;
   let regions: Region[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -2533,7 +2535,7 @@ export function readKeyRange(r: Reader, end: number): KeyRange {
   let startKey: Key = EMPTY_KEY;
   let endKey: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         startKey = reader.key(r);
@@ -2597,7 +2599,7 @@ export function readBatchScanRegionsRequest(r: Reader, end: number): BatchScanRe
   let limit: number = 0;
   let containAllKeyRange: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -2676,7 +2678,7 @@ export function readBatchScanRegionsResponse(r: Reader, end: number): BatchScanR
   let header: ResponseHeader | undefined;
   let regions: Region[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -2731,7 +2733,7 @@ function makeGetClusterConfigRequest(
 export function readGetClusterConfigRequest(r: Reader, end: number): GetClusterConfigRequest {
   let header: RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -2780,7 +2782,7 @@ export function readGetClusterConfigResponse(r: Reader, end: number): GetCluster
   let header: ResponseHeader | undefined;
   let cluster: metapb.Cluster | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -2838,7 +2840,7 @@ export function readPutClusterConfigRequest(r: Reader, end: number): PutClusterC
   let header: RequestHeader | undefined;
   let cluster: metapb.Cluster | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -2893,7 +2895,7 @@ function makePutClusterConfigResponse(
 export function readPutClusterConfigResponse(r: Reader, end: number): PutClusterConfigResponse {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -2961,7 +2963,7 @@ export function readMember(r: Reader, end: number): Member {
   let gitHash: string = "";
   let dcLocation: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         name = reader.string(r);
@@ -3059,7 +3061,7 @@ function makeGetMembersRequest(partial: Partial<GetMembersRequest> = {}): GetMem
 export function readGetMembersRequest(r: Reader, end: number): GetMembersRequest {
   let header: RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -3115,7 +3117,7 @@ export function readGetMembersResponse(r: Reader, end: number): GetMembersRespon
   let etcdLeader: Member | undefined;
   let tsoAllocatorLeaders: Map<string, Member> | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -3135,7 +3137,7 @@ export function readGetMembersResponse(r: Reader, end: number): GetMembersRespon
           let entryValue: Member = Member.make();
           const stop = reader.nestedEnd(r);
           while (r.at < stop) {
-            const entryTag = reader.uint32(r);
+            const entryTag = reader.tag(r);
             if (entryTag === 10) entryKey = reader.string(r);
             else if (entryTag === 18) entryValue = readMember(r, reader.nestedEnd(r));
             else reader.skip(r, entryTag);
@@ -3214,7 +3216,7 @@ function makeGetClusterInfoRequest(
 export function readGetClusterInfoRequest(r: Reader, end: number): GetClusterInfoRequest {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -3266,14 +3268,15 @@ export function readGetClusterInfoResponse(r: Reader, end: number): GetClusterIn
   let serviceModes: ServiceMode[] | undefined;
   let tsoUrls: string[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
         break;
       case 18:
         serviceModes ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) serviceModes.push(reader.int32(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          serviceModes.push(reader.int32(r));
         break;
       case 16:
         (serviceModes ??= []).push(reader.int32(r));
@@ -3335,7 +3338,7 @@ export function readPeerStats(r: Reader, end: number): PeerStats {
   let peer: metapb.Peer | undefined;
   let downSeconds: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         peer = metapb.readPeer(r, reader.nestedEnd(r));
@@ -3442,7 +3445,7 @@ export function readRegionHeartbeatRequest(r: Reader, end: number): RegionHeartb
   let bucketMeta: metapb.BucketMeta | undefined;
   let cpuStats: CPUStats | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -3631,7 +3634,7 @@ export function readChangePeer(r: Reader, end: number): ChangePeer {
   let peer: metapb.Peer | undefined;
   let changeType: eraftpb.ConfChangeType = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         peer = metapb.readPeer(r, reader.nestedEnd(r));
@@ -3682,7 +3685,7 @@ function makeChangePeerV2(partial: Partial<ChangePeerV2> = {}): ChangePeerV2 {
 export function readChangePeerV2(r: Reader, end: number): ChangePeerV2 {
   let changes: ChangePeer[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (changes ??= []).push(readChangePeer(r, reader.nestedEnd(r)));
@@ -3729,7 +3732,7 @@ export function readTransferLeader(r: Reader, end: number): TransferLeader {
   let peer: metapb.Peer | undefined;
   let peers: metapb.Peer[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         peer = metapb.readPeer(r, reader.nestedEnd(r));
@@ -3782,7 +3785,7 @@ function makeMerge(partial: Partial<Merge> = {}): Merge {
 export function readMerge(r: Reader, end: number): Merge {
   let target: metapb.Region | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         target = metapb.readRegion(r, reader.nestedEnd(r));
@@ -3829,7 +3832,7 @@ export function readSplitRegion(r: Reader, end: number): SplitRegion {
   let policy: CheckPolicy = 0;
   let keys: Key[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         policy = reader.int32(r);
@@ -3881,7 +3884,7 @@ export function readSwitchWitness(r: Reader, end: number): SwitchWitness {
   let peerId: number = 0;
   let isWitness: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         peerId = reader.safeUint64(r);
@@ -3930,7 +3933,7 @@ function makeBatchSwitchWitness(partial: Partial<BatchSwitchWitness> = {}): Batc
 export function readBatchSwitchWitness(r: Reader, end: number): BatchSwitchWitness {
   let switchWitnesses: SwitchWitness[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (switchWitnesses ??= []).push(readSwitchWitness(r, reader.nestedEnd(r)));
@@ -3974,7 +3977,7 @@ function makeChangeSplit(partial: Partial<ChangeSplit> = {}): ChangeSplit {
 export function readChangeSplit(r: Reader, end: number): ChangeSplit {
   let autoSplitEnabled: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         autoSplitEnabled = reader.bool(r);
@@ -4049,7 +4052,7 @@ export function readRegionHeartbeatResponse(r: Reader, end: number): RegionHeart
   let switchWitnesses: BatchSwitchWitness | undefined;
   let changeSplit: ChangeSplit | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -4184,7 +4187,7 @@ export function readAskSplitRequest(r: Reader, end: number): AskSplitRequest {
   let header: RequestHeader | undefined;
   let region: metapb.Region | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -4243,7 +4246,7 @@ export function readAskSplitResponse(r: Reader, end: number): AskSplitResponse {
   let newRegionId: number = 0;
   let newPeerIds: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -4253,7 +4256,8 @@ export function readAskSplitResponse(r: Reader, end: number): AskSplitResponse {
         break;
       case 26:
         newPeerIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) newPeerIds.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          newPeerIds.push(reader.safeUint64(r));
         break;
       case 24:
         (newPeerIds ??= []).push(reader.safeUint64(r));
@@ -4315,7 +4319,7 @@ export function readReportSplitRequest(r: Reader, end: number): ReportSplitReque
   let left: metapb.Region | undefined;
   let right: metapb.Region | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -4377,7 +4381,7 @@ function makeReportSplitResponse(partial: Partial<ReportSplitResponse> = {}): Re
 export function readReportSplitResponse(r: Reader, end: number): ReportSplitResponse {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -4432,7 +4436,7 @@ export function readAskBatchSplitRequest(r: Reader, end: number): AskBatchSplitR
   let splitCount: number = 0;
   let reason: SplitReason = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -4502,14 +4506,15 @@ export function readSplitID(r: Reader, end: number): SplitID {
   let newRegionId: number = 0;
   let newPeerIds: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         newRegionId = reader.safeUint64(r);
         break;
       case 18:
         newPeerIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) newPeerIds.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          newPeerIds.push(reader.safeUint64(r));
         break;
       case 16:
         (newPeerIds ??= []).push(reader.safeUint64(r));
@@ -4564,7 +4569,7 @@ export function readAskBatchSplitResponse(r: Reader, end: number): AskBatchSplit
   let header: ResponseHeader | undefined;
   let ids: SplitID[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -4622,7 +4627,7 @@ export function readReportBatchSplitRequest(r: Reader, end: number): ReportBatch
   let header: RequestHeader | undefined;
   let regions: metapb.Region[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -4677,7 +4682,7 @@ function makeReportBatchSplitResponse(
 export function readReportBatchSplitResponse(r: Reader, end: number): ReportBatchSplitResponse {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -4724,7 +4729,7 @@ export function readTimeInterval(r: Reader, end: number): TimeInterval {
   let startTimestamp: number = 0;
   let endTimestamp: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTimestamp = reader.safeUint64(r);
@@ -4776,7 +4781,7 @@ export function readRecordPair(r: Reader, end: number): RecordPair {
   let key: string = "";
   let value: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         key = reader.string(r);
@@ -4843,7 +4848,7 @@ export function readPeerStat(r: Reader, end: number): PeerStat {
   let writtenBytes: number = 0;
   let cpuStats: CPUStats | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -5028,7 +5033,7 @@ export function readStoreStats(r: Reader, end: number): StoreStats {
   let regionMaxSize: number = 0;
   let regionMaxKeys: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         storeId = reader.safeUint64(r);
@@ -5098,7 +5103,7 @@ export function readStoreStats(r: Reader, end: number): StoreStats {
         break;
       case 186:
         damagedRegionsId ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           damagedRegionsId.push(reader.safeUint64(r));
         break;
       case 184:
@@ -5128,7 +5133,7 @@ export function readStoreStats(r: Reader, end: number): StoreStats {
           let entryValue: number = 0;
           const stop = reader.nestedEnd(r);
           while (r.at < stop) {
-            const entryTag = reader.uint32(r);
+            const entryTag = reader.tag(r);
             if (entryTag === 8) entryKey = reader.safeUint64(r);
             else if (entryTag === 16) entryValue = reader.safeUint64(r);
             else reader.skip(r, entryTag);
@@ -5345,7 +5350,7 @@ export function readSlowTrend(r: Reader, end: number): SlowTrend {
   let resultValue: number = 0;
   let resultRate: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 9:
         causeValue = reader.double(r);
@@ -5420,7 +5425,7 @@ export function readSnapshotStat(r: Reader, end: number): SnapshotStat {
   let totalDurationSec: number = 0;
   let transportSize: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         regionId = reader.safeUint64(r);
@@ -5499,7 +5504,7 @@ export function readStoreHeartbeatRequest(r: Reader, end: number): StoreHeartbea
   let stats: StoreStats | undefined;
   let recovery: recoverypb.RecoveryReport | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -5561,11 +5566,11 @@ function makeAwakenRegions(partial: Partial<AwakenRegions> = {}): AwakenRegions 
 export function readAwakenRegions(r: Reader, end: number): AwakenRegions {
   let abnormalStores: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         abnormalStores ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           abnormalStores.push(reader.safeUint64(r));
         break;
       case 8:
@@ -5612,7 +5617,7 @@ function makeControlGrpc(partial: Partial<ControlGrpc> = {}): ControlGrpc {
 export function readControlGrpc(r: Reader, end: number): ControlGrpc {
   let ctrlEvent: ControlGrpcEvent = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         ctrlEvent = reader.int32(r);
@@ -5695,7 +5700,7 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
   let removedAsFailed: boolean = false;
   let mustRegister: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -5723,7 +5728,7 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
         break;
       case 8082:
         reportRegions ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           reportRegions.push(reader.safeUint64(r));
         break;
       case 8080:
@@ -5856,7 +5861,7 @@ export function readScatterRegionRequest(r: Reader, end: number): ScatterRegionR
   let retryLimit: number = 0;
   let skipStoreLimit: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -5875,7 +5880,8 @@ export function readScatterRegionRequest(r: Reader, end: number): ScatterRegionR
         break;
       case 50:
         regionsId ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) regionsId.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          regionsId.push(reader.safeUint64(r));
         break;
       case 48:
         (regionsId ??= []).push(reader.safeUint64(r));
@@ -5969,7 +5975,7 @@ export function readScatterRegionResponse(r: Reader, end: number): ScatterRegion
   let finishedPercentage: number = 0;
   let failedRegionsId: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -5979,7 +5985,7 @@ export function readScatterRegionResponse(r: Reader, end: number): ScatterRegion
         break;
       case 26:
         failedRegionsId ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           failedRegionsId.push(reader.safeUint64(r));
         break;
       case 24:
@@ -6038,7 +6044,7 @@ function makeGetGCSafePointRequest(
 export function readGetGCSafePointRequest(r: Reader, end: number): GetGCSafePointRequest {
   let header: RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -6087,7 +6093,7 @@ export function readGetGCSafePointResponse(r: Reader, end: number): GetGCSafePoi
   let header: ResponseHeader | undefined;
   let safePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -6143,7 +6149,7 @@ export function readUpdateGCSafePointRequest(r: Reader, end: number): UpdateGCSa
   let header: RequestHeader | undefined;
   let safePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -6199,7 +6205,7 @@ export function readUpdateGCSafePointResponse(r: Reader, end: number): UpdateGCS
   let header: ResponseHeader | undefined;
   let newSafePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -6266,7 +6272,7 @@ export function readUpdateServiceGCSafePointRequest(
   let ttl: bigint = 0n;
   let safePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -6349,7 +6355,7 @@ export function readUpdateServiceGCSafePointResponse(
   let ttl: bigint = 0n;
   let minSafePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -6428,7 +6434,7 @@ export function readGetGCSafePointV2Request(r: Reader, end: number): GetGCSafePo
     | { readonly case: "keyspaceIdentity"; readonly value: apipb.KeyspaceIdentity }
     | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -6501,7 +6507,7 @@ export function readGetGCSafePointV2Response(r: Reader, end: number): GetGCSafeP
   let header: ResponseHeader | undefined;
   let safePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -6566,7 +6572,7 @@ export function readUpdateGCSafePointV2Request(r: Reader, end: number): UpdateGC
     | undefined;
   let safePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -6649,7 +6655,7 @@ export function readUpdateGCSafePointV2Response(
   let header: ResponseHeader | undefined;
   let newSafePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -6724,7 +6730,7 @@ export function readUpdateServiceSafePointV2Request(
   let safePoint: bigint = 0n;
   let ttl: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -6831,7 +6837,7 @@ export function readUpdateServiceSafePointV2Response(
   let ttl: bigint = 0n;
   let minSafePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -6901,7 +6907,7 @@ function makeGetAllGCSafePointV2Request(
 export function readGetAllGCSafePointV2Request(r: Reader, end: number): GetAllGCSafePointV2Request {
   let header: RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -6954,7 +6960,7 @@ export function readGCSafePointV2(r: Reader, end: number): GCSafePointV2 {
     | undefined;
   let gcSafePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         keyspace = { case: "keyspaceId", value: reader.uint32(r) };
@@ -7031,7 +7037,7 @@ export function readGetAllGCSafePointV2Response(
   let gcSafePoints: GCSafePointV2[] | undefined;
   let revision: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -7097,7 +7103,7 @@ export function readKeyspaceScope(r: Reader, end: number): KeyspaceScope {
     | { readonly case: "keyspaceIdentity"; readonly value: apipb.KeyspaceIdentity }
     | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         keyspace = { case: "keyspaceId", value: reader.uint32(r) };
@@ -7164,7 +7170,7 @@ export function readAdvanceGCSafePointRequest(r: Reader, end: number): AdvanceGC
   let keyspaceScope: KeyspaceScope | undefined;
   let target: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -7232,7 +7238,7 @@ export function readAdvanceGCSafePointResponse(r: Reader, end: number): AdvanceG
   let oldGcSafePoint: bigint = 0n;
   let newGcSafePoint: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -7298,7 +7304,7 @@ export function readAdvanceTxnSafePointRequest(r: Reader, end: number): AdvanceT
   let keyspaceScope: KeyspaceScope | undefined;
   let target: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -7372,7 +7378,7 @@ export function readAdvanceTxnSafePointResponse(
   let newTxnSafePoint: bigint = 0n;
   let blockerDescription: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -7450,7 +7456,7 @@ export function readSetGCBarrierRequest(r: Reader, end: number): SetGCBarrierReq
   let barrierTs: bigint = 0n;
   let ttlSeconds: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -7530,7 +7536,7 @@ export function readGCBarrierInfo(r: Reader, end: number): GCBarrierInfo {
   let barrierTs: bigint = 0n;
   let ttlSeconds: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         barrierId = reader.string(r);
@@ -7591,7 +7597,7 @@ export function readSetGCBarrierResponse(r: Reader, end: number): SetGCBarrierRe
   let header: ResponseHeader | undefined;
   let newBarrierInfo: GCBarrierInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -7652,7 +7658,7 @@ export function readDeleteGCBarrierRequest(r: Reader, end: number): DeleteGCBarr
   let keyspaceScope: KeyspaceScope | undefined;
   let barrierId: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -7717,7 +7723,7 @@ export function readDeleteGCBarrierResponse(r: Reader, end: number): DeleteGCBar
   let header: ResponseHeader | undefined;
   let deletedBarrierInfo: GCBarrierInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -7781,7 +7787,7 @@ export function readSetGlobalGCBarrierRequest(r: Reader, end: number): SetGlobal
   let barrierTs: bigint = 0n;
   let ttlSeconds: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -7851,7 +7857,7 @@ export function readSetGlobalGCBarrierResponse(r: Reader, end: number): SetGloba
   let header: ResponseHeader | undefined;
   let newBarrierInfo: GlobalGCBarrierInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -7913,7 +7919,7 @@ export function readDeleteGlobalGCBarrierRequest(
   let header: RequestHeader | undefined;
   let barrierId: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -7976,7 +7982,7 @@ export function readDeleteGlobalGCBarrierResponse(
   let header: ResponseHeader | undefined;
   let deletedBarrierInfo: GlobalGCBarrierInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -8038,7 +8044,7 @@ export function readGlobalGCBarrierInfo(r: Reader, end: number): GlobalGCBarrier
   let barrierTs: bigint = 0n;
   let ttlSeconds: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         barrierId = reader.string(r);
@@ -8103,7 +8109,7 @@ export function readGetGCStateRequest(r: Reader, end: number): GetGCStateRequest
   let excludeGcBarriers: boolean = false;
   let includeGlobalGcBarriers: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -8182,7 +8188,7 @@ export function readGCState(r: Reader, end: number): GCState {
   let gcSafePoint: bigint = 0n;
   let gcBarriers: GCBarrierInfo[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         keyspaceScope = readKeyspaceScope(r, reader.nestedEnd(r));
@@ -8258,7 +8264,7 @@ function makeGlobalGCBarriersInfo(
 export function readGlobalGCBarriersInfo(r: Reader, end: number): GlobalGCBarriersInfo {
   let barriers: GlobalGCBarrierInfo[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (barriers ??= []).push(readGlobalGCBarrierInfo(r, reader.nestedEnd(r)));
@@ -8308,7 +8314,7 @@ export function readGetGCStateResponse(r: Reader, end: number): GetGCStateRespon
   let gcState: GCState | undefined;
   let globalGcBarriers: GlobalGCBarriersInfo | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -8382,7 +8388,7 @@ export function readGetAllKeyspacesGCStatesRequest(
   let excludeGcBarriers: boolean = false;
   let excludeGlobalGcBarriers: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -8455,7 +8461,7 @@ export function readGetAllKeyspacesGCStatesResponse(
   let gcStates: GCState[] | undefined;
   let globalGcBarriers: GlobalGCBarrierInfo[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -8523,7 +8529,7 @@ export function readGetOperatorRequest(r: Reader, end: number): GetOperatorReque
   let header: RequestHeader | undefined;
   let regionId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -8586,7 +8592,7 @@ export function readGetOperatorResponse(r: Reader, end: number): GetOperatorResp
   let status: OperatorStatus = 0;
   let kind: Uint8Array = EMPTY_BYTES;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -8664,7 +8670,7 @@ export function readSyncMaxTSRequest(r: Reader, end: number): SyncMaxTSRequest {
   let maxTs: Timestamp | undefined;
   let skipCheck: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -8730,7 +8736,7 @@ export function readSyncMaxTSResponse(r: Reader, end: number): SyncMaxTSResponse
   let maxLocalTs: Timestamp | undefined;
   let syncedDcs: string[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -8796,7 +8802,7 @@ export function readSplitRegionsRequest(r: Reader, end: number): SplitRegionsReq
   let splitKeys: Key[] | undefined;
   let retryLimit: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -8862,7 +8868,7 @@ export function readSplitRegionsResponse(r: Reader, end: number): SplitRegionsRe
   let finishedPercentage: number = 0;
   let regionsId: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -8872,7 +8878,8 @@ export function readSplitRegionsResponse(r: Reader, end: number): SplitRegionsRe
         break;
       case 26:
         regionsId ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) regionsId.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          regionsId.push(reader.safeUint64(r));
         break;
       case 24:
         (regionsId ??= []).push(reader.safeUint64(r));
@@ -8943,7 +8950,7 @@ export function readSplitAndScatterRegionsRequest(
   let group: string = "";
   let retryLimit: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -9026,7 +9033,7 @@ export function readSplitAndScatterRegionsResponse(
   let scatterFinishedPercentage: number = 0;
   let regionsId: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -9039,7 +9046,8 @@ export function readSplitAndScatterRegionsResponse(
         break;
       case 34:
         regionsId ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) regionsId.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          regionsId.push(reader.safeUint64(r));
         break;
       case 32:
         (regionsId ??= []).push(reader.safeUint64(r));
@@ -9107,7 +9115,7 @@ export function readGetDCLocationInfoRequest(r: Reader, end: number): GetDCLocat
   let header: RequestHeader | undefined;
   let dcLocation: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -9166,7 +9174,7 @@ export function readGetDCLocationInfoResponse(r: Reader, end: number): GetDCLoca
   let suffix: number = 0;
   let maxTs: Timestamp | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -9256,7 +9264,7 @@ export function readQueryStats(r: Reader, end: number): QueryStats {
   let commit: number = 0;
   let rollback: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         gc = reader.safeUint64(r);
@@ -9371,7 +9379,7 @@ export function readCPUStats(r: Reader, end: number): CPUStats {
   let unifiedRead: number = 0;
   let scheduler: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         unifiedRead = reader.safeUint64(r);
@@ -9428,7 +9436,7 @@ export function readReportBucketsRequest(r: Reader, end: number): ReportBucketsR
   let regionEpoch: metapb.RegionEpoch | undefined;
   let buckets: metapb.Buckets | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -9492,7 +9500,7 @@ function makeReportBucketsResponse(
 export function readReportBucketsResponse(r: Reader, end: number): ReportBucketsResponse {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -9544,7 +9552,7 @@ export function readReportMinResolvedTsRequest(r: Reader, end: number): ReportMi
   let storeId: number = 0;
   let minResolvedTs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -9607,7 +9615,7 @@ export function readReportMinResolvedTsResponse(
 ): ReportMinResolvedTsResponse {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -9659,7 +9667,7 @@ export function readSetExternalTimestampRequest(
   let header: RequestHeader | undefined;
   let timestamp: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -9716,7 +9724,7 @@ export function readSetExternalTimestampResponse(
 ): SetExternalTimestampResponse {
   let header: ResponseHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -9768,7 +9776,7 @@ export function readGetExternalTimestampRequest(
 ): GetExternalTimestampRequest {
   let header: RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -9821,7 +9829,7 @@ export function readGetExternalTimestampResponse(
   let header: ResponseHeader | undefined;
   let timestamp: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));
@@ -9875,7 +9883,7 @@ function makeGetMinTSRequest(partial: Partial<GetMinTSRequest> = {}): GetMinTSRe
 export function readGetMinTSRequest(r: Reader, end: number): GetMinTSRequest {
   let header: RequestHeader | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readRequestHeader(r, reader.nestedEnd(r));
@@ -9922,7 +9930,7 @@ export function readGetMinTSResponse(r: Reader, end: number): GetMinTSResponse {
   let header: ResponseHeader | undefined;
   let timestamp: Timestamp | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         header = readResponseHeader(r, reader.nestedEnd(r));

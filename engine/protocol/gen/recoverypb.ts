@@ -65,7 +65,7 @@ export function readReplicaReport(r: Reader, end: number): ReplicaReport {
   let status: ReplicaStatus = 0;
   let damaged: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         region = reader.safeUint64(r);
@@ -173,7 +173,7 @@ export function readRecoveryReport(r: Reader, end: number): RecoveryReport {
   let last: boolean = false;
   let electionMs: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         round = reader.safeUint64(r);
@@ -269,7 +269,7 @@ export function readRecoveryPlan(r: Reader, end: number): RecoveryPlan {
   let create: metapb.Region[] | undefined;
   let destroy: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         round = reader.safeUint64(r);
@@ -279,14 +279,16 @@ export function readRecoveryPlan(r: Reader, end: number): RecoveryPlan {
         break;
       case 26:
         survivors ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) survivors.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          survivors.push(reader.safeUint64(r));
         break;
       case 24:
         (survivors ??= []).push(reader.safeUint64(r));
         break;
       case 34:
         detach ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) detach.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          detach.push(reader.safeUint64(r));
         break;
       case 32:
         (detach ??= []).push(reader.safeUint64(r));
@@ -296,7 +298,8 @@ export function readRecoveryPlan(r: Reader, end: number): RecoveryPlan {
         break;
       case 50:
         destroy ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) destroy.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          destroy.push(reader.safeUint64(r));
         break;
       case 48:
         (destroy ??= []).push(reader.safeUint64(r));
@@ -385,7 +388,7 @@ export function readAffectedRange(r: Reader, end: number): AffectedRange {
   let store: number = 0;
   let region: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         start = reader.key(r);
@@ -472,14 +475,14 @@ export function readRecoveryRun(r: Reader, end: number): RecoveryRun {
   let endedMs: number = 0;
   let failure: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         number = reader.uint32(r);
         break;
       case 18:
         failedStores ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           failedStores.push(reader.safeUint64(r));
         break;
       case 16:
@@ -588,7 +591,7 @@ export function readStoreInventory(r: Reader, end: number): StoreInventory {
   let gcSafePoint: bigint = 0n;
   let next: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         clusterId = reader.uint64(r);
@@ -718,7 +721,7 @@ export function readRebuiltCatalog(r: Reader, end: number): RebuiltCatalog {
   let regions: metapb.Region[] | undefined;
   let maxReplicas: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         clusterId = reader.uint64(r);

@@ -52,7 +52,7 @@ export function readReplicationStatus(r: Reader, end: number): ReplicationStatus
   let mode: ReplicationMode = 0;
   let drAutoSync: DRAutoSync | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         mode = reader.int32(r);
@@ -118,7 +118,7 @@ export function readDRAutoSync(r: Reader, end: number): DRAutoSync {
   let availableStores: number[] | undefined;
   let pauseRegionSplit: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         labelKey = reader.string(r);
@@ -134,7 +134,7 @@ export function readDRAutoSync(r: Reader, end: number): DRAutoSync {
         break;
       case 42:
         availableStores ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           availableStores.push(reader.safeUint64(r));
         break;
       case 40:

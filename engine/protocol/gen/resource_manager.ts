@@ -39,7 +39,7 @@ function makeListResourceGroupsRequest(
 export function readListResourceGroupsRequest(r: Reader, end: number): ListResourceGroupsRequest {
   let withRuStats: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         withRuStats = reader.bool(r);
@@ -83,7 +83,7 @@ function makeListResourceGroupsResponse(
 export function readListResourceGroupsResponse(r: Reader, end: number): ListResourceGroupsResponse {
   let groups: ResourceGroup[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 18:
         (groups ??= []).push(readResourceGroup(r, reader.nestedEnd(r)));
@@ -131,7 +131,7 @@ export function readGetResourceGroupRequest(r: Reader, end: number): GetResource
   let resourceGroupName: string = "";
   let withRuStats: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         resourceGroupName = reader.string(r);
@@ -182,7 +182,7 @@ function makeGetResourceGroupResponse(
 export function readGetResourceGroupResponse(r: Reader, end: number): GetResourceGroupResponse {
   let group: ResourceGroup | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 18:
         group = readResourceGroup(r, reader.nestedEnd(r));
@@ -227,7 +227,7 @@ function makePutResourceGroupRequest(
 export function readPutResourceGroupRequest(r: Reader, end: number): PutResourceGroupRequest {
   let group: ResourceGroup | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         group = readResourceGroup(r, reader.nestedEnd(r));
@@ -272,7 +272,7 @@ function makeDeleteResourceGroupRequest(
 export function readDeleteResourceGroupRequest(r: Reader, end: number): DeleteResourceGroupRequest {
   let resourceGroupName: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         resourceGroupName = reader.string(r);
@@ -314,7 +314,7 @@ function makeChangeResponse(partial: Partial<ChangeResponse> = {}): ChangeRespon
 export function readChangeResponse(r: Reader, end: number): ChangeResponse {
   let body: string = "";
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 18:
         body = reader.string(r);
@@ -376,7 +376,7 @@ export function readResourceGroup(r: Reader, end: number): ResourceGroup {
   let ruStats: Consumption | undefined;
   let keyspaceId: Uint8Array | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         name = reader.string(r);
@@ -472,7 +472,7 @@ function makeGroupRequestUnitSettings(
 export function readGroupRequestUnitSettings(r: Reader, end: number): GroupRequestUnitSettings {
   let ru: TokenBucket | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         ru = readTokenBucket(r, reader.nestedEnd(r));
@@ -518,7 +518,7 @@ export function readTokenBucket(r: Reader, end: number): TokenBucket {
   let settings: TokenLimitSettings | undefined;
   let tokens: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         settings = readTokenLimitSettings(r, reader.nestedEnd(r));
@@ -576,7 +576,7 @@ export function readTokenLimitSettings(r: Reader, end: number): TokenLimitSettin
   let burstLimit: bigint = 0n;
   let maxTokens: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         fillRate = reader.uint64(r);
@@ -634,7 +634,7 @@ export function readConsumption(r: Reader, end: number): Consumption {
   let readUnits: number = 0;
   let writeUnits: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 9:
         readUnits = reader.double(r);
@@ -686,7 +686,7 @@ export function readTokenBucketsRequest(r: Reader, end: number): TokenBucketsReq
   let requests: TokenBucketRequest[] | undefined;
   let targetRequestPeriodMs: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (requests ??= []).push(readTokenBucketRequest(r, reader.nestedEnd(r)));
@@ -748,7 +748,7 @@ export function readTokenBucketRequest(r: Reader, end: number): TokenBucketReque
   let isBackground: boolean = false;
   let keyspaceId: Uint8Array | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         resourceGroupName = reader.string(r);
@@ -821,7 +821,7 @@ function makeRequestUnits(partial: Partial<RequestUnits> = {}): RequestUnits {
 export function readRequestUnits(r: Reader, end: number): RequestUnits {
   let items: RequestUnitItem[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (items ??= []).push(readRequestUnitItem(r, reader.nestedEnd(r)));
@@ -864,7 +864,7 @@ function makeRequestUnitItem(partial: Partial<RequestUnitItem> = {}): RequestUni
 export function readRequestUnitItem(r: Reader, end: number): RequestUnitItem {
   let value: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 17:
         value = reader.double(r);
@@ -908,7 +908,7 @@ function makeTokenBucketsResponse(
 export function readTokenBucketsResponse(r: Reader, end: number): TokenBucketsResponse {
   let responses: TokenBucketResponse[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 18:
         (responses ??= []).push(readTokenBucketResponse(r, reader.nestedEnd(r)));
@@ -958,7 +958,7 @@ export function readTokenBucketResponse(r: Reader, end: number): TokenBucketResp
   let granted: GrantedTokens[] | undefined;
   let keyspaceId: Uint8Array | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         resourceGroupName = reader.string(r);
@@ -1019,7 +1019,7 @@ export function readGrantedTokens(r: Reader, end: number): GrantedTokens {
   let bucket: TokenBucket | undefined;
   let trickleTimeMs: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 18:
         bucket = readTokenBucket(r, reader.nestedEnd(r));

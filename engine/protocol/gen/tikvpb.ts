@@ -40,14 +40,15 @@ export function readBatchCommandsRequest(r: Reader, end: number): BatchCommandsR
   let requestIds: number[] | undefined;
   let clientSendTimeNs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (requests ??= []).push(readBatchCommandsRequest_Request(r, reader.nestedEnd(r)));
         break;
       case 18:
         requestIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) requestIds.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          requestIds.push(reader.safeUint64(r));
         break;
       case 16:
         (requestIds ??= []).push(reader.safeUint64(r));
@@ -188,7 +189,7 @@ export function readBatchCommandsRequest_Request(
     | { readonly case: "empty"; readonly value: BatchCommandsEmptyRequest }
     | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         cmd = { case: "get", value: kvrpcpb.readGetRequest(r, reader.nestedEnd(r)) };
@@ -612,14 +613,15 @@ export function readBatchCommandsResponse(r: Reader, end: number): BatchCommands
   let healthFeedback: kvrpcpb.HealthFeedback | undefined;
   let tikvSendTimeNs: bigint = 0n;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (responses ??= []).push(readBatchCommandsResponse_Response(r, reader.nestedEnd(r)));
         break;
       case 18:
         requestIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) requestIds.push(reader.safeUint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          requestIds.push(reader.safeUint64(r));
         break;
       case 16:
         (requestIds ??= []).push(reader.safeUint64(r));
@@ -776,7 +778,7 @@ export function readBatchCommandsResponse_Response(
     | { readonly case: "empty"; readonly value: BatchCommandsEmptyResponse }
     | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         cmd = { case: "get", value: kvrpcpb.readGetResponse(r, reader.nestedEnd(r)) };
@@ -1188,7 +1190,7 @@ export function readBatchCommandsEmptyRequest(r: Reader, end: number): BatchComm
   let testId: number = 0;
   let delayTime: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         testId = reader.safeUint64(r);
@@ -1239,7 +1241,7 @@ function makeBatchCommandsEmptyResponse(
 export function readBatchCommandsEmptyResponse(r: Reader, end: number): BatchCommandsEmptyResponse {
   let testId: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         testId = reader.safeUint64(r);

@@ -797,7 +797,7 @@ export function readFieldType(r: Reader, end: number): FieldType {
   let elems: Key[] | undefined;
   let array: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         tp = reader.int32(r);
@@ -917,7 +917,7 @@ export function readColumnInfo(r: Reader, end: number): ColumnInfo {
   let pkHandle: boolean = false;
   let array: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         columnId = reader.safeInt64(r);
@@ -1033,7 +1033,7 @@ export function readExpr(r: Reader, end: number): Expr {
   let hasDistinct: boolean = false;
   reader.enter(r);
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         tp = reader.int32(r);
@@ -1118,7 +1118,7 @@ export function readByItem(r: Reader, end: number): ByItem {
   let expr: Expr | undefined;
   let desc: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         expr = readExpr(r, reader.nestedEnd(r));
@@ -1212,7 +1212,7 @@ export function readDAGRequest(r: Reader, end: number): DAGRequest {
   let divPrecisionIncrement: number | undefined;
   let intermediateOutputChannels: IntermediateOutputChannel[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTsFallback = reader.uint64(r);
@@ -1228,7 +1228,8 @@ export function readDAGRequest(r: Reader, end: number): DAGRequest {
         break;
       case 42:
         outputOffsets ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) outputOffsets.push(reader.uint32(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          outputOffsets.push(reader.uint32(r));
         break;
       case 40:
         (outputOffsets ??= []).push(reader.uint32(r));
@@ -1369,7 +1370,7 @@ function makeChunkMemoryLayout(partial: Partial<ChunkMemoryLayout> = {}): ChunkM
 export function readChunkMemoryLayout(r: Reader, end: number): ChunkMemoryLayout {
   let endian: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         endian = reader.int32(r);
@@ -1416,14 +1417,15 @@ export function readIntermediateOutputChannel(r: Reader, end: number): Intermedi
   let executorIdx: number = 0;
   let outputOffsets: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         executorIdx = reader.uint32(r);
         break;
       case 18:
         outputOffsets ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) outputOffsets.push(reader.uint32(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          outputOffsets.push(reader.uint32(r));
         break;
       case 16:
         (outputOffsets ??= []).push(reader.uint32(r));
@@ -1501,7 +1503,7 @@ export function readExecutor(r: Reader, end: number): Executor {
   let indexLookup: IndexLookUp | undefined;
   let parentIdx: number | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         tp = reader.int32(r);
@@ -1636,7 +1638,7 @@ export function readTableScan(r: Reader, end: number): TableScan {
   let primaryColumnIds: number[] | undefined;
   let primaryPrefixColumnIds: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         tableId = reader.safeInt64(r);
@@ -1649,7 +1651,7 @@ export function readTableScan(r: Reader, end: number): TableScan {
         break;
       case 34:
         primaryColumnIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           primaryColumnIds.push(reader.safeInt64(r));
         break;
       case 32:
@@ -1657,7 +1659,7 @@ export function readTableScan(r: Reader, end: number): TableScan {
         break;
       case 58:
         primaryPrefixColumnIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           primaryPrefixColumnIds.push(reader.safeInt64(r));
         break;
       case 56:
@@ -1738,7 +1740,7 @@ export function readIndexScan(r: Reader, end: number): IndexScan {
   let unique: boolean = false;
   let primaryColumnIds: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         tableId = reader.safeInt64(r);
@@ -1754,7 +1756,7 @@ export function readIndexScan(r: Reader, end: number): IndexScan {
         break;
       case 50:
         primaryColumnIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           primaryColumnIds.push(reader.safeInt64(r));
         break;
       case 48:
@@ -1822,11 +1824,11 @@ export function readIndexLookUp(r: Reader, end: number): IndexLookUp {
   let indexHandleOffsets: number[] | undefined;
   let keepOrder: boolean = false;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         indexHandleOffsets ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           indexHandleOffsets.push(reader.uint32(r));
         break;
       case 8:
@@ -1880,7 +1882,7 @@ function makeSelection(partial: Partial<Selection> = {}): Selection {
 export function readSelection(r: Reader, end: number): Selection {
   let conditions: Expr[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (conditions ??= []).push(readExpr(r, reader.nestedEnd(r)));
@@ -1924,7 +1926,7 @@ function makeProjection(partial: Partial<Projection> = {}): Projection {
 export function readProjection(r: Reader, end: number): Projection {
   let exprs: Expr[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (exprs ??= []).push(readExpr(r, reader.nestedEnd(r)));
@@ -1971,7 +1973,7 @@ export function readAggregation(r: Reader, end: number): Aggregation {
   let groupBy: Expr[] | undefined;
   let aggFunc: Expr[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (groupBy ??= []).push(readExpr(r, reader.nestedEnd(r)));
@@ -2025,7 +2027,7 @@ export function readTopN(r: Reader, end: number): TopN {
   let limit: bigint = 0n;
   let partitionBy: ByItem[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (orderBy ??= []).push(readByItem(r, reader.nestedEnd(r)));
@@ -2092,7 +2094,7 @@ export function readLimit(r: Reader, end: number): Limit {
   let partitionBy: ByItem[] | undefined;
   let truncateKeyExpr: Expr[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         limit = reader.uint64(r);
@@ -2173,7 +2175,7 @@ export function readSelectResponse(r: Reader, end: number): SelectResponse {
   let encodeType: EncodeType = 0;
   let intermediateOutputs: IntermediateOutput[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         error = readSqlError(r, reader.nestedEnd(r));
@@ -2186,7 +2188,8 @@ export function readSelectResponse(r: Reader, end: number): SelectResponse {
         break;
       case 42:
         outputCounts ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) outputCounts.push(reader.safeInt64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          outputCounts.push(reader.safeInt64(r));
         break;
       case 40:
         (outputCounts ??= []).push(reader.safeInt64(r));
@@ -2286,7 +2289,7 @@ export function readSqlError(r: Reader, end: number): SqlError {
   let code: number = 0;
   let msg: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         code = reader.int32(r);
@@ -2335,7 +2338,7 @@ function makeChunk(partial: Partial<Chunk> = {}): Chunk {
 export function readChunk(r: Reader, end: number): Chunk {
   let rowsData: Uint8Array = EMPTY_BYTES;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 26:
         rowsData = reader.bytes(r);
@@ -2380,7 +2383,7 @@ export function readIntermediateOutput(r: Reader, end: number): IntermediateOutp
   let encodeType: EncodeType = 0;
   let chunks: Chunk[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         encodeType = reader.int32(r);
@@ -2439,7 +2442,7 @@ export function readExecutorExecutionSummary(r: Reader, end: number): ExecutorEx
   let numProducedRows: number | undefined;
   let numIterations: number | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         timeProcessedNs = reader.safeUint64(r);
@@ -2510,7 +2513,7 @@ export function readAnalyzeReq(r: Reader, end: number): AnalyzeReq {
   let idxReq: AnalyzeIndexReq | undefined;
   let colReq: AnalyzeColumnsReq | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         tp = reader.int32(r);
@@ -2609,7 +2612,7 @@ export function readAnalyzeIndexReq(r: Reader, end: number): AnalyzeIndexReq {
   let topNSize: number = 0;
   let version: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         bucketSize = reader.safeInt64(r);
@@ -2711,7 +2714,7 @@ export function readAnalyzeColumnsReq(r: Reader, end: number): AnalyzeColumnsReq
   let columnGroups: AnalyzeColumnGroup[] | undefined;
   let sampleRate: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 16:
         sampleSize = reader.safeInt64(r);
@@ -2724,7 +2727,7 @@ export function readAnalyzeColumnsReq(r: Reader, end: number): AnalyzeColumnsReq
         break;
       case 58:
         primaryColumnIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           primaryColumnIds.push(reader.safeInt64(r));
         break;
       case 56:
@@ -2732,7 +2735,7 @@ export function readAnalyzeColumnsReq(r: Reader, end: number): AnalyzeColumnsReq
         break;
       case 74:
         primaryPrefixColumnIds ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           primaryPrefixColumnIds.push(reader.safeInt64(r));
         break;
       case 72:
@@ -2817,11 +2820,11 @@ function makeAnalyzeColumnGroup(partial: Partial<AnalyzeColumnGroup> = {}): Anal
 export function readAnalyzeColumnGroup(r: Reader, end: number): AnalyzeColumnGroup {
   let columnOffsets: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         columnOffsets ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;)
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
           columnOffsets.push(reader.safeInt64(r));
         break;
       case 8:
@@ -2868,7 +2871,7 @@ function makeAnalyzeColumnsResp(partial: Partial<AnalyzeColumnsResp> = {}): Anal
 export function readAnalyzeColumnsResp(r: Reader, end: number): AnalyzeColumnsResp {
   let rowCollector: RowSampleCollector | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 26:
         rowCollector = readRowSampleCollector(r, reader.nestedEnd(r));
@@ -2918,7 +2921,7 @@ export function readAnalyzeIndexResp(r: Reader, end: number): AnalyzeIndexResp {
   let cms: CMSketch | undefined;
   let collector: SampleCollector | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         hist = readHistogram(r, reader.nestedEnd(r));
@@ -2992,7 +2995,7 @@ export function readBucket(r: Reader, end: number): Bucket {
   let repeats: number = 0;
   let ndv: number | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         count = reader.safeInt64(r);
@@ -3065,7 +3068,7 @@ export function readHistogram(r: Reader, end: number): Histogram {
   let ndv: number = 0;
   let buckets: Bucket[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         ndv = reader.safeInt64(r);
@@ -3119,14 +3122,15 @@ export function readFMSketch(r: Reader, end: number): FMSketch {
   let mask: bigint = 0n;
   let hashset: bigint[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         mask = reader.uint64(r);
         break;
       case 18:
         hashset ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) hashset.push(reader.uint64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          hashset.push(reader.uint64(r));
         break;
       case 16:
         (hashset ??= []).push(reader.uint64(r));
@@ -3182,7 +3186,7 @@ export function readSampleCollector(r: Reader, end: number): SampleCollector {
   let count: number = 0;
   let fmSketch: FMSketch | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 16:
         nullCount = reader.safeInt64(r);
@@ -3252,14 +3256,15 @@ export function readRowSampleCollector(r: Reader, end: number): RowSampleCollect
   let fmSketch: FMSketch[] | undefined;
   let totalSize: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (samples ??= []).push(readRowSample(r, reader.nestedEnd(r)));
         break;
       case 18:
         nullCounts ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) nullCounts.push(reader.safeInt64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          nullCounts.push(reader.safeInt64(r));
         break;
       case 16:
         (nullCounts ??= []).push(reader.safeInt64(r));
@@ -3272,7 +3277,8 @@ export function readRowSampleCollector(r: Reader, end: number): RowSampleCollect
         break;
       case 42:
         totalSize ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) totalSize.push(reader.safeInt64(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          totalSize.push(reader.safeInt64(r));
         break;
       case 40:
         (totalSize ??= []).push(reader.safeInt64(r));
@@ -3345,7 +3351,7 @@ export function readRowSample(r: Reader, end: number): RowSample {
   let row: Uint8Array[] | undefined;
   let weight: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (row ??= []).push(reader.bytes(r));
@@ -3397,7 +3403,7 @@ export function readCMSketch(r: Reader, end: number): CMSketch {
   let rows: CMSketchRow[] | undefined;
   let topN: CMSketchTopN[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         (rows ??= []).push(readCMSketchRow(r, reader.nestedEnd(r)));
@@ -3450,11 +3456,12 @@ function makeCMSketchRow(partial: Partial<CMSketchRow> = {}): CMSketchRow {
 export function readCMSketchRow(r: Reader, end: number): CMSketchRow {
   let counters: number[] | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         counters ??= [];
-        for (const stop = reader.nestedEnd(r); r.at < stop;) counters.push(reader.uint32(r));
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          counters.push(reader.uint32(r));
         break;
       case 8:
         (counters ??= []).push(reader.uint32(r));
@@ -3503,7 +3510,7 @@ export function readCMSketchTopN(r: Reader, end: number): CMSketchTopN {
   let data: Key = EMPTY_KEY;
   let count: number = 0;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         data = reader.key(r);
@@ -3555,7 +3562,7 @@ export function readChecksumRewriteRule(r: Reader, end: number): ChecksumRewrite
   let oldPrefix: Key = EMPTY_KEY;
   let newPrefix: Key = EMPTY_KEY;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 10:
         oldPrefix = reader.key(r);
@@ -3611,7 +3618,7 @@ export function readChecksumRequest(r: Reader, end: number): ChecksumRequest {
   let algorithm: number = 0;
   let rule: ChecksumRewriteRule | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         startTsFallback = reader.uint64(r);
@@ -3648,11 +3655,11 @@ export function writeChecksumRequest(w: Writer, m: ChecksumRequest): void {
   }
 }
 
-/** The answer to `ChecksumRequest`. */
+/** Zeros are written: TiDB takes a response without bytes for the end of all responses. */
 export interface ChecksumResponse {
-  readonly checksum: bigint;
-  readonly totalKvs: number;
-  readonly totalBytes: number;
+  readonly checksum: bigint | undefined;
+  readonly totalKvs: number | undefined;
+  readonly totalBytes: number | undefined;
 }
 
 export const ChecksumResponse: MessageCodec<ChecksumResponse> = messageCodec(
@@ -3664,18 +3671,18 @@ export const ChecksumResponse: MessageCodec<ChecksumResponse> = messageCodec(
 
 function makeChecksumResponse(partial: Partial<ChecksumResponse> = {}): ChecksumResponse {
   return {
-    checksum: partial.checksum ?? 0n,
-    totalKvs: partial.totalKvs ?? 0,
-    totalBytes: partial.totalBytes ?? 0,
+    checksum: partial.checksum,
+    totalKvs: partial.totalKvs,
+    totalBytes: partial.totalBytes,
   };
 }
 
 export function readChecksumResponse(r: Reader, end: number): ChecksumResponse {
-  let checksum: bigint = 0n;
-  let totalKvs: number = 0;
-  let totalBytes: number = 0;
+  let checksum: bigint | undefined;
+  let totalKvs: number | undefined;
+  let totalBytes: number | undefined;
   while (r.at < end) {
-    const tag = reader.uint32(r);
+    const tag = reader.tag(r);
     switch (tag) {
       case 8:
         checksum = reader.uint64(r);
@@ -3699,13 +3706,13 @@ export function readChecksumResponse(r: Reader, end: number): ChecksumResponse {
 }
 
 export function writeChecksumResponse(w: Writer, m: ChecksumResponse): void {
-  if (m.totalBytes !== 0) {
+  if (m.totalBytes !== undefined) {
     writer.safe64Field(w, 24, m.totalBytes);
   }
-  if (m.totalKvs !== 0) {
+  if (m.totalKvs !== undefined) {
     writer.safe64Field(w, 16, m.totalKvs);
   }
-  if (m.checksum !== 0n) {
+  if (m.checksum !== undefined) {
     writer.big64Field(w, 8, m.checksum);
   }
 }

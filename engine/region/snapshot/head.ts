@@ -22,6 +22,7 @@ import {
   expectTimestamp,
 } from "../../base/wire.ts";
 import { Region } from "../../protocol/gen/metapb.ts";
+import { MAX_REQUEST_FIELDS } from "../../protocol/reader.ts";
 import { snapshotMetadataFromTuple, snapshotMetadataToTuple } from "../../raft/codec.ts";
 import type { SnapshotMetadata } from "../../raft/types.ts";
 import { readTable, tableToTuple } from "../../storage/lsm/manifest/table-codec.ts";
@@ -61,7 +62,7 @@ export function decodeHead(bytes: Uint8Array, wire: Wire): SnapshotHead | undefi
 function headFrom(value: unknown): SnapshotHead {
   const isMerging = Array.isArray(value) && value.length === 5;
   const tuple = expectTuple(value, isMerging ? 5 : 4, "snapshot header");
-  const region = Region.decode(expectBytes(tuple[0], "descriptor"));
+  const region = Region.decode(expectBytes(tuple[0], "descriptor"), MAX_REQUEST_FIELDS);
   if (!region.ok) return malformed("descriptor: not a region");
   const metadata = snapshotMetadataFromTuple(tuple[1]) ?? malformed("metadata: malformed");
   return {
