@@ -4,7 +4,7 @@
  * timestamp is drawn after all its locks exist, or calculated above `max_ts`. So no new commit
  * falls at or below the minimum of T and the bounds of the locks, and all earlier commits are
  * applied when the scan ends. Any replica that has applied that index can read at that timestamp,
- * under any leader.
+ * under any leader. This holds for the keys, so it outlasts splits and merges of their region.
  */
 import { type Key, keyAfter } from "../base/bytes.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -73,23 +73,19 @@ export function boundInData(
 }
 
 /**
- * Adds an update and keeps at most three: the greatest that is applied, and the first and last that
- * are not.
+ * Adds an update and keeps at most three: the greatest of the latest version that is applied, and
+ * the first and last that are not applied.
  */
 export function remember(
   known: readonly ResolvedTs[],
   update: ResolvedTs,
   applied: LogIndex,
 ): readonly ResolvedTs[] {
-  const of = known.filter(({ version }) => version === update.version);
-  if (of.length < known.length && known.some(({ version }) => version > update.version))
-    return known;
-  const reached = [...of, update].filter(({ index }) => index <= applied);
-  const ahead = [...of, update]
-    .filter(({ index }) => index > applied)
-    .sort((a, b) => a.index - b.index);
+  const all = [...known, update];
+  const reached = all.filter(({ index }) => index <= applied);
+  const ahead = all.filter(({ index }) => index > applied).sort((a, b) => a.index - b.index);
   const best = reached.reduce<ResolvedTs | undefined>(
-    (one, other) => (one === undefined || other.ts > one.ts ? other : one),
+    (one, other) => (one === undefined || supersedes(other, one) ? other : one),
     undefined,
   );
   const [next] = ahead;
@@ -97,6 +93,9 @@ export function remember(
   const kept = [best, next, last === next ? undefined : last];
   return kept.filter((one) => one !== undefined);
 }
+
+const supersedes = (a: ResolvedTs, b: ResolvedTs): boolean =>
+  a.version === b.version ? a.ts > b.ts : a.version > b.version;
 
 /** The safe ts: the greatest resolved timestamp whose index is applied, or 0. */
 export function safeTs(

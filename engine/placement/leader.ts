@@ -9,7 +9,7 @@ import { plusIndex } from "../base/ids.ts";
 import type { LogIndex, PeerId, Term } from "../base/ids.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
 import { UNAVAILABLE } from "../protocol/status.ts";
-import { leaseValid } from "../raft/query.ts";
+import { applied, leaseReadIndex } from "../raft/query.ts";
 import { NOBODY } from "../raft/roles.ts";
 import type { RaftEffect, Role } from "../raft/types.ts";
 import { answer, answerApplied, checkCluster } from "./calls/calls.ts";
@@ -31,6 +31,9 @@ export const NOT_LEADER = "not leader";
 
 /** Regions recorded by one command. */
 const MOST_RECORDS = 256;
+
+/** These depend on the leader's own window and timers, so a slow disk need not delay them. */
+const FROM_MEMORY: ReadonlySet<Held["call"]["method"]> = new Set(["Tso", "LeaseKeepAlive"]);
 
 /** Role, term or known leader of the member has changed. */
 export function onStatus(turn: Turn, role: Role, term: Term, leader: PeerId | undefined): void {
@@ -210,26 +213,30 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
 
 /**
  * Answers every call that can be answered now, in order; calls of one method never overtake each
- * other.
+ * other. A call sees all that was committed when it arrived, as followers may have sent that to
+ * watches.
  */
 export function serve(turn: Turn): void {
   const { draft, now } = turn;
   const { leadership, raft, catalog } = draft;
   if (leadership === undefined || !leadership.ready || leadership.held.length === 0) return;
   // Without a valid lease another member may lead already and have granted later timestamps.
-  if (catalog.clusterId === undefined || !leaseValid(raft, now.monotonicMs)) return;
+  const readIndex = leaseReadIndex(raft, now.monotonicMs);
+  if (catalog.clusterId === undefined || readIndex === undefined) return;
   let blocked: Set<string> | undefined;
   const held: Held[] = [];
   for (const waiting of leadership.held) {
     const { ticket, call } = waiting;
+    const isBehind =
+      !FROM_MEMORY.has(call.method) && applied(raft) < (waiting.readIndex ?? readIndex);
     const given =
-      blocked?.has(call.method) === true
+      isBehind || blocked?.has(call.method) === true
         ? ({ type: "later" } as const)
         : (checkCluster(catalog, call) ?? withContext(turn, (context) => answer(context, call)));
     if (deliver(turn, ticket, call, given)) continue;
     blocked ??= new Set();
     blocked.add(call.method);
-    held.push(waiting);
+    held.push(waiting.readIndex === undefined ? { ...waiting, readIndex } : waiting);
   }
   keepHeld(turn, held);
 }

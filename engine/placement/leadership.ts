@@ -67,6 +67,8 @@ export interface Held {
   readonly ticket: Ticket;
   readonly call: PlacementCall;
   readonly sinceMs: number;
+  /** The commit index when the call was first put off under the lease. */
+  readonly readIndex?: LogIndex;
 }
 
 /** When etcd leases expire, on the monotonic clock. */

@@ -6,7 +6,7 @@ import { idKey } from "../base/big-endian.ts";
 import * as tree from "../base/tree.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import { allReported, loadOf } from "./catalog/registry.ts";
+import { allReported, byId, loadOf, type RegionInfo, scan } from "./catalog/registry.ts";
 import type { Leadership } from "./leadership.ts";
 
 export interface Resolved {
@@ -30,4 +30,27 @@ export function resolvedOf({ resolved, registry }: Leadership, catalog: Catalog)
     if (leaders > 0 && (least === undefined || ts < least)) least = ts;
   }
   return { least: allReported(registry) ? (least ?? 0n) : 0n, stores };
+}
+
+/**
+ * The stores' reports once `info` has replaced what the registry knew. A new leader's store may
+ * have reported before it had the region, so it counts for no more than the previous leader's store
+ * until it reports again.
+ */
+export function reportsAfter(
+  { resolved, registry }: Leadership,
+  { region, leader }: RegionInfo,
+): Leadership["resolved"] {
+  if (leader === undefined) return resolved;
+  const known = byId(registry, region.id);
+  if (known?.leader?.storeId === leader.storeId) return resolved;
+  const reportOf = (store: number): bigint => tree.get(resolved, idKey(store)) ?? 0n;
+  let least = reportOf(leader.storeId);
+  for (const { leader: previous } of scan(registry, region.startKey, region.endKey, 0)) {
+    if (previous !== undefined && reportOf(previous.storeId) < least)
+      least = reportOf(previous.storeId);
+  }
+  return least === reportOf(leader.storeId)
+    ? resolved
+    : tree.set(resolved, idKey(leader.storeId), least);
 }

@@ -11,7 +11,7 @@
  * it; a restarted node therefore votes for nobody during its first election timeout.
  */
 import type { Draft, RaftState } from "./state.ts";
-import type { PeerId } from "../base/ids.ts";
+import type { LogIndex, PeerId } from "../base/ids.ts";
 import type { Turn } from "./turn.ts";
 import type { VoteRequest } from "./types.ts";
 import { inForce, isSoleVoter } from "./configuration.ts";
@@ -39,12 +39,26 @@ function quorumEchoedMs(state: RaftState | Draft, now: number): number {
   });
 }
 
-/** Whether this leader may answer a read now without asking anybody. */
+/**
+ * Whether no other member can lead now. For the simulator: this does not make a read safe, because
+ * followers can commit and apply an entry before the leader's own disk has it.
+ */
 export function leaseValid(state: RaftState, now: number): boolean {
   if (state.role !== "leader" || !state.config.checkQuorum) return false;
   if (state.transfer !== undefined || state.applied < state.termStart) return false;
   return now < quorumEchoedMs(state, now) + state.config.leaseMs;
 }
+
+/**
+ * Under a valid lease, the commit index is a read index. A read that arrived before `now` is
+ * linearizable once that index is applied. Undefined without a lease.
+ */
+export const leaseReadIndex = (state: RaftState, now: number): LogIndex | undefined =>
+  leaseValid(state, now) ? state.commit : undefined;
+
+/** Whether the applied state holds everything that the group has committed. */
+export const canReadLocally = (state: RaftState, now: number): boolean =>
+  state.applied >= state.commit && leaseValid(state, now);
 
 /**
  * Whether this member owes its vote to a leader it has heard, or may have heard before a restart.

@@ -36,6 +36,7 @@ export function applyFlashback(
     }),
   });
   turn.replicas.put(changed);
+  turn.inheritSafeTs(changed, [replica]);
   markChanged(turn, regionId(changed));
   return { replica: changed, outcome: { type: "write" } };
 }

@@ -61,7 +61,12 @@ export function applySplit(
   turn.replicas.put(changed);
   // The new regions' logs rest on this entry, so it has to be known committed wherever they are.
   logCommit(turn, changed);
-  for (const region of regions) grow(turn, changed, region);
+  for (const region of regions) {
+    const grown = grow(turn, changed, region);
+    if (grown !== undefined) turn.inheritSafeTs(grown, [replica]);
+  }
+  // Last, because it replaces what is known of the old version.
+  turn.inheritSafeTs(changed, [replica]);
   markChanged(turn, regionId(changed));
   return { replica: changed, outcome: { type: "split", regions: [...regions, derived] } };
 }
@@ -81,7 +86,7 @@ function partOf(parent: Region, part: SplitPart, startKey: Key, epoch: RegionEpo
 }
 
 /** Makes this store's replica of a region split off from `parent`. */
-function grow(turn: Turn, parent: Replica, region: Region): void {
+function grow(turn: Turn, parent: Replica, region: Region): Replica | undefined {
   const id = idOf(region);
   const peer = region.peers.find((other) => other.storeId === turn.store);
   assert(peer !== undefined, "a new region has a peer where its parent has one");
@@ -91,24 +96,24 @@ function grow(turn: Turn, parent: Replica, region: Region): void {
   if (isReplaced || (gone !== undefined && gone.peer >= peer.id)) {
     // It was removed from this store before the split got here: only its data is left.
     clearRange(turn, region.startKey, region.endKey);
-    return;
+    return undefined;
   }
   if (existing !== undefined) withoutIncoming(turn, existing);
   const raft = raftOf(turn, region, peer);
   turn.records.push({ type: "begin", region: id, index: INITIAL_INDEX, term: INITIAL_TERM });
-  turn.replicas.put(
-    newReplica({
-      region,
-      peer,
-      raft,
-      applied: INITIAL_INDEX,
-      appliedTerm: INITIAL_TERM,
-      configuration: configurationOf(region),
-    }),
-  );
+  const grown = newReplica({
+    region,
+    peer,
+    raft,
+    applied: INITIAL_INDEX,
+    appliedTerm: INITIAL_TERM,
+    configuration: configurationOf(region),
+  });
+  turn.replicas.put(grown);
   turn.replicas.awake(id);
   markChanged(turn, id);
   turn.started.push({ region: id, campaign: isLeader(parent.raft) });
+  return grown;
 }
 
 /** The new region's group: what this store already keeps of it, or a fresh one. */

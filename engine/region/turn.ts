@@ -50,6 +50,8 @@ export interface Turn {
   readonly tables: TableCache;
   /** Starts a read of what the replica has applied. It may be answered in a later step. */
   readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;
+  /** Gives a new region version the least safe ts of the replicas that held its keys until now. */
+  readonly inheritSafeTs: (heir: Replica, from: readonly Replica[]) => void;
   readonly tree: TreePort;
   readonly replicas: Registry;
   /** Out: regions that need a heartbeat at once. */

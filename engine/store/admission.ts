@@ -6,7 +6,7 @@ import type { RegionId, Ticket } from "../base/ids.ts";
 import type { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../protocol/services.ts";
 import { INVALID_ARGUMENT, UNAVAILABLE } from "../protocol/status.ts";
-import { committed, isLeader, leader, term } from "../raft/query.ts";
+import { isLeader, leader, term } from "../raft/query.ts";
 import { epochOf, isInitialized, peerById } from "../region/descriptor.ts";
 import { isDetached } from "../region/detached.ts";
 import {
@@ -139,13 +139,6 @@ export const answerError = (
 export function refuse(turn: StoreTurn, ticket: Ticket, code: number, message: string): void {
   turn.effects.push({ type: "refuse", ticket, code, message });
 }
-
-/**
- * True if all committed entries are applied. Followers can commit an entry, and serve reads from
- * it, before the leader's own disk has it.
- */
-export const holdsCommitted = (replica: Replica): boolean =>
-  replica.applied >= committed(replica.raft);
 
 /** The monotonic time after which a request that arrives now is no longer worked on. */
 export function deadlineOf(

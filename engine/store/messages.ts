@@ -18,7 +18,7 @@ import { onAck } from "../region/snapshot/send.ts";
 import type { PeerRemoved, RaftEnvelope, StoreMessage } from "../region/types.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { answerQuestions } from "./scheduler/reads.ts";
-import { onSafeTimestamps } from "./scheduler/resolver.ts";
+import { onSafeTimestamps } from "./scheduler/safe-ts.ts";
 import { onDetectorMessage } from "./scheduler/deadlock-reporting.ts";
 import { applySendResult } from "./storage-events.ts";
 import type { StoreTurn } from "./turn.ts";

@@ -11,7 +11,7 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../protocol/services.ts";
 import { UNIMPLEMENTED } from "../protocol/status.ts";
-import { committed, isLeader, leaseValid } from "../raft/query.ts";
+import { canReadLocally, isLeader, leaseReadIndex } from "../raft/query.ts";
 import { commandsOf, type RawRead, type RawWrite, strayKey, writeReply } from "../raw/request.ts";
 import { epochOf } from "../region/descriptor.ts";
 import { drive, propose } from "../region/drive.ts";
@@ -27,7 +27,7 @@ import { pack, type RawProposal } from "../region/propose.ts";
 import { answerNow, awaitIndex, noteReadIndex, serveReads } from "../region/reads.ts";
 import { type ReadCall, type Replica, regionId } from "../region/replica.ts";
 import { reply } from "../region/turn.ts";
-import { admit, answerError, holdsCommitted, refuse, deadlineOf } from "./admission.ts";
+import { admit, answerError, refuse, deadlineOf } from "./admission.ts";
 import { admitWrite } from "./flow-control.ts";
 import { onSplitCall } from "./splits.ts";
 import { onUnsafeDestroyRange } from "./scheduler/destroying.ts";
@@ -172,7 +172,7 @@ function onRead(turn: StoreTurn, ticket: Ticket, call: RawRead): void {
 
 /** Reads under the lease if possible, otherwise after a read index. */
 function read(turn: StoreTurn, replica: Replica, call: ReadCall): void {
-  if (leaseValid(replica.raft, turn.now.monotonicMs) && holdsCommitted(replica)) {
+  if (canReadLocally(replica.raft, turn.now.monotonicMs)) {
     answerNow(turn, replica, call);
     return;
   }
@@ -273,9 +273,8 @@ function submitReads(turn: StoreTurn, region: RegionId, calls: readonly ReadCall
   if (current.length === 0) return;
   const ticket = takeTicket(turn);
   const waiting = awaitIndex(turn, replica, ticket, current);
-  if (leaseValid(replica.raft, turn.now.monotonicMs)) {
-    // Under the lease the commit index is a read index; wait until it is applied.
-    const index = committed(replica.raft);
+  const index = leaseReadIndex(replica.raft, turn.now.monotonicMs);
+  if (index !== undefined) {
     const confirmed = noteReadIndex(turn, waiting, { ticket, index, note: EMPTY_BYTES });
     turn.replicas.put(serveReads(turn, confirmed));
   } else {

@@ -20,6 +20,7 @@ import { reportChangedRegions } from "./reports.ts";
 import { onRequest, submitStaged } from "./requests.ts";
 import type { StoreState } from "./state.ts";
 import { syncMaxTs, forgetSync } from "./scheduler/sync.ts";
+import { resolveChangedRegions } from "./scheduler/resolver.ts";
 import { splitMemoryLocks } from "./scheduler/memory.ts";
 import { reportLockWaits } from "./scheduler/deadlock-reporting.ts";
 import { dismissWaiters } from "./scheduler/lock-manager.ts";
@@ -120,6 +121,7 @@ function reportChangesToPd(turn: StoreTurn): void {
     if (replica !== undefined) syncMaxTs(turn, replica);
     else forgetSync(turn, region);
   }
+  resolveChangedRegions(turn);
   reportChangedRegions(turn);
 }
 

@@ -15,6 +15,7 @@ import type { StoreState } from "./state.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 import type { StoreEffect } from "./types.ts";
 import { startRead } from "./reads/pool.ts";
+import { inheritSafeTs } from "./scheduler/safe-ts.ts";
 import { noWork } from "./reads/state.ts";
 import type { EvalPorts } from "../coprocessor/expression/ports.ts";
 
@@ -44,6 +45,7 @@ export function openTurn(
     data: new Workspace(stackOf(state.storage), tables),
     tables,
     startRead: (replica, ticket, call) => startRead(turn, replica, ticket, call),
+    inheritSafeTs: (heir, from) => inheritSafeTs(turn, heir, from),
     tree,
     replicas: new Registry(state.replicas),
     changedRegions: undefined,

@@ -1,6 +1,6 @@
 /** What a server was at a moment, in fields for people: what is shown, and what is compared. */
 import * as tree from "../../engine/base/tree.ts";
-import { leaseValid } from "../../engine/raft/query.ts";
+import { leaseValid } from "../../engine/raft/lease.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import { type Clock, readClock, wallErrorUs } from "../clock/clock.ts";
 import { type DiskModel, HEALTHY_DISK } from "../disk/model.ts";

@@ -3,7 +3,7 @@
  * comparison per event.
  */
 import type { RaftState } from "../../engine/raft/state.ts";
-import { leaseValid } from "../../engine/raft/query.ts";
+import { leaseValid } from "../../engine/raft/lease.ts";
 import type { StoreMessage } from "../../engine/store/types.ts";
 import type { PlacementMessage } from "../../engine/placement/types.ts";
 import * as tree from "../../engine/base/tree.ts";

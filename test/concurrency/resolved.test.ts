@@ -58,4 +58,10 @@ test("what may be read never shrinks and is never more than was told", () => {
   );
 });
 
+test("a resolved ts of a later version leaves the safe ts of the applied version", () => {
+  const known = remember([resolved(1, 5, 100)], resolved(2, 10, 200), at(5));
+  assert.is(safeTs(known, 1, at(5)), 100n);
+  assert.is(safeTs(known, 2, at(10)), 200n);
+});
+
 test.run();

@@ -50,6 +50,8 @@ interface Node {
   wallOffsetMs: number;
   /** Its disk or its whole process stands still until then. */
   pausedUntilMs: number;
+  /** While set, its disk starts no write. */
+  isDiskStalled: boolean;
   life: number;
 }
 
@@ -94,6 +96,7 @@ export class Cluster {
       inputs: [],
       wallOffsetMs: 0,
       pausedUntilMs: 0,
+      isDiskStalled: false,
       life: 0,
     }));
     for (const node of this.nodes) this.start(node.id);
@@ -268,6 +271,7 @@ export class Cluster {
       node.state = state;
       this.#take(node, effects);
     }
+    if (node.isDiskStalled) return;
     for (const track of node.disk.tracks.waiting) node.disk.start(this.#random, track);
   }
 

@@ -3,9 +3,15 @@ import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import { prefixSpan, putOp, txnOf } from "../../engine/placement/etcd/key-call.ts";
 import type { WatchCall, WatchReply } from "../../engine/placement/index.ts";
-import { WatchCreateRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
+import { RangeRequest, WatchCreateRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
 import * as meta from "../../engine/protocol/gen/meta_storagepb.ts";
-import { ErrorType, EventType, GlobalConfigItem } from "../../engine/protocol/gen/pdpb.ts";
+import {
+  ErrorType,
+  EventType,
+  GlobalConfigItem,
+  RequestHeader,
+  TsoRequest,
+} from "../../engine/protocol/gen/pdpb.ts";
 import { OUT_OF_RANGE, UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, type Cluster } from "./cluster.ts";
@@ -98,6 +104,32 @@ test("global config is stored, loaded and watched", () => {
   });
   assert.ok(typeof reply === "object" && reply.method === "WatchGlobalConfig");
   assert.equal(reply.response.changes.map(shown), ["0 /global/config/a=1", "1 /global/config/a=1"]);
+});
+
+test("a read waits for a revision that a follower's watch has delivered, and a timestamp does not", () => {
+  const cluster = bootstrapped(3);
+  const leader = cluster.leader();
+  const follower = (leader % 3) + 1;
+  const { header } = cluster.call("Tso", TsoRequest.make({ count: 1 }));
+  const tso = TsoRequest.make({
+    count: 1,
+    header: RequestHeader.make({ clusterId: header!.clusterId }),
+  });
+  tell(cluster, CREATE, follower);
+  cluster.node(leader).isDiskStalled = true;
+  cluster.send(leader, "Txn", txnOf([putOp({ key: Key("k"), value: Uint8Array.of(1) })]));
+  cluster.run(150);
+  assert.equal(revisionsOf(tell(cluster, "writable", follower)), [[2]]);
+  const read = cluster.send(leader, "Range", RangeRequest.make(span));
+  const timestamp = cluster.send(leader, "Tso", tso);
+  cluster.run(50);
+  assert.is(cluster.answers.get(timestamp)?.type, "reply");
+  assert.not.ok(cluster.answers.has(read));
+  cluster.node(leader).isDiskStalled = false;
+  cluster.until(() => cluster.answers.has(read));
+  const answer = cluster.answers.get(read);
+  const reply = answer?.type === "reply" ? answer.reply : undefined;
+  assert.is(reply?.method === "Range" && reply.response.kvs[0]?.modRevision, 2);
 });
 
 test.run();

@@ -110,7 +110,7 @@ test("the older call for the safe point stops at a backup's, until that expires"
   assert.is(update(90n), 90n);
 });
 
-test("data are settled as far as all stores say that lead a region, and stay so", () => {
+test("min-resolved-ts is the least of the latest reports of the stores that lead a region", () => {
   const cluster = bootstrapped();
   cluster.call("PutStore", { store: storeOf(9) });
   const report = (storeId: number, minResolvedTs: bigint): string =>
@@ -127,8 +127,22 @@ test("data are settled as far as all stores say that lead a region, and stay so"
   assert.is(least(), 50n);
   report(1, 60n);
   report(1, 40n);
-  assert.is(least(), 60n);
+  assert.is(least(), 40n);
   assert.match(report(77, 1n), "store ID 77, not found");
+});
+
+test("a report from before a store got a region does not count for that region", () => {
+  const cluster = bootstrapped();
+  cluster.call("PutStore", { store: storeOf(9) });
+  heartbeat(cluster, { region: regionOf({ id: 2, peers: [voter(3, 1)] }) });
+  cluster.call("ReportMinResolvedTS", { storeId: 1, minResolvedTs: 50n });
+  cluster.call("ReportMinResolvedTS", { storeId: 9, minResolvedTs: 70n });
+  const region = regionOf({ id: 2, confVer: 4, peers: [voter(5, 9)] });
+  heartbeat(cluster, { region });
+  assert.is(leastOf(cluster), 50n);
+  cluster.call("ReportMinResolvedTS", { storeId: 9, minResolvedTs: 60n });
+  heartbeat(cluster, { region, term: 99 });
+  assert.is(leastOf(cluster), 60n);
 });
 
 test("the external timestamp goes up to what the oracle has reached", () => {

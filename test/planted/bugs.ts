@@ -32,8 +32,8 @@ export const BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/requests.ts",
-        find: "if (leaseValid(replica.raft, turn.now.monotonicMs) && holdsCommitted(replica)) {",
-        replace: "if (leaseValid(replica.raft, turn.now.wallMs) && holdsCommitted(replica)) {",
+        find: "if (canReadLocally(replica.raft, turn.now.monotonicMs)) {",
+        replace: "if (canReadLocally(replica.raft, turn.now.wallMs)) {",
       },
       {
         file: "engine/region/drive.ts",

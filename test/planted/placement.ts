@@ -60,9 +60,8 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/placement/leader.ts",
-        find: "if (catalog.clusterId === undefined || !leaseValid(raft, now.monotonicMs)) return;",
-        replace:
-          "if (catalog.clusterId === undefined || (now.monotonicMs < 0 && !leaseValid(raft, now.monotonicMs))) return;",
+        find: "const readIndex = leaseReadIndex(raft, now.monotonicMs);",
+        replace: "const readIndex = leaseReadIndex(raft, now.monotonicMs) ?? raft.commit;",
       },
     ],
     scenarios: ["divided-oracle"],

@@ -3,7 +3,7 @@ import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Cluster } from "./cluster.ts";
 import * as logs from "../../engine/raft/log.ts";
-import { leaseValid } from "../../engine/raft/query.ts";
+import { leaseValid } from "../../engine/raft/lease.ts";
 
 export class Invariants {
   private readonly leaders = new Map<number, PeerId>();

@@ -22,7 +22,8 @@ const {
   settledLeader,
 } = talk;
 
-const holds = (leader: talk.Member): boolean => query.leaseValid(leader.state, leader.now);
+const holds = (leader: talk.Member): boolean =>
+  query.leaseReadIndex(leader.state, leader.now) !== undefined;
 
 // Leases
 

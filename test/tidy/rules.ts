@@ -141,6 +141,14 @@ export const RULES: readonly Rule[] = [
     planted: { path: "engine/raft/x.ts", text: 'import { a } from "../store/a.ts";' },
   },
   {
+    title: "outside Raft, the engine uses a lease only together with its read index",
+    check: (file) =>
+      file.path.startsWith("engine/") && !file.path.startsWith("engine/raft/")
+        ? offences(file, (line) => /\bleaseValid\b/.exec(codeOf(line))?.[0])
+        : [],
+    planted: { path: "engine/store/x.ts", text: "if (leaseValid(raft, now)) read();" },
+  },
+  {
     title: "every room of the engine has its place among the floors",
     *check(file) {
       const room = roomOf(file.path);

@@ -196,7 +196,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
   );
 }
 
-/** A store tells up to when its data are settled; that never goes back. */
+/** Records a store's minimum safe ts. It falls when the store gets a replica with a lower one. */
 export function reportMinResolvedTs(
   context: CallContext,
   request: ReportMinResolvedTsRequest,
@@ -207,11 +207,8 @@ export function reportMinResolvedTs(
     const message = `invalid store ID ${storeId}, not found`;
     return failure(catalog, "ReportMinResolvedTS", "unknown", message);
   }
-  const key = idKey(storeId);
-  if (minResolvedTs > (tree.get(leadership.resolved, key) ?? 0n)) {
-    const resolved = tree.set(leadership.resolved, key, minResolvedTs);
-    context.leadership = { ...leadership, resolved };
-  }
+  const resolved = tree.set(leadership.resolved, idKey(storeId), minResolvedTs);
+  context.leadership = { ...leadership, resolved };
   const response = ReportMinResolvedTsResponse.make({ header: header(catalog) });
   return reply("ReportMinResolvedTS", response);
 }

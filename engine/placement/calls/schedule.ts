@@ -23,6 +23,7 @@ import { dispatch } from "../schedule/dispatch.ts";
 import { orderFields } from "../schedule/order.ts";
 import { byId, byKey, isNewerEpoch, put, versionOf } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
+import { reportsAfter } from "../resolved.ts";
 import { noteVersion } from "../schedule/merge-checker.ts";
 
 /**
@@ -94,7 +95,8 @@ function learn(context: CallContext, info: RegionInfo): boolean {
   if (isUnrecorded(byId(context.catalog.regions, id), info)) {
     unrecorded = tree.set(unrecorded, idKey(id), id);
   }
-  context.leadership = { ...leadership, registry, unrecorded };
+  const resolved = reportsAfter(leadership, info);
+  context.leadership = { ...leadership, registry, unrecorded, resolved };
   noteVersion(context, byId(leadership.registry, id), info);
   return true;
 }

@@ -9,7 +9,7 @@ import type {
   LeaseKeepAliveRequest,
   LeaseTimeToLiveRequest,
 } from "../../protocol/gen/etcdserverpb.ts";
-import { leaseValid } from "../../raft/query.ts";
+import { leaseReadIndex } from "../../raft/query.ts";
 import { type Answer, type CallContext, reply } from "../calls/answer.ts";
 import type { LeaseTimers } from "../leadership.ts";
 import { amend, type Turn } from "../turn.ts";
@@ -70,7 +70,8 @@ export function expireLeases(turn: Turn): void {
   const { catalog, leadership, raft } = turn.draft;
   const nowMs = turn.now.monotonicMs;
   if (catalog.etcd === undefined || leadership?.ready !== true) return;
-  if (nowMs < leadership.leaseTimers.nextCheckMs || !leaseValid(raft, nowMs)) return;
+  if (nowMs < leadership.leaseTimers.nextCheckMs) return;
+  if (leaseReadIndex(raft, nowMs) === undefined) return;
   if (leadership.waiters.some(({ purpose }) => purpose.type === "lease_expiry")) return;
   const deadlines = tree.edit(tree.empty<number>());
   let expired = 0;

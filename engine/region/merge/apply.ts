@@ -68,7 +68,10 @@ function withNextVersion(turn: Turn, replica: Replica, merge: Replica["merge"]):
   const epoch = epochOf(replica.region);
   const regionEpoch = RegionEpoch.make({ ...epoch, version: epoch.version + 1 });
   markChanged(turn, regionId(replica));
-  return withReplica(replica, { region: Region.make({ ...replica.region, regionEpoch }), merge });
+  const region = Region.make({ ...replica.region, regionEpoch });
+  const changed = withReplica(replica, { region, merge });
+  turn.inheritSafeTs(changed, [replica]);
+  return changed;
 }
 
 function commit(turn: Turn, target: Replica, other: Region): Replica {
@@ -82,6 +85,7 @@ function commit(turn: Turn, target: Replica, other: Region): Replica {
   });
   // Recovery must reach this entry whenever it finds the source's tombstone.
   logCommit(turn, merged);
+  if (source !== undefined) turn.inheritSafeTs(merged, [target, source]);
   if (source !== undefined) destroy(turn, source, epochOf(source.region), regionId(target));
   turn.replicas.put(merged);
   markChanged(turn, idOf(other));

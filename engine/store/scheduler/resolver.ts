@@ -1,33 +1,35 @@
 /**
  * Advances resolved timestamps (`concurrency/resolved-ts.ts`). The store periodically gets one
  * timestamp for all regions that it leads. Once a lease or a leader check shows that a region had
- * no later leader, its locks are scanned in batches and the result is sent to its followers.
+ * no later leader, and what it had committed by then is applied, its locks are scanned in batches.
+ * The result is sent to its followers.
  */
 import { idKey } from "../../base/big-endian.ts";
-import type { Key } from "../../base/bytes.ts";
-import type { LogIndex, RegionId, StoreId } from "../../base/ids.ts";
+import type { StoreId } from "../../base/ids.ts";
 import { composeTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
-import type { Tree } from "../../base/tree.ts";
 import { ReportMinResolvedTsRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
-import { isLeader, leaseValid } from "../../raft/query.ts";
+import { committed, isLeader, leaseReadIndex } from "../../raft/query.ts";
 import { isSound } from "../../region/damage.ts";
 import { epochOf, storeIdOf } from "../../region/descriptor.ts";
+import { isMergeSource } from "../../region/merge/state.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import type { SafeTimestamp } from "../../region/types.ts";
 import { raise } from "../../concurrency/concurrency.ts";
-import {
-  boundInData,
-  boundInMemory,
-  remember,
-  safeTs,
-  type ResolvedTs,
-} from "../../concurrency/resolved-ts.ts";
+import { boundInData, boundInMemory } from "../../concurrency/resolved-ts.ts";
 import { header } from "../header.ts";
 import { callPdOnce, isPdCallPending } from "../pd-calls.ts";
 import type { StoreTurn } from "../turn.ts";
 import { requestTimestamp } from "./oracle.ts";
 import { setParts } from "./parts.ts";
+import {
+  learn,
+  leastSafeTs,
+  type LockScan,
+  nextReportAt,
+  type Resolver,
+  setResolver,
+} from "./safe-ts.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { allows } from "../../base/features.ts";
@@ -37,48 +39,25 @@ import { setHibernation } from "../hibernation/state.ts";
 const LOCKS_AT_ONCE = 2048;
 const REGION_COST = 8;
 
-export interface Resolver {
-  /** The queue of lock scans. */
-  readonly scans: readonly LockScan[];
-  /** Monotonic time at which the last timestamp was asked for. */
-  readonly askedAt: number;
-  /** Monotonic time at which changes are reported to PD; infinity if there are none. */
-  readonly reportAt: number;
-  /** By `idKey` of the region. */
-  readonly resolved: Tree<readonly ResolvedTs[]>;
-}
-
-interface LockScan {
-  readonly region: RegionId;
-  readonly version: number;
-  /** The minimum over the locks scanned so far. */
-  readonly bound: Timestamp;
-  readonly from: Key;
-}
-
-export const newResolver = (): Resolver => ({
-  scans: [],
-  askedAt: Number.NEGATIVE_INFINITY,
-  reportAt: Number.POSITIVE_INFINITY,
-  resolved: tree.empty(),
-});
-
 export function tickResolvedTs(turn: StoreTurn): void {
   continueScans(turn);
   const { resolver } = turn.transactions;
-  const { resolveMs } = turn.before.config;
   const { monotonicMs } = turn.now;
-  if (monotonicMs >= resolver.reportAt && reportsAsFollower(turn)) {
+  const isReportDue = monotonicMs >= resolver.reportAt && reportsAsFollower(turn);
+  if (isReportDue && !isPdCallPending(turn, { type: "resolved_report" })) {
     setResolver(turn, { reportAt: Number.POSITIVE_INFINITY });
     reportMinResolvedTs(turn);
   }
-  if (resolveMs === 0 || monotonicMs - resolver.askedAt < resolveMs) return;
+  if (turn.before.config.resolveMs === 0 || !isRoundDue(turn)) return;
   if (resolver.scans.length > 0 || turn.pd.registration.type !== "joined") return;
   if (isPdCallPending(turn, { type: "resolved_timestamp" })) return;
   setResolver(turn, { askedAt: monotonicMs, resolved: withoutGone(turn, resolver.resolved) });
   if (!turn.replicas.all().some(({ raft }) => isLeader(raft))) return;
   requestTimestamp(turn, { type: "resolved_timestamp" });
 }
+
+const isRoundDue = ({ now, before, transactions }: StoreTurn): boolean =>
+  now.monotonicMs - transactions.resolver.askedAt >= before.config.resolveMs;
 
 /** Stores report after any change, also those that lead nothing; at level 1, after their scans. */
 const reportsAsFollower = (turn: StoreTurn): boolean =>
@@ -100,12 +79,30 @@ export function onResolvedTimestamp(turn: StoreTurn, response: TsoResponse | und
   setParts(turn, { concurrency });
   // Hibernating leaders have no lease: they ask their followers instead.
   setHibernation(turn, { ts });
-  // A valid lease implies that all entries of earlier leaders are applied.
-  const leaders = turn.replicas
-    .active()
-    .filter(({ damaged, raft }) => damaged === undefined && leaseValid(raft, turn.now.monotonicMs));
+  const leaders = turn.replicas.active().filter((replica) => hasLease(turn, replica));
   queueLockScans(turn, leaders, ts);
   continueScans(turn);
+}
+
+const hasLease = ({ now }: StoreTurn, { damaged, raft }: Replica): boolean =>
+  damaged === undefined && leaseReadIndex(raft, now.monotonicMs) !== undefined;
+
+/**
+ * After a change of roles, members or ranges. The store's minimum may have changed, and a new
+ * member would hold its own store's at 0 until the next round, so the last one is repeated.
+ */
+export function resolveChangedRegions(turn: StoreTurn): void {
+  if (turn.changedRegions === undefined || turn.before.config.resolveMs === 0) return;
+  setResolver(turn, { reportAt: nextReportAt(turn) });
+  const leaders: Replica[] = [];
+  for (const region of turn.changedRegions) {
+    const replica = turn.replicas.get(region);
+    const old = tree.get(turn.before.replicas.byId, idKey(region));
+    if (replica === undefined || old === undefined || !hasLease(turn, replica)) continue;
+    if (epochOf(replica.region).confVer !== epochOf(old.region).confVer) leaders.push(replica);
+  }
+  const { ts } = turn.hibernation;
+  if (leaders.length > 0 && ts !== ZERO_TIMESTAMP) queueLockScans(turn, leaders, ts);
 }
 
 /** Resolves `ts` in regions that are known to have had no later leader when it was drawn. */
@@ -114,11 +111,13 @@ export function queueLockScans(turn: StoreTurn, leaders: readonly Replica[], ts:
   const scans = [...resolver.scans];
   const queued = new Set(scans.map(({ region }) => region));
   for (const replica of leaders) {
-    if (queued.has(regionId(replica))) continue;
+    // On another store, the target of a merge may already commit to the source's keys.
+    if (queued.has(regionId(replica)) || isMergeSource(replica)) continue;
     const { startKey: start, endKey: end } = replica.region;
     const bound = boundInMemory(concurrency, { start, end }, ts);
     const { version } = epochOf(replica.region);
-    scans.push({ region: regionId(replica), version, bound, from: start });
+    const index = committed(replica.raft);
+    scans.push({ region: regionId(replica), version, index, bound, from: start });
   }
   setResolver(turn, { scans });
 }
@@ -127,6 +126,7 @@ function continueScans(turn: StoreTurn): void {
   const { scans } = turn.transactions.resolver;
   if (scans.length === 0) return;
   const found: SafeTimestamp[] = [];
+  const waiting: LockScan[] = [];
   let budget = LOCKS_AT_ONCE;
   let done = 0;
   let under: LockScan | undefined;
@@ -136,6 +136,11 @@ function continueScans(turn: StoreTurn): void {
     const replica = turn.replicas.get(scan.region);
     // A scan is void once the region's range has changed.
     if (replica === undefined || epochOf(replica.region).version !== scan.version) continue;
+    if (replica.applied < scan.index) {
+      // It must not hold up the next round of the other regions.
+      if (!isRoundDue(turn)) waiting.push(scan);
+      continue;
+    }
     const range = { start: scan.from, end: replica.region.endKey };
     const work = new ReadBudget(budget * ENTRY_WORK, "lock");
     const part = boundInData(
@@ -150,21 +155,11 @@ function continueScans(turn: StoreTurn): void {
     if (next !== undefined) under = { ...scan, bound: part.bound, from: next };
     else found.push(resolveRegion(turn, replica, part.bound));
   }
-  const left = scans.slice(done);
+  const left = [...scans.slice(done), ...waiting];
   setResolver(turn, { scans: under === undefined ? left : [under, ...left] });
   sendToFollowers(turn, found);
   if (left.length === 0 && under === undefined && !reportsAsFollower(turn))
     reportMinResolvedTs(turn);
-}
-
-/** The minimum safe ts of the replicas that have one. */
-export function leastSafeTs(turn: StoreTurn, replicas: Iterable<Replica>): Timestamp {
-  let least = ZERO_TIMESTAMP;
-  for (const replica of replicas) {
-    const safe = safeTsOf(turn, replica);
-    if (safe !== ZERO_TIMESTAMP && (least === ZERO_TIMESTAMP || safe < least)) least = safe;
-  }
-  return least;
 }
 
 function reportMinResolvedTs(turn: StoreTurn): void {
@@ -198,41 +193,4 @@ function sendToFollowers(turn: StoreTurn, found: readonly SafeTimestamp[]): void
   for (const [to, regions] of byStore) {
     turn.effects.push({ type: "send", to, message: { type: "safe_timestamps", regions } });
   }
-}
-
-/** Records resolved timestamps from a leader. */
-export function onSafeTimestamps(turn: StoreTurn, regions: readonly SafeTimestamp[]): void {
-  for (const { region, version, index, ts } of regions) {
-    const replica = turn.replicas.get(region);
-    if (replica !== undefined) learn(turn, replica, { version, index, ts });
-  }
-}
-
-export function learn(turn: StoreTurn, replica: Replica, update: ResolvedTs): void {
-  const { resolved } = turn.transactions.resolver;
-  const key = idKey(regionId(replica));
-  const known = remember(tree.get(resolved, key) ?? [], update, replica.applied);
-  // A report visits all regions, so changes are collected for a while.
-  const dueAt = turn.now.monotonicMs + turn.before.config.resolveMs / 10;
-  const reportAt = Math.min(turn.transactions.resolver.reportAt, dueAt);
-  setResolver(turn, { resolved: tree.set(resolved, key, known), reportAt });
-}
-
-/** The greatest timestamp at which `replica` serves stale reads, or 0. */
-export function safeTsOf(turn: StoreTurn, replica: Replica): Timestamp {
-  const known = tree.get(turn.transactions.resolver.resolved, idKey(regionId(replica))) ?? [];
-  const applied: LogIndex = replica.applied;
-  return safeTs(known, epochOf(replica.region).version, applied);
-}
-
-function setResolver(turn: StoreTurn, change: Partial<Resolver>): void {
-  const { transactions } = turn;
-  setParts(turn, {
-    resolver: {
-      scans: change.scans ?? transactions.resolver.scans,
-      askedAt: change.askedAt ?? transactions.resolver.askedAt,
-      reportAt: change.reportAt ?? transactions.resolver.reportAt,
-      resolved: change.resolved ?? transactions.resolver.resolved,
-    },
-  });
 }

@@ -15,7 +15,7 @@ import { dataIsNotReady, type RegionError } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import type { StoreTurn } from "../turn.ts";
-import { learn, leastSafeTs, safeTsOf } from "./resolver.ts";
+import { learn, leastSafeTs, safeTsOf } from "./safe-ts.ts";
 import { isPast } from "./oracle.ts";
 
 /** `DataIsNotReady` if `version` is above the replica's safe ts. */
@@ -29,7 +29,7 @@ export function notReady(
   return dataIsNotReady(replica.region.id, replica.peer.id, safe);
 }
 
-/** Answers with the minimum safe ts of the replicas in the range that have one, or 0. */
+/** Answers with the minimum safe ts of the replicas in the range. */
 export function onGetStoreSafeTs(
   turn: StoreTurn,
   ticket: Ticket,

@@ -13,7 +13,7 @@ import { type Latches, noLatches } from "../../concurrency/latches.ts";
 import type { Destroying } from "./destroying.ts";
 import { type MemoryLocks, noMemoryLocks } from "./memory.ts";
 import { type Oracle, newOracle } from "./oracle.ts";
-import { newResolver, type Resolver } from "./resolver.ts";
+import { newResolver, type Resolver } from "./safe-ts.ts";
 import { noWaiters, type WaitQueues } from "../../concurrency/wait-queues.ts";
 import type { SyncPoint } from "./sync.ts";
 import type { Key } from "../../base/bytes.ts";

@@ -18,7 +18,7 @@ import {
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { leaseValid } from "../../raft/query.ts";
+import { canReadLocally } from "../../raft/query.ts";
 import { isSound } from "../../region/damage.ts";
 import {
   maxTimestampNotSynced,
@@ -34,7 +34,7 @@ import { tooOld } from "../../region/safe-point.ts";
 import { reply, type ApplyResult } from "../../region/turn.ts";
 import { forget, show } from "../../concurrency/concurrency.ts";
 import { acquire, release } from "../../concurrency/latches.ts";
-import { admit, answerError, holdsCommitted, checkContext } from "../admission.ts";
+import { admit, answerError, checkContext } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
 import { raiseMaxTs } from "./reads.ts";
 import { addToBatch } from "./batch.ts";
@@ -112,7 +112,7 @@ function latch(turn: StoreTurn, running: Running, part: Part): void {
 /** Schedules the evaluation: at once under the lease, otherwise after a read index. */
 function confirm(turn: StoreTurn, { ticket, region, call }: Running): void {
   const replica = turn.replicas.get(region);
-  if (replica !== undefined && isUpToDate(turn, replica)) {
+  if (replica !== undefined && canReadLocally(replica.raft, turn.now.monotonicMs)) {
     turn.readyWrites.push(ticket);
     return;
   }
@@ -120,9 +120,6 @@ function confirm(turn: StoreTurn, { ticket, region, call }: Running): void {
   const calls = turn.staged.reads.get(region) ?? [];
   turn.staged.reads.set(region, [...calls, { ticket, call }]);
 }
-
-const isUpToDate = (turn: StoreTurn, replica: Replica): boolean =>
-  leaseValid(replica.raft, turn.now.monotonicMs) && holdsCommitted(replica);
 
 /** Evaluates, proposes and completes writes until none can proceed. */
 export function advance(turn: StoreTurn, submitReads: () => void): void {
