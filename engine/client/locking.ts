@@ -61,6 +61,11 @@ export class PessimisticLocks {
     return this.#held.has(key);
   }
 
+  /** What a held key had when it was locked. */
+  lockedValue(key: Key): Uint8Array | undefined {
+    return this.#held.get(key)?.value;
+  }
+
   /**
    * Locks `key` for `holder` and says what it holds now. Waits for others until it is out of time,
    * ended, or aborted; throws `deadlock` where they wait for this one.

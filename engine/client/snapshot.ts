@@ -7,6 +7,7 @@ import {
   BatchGetRequest,
   type Context,
   GetRequest,
+  type GetResponse,
   IsolationLevel,
   type KeyError,
   type KvPair,
@@ -101,6 +102,11 @@ export class Snapshot {
     );
   }
 
+  /** The snapshot of another timestamp, read from the leaders. */
+  at(timestamp: Timestamp): Snapshot {
+    return new Snapshot(this.#cluster, this.#resolver, timestamp, {});
+  }
+
   /** The waits of one read: for those who put several calls together. */
   backoff(options: ReadOptions): Backoff {
     this.#cluster.options.check(options, CALL_RULES);
@@ -110,14 +116,21 @@ export class Snapshot {
 
   /** As `get`, in the engine's keys. */
   async getKey(backoff: Backoff, key: Key): Promise<Uint8Array | undefined> {
+    const { notFound, value } = await this.getVersion(backoff, key, false);
+    return notFound ? undefined : value;
+  }
+
+  /** The store's response to a get, once no lock is in the way. */
+  async getVersion(backoff: Backoff, key: Key, needCommitTs: boolean): Promise<GetResponse> {
+    const version = this.timestamp;
     for (let options = this.#first; ; options = REPEATABLE) {
       const response = await this.#cluster.send(backoff, key, options, (context) => ({
         method: "KvGet",
-        request: GetRequest.make({ context: this.#seen(context), key, version: this.timestamp }),
+        request: GetRequest.make({ context: this.#seen(context), key, version, needCommitTs }),
       }));
       if (response.error === undefined) {
         if (!this.#isYoung) await this.#checkKept(backoff);
-        return response.notFound ? undefined : response.value;
+        return response;
       }
       await this.#clear(backoff, [response.error]);
     }

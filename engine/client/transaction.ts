@@ -1,6 +1,6 @@
 /**
  * One transaction: reads of its snapshot through its own writes, which go to the stores when it
- * commits. A pessimistic one locks what it writes at once, and so does not fail later.
+ * commits. A pessimistic one locks what it writes at once.
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
@@ -17,6 +17,7 @@ import { PessimisticLocks } from "./locking.ts";
 import { CALL_RULES, isSignal, SCAN_RULES } from "./options.ts";
 import { PAGE, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
+import { ReadValidation } from "./read-validation.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import type { LockResolver } from "./resolver.ts";
 import { endOrAbort } from "./signals.ts";
@@ -42,7 +43,7 @@ export interface TransactionOptions {
    * `snapshot` where it is not given: all reads are of the instant at which the transaction began.
    * With `read_committed` each read (a scan is one) is of the instant at which it is made, so that
    * two may differ. Writes are the same with both: only a pessimistic transaction may write what
-   * others have changed since it began.
+   * others have changed since it began, and with `snapshot` only if it has not read that.
    */
   readonly isolation?: Isolation;
 }
@@ -70,6 +71,8 @@ export class Transaction {
   readonly #signal: Signal | undefined;
   readonly #buffer = new Buffer();
   readonly #locks: PessimisticLocks;
+  /** Only in a pessimistic transaction with snapshot isolation. */
+  readonly #reads: ReadValidation | undefined;
   readonly #bornMs: number;
   /** Of a pessimistic transaction the key that it locked first, once it is locked. */
   #primary: Key | undefined;
@@ -94,6 +97,8 @@ export class Transaction {
     if (options.lockTtlMs !== undefined) whole("lockTtlMs", options.lockTtlMs, 1);
     this.startTs = snapshot.timestamp;
     this.#locks = new PessimisticLocks(cluster, resolver);
+    if (options.pessimistic === true && this.#isFixed)
+      this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer);
     this.#bornMs = cluster.ports.clock.nowMs();
   }
 
@@ -105,6 +110,7 @@ export class Transaction {
     if (own !== undefined && own.type !== "lock") return valueOf(own);
     const backoff = this.#backoff(options);
     const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+    this.#reads?.addKey(at);
     return snapshot.getKey(backoff, at);
   }
 
@@ -140,6 +146,7 @@ export class Transaction {
     }
     const backoff = this.#backoff(options);
     const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+    for (const key of rest) this.#reads?.addKey(key);
     const found = await snapshot.getKeys(backoff, rest);
     for (const [key, value] of found) pairs.push(keyValue(key, value));
     return pairs;
@@ -155,7 +162,9 @@ export class Transaction {
       // So many of the pairs may be deleted here.
       const limit = Math.min(request.limit + this.#buffer.size, options.pageSize ?? PAGE);
       const page = await snapshot.page(backoff, { ...request, limit });
-      return { ...page, pairs: this.#buffer.over(page.pairs, coveredBy(request, page.next)) };
+      const covered = coveredBy(request, page.next);
+      this.#reads?.addRange(covered);
+      return { ...page, pairs: this.#buffer.over(page.pairs, covered) };
     });
   }
 
@@ -219,6 +228,7 @@ export class Transaction {
     const { startTs } = this;
     const begunMs = clock.nowMs();
     try {
+      if (this.#reads !== undefined) await this.#reads.checkCommit(backoff);
       const { commitTs, how, rest } = await committer.commit(backoff);
       this.#state = "committed";
       const [keys, ms] = [writes.length, clock.nowMs() - begunMs];
@@ -276,6 +286,8 @@ export class Transaction {
     this.#cluster.options.check(options, CALL_RULES);
     const isPessimistic = this.#options.pessimistic === true;
     const locked = isPessimistic ? await this.#lock(key, options) : undefined;
+    if (this.#reads !== undefined)
+      await this.#reads.checkWrite(this.#backoff(options), key, write.type === "lock");
     this.#check();
     if (write.type !== "insert") {
       this.#buffer.set(key, write);

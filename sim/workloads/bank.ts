@@ -157,13 +157,16 @@ async function transfer(
   const inserts = decide(random, "inserts", chance(random, 500_000));
   const drawnMs = chance(random, 30_000) ? below(random, LONG_THOUGHT_MS) : 0;
   const thoughtMs = decide(random, "thoughtMs", drawnMs);
+  // Schedules of earlier releases were saved with pessimistic transfers that always lock to read.
+  const readsSnapshot = world.knobs.featureLevel >= 3 && one.amount % 4 === 0;
   const body = async (transaction: Transaction): Promise<void> => {
     one.startTs = transaction.startTs;
     for (const account of accounts) {
       const key = accountKey(account);
-      const held = mode.options.pessimistic
-        ? await transaction.getForUpdate(key, PATIENCE)
-        : await transaction.get(key, PATIENCE);
+      const held =
+        mode.options.pessimistic && !readsSnapshot
+          ? await transaction.getForUpdate(key, PATIENCE)
+          : await transaction.get(key, PATIENCE);
       const change = account === one.from ? -one.amount : one.amount;
       await transaction.put(key, moneyOf(world, amountOf(held) + change), PATIENCE);
     }

@@ -3,7 +3,8 @@
  * github.com/ept/hermitage), with the outcomes that snapshot isolation promises.
  *
  * Optimistic transactions never wait: of two that write one row, the second to commit fails.
- * Pessimistic ones wait for locks, and what they lock they see as it is now.
+ * Pessimistic ones wait for locks, and what they lock they see as it is now. They fail when they
+ * write a row that has changed since they read it from their snapshot.
  */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
@@ -241,18 +242,14 @@ tell("P4: no update is lost where reads lock", "pessimistic", async (table) => {
   assert.equal(await table.rows(), ["1=12", "2=20"]);
 });
 
-tell(
-  "P4: a read without a lock is of the start, so that a write may go over others",
-  "pessimistic",
-  async (table) => {
-    const [t1, t2] = [await table.begin(), await table.begin()];
-    assert.equal([await get(table, t1, 1), await get(table, t2, 1)], ["10", "10"]);
-    await put(table, t1, 1, 11);
-    await waitsFor(table, put(table, t2, 1, 12), () => t1.commit());
-    await t2.commit();
-    assert.equal(await table.rows(), ["1=12", "2=20"]);
-  },
-);
+tell("P4: no update is lost where reads do not lock", "pessimistic", async (table) => {
+  const [t1, t2] = [await table.begin(), await table.begin()];
+  assert.equal([await get(table, t1, 1), await get(table, t2, 1)], ["10", "10"]);
+  await put(table, t1, 1, 11);
+  await waitsFor(table, fails(put(table, t2, 1, 12), "conflict"), () => t1.commit());
+  await t2.rollback();
+  assert.equal(await table.rows(), ["1=11", "2=20"]);
+});
 
 tell("G-single: who deletes what others have changed since fails", "optimistic", async (table) => {
   const [t1, t2] = [await table.begin(), await table.begin()];

@@ -359,4 +359,18 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["isolation", "late-calls"],
   },
+  {
+    id: "T40",
+    name: "a pessimistic transaction overwrites a key that has changed since it read it",
+    source: "Rutile 0.2.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/read-validation.ts",
+        find: "if (commitTs > 0n) return commitTs > this.#snapshot.timestamp;",
+        replace: "if (commitTs > 0n) return commitTs > this.#locks.forUpdateTs;",
+      },
+    ],
+    scenarios: ["isolation", "bank"],
+  },
 ];

@@ -33,7 +33,7 @@ export async function withBank(
               await txn.put(
                 key,
                 String(
-                  Number(text(await (id % 2 === 0 ? txn.getForUpdate(key) : txn.get(key)))) +
+                  Number(text(await (id % 4 === 0 ? txn.getForUpdate(key) : txn.get(key)))) +
                     change,
                 ),
               );

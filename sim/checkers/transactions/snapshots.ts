@@ -20,6 +20,7 @@ export function checkSnapshots(history: History): readonly Anomaly[] {
   for (const transaction of history) {
     checkReads(transaction, timelines, anomalies);
     checkExclusion(transaction, timelines, anomalies);
+    checkPessimisticUpdates(transaction, timelines, anomalies);
   }
   return anomalies;
 }
@@ -138,5 +139,36 @@ function checkExclusion(
       `${transaction.name} holds ${key} from ${startTs} to ${commitTs}, ` +
       `but ${other.transaction.name} commits it at ${other.commitTs}`;
     anomalies.push({ name: "concurrent writes", text });
+  }
+}
+
+/**
+ * A pessimistic transaction writes a key that it has read from its snapshot only if nobody else
+ * changes the key between its timestamps. A key that is absent at both counts as unchanged.
+ */
+function checkPessimisticUpdates(
+  { name, startTs, commitTs, pessimistic, accesses }: Transaction,
+  timelines: ReadonlyMap<string, Timeline>,
+  anomalies: Anomaly[],
+): void {
+  if (startTs === undefined || commitTs === undefined || !pessimistic) return;
+  const [read, written] = [new Set<string>(), new Set<string>()];
+  for (const access of accesses) {
+    if (access.type !== "read") written.add(access.key);
+    else if (!access.locking && !written.has(access.key)) read.add(access.key);
+  }
+  for (const key of read) {
+    const timeline = timelines.get(key);
+    if (timeline === undefined || !written.has(key)) continue;
+    const [from, to] = [countUntil(timeline, startTs), countUntil(timeline, commitTs - 1n)];
+    const other = timeline.versions.slice(from, to).find(({ isLock }) => !isLock);
+    const staysAbsent = [startTs + 1n, commitTs].every(
+      (ts) => contentOf(timeline, ts).length === 0,
+    );
+    if (other === undefined || staysAbsent) continue;
+    const text =
+      `${name} reads ${key} at ${startTs} and commits it at ${commitTs}, ` +
+      `but ${other.transaction.name} changes it at ${other.commitTs}`;
+    anomalies.push({ name: "lost update", text });
   }
 }

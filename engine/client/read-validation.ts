@@ -1,0 +1,73 @@
+/**
+ * Prevents lost updates in pessimistic transactions. A pessimistic lock succeeds on the newest
+ * version of a key, so the stores do not notice that a write rests on an older one. The client
+ * therefore records what it reads from its snapshot, and checks those keys once they are locked.
+ */
+import { equalBytes, type Key, keyAfter } from "../base/bytes.ts";
+import type { KeyRange } from "../base/range.ts";
+import type { Backoff } from "./backoff.ts";
+import { mapConcurrently } from "./batches.ts";
+import type { Buffer } from "./buffer.ts";
+import { keyText } from "./bytes.ts";
+import { ClientError } from "./errors.ts";
+import type { PessimisticLocks } from "./locking.ts";
+import { ReadSet } from "./read-set.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+export class ReadValidation {
+  readonly #snapshot: Snapshot;
+  readonly #locks: PessimisticLocks;
+  readonly #buffer: Buffer;
+  readonly #read = new ReadSet();
+  /** Keys of `lockKeys` that had not been read when they were locked. */
+  readonly #lockedUnread = new Set<Key>();
+  readonly #unchanged = new Set<Key>();
+
+  constructor(snapshot: Snapshot, locks: PessimisticLocks, buffer: Buffer) {
+    this.#snapshot = snapshot;
+    this.#locks = locks;
+    this.#buffer = buffer;
+  }
+
+  addKey(key: Key): void {
+    this.#read.add({ start: key, end: keyAfter(key) });
+  }
+
+  addRange({ start, end }: KeyRange): void {
+    this.#read.add({ start, end });
+  }
+
+  /** Throws `conflict` if the locked `key` was read from the snapshot and has changed since. */
+  async checkWrite(backoff: Backoff, key: Key, isLockOnly: boolean): Promise<void> {
+    // After its first write, a key is read from the buffer.
+    if (this.#buffer.get(key)?.type !== "lock" || this.#unchanged.has(key)) return;
+    if (!this.#read.has(key)) {
+      if (isLockOnly) this.#lockedUnread.add(key);
+      return;
+    }
+    if (await this.#hasChanged(backoff, key)) {
+      const text = `write conflict: key ${keyText(key)} has changed since it was read at start_ts=${this.#snapshot.timestamp}`;
+      throw new ClientError("conflict", text);
+    }
+    this.#unchanged.add(key);
+  }
+
+  /** The same check for keys that were read after `lockKeys` had locked them. */
+  async checkCommit(backoff: Backoff): Promise<void> {
+    const keys = [...this.#lockedUnread].filter((key) => this.#read.has(key));
+    await mapConcurrently(backoff, keys, (own, key) => this.checkWrite(own, key, true));
+  }
+
+  /** Locks and rollbacks of others are no change. Nor is a key that was and is absent. */
+  async #hasChanged(backoff: Backoff, key: Key): Promise<boolean> {
+    const locked = this.#locks.lockedValue(key);
+    if (locked !== undefined) {
+      const newest = this.#snapshot.at(this.#locks.forUpdateTs);
+      const { commitTs } = await newest.getVersion(backoff, key, true);
+      if (commitTs > 0n) return commitTs > this.#snapshot.timestamp;
+    }
+    // A store returns no commit timestamp for an absent key, and an older TiKV for none at all.
+    const read = await this.#snapshot.getKey(backoff, key);
+    return read === undefined || locked === undefined ? read !== locked : !equalBytes(read, locked);
+  }
+}
