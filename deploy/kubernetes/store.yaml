@@ -31,7 +31,7 @@ spec:
   replicas: 3
   # A quorum needs several pods, so none may wait for another to become ready.
   podManagementPolicy: Parallel
-  # Gives a restarted node time to catch up before an update stops the next.
+  # A ready store has caught up. This gives leaders time to return before an update stops the next.
   minReadySeconds: 30
   selector:
     matchLabels: { app: rutile-store }

@@ -218,6 +218,7 @@ class Store {
         calls,
         tables,
         jobs: this.#jobs,
+        requests: this.#requests,
       }),
     );
   }

@@ -11,13 +11,15 @@ import type { ObservedEngine } from "./engine-status.ts";
 import type { GrpcServer } from "../grpc/server.ts";
 import { json, text } from "../http/server.ts";
 import type { JobRunner } from "../jobs/jobs.ts";
-import type { Answer, Routes } from "../http/server.ts";
+import type { Answer, Page, Routes } from "../http/server.ts";
 import type { LatencyTable } from "../metrics/latency.ts";
 import { createMetrics } from "../metrics/registry.ts";
 import type { Metrics } from "../metrics/registry.ts";
 import type { Transport } from "../network/network.ts";
+import type { Requests } from "../service/requests.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { INVENTORY_PATH, serveInventory } from "./inventory.ts";
+import { Readiness } from "./readiness.ts";
 
 /** TiDB logs two warnings every 12 s unless `/config` has this interval. */
 const NO_LOG_BACKUP = { "log-backup.enable": false, "log-backup.max-flush-interval": "3m" };
@@ -31,6 +33,7 @@ export interface Observed {
   readonly calls: LatencyTable;
   readonly tables: TableCache;
   readonly jobs: JobRunner;
+  readonly requests: Requests;
 }
 
 export function statusRoutes(observed: Observed): Routes {
@@ -41,6 +44,7 @@ export function statusRoutes(observed: Observed): Routes {
     jobs: observed.jobs,
     network: () => observed.grpc.memory(),
   };
+  const readiness = new Readiness(state, observed.requests);
   const metrics = storeMetrics(observed);
   for (const family of engineFamilies(storage)) metrics.add(family);
   return new Map<string, Answer>([
@@ -56,14 +60,14 @@ export function statusRoutes(observed: Observed): Routes {
           ),
         ),
     ],
-    ["/ready", () => (isReady(state()) ? text("ready\n") : text("not ready\n", 503))],
+    ["/ready", async () => readyPage(await readiness.problem())],
     ["/metrics", () => metrics.page()],
     [INVENTORY_PATH, (_, query) => serveInventory(state(), observed.tables, query)],
   ]);
 }
 
-const isReady = (state: StoreState): boolean =>
-  engine.isJoined(state) && engine.diskFailure(state) === undefined;
+const readyPage = (problem: string | undefined): Page =>
+  problem === undefined ? text("ready\n") : text(`not ready: ${problem}\n`, 503);
 
 function statusOf(state: StoreState): object {
   const replicas = engine.replicas(state);
