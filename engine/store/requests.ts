@@ -22,7 +22,7 @@ import {
   regionErrorReply,
   regionNotFound,
 } from "../region/errors.ts";
-import { isMvccRead, isMvccWrite, refuseCall } from "../mvcc/calls.ts";
+import { isMvccRead, isMvccWrite, type MvccRead, refuseCall } from "../mvcc/calls.ts";
 import { pack, type RawProposal } from "../region/propose.ts";
 import { answerNow, awaitIndex, noteReadIndex, serveReads } from "../region/reads.ts";
 import { type ReadCall, type Replica, regionId } from "../region/replica.ts";
@@ -31,7 +31,13 @@ import { admit, answerError, refuse, deadlineOf } from "./admission.ts";
 import { admitWrite } from "./flow-control.ts";
 import { onSplitCall } from "./splits.ts";
 import { onUnsafeDestroyRange } from "./scheduler/destroying.ts";
-import { admitRead, isStaleRead, passesLocks, questionsOf } from "./scheduler/reads.ts";
+import {
+  admitRead,
+  fallBackToLeaderRead,
+  isStaleRead,
+  passesLocks,
+  questionsOf,
+} from "./scheduler/reads.ts";
 import { onCheckLeader, onGetStoreSafeTs } from "./scheduler/stale.ts";
 import { onGetLockWaitInfo } from "./scheduler/lock-manager.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
@@ -81,13 +87,9 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "Coprocessor":
     case "KvScanLock":
     case "MvccGetByKey":
-    case "MvccGetByStartTs": {
-      const replica = admitRead(turn, ticket, call);
-      if (replica === undefined) return;
-      if (isStaleRead(call)) answerNow(turn, replica, { ticket, call });
-      else read(turn, replica, { ticket, call });
+    case "MvccGetByStartTs":
+      onMvccRead(turn, ticket, fallBackToLeaderRead(turn, call));
       return;
-    }
     case "KvPrewrite":
     case "KvPessimisticLock":
     case "KvFlush":
@@ -150,6 +152,13 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     default:
       refuse(turn, ticket, UNIMPLEMENTED, `${call.method} is not implemented`);
   }
+}
+
+function onMvccRead(turn: StoreTurn, ticket: Ticket, call: MvccRead): void {
+  const replica = admitRead(turn, ticket, call);
+  if (replica === undefined) return;
+  if (isStaleRead(call)) answerNow(turn, replica, { ticket, call });
+  else read(turn, replica, { ticket, call });
 }
 
 function onRead(turn: StoreTurn, ticket: Ticket, call: RawRead): void {

@@ -171,7 +171,10 @@ test("transactional reads in slices equal the same reads in one piece", () => {
   const { state, tables } = cluster.nodes[0]!;
   for (const call of calls) {
     const { reply, steps } = sliced(cluster, call);
-    assert.equal(reply, answerMvcc(view(state!, tables), call, EVERYWHERE).response);
+    const whole = answerMvcc(view(state!, tables), call, EVERYWHERE).response;
+    // Only the read pool adds statistics.
+    const statistics = { execDetailsV2: undefined };
+    assert.equal({ ...reply.response, ...statistics }, { ...whole.response, ...statistics });
     assert.ok(steps > 3, `${call.method} took ${steps} steps`);
   }
 });

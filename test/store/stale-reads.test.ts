@@ -99,6 +99,23 @@ test("a follower alone answers what is settled, and nothing above", () => {
   assert.match(story.read(story.follower, "k", story.now()), NOT_READY);
 });
 
+test("above its safe ts, a leader with a lease serves a normal read", () => {
+  const story = new Story();
+  const { cluster, leader } = story;
+  assert.is(story.read(leader, "k", story.put("k", "v")), "v");
+  const [startTs, readTs] = [story.now(), story.now()];
+  assert.is(story.read(leader, "j", readTs), "none");
+  assert.is(leader.state?.transactions.concurrency.maxTs, readTs);
+  for (const node of cluster.nodes) if (node !== leader) node.misses = isAppend;
+  const context = contextOf(cluster.replicaAt(leader, "j"));
+  cluster.ask(leader, prewriteCall(context, "j", "v", startTs, { useAsyncCommit: true }));
+  assert.is(story.read(leader, "j", story.now()), `locked by ${startTs}`);
+  leader.misses = () => true;
+  cluster.run(800);
+  assert.is(cluster.replicaAt(leader, "k").raft.role, "leader");
+  assert.match(story.read(leader, "k", story.now()), NOT_READY);
+});
+
 test("a lock keeps readers below its transaction until it is gone", () => {
   const story = new Story();
   story.put("k", "old");

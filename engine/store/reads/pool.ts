@@ -20,6 +20,7 @@ import { reply } from "../../region/turn.ts";
 import { answerError, deadlineOf } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
 import { runCoprocessor } from "./coprocessor.ts";
+import { withExecDetails } from "./details.ts";
 import { overMemoryLimit, pinTables } from "./pins.ts";
 import { START } from "./slice.ts";
 import { takeSnapshot } from "./snapshot.ts";
@@ -50,6 +51,8 @@ export function startRead(
     call,
     region,
     snapshot: takeSnapshot(turn, replica, isTransactional),
+    queuedAt: turn.now.monotonicMs,
+    startedAt: undefined,
     deadlineAt: deadlineOf(turn, call.request.context, DEFAULT_DEADLINE_MS),
     at: START,
     skipped: undefined,
@@ -127,9 +130,11 @@ function run(
       ? runCoprocessor(turn, task, task.call.request, account === "newReads")
       : runTask(task, turn.tables, turn.staged.work.config);
   turn.staged.work[account] += result.work;
+  const { monotonicMs } = turn.now;
   if (!isSound(turn)) fail(turn, task, regionNotFound(task.region.id));
-  else if (result.type === "done") reply(turn, task.ticket, result.reply);
-  else return result.task;
+  else if (result.type === "done")
+    reply(turn, task.ticket, withExecDetails(result.reply, task, monotonicMs));
+  else return { ...result.task, startedAt: task.startedAt ?? monotonicMs };
   return undefined;
 }
 

@@ -22,7 +22,9 @@ export interface ReadTask {
   readonly call: RawRead | MvccRead;
   readonly region: Region;
   readonly snapshot: RegionSnapshot;
-  /** Monotonic time. */
+  /** Monotonic times. `startedAt` is that of the first slice, once the task has been suspended. */
+  readonly queuedAt: number;
+  readonly startedAt: number | undefined;
   readonly deadlineAt: number;
   readonly at: Position;
   readonly skipped: TombstoneRuns | undefined;

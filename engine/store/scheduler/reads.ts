@@ -6,7 +6,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import { within } from "../../base/range.ts";
 import { Timestamp } from "../../base/timestamp.ts";
-import { isLeader } from "../../raft/query.ts";
+import { isLeader, leaseReadIndex } from "../../raft/query.ts";
 import {
   footprintOf,
   isMvccRead,
@@ -32,6 +32,7 @@ import { admit, answerError } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
 import { isInside } from "./keys.ts";
 import { verifyLater, isPlausible, checkTimestamp } from "./oracle.ts";
+import { safeTsOf } from "./safe-ts.ts";
 import { notReady } from "./stale.ts";
 import { setParts } from "./parts.ts";
 
@@ -108,6 +109,17 @@ export function answerQuestions(turn: StoreTurn, note: Uint8Array): Uint8Array |
   const { concurrency, verdicts } = answer(turn.transactions.concurrency, questions);
   setParts(turn, { concurrency });
   return encodeVerdicts(verdicts, turn.wire);
+}
+
+/** As in TiKV, a leader with a lease serves a stale read above its safe ts as a normal read. */
+export function fallBackToLeaderRead(turn: StoreTurn, call: MvccRead): MvccRead {
+  if (!isStaleRead(call)) return call;
+  const { context } = call.request;
+  const replica = turn.replicas.get(context?.regionId as RegionId);
+  if (replica === undefined || versionOf(call) <= safeTsOf(turn, replica)) return call;
+  if (leaseReadIndex(replica.raft, turn.now.monotonicMs) === undefined) return call;
+  const request = { ...call.request, context: { ...context, staleRead: false } };
+  return { method: call.method, request } as MvccRead;
 }
 
 export const isStaleRead = (call: MvccRead): call is VersionedRead =>

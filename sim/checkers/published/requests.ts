@@ -18,7 +18,7 @@ import { checkPageSize } from "../resources/sizes.ts";
 type SnapshotRead = Extract<TikvCall, { method: "KvGet" | "KvBatchGet" | "KvScan" }>;
 
 /** Call before the step's commit indexes are recorded. */
-export function recordRequests({ world, record, nowMs, before, inputs }: StoreStep): void {
+export function recordRequests({ world, record, nowMs, before, after, inputs }: StoreStep): void {
   const { groups, issuedTs } = world.checks.published;
   for (const input of inputs) {
     if (input.type !== "request") continue;
@@ -27,6 +27,9 @@ export function recordRequests({ world, record, nowMs, before, inputs }: StoreSt
     record.requests.set(input.ticket, {
       call: input.call,
       arrivedMs: nowMs,
+      isAtLeader: [before, after].some(
+        (state) => replicaIn(state, context?.regionId ?? 0)?.raft.role === "leader",
+      ),
       commit,
       issuedTs,
       safePoint: safePointFor(before, context) ?? 0n,
@@ -54,7 +57,10 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
   const replica = replicaIn(step.after, context.regionId);
   if (replica === undefined || epochOf(replica.region).version !== context.regionEpoch?.version)
     return;
-  if (!context.staleRead) {
+  // Above its safe ts, a leader may serve a stale read by the rules of a normal one.
+  const isStale =
+    context.staleRead && !(request.isAtLeader && readTsOf(call) > safeTsIn(step.after, replica));
+  if (!isStale) {
     const problem =
       replica.applied < commit
         ? `serves ${call.method} at entry ${replica.applied}; ${commit} was committed when it arrived`
@@ -63,7 +69,7 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
     if (isSingleRequest(step)) checkLeaseRead(step, replica, true);
   }
   if (call.method === "KvGet" || call.method === "KvBatchGet" || call.method === "KvScan") {
-    checkReadTs(step, replica, call, request);
+    checkReadTs(step, replica, call, request, isStale);
   }
 }
 
@@ -78,6 +84,7 @@ function checkReadTs(
   replica: Replica,
   { request }: SnapshotRead,
   { safePoint, issuedTs }: OpenRequest,
+  isStale: boolean,
 ): void {
   const { version: ts, context } = request;
   const { id } = replica.region;
@@ -88,7 +95,7 @@ function checkReadTs(
       `serves a read at ${ts} below its safe point ${safePoint}`,
       id,
     );
-  if (context?.staleRead === true) {
+  if (isStale) {
     const safe = safeTsIn(step.after, replica);
     // News of a later version may have replaced the safe ts since the read began.
     const problem =
@@ -108,6 +115,13 @@ function checkReadTs(
     maxTs < ts ? `serves a read at ${ts} with max_ts ${maxTs}` : undefined,
     id,
   );
+}
+
+function readTsOf({ method, request }: TikvCall): bigint {
+  if (method === "Coprocessor") return request.startTs;
+  return method === "KvGet" || method === "KvBatchGet" || method === "KvScan"
+    ? request.version
+    : 0n;
 }
 
 function safePointFor(

@@ -63,6 +63,8 @@ export interface OpenRequest {
   readonly call: TikvCall;
   /** Monotonic. */
   readonly arrivedMs: number;
+  /** The store led the region at the start or the end of the step in which it arrived. */
+  readonly isAtLeader: boolean;
   readonly commit: number;
   readonly issuedTs: bigint;
   readonly safePoint: bigint;

@@ -38,9 +38,14 @@ export async function safeTsRound(round: TxnRound): Promise<void> {
       safeTs: pushedTs,
     };
     round.expectIfCalm("a stale read at the safe ts", await read(pushedTs), { notFound: true });
-    round.expectIfCalm("a stale read above it", await read(pushedTs + 1n), {
-      regionError: { message: ANY, dataIsNotReady },
-    });
+    const above = await read(pushedTs + 1n);
+    // A leader with a lease falls back to a normal read, which meets the lock.
+    const fellBack = replica.raft.role === "leader" && above.regionError === undefined;
+    if (fellBack) round.expectIfCalm("the lock", above.error?.locked?.lockVersion, txn.startTs);
+    else {
+      const regionError = { message: ANY, dataIsNotReady };
+      round.expectIfCalm("a stale read above it", above, { regionError });
+    }
     const { safeTs } = await round.callStore(machine, "GetStoreSafeTS", {});
     round.expectIfCalm("the store's safe ts", safeTs, (ts: bigint) => ts > 0n && ts <= pushedTs);
   }
