@@ -121,6 +121,7 @@ test("min-resolved-ts is the least of the latest reports of the stores that lead
   heartbeat(cluster, { region: regionOf({ id: 2, peers: [voter(3, 1)] }) });
   assert.is(least(), 50n);
   heartbeat(cluster, { region: regionOf({ id: 2, end: "m", version: 2, peers: [voter(3, 1)] }) });
+  assert.is(least(), 0n, "the other side of the split has not reported");
   heartbeat(cluster, { region: regionOf({ id: 4, start: "m", version: 2, peers: [voter(5, 9)] }) });
   assert.is(least(), 0n, "a store that leads has not told");
   assert.is(report(9, 70n), "");

@@ -1,4 +1,4 @@
-/** `exec_details_v2` of point reads. TiDB charges request units by it, and shows it in slow logs. */
+/** `exec_details_v2` of point reads. TiDB uses it for request units and slow logs. */
 import {
   BatchGetResponse,
   BufferBatchGetResponse,

@@ -20,7 +20,8 @@ import { checkMemoryLocks } from "./memory-locks.ts";
 import { recordRaftMessage, checkRaftMessage } from "./raft-messages.ts";
 import { checkRegion, checkStoreMessage, checkRegionHeartbeat } from "./regions.ts";
 import { recordRequests, checkReply, checkAllAnswered, isSingleRequest } from "./requests.ts";
-import { checkResolvedTs, checkNewCommits, checkMinResolvedTs } from "./resolved-ts.ts";
+import { checkMinResolvedTs, recordMinResolvedTs } from "./min-resolved-ts.ts";
+import { checkResolvedTs, checkNewCommits } from "./resolved-ts.ts";
 import { checkScheduler } from "./scheduler.ts";
 import { groupRecord, processRecord } from "./state.ts";
 import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
@@ -136,6 +137,7 @@ export function observePlacement(
   recordSyncs(step);
   checkAllocatorBounds(step);
   checkPlacementSafePoints(step);
+  recordMinResolvedTs(step);
   for (const effect of effects) {
     if (effect.type === "reply") checkAllocation(step, effect.reply);
     if (effect.type !== "send" || effect.message.type !== "raft") continue;

@@ -3,24 +3,34 @@
  */
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
+import { inRange, type Key } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import type { LogIndex } from "../../../engine/base/ids.ts";
 import { timestampOfVersion } from "../../../engine/mvcc/keys.ts";
 import { decodeLock } from "../../../engine/mvcc/record/lock.ts";
 import { decodeWrite, isChange } from "../../../engine/mvcc/record/write.ts";
 import { entryAt } from "../../../engine/raft/log.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
-import { decodeEntry } from "../../../engine/region/command.ts";
+import { decodeEntry, type RegionEntry } from "../../../engine/region/command.ts";
 import { epochOf } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { SafeTimestamp } from "../../../engine/region/types.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import type { World } from "../../model.ts";
-import { type TimestampAt, groupRecord } from "./state.ts";
-import { type StoreStep, type PeerStep, type Problem, verify, replicaIn } from "./step.ts";
+import { type CommitAt, type TimestampAt, groupRecord } from "./state.ts";
+import {
+  type Step,
+  type StoreStep,
+  type PeerStep,
+  type Problem,
+  verify,
+  replicaIn,
+} from "./step.ts";
 
-/** Resolved timestamps and commits remembered per region. */
+/** Resolved timestamps and commits remembered per region, and of all regions. */
 const KEPT = 16;
+const KEPT_OF_ALL = 64;
 
 export function checkResolvedTs(step: StoreStep, resolved: SafeTimestamp): void {
   const { region, ts, index } = resolved;
@@ -31,8 +41,19 @@ export function checkResolvedTs(step: StoreStep, resolved: SafeTimestamp): void 
   const late = group.commits.find((commit) => contradicts(commit, resolved));
   const reason = late
     ? `entry ${late.index} has committed at ${late.ts}`
-    : objectionTo(step, resolved);
+    : (laterVersionObjection(step, resolved) ?? objectionTo(step, resolved));
   verify(step, "resolved ts", reason && `resolves ${ts} at entry ${index}, but ${reason}`, region);
+}
+
+function laterVersionObjection({ world, after }: StoreStep, resolved: SafeTimestamp): Problem {
+  const { published } = world.checks;
+  const region = replicaIn(after, resolved.region)?.region;
+  if (region === undefined || epochOf(region).version !== resolved.version) return undefined;
+  if (published.mayHaveLostCommits) return undefined;
+  const range = { ...resolved, start: region.startKey, end: region.endKey };
+  keep(published.resolvedRanges, range, KEPT_OF_ALL);
+  const late = published.commits.find((commit) => contradictsRange(commit, range));
+  return late && `version ${late.version} of its range has committed at ${late.ts}`;
 }
 
 function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimestamp): Problem {
@@ -42,6 +63,9 @@ function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimest
   const replica = replicaIn(after, region);
   if (replica === undefined || epochOf(replica.region).version !== version) return undefined;
   if (index > replica.applied) return `it has applied ${replica.applied}`;
+  const committed = replicaIn(before, region)?.raft.commit ?? 0;
+  if (before.transactions.resolver.scans.length === 0 && index < committed)
+    return `entry ${committed} was committed before`;
   // Locks that arrive during a scan of several steps commit above its timestamp.
   if (before.transactions.resolver.scans.length > 0 || world.checks.authors.size === 0)
     return undefined;
@@ -70,7 +94,8 @@ function blockerAt(bytes: Uint8Array, ts: bigint): bigint | undefined {
 
 /** Checks the entries that this peer is the first to commit. */
 export function checkNewCommits({ step, region, group, after }: PeerStep): void {
-  if (group.resolved.length === 0 || step.world.checks.authors.size === 0) return;
+  const { authors, published } = step.world.checks;
+  if (region === 0 || published.resolvedRanges.length === 0 || authors.size === 0) return;
   for (let index = Math.max(group.commit, after.log.base) + 1; index <= after.commit; index++) {
     const commit = leastCommit(step.world, after, index as LogIndex);
     if (commit === undefined) continue;
@@ -79,19 +104,43 @@ export function checkNewCommits({ step, region, group, after }: PeerStep): void 
     const problem =
       broken &&
       `commits at ${commit.ts} by entry ${index}; ${broken.ts} was resolved at entry ${broken.index}`;
-    verify(step, "resolved ts", problem, region);
+    verify(step, "resolved ts", problem ?? clusterProblem(step, region, after, commit), region);
   }
 }
 
-function leastCommit(
-  { wire }: World,
-  { log }: RaftState,
-  index: LogIndex,
-): TimestampAt | undefined {
+/** Compares a commit with what was resolved for its key by other regions, and by PD. */
+function clusterProblem(
+  { world, after }: Step,
+  region: number,
+  raft: RaftState,
+  commit: CommitAt,
+): Problem {
+  const { published } = world.checks;
+  if (published.mayHaveLostCommits) return undefined;
+  keep(published.commits, commit, KEPT_OF_ALL);
+  const broken = published.resolvedRanges.find((range) => contradictsRange(commit, range));
+  if (broken !== undefined)
+    return `commits at ${commit.ts}; ${broken.ts} was resolved at version ${broken.version}`;
+  if (commit.ts > published.minResolvedTs || !("replicas" in after)) return undefined;
+  const replica = replicaIn(after, region);
+  if (replica === undefined || epochOf(replica.region).version !== commit.version) return undefined;
+  // An entry is void if an earlier one changes the region's version.
+  for (let index = replica.applied + 1; index < commit.index; index++) {
+    const type = commandAt(world, raft, index as LogIndex)?.type;
+    if (type === "split" || type === "merge" || type === "flashback") return undefined;
+  }
+  return `commits at ${commit.ts}; PD has shown min-resolved-ts ${published.minResolvedTs}`;
+}
+
+function commandAt({ wire }: World, { log }: RaftState, index: LogIndex): RegionEntry | undefined {
   const { type, data } = entryAt(log, index);
-  const entry = type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
+  return type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
+}
+
+function leastCommit(world: World, raft: RaftState, index: LogIndex): CommitAt | undefined {
+  const entry = commandAt(world, raft, index);
   if (entry?.type !== "write") return undefined;
-  let least: bigint | undefined;
+  let least: { readonly ts: bigint; readonly key: Key } | undefined;
   for (const operation of entry.operations) {
     if (operation.type !== "put" || operation.cf !== "write") continue;
     const ts = timestampOfVersion(operation.key);
@@ -99,9 +148,9 @@ function leastCommit(
     if (ts === undefined || !decoded.ok || !isChange(decoded.write)) continue;
     // An ingestion chooses its own timestamp, and an overlapped rollback rewrites an old record.
     if (decoded.write.startTs === ts || decoded.write.overlappedRollback) continue;
-    if (least === undefined || ts < least) least = ts;
+    if (least === undefined || ts < least.ts) least = { ts, key: operation.key };
   }
-  return least === undefined ? undefined : { version: entry.version, index, ts: least };
+  return least === undefined ? undefined : { version: entry.version, index, ...least };
 }
 
 /** The greatest timestamp that the replica may serve stale reads at, or 0. */
@@ -114,25 +163,15 @@ export function safeTsIn({ transactions }: StoreState, { region, applied }: Repl
   return safe;
 }
 
-/** The minimum that a store reports to PD is at or below each replica's safe ts. */
-export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
-  for (const [key, replica] of tree.entries(step.after.replicas.byId)) {
-    const safe = safeTsIn(step.after, replica);
-    if (safe === 0n || reported <= safe) continue;
-    const old = tree.get(step.before.replicas.byId, key);
-    if (old?.region !== replica.region || safeTsIn(step.before, old) === 0n) continue;
-    return verify(
-      step,
-      "resolved ts",
-      `has safe ts ${safe} and reports ${reported} to PD`,
-      replica.region.id,
-    );
-  }
-}
-
 const contradicts = (commit: TimestampAt, resolved: TimestampAt): boolean =>
   commit.version === resolved.version && commit.index > resolved.index && commit.ts <= resolved.ts;
 
-function keep(list: TimestampAt[], item: TimestampAt): void {
-  if (list.push(item) > KEPT) list.shift();
+/** Every split and merge raises the version of the keys that it concerns. */
+const contradictsRange = (commit: CommitAt, resolved: TimestampAt & KeyRange): boolean =>
+  commit.version > resolved.version &&
+  commit.ts <= resolved.ts &&
+  inRange(commit.key, resolved.start, resolved.end);
+
+function keep<Item>(list: Item[], item: Item, most: number = KEPT): void {
+  if (list.push(item) > most) list.shift();
 }

@@ -1,5 +1,7 @@
 /** What the checkers of published values remember (docs/invariants.md). All of it is mutable. */
+import type { Key } from "../../../engine/base/bytes.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
 import type { World, Machine } from "../../model.ts";
@@ -13,6 +15,13 @@ export interface Published {
   readonly issuedIds: Set<number>;
   /** The greatest transaction safe point that PD has applied. */
   txnSafePoint: bigint;
+  /** The greatest `min-resolved-ts` that PD has shown. */
+  minResolvedTs: bigint;
+  /** The latest resolved timestamps and commits of all regions, to compare them across splits. */
+  readonly resolvedRanges: (TimestampAt & KeyRange)[];
+  readonly commits: CommitAt[];
+  /** After unsafe recovery, a transaction may commit a key for the second time. */
+  mayHaveLostCommits: boolean;
 }
 
 export interface GroupRecord {
@@ -35,6 +44,11 @@ export interface TimestampAt {
   readonly version: number;
   readonly index: number;
   readonly ts: bigint;
+}
+
+export interface CommitAt extends TimestampAt {
+  /** As it is stored. */
+  readonly key: Key;
 }
 
 /** What a peer has sent in one term: its vote, and the greatest values that it has acknowledged. */
@@ -76,6 +90,10 @@ export const nothingPublished = (): Published => ({
   issuedTs: 0n,
   issuedIds: new Set(),
   txnSafePoint: 0n,
+  minResolvedTs: 0n,
+  resolvedRanges: [],
+  commits: [],
+  mayHaveLostCommits: false,
 });
 
 export function groupRecord({ checks: { published } }: World, region: number): GroupRecord {

@@ -1,0 +1,34 @@
+/**
+ * What a store reports, and PD shows as `min-resolved-ts`, holds for all keys. A lock that it has
+ * wrongly passed shows when its transaction commits at or below it.
+ */
+import * as tree from "../../../engine/base/tree.ts";
+import { resolved } from "../../../engine/placement/index.ts";
+import { isRecovering } from "../../../engine/placement/recovery/state.ts";
+import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
+import { safeTsIn } from "./resolved-ts.ts";
+import { type PlacementStep, type StoreStep, verify } from "./step.ts";
+
+/** The report is at or below each replica's safe ts. Only a new member may lack one. */
+export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
+  for (const [key, replica] of tree.entries(step.after.replicas.byId)) {
+    const safe = safeTsIn(step.after, replica);
+    // The report may have been made at any point of the step.
+    const old = tree.get(step.before.replicas.byId, key);
+    if (reported <= safe || old?.region !== replica.region) continue;
+    const isNew = old.region.peers.length === 0 || old.peer.role === PeerRole.Learner;
+    if (isNew && safeTsIn(step.before, old) === 0n) continue;
+    const problem = `has safe ts ${safe} and reports ${reported} to PD`;
+    return verify(step, "resolved ts", problem, replica.region.id);
+  }
+}
+
+/** Records the greatest minimum that PD has shown, for `checkNewCommits`. */
+export function recordMinResolvedTs({ world, before, after }: PlacementStep): void {
+  const { published } = world.checks;
+  if (isRecovering(after.catalog)) published.mayHaveLostCommits = true;
+  const [old, current] = [before.leadership, after.leadership];
+  if (old?.resolved === current?.resolved && old?.registry === current?.registry) return;
+  const least = resolved(after)?.least ?? 0n;
+  if (least > published.minResolvedTs) published.minResolvedTs = least;
+}
