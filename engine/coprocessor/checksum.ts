@@ -21,7 +21,7 @@ export function checksum({ data, ranges }: Request, environment: Environment): H
   return {
     scanner,
     rowWork: LOOKUP_WORK,
-    consume() {
+    consume(): undefined {
       const { pairs } = scanner;
       const { keys, keyOffsets, buffers, starts, ends } = pairs;
       for (let row = 0; row < pairs.count; row++) {

@@ -16,6 +16,7 @@ import { LOOKUP_WORK } from "../storage/read-budget.ts";
 import { analyze } from "./analyze/analyze.ts";
 import { checksum } from "./checksum.ts";
 import { BATCH_ROWS } from "./executors/batch.ts";
+import type { Steps } from "./expression/budget.ts";
 import { reject, RequestFailure } from "./failure.ts";
 import { type Environment, type Handler, RequestType } from "./handler.ts";
 import { Meter } from "./meter.ts";
@@ -33,10 +34,15 @@ const SCAN_BYTES = 512 << 10;
 export class Job {
   readonly #meter: Meter;
   readonly request: Request;
+  /** An error that ended the job and that no request should cause. The store logs it. */
+  fault: Error | undefined;
   readonly #environment: Environment;
   /** Of a keyspace. Handlers get table keys without it, except for checksums, which cover it. */
   readonly #prefixBytes: number;
-  #handler: Handler | undefined;
+  #steps: Steps<Response> | undefined;
+  #elapsedNs = 0;
+  /** Of the stored values in the current batch. */
+  #batchBytes = 0;
   #batchRows = FIRST_BATCH_ROWS;
   #rows = 0;
   #rowBytes = 0;
@@ -54,31 +60,42 @@ export class Job {
 
   /** Of the last slice. */
   get work(): number {
-    return this.#meter.work;
+    return Math.max(this.#meter.work, this.#meter.budget.spent);
   }
 
   get heldBytes(): number {
-    return SCAN_BYTES + this.#meter.bytes;
+    const { bytes, planBytes, budget } = this.#meter;
+    const compiledBytes = planBytes + budget.patternBytes + budget.patternCacheBytes;
+    return Math.max(SCAN_BYTES, 2 * this.#batchBytes) + bytes + compiledBytes;
   }
 
   /** Does about `sliceWork`. Returns the response when the job is complete. */
   run(sliceWork: number, elapsedMs: number): Response | undefined {
-    const meter = this.#meter;
-    const elapsedNs = Math.round(elapsedMs * 1e6);
-    meter.work = 0;
+    this.#elapsedNs = Math.round(elapsedMs * 1e6);
+    this.#meter.work = 0;
+    this.#meter.budget.startSlice(sliceWork);
     try {
-      const handler = (this.#handler ??= this.#start());
-      do {
-        meter.work += LOOKUP_WORK;
-        if (this.#wantsRows(handler)) this.#scan(handler, sliceWork);
-        else {
-          const data = handler.finish(elapsedNs);
-          if (data !== undefined) return this.#response(handler, data, elapsedNs);
-        }
-      } while (meter.work < sliceWork);
-      return undefined;
+      return (this.#steps ??= this.#execute(sliceWork)).next().value;
     } catch (error) {
       return this.#failure(error);
+    }
+  }
+
+  *#execute(sliceWork: number): Steps<Response> {
+    const meter = this.#meter;
+    const handler = this.#start();
+    if (meter.budget.endRow(0)) yield;
+    while (this.#wantsRows(handler)) {
+      meter.work += LOOKUP_WORK;
+      yield* this.#scan(handler, sliceWork);
+      if (this.work >= sliceWork) yield;
+    }
+    yield* handler.flush?.() ?? [];
+    for (;;) {
+      meter.work += LOOKUP_WORK;
+      const data = handler.finish(this.#elapsedNs);
+      if (data !== undefined) return this.#response(handler, data, this.#elapsedNs);
+      if (this.work >= sliceWork) yield;
     }
   }
 
@@ -102,7 +119,7 @@ export class Job {
     return this.#page === undefined && !handler.scanner.isDone && handler.isSatisfied !== true;
   }
 
-  #scan(handler: Handler, sliceWork: number): void {
+  *#scan(handler: Handler, sliceWork: number): Steps {
     const { scanner, rowWork } = handler;
     const { pairs } = scanner;
     const meter = this.#meter;
@@ -116,7 +133,8 @@ export class Job {
     this.#rowBytes += pairs.keys.length + pairs.valueBytes;
     meter.work += pairs.count * rowWork + (pairs.valueBytes >> 1);
     if (this.#prefixBytes > 0) pairs.stripPrefixes(this.#prefixBytes);
-    handler.consume();
+    this.#batchBytes = pairs.valueBytes;
+    yield* handler.consume() ?? [];
     if (!this.#wantsRows(handler) || !this.#isPageFull(handler)) return;
     const { start, end } = hullOf(this.request.ranges);
     const last = (start.slice(0, this.#prefixBytes) + pairs.key(pairs.count - 1)) as Key;
@@ -162,10 +180,10 @@ export class Job {
         data: SelectResponse.encode(SelectResponse.make({ error: wireError(error) })),
       });
     }
-    const isExpected = error instanceof RequestFailure || error instanceof SqlError;
-    return Response.make({
-      otherError: isExpected ? error.message : `the request cannot be evaluated: ${error.message}`,
-    });
+    if (error instanceof RequestFailure || error instanceof SqlError)
+      return Response.make({ otherError: error.message });
+    this.fault = error;
+    return Response.make({ otherError: `the request cannot be evaluated: ${error.message}` });
   }
 }
 

@@ -1,10 +1,15 @@
 /** Counts the work and the memory of one request. */
+import { EvalBudget } from "./expression/budget.ts";
 import { reject } from "./failure.ts";
 import type { Value } from "./types/value.ts";
 
 export class Meter {
-  /** In the units of `ReadBudget`. */
+  /** An estimate for this slice, in the units of `ReadBudget`, as if all values were short. */
   work = 0;
+  /** Counts evaluation as it happens. The greater of the two ends a slice. */
+  readonly budget: EvalBudget = new EvalBudget();
+  /** Of the decoded and compiled plan. It counts only towards the memory of all reads. */
+  planBytes = 0;
   /** An estimate of the reply so far and the state of the executors. */
   bytes = 0;
   readonly maxBytes: number;

@@ -16,6 +16,7 @@ import { Output } from "./executors/output.ts";
 import { executorOf, lacksBody, rowWorkOf } from "./executors/plan.ts";
 import type { Scope } from "./executors/scope.ts";
 import { readOptionsOf, TableRows } from "./executors/table-scan.ts";
+import type { Steps } from "./expression/budget.ts";
 import { type EvalContext, evalContext, type Warning } from "./expression/context.ts";
 import { reject } from "./failure.ts";
 import { decodePlan, type Environment, type Handler } from "./handler.ts";
@@ -37,20 +38,19 @@ export class Query implements Handler {
   readonly #dag: DAGRequest;
   readonly #context: EvalContext;
   readonly #source: TableRows | IndexRows;
-  /** Executor `i` is number `i + 1` of the plan. */
-  readonly #executors: Executor[] = [];
+  /** Executor `i` is number `i + 1` of the plan. Undefined for one that only passes rows on. */
+  readonly #executors: (Executor | undefined)[] = [];
   readonly #produced: { rows: number; batches: number }[];
   readonly #output: Output;
   /** The index entries that a lookup leaves to TiDB. */
   #unresolved: Output | undefined;
-  #flushed = 0;
 
   constructor({ data, ranges }: Request, environment: Environment, meter: Meter) {
-    const dag = (this.#dag = decodePlan(DAGRequest, data));
+    const dag = (this.#dag = decodePlan(DAGRequest, data, meter));
     const { executors } = dag;
     if (executors.length === 0 || executors.length > MAX_EXECUTORS)
       reject(`a query must have 1 to ${MAX_EXECUTORS} executors`);
-    const context = (this.#context = contextOf(dag, environment));
+    const context = (this.#context = contextOf(dag, environment, meter));
     const scan = executors[0]!;
     const lookupAt = executors.findIndex(({ tp }) => tp === ExecType.TypeIndexLookUp);
     if (scan.tp === ExecType.TypeTableScan) {
@@ -72,10 +72,7 @@ export class Query implements Handler {
       // A lookup is two executors of the plan: a table scan, and the lookup that passes its rows
       // on.
       if (i === lookupAt - 1)
-        this.#executors.push(this.#lookup(scope, i++, environment), {
-          types: [],
-          push: (batch) => batch,
-        });
+        this.#executors.push(this.#lookup(scope, i++, environment), undefined);
       else this.#executors.push(executorOf(scope, executors[i]!));
       scope = { types: this.#executors.at(i === lookupAt ? -2 : -1)!.types, context, meter };
     }
@@ -85,25 +82,27 @@ export class Query implements Handler {
   }
 
   get isSatisfied(): boolean {
-    return this.#executors.some(({ isSatisfied }) => isSatisfied === true);
+    return this.#executors.some((executor) => executor?.isSatisfied === true);
   }
 
   get resultRows(): number {
     const written = this.#output.rowCount + (this.#unresolved?.rowCount ?? 0);
-    return this.#executors.reduce((sum, { pendingRows }) => sum + (pendingRows ?? 0), written);
+    return this.#executors.reduce((sum, executor) => sum + (executor?.pendingRows ?? 0), written);
   }
 
-  consume(): void {
-    this.#pass(this.#source.batch(), 0);
+  consume(): Steps {
+    return this.#pass(this.#source.batch(), 0);
   }
 
-  finish(elapsedNs: number): Uint8Array | undefined {
-    for (; this.#flushed < this.#executors.length; this.#flushed++) {
-      const batch = this.#executors[this.#flushed]!.flush?.();
-      if (batch === undefined) continue;
-      this.#pass(batch, this.#flushed + 1);
-      return undefined;
+  *flush(): Steps {
+    for (const [i, executor] of this.#executors.entries()) {
+      if (executor?.flush === undefined) continue;
+      for (let batch; (batch = yield* executor.flush()) !== undefined;)
+        yield* this.#pass(batch, i + 1);
     }
+  }
+
+  finish(elapsedNs: number): Uint8Array {
     const { collectRangeCounts, collectExecutionSummaries } = this.#dag;
     return SelectResponse.encode({
       error: undefined,
@@ -124,14 +123,14 @@ export class Query implements Handler {
   }
 
   /** Passes on the rows that executor `producer` of the plan has produced. */
-  #pass(batch: Batch | undefined, producer: number): void {
+  *#pass(batch: Batch | undefined, producer: number): Steps {
     if (batch === undefined || batch.count === 0) return;
     const produced = this.#produced[producer]!;
     produced.rows += batch.count;
     produced.batches += 1;
     const next = this.#executors[producer];
-    if (next === undefined) this.#output.add(batch);
-    else this.#pass(next.push(batch), producer + 1);
+    if (producer === this.#executors.length) yield* this.#output.add(batch);
+    else yield* this.#pass(next === undefined ? batch : yield* next.push(batch), producer + 1);
   }
 
   #lookup(scope: Scope, tableAt: number, environment: Environment): Executor {
@@ -145,17 +144,25 @@ export class Query implements Handler {
   }
 }
 
-function contextOf(dag: DAGRequest, { ports, wallMs }: Environment): EvalContext {
-  return evalContext(ports, {
-    flags: dag.flags,
-    sqlMode: dag.sqlMode,
-    zone:
-      requestZone(dag.timeZoneName, dag.timeZoneOffset, ports.zones) ??
-      reject(`unknown time zone ${dag.timeZoneName.slice(0, 64)}`),
-    nowMs: wallMs,
-    divPrecisionIncrement: dag.divPrecisionIncrement ?? 4,
-    maxWarnings: dag.maxWarningCount ?? 64,
-  });
+function contextOf(
+  dag: DAGRequest,
+  { ports, wallMs }: Environment,
+  { budget }: Meter,
+): EvalContext {
+  return evalContext(
+    ports,
+    {
+      flags: dag.flags,
+      sqlMode: dag.sqlMode,
+      zone:
+        requestZone(dag.timeZoneName, dag.timeZoneOffset, ports.zones) ??
+        reject(`unknown time zone ${dag.timeZoneName.slice(0, 64)}`),
+      nowMs: wallMs,
+      divPrecisionIncrement: dag.divPrecisionIncrement ?? 4,
+      maxWarnings: dag.maxWarningCount ?? 64,
+    },
+    budget,
+  );
 }
 
 /** A client decodes by the encoding that the reply names, so big-endian ones get datums. */

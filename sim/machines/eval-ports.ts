@@ -44,12 +44,15 @@ export const SIMULATED_PORTS: EvalPorts = {
     try {
       const compiled = new RegExp(pattern.slice(prefix.length), `gu${flags}`);
       return {
+        bytes: pattern.length,
+        cacheBytes: () => 0,
+        clearCache: () => undefined,
         test: (text) => text.search(compiled) >= 0,
         matches: (text) =>
           Array.from(text.matchAll(compiled), (groups) => ({
             start: groups.index,
             end: groups.index + groups[0].length,
-            groups,
+            group: (index) => (index < groups.length ? (groups[index] ?? "") : undefined),
           })),
       };
     } catch {

@@ -26,7 +26,7 @@ export function analyze(
   environment: Environment,
   meter: Meter,
 ): Handler {
-  const { tp, colReq, idxReq } = decodePlan(AnalyzeReq, data);
+  const { tp, colReq, idxReq } = decodePlan(AnalyzeReq, data, meter);
   if (tp === AnalyzeType.TypeFullSampling)
     return new TableAnalysis(
       colReq ?? reject("ANALYZE names no columns"),
@@ -76,7 +76,7 @@ function analyzeKeys(
   return {
     scanner,
     rowWork: ENTRY_WORK,
-    consume() {
+    consume(): undefined {
       const { keys, keyOffsets } = scanner.pairs;
       for (let row = 0; row < scanner.pairs.count; row++, count++) {
         const start = keyOffsets[row]! + datumsAt;

@@ -9,11 +9,12 @@ import { datumEnd, Flag, writeDatum } from "../codec/datum.ts";
 import { writeUvarint } from "../codec/numbers.ts";
 import { Least } from "../executors/least.ts";
 import { readOptionsOf, TableRows } from "../executors/table-scan.ts";
+import type { Steps } from "../expression/budget.ts";
 import { reject } from "../failure.ts";
 import type { Environment, Handler } from "../handler.ts";
 import { type Meter, sizeOf } from "../meter.ts";
 import { Scanner } from "../scan/scanner.ts";
-import { collationOf } from "../text/collation.ts";
+import { type Collation, collationOf } from "../text/collation.ts";
 import { UTC } from "../time/zone.ts";
 import { encodeDecimal } from "../types/decimal-codec.ts";
 import { type Decimal, integerDigits } from "../types/decimal.ts";
@@ -42,7 +43,7 @@ export class TableAnalysis implements Handler {
   readonly rowWork: number;
   readonly #rows: TableRows;
   readonly #meter: Meter;
-  readonly #sortKeys: readonly (((bytes: string) => string) | undefined)[];
+  readonly #collations: readonly (Collation | undefined)[];
   /** Of each column, then of each group. */
   readonly #counts: Counts[];
   /** Of the heaviest rows, or without a limit if rows are taken at a rate. */
@@ -79,8 +80,8 @@ export class TableAnalysis implements Handler {
     this.rowWork = ENTRY_WORK * (1 + groups.flat().length);
     this.#rows = new TableRows(this.scanner.pairs, columns, plan.primaryColumnIds, UTC);
     this.#meter = meter;
-    this.#sortKeys = this.#rows.types.map((type) =>
-      kindOf(type) === "bytes" ? collationOf(type.collate, environment.ports).sortKey : undefined,
+    this.#collations = this.#rows.types.map((type) =>
+      kindOf(type) === "bytes" ? collationOf(type.collate, environment.ports) : undefined,
     );
     this.#counts = groups.map((group) => ({
       columns: group,
@@ -96,12 +97,15 @@ export class TableAnalysis implements Handler {
     this.#prng = seeded(`${environment.wallMs}/${environment.bounds.start}/${ranges[0]?.start}`);
   }
 
-  consume(): void {
+  *consume(): Steps {
     const batch = this.#rows.batch();
     batch.load([...batch.columns.keys()]);
     for (let row = 0; row < batch.count; row++) {
       this.#encode(batch.columns, row);
-      for (const counts of this.#counts) this.#addTo(counts);
+      for (const counts of this.#counts) {
+        this.#addTo(counts);
+        if (this.#meter.budget.endRow(ENTRY_WORK)) yield;
+      }
       this.#sample();
     }
     this.#count += batch.count;
@@ -146,11 +150,14 @@ export class TableAnalysis implements Handler {
     datums.length = keys.length = 0;
     for (let i = 0; i < columns.length; i++) {
       const value = columns[i]![row] ?? null;
-      const sortKey = this.#sortKeys[i];
+      const collation = this.#collations[i];
       writeStored(datums, value, this.#rows.types[i]!);
-      if (sortKey === undefined || value === null)
+      this.#meter.budget.charge(
+        (collation?.byteWork ?? 1) * (datums.length - this.#datumOffsets[i]!),
+      );
+      if (collation === undefined || value === null)
         keys.copy(datums.bytes, this.#datumOffsets[i], datums.length);
-      else writeDatum(keys, sortKey(value as string), this.#rows.types[i]!, UTC);
+      else writeDatum(keys, collation.sortKey(value as string), this.#rows.types[i]!, UTC);
       this.#datumOffsets[i + 1] = datums.length;
       this.#keyOffsets[i + 1] = keys.length;
     }
@@ -160,6 +167,7 @@ export class TableAnalysis implements Handler {
     let hash = 0;
     let bytes = 0;
     for (const i of counts.columns) {
+      this.#meter.budget.charge(this.#keyOffsets[i + 1]! - this.#keyOffsets[i]!);
       hash = hashBytes(this.#keys.bytes, this.#keyOffsets[i]!, this.#keyOffsets[i + 1]!, hash);
       // Flags do not count, so a NULL has no size.
       bytes += this.#datumOffsets[i + 1]! - this.#datumOffsets[i]! - 1;

@@ -1,5 +1,6 @@
 /** The aggregate functions. Each keeps one array of states, indexed by group. */
 import { type Expr, ExprType, ExprTypeName } from "../../protocol/gen/tipb.ts";
+import type { EvalBudget, Steps } from "../expression/budget.ts";
 import { readAs } from "../expression/coercion.ts";
 import { fieldTypeOf } from "../expression/compile.ts";
 import type { Evaluator, Expression } from "../expression/expression.ts";
@@ -19,12 +20,12 @@ import { hybridBytes } from "../types/hybrid.ts";
 import { addInts, asSigned, asUnsigned, fitsInt64, type Int, intOf } from "../types/integer.ts";
 import type { Value, ValueOf } from "../types/value.ts";
 import type { Batch } from "./batch.ts";
-import { compileIn, type Scope } from "./scope.ts";
+import { compileIn, fixedWorkOf, type Scope } from "./scope.ts";
 
 interface Accumulator {
   addGroup(): void;
-  /** `groups[i]` is the group of the batch's row `i`. */
-  update(batch: Batch, groups: readonly number[]): void;
+  /** `groups[i]` is the group of the batch's row `i`, and `work` the fixed work of a row. */
+  update(batch: Batch, groups: readonly number[], budget: EvalBudget, work: number): Steps;
   result(group: number): Value;
 }
 
@@ -32,6 +33,7 @@ interface Accumulator {
 export interface Aggregate extends Accumulator {
   readonly type: FieldType;
   readonly reads: readonly number[];
+  readonly work: number;
 }
 
 /** AVG has two columns, the count and the sum; the others have one. */
@@ -41,11 +43,17 @@ export function aggregatesOf(scope: Scope, expr: Expr): readonly Aggregate[] {
   const args = expr.children.map((child) => compileIn(scope, child));
   const type = fieldTypeOf(expr.fieldType ?? reject(`the aggregate ${name} has no type`));
   const reads = args.flatMap((arg) => arg.reads);
-  const counter = (): Aggregate => ({ ...count(args), type: fieldType(MysqlType.LongLong), reads });
+  const work = fixedWorkOf(expr);
+  const counter = (): Aggregate => ({
+    ...count(args),
+    type: fieldType(MysqlType.LongLong),
+    reads,
+    work,
+  });
   if (expr.tp === ExprType.Count) return [counter()];
   if (args.length !== 1)
     reject(`the aggregate ${name} with ${args.length} arguments is not supported`);
-  const aggregate = { ...accumulatorOf(scope, expr.tp, args[0]!, type), type, reads };
+  const aggregate = { ...accumulatorOf(scope, expr.tp, args[0]!, type), type, reads, work };
   return expr.tp === ExprType.Avg ? [counter(), aggregate] : [aggregate];
 }
 
@@ -77,11 +85,12 @@ function count(args: readonly Expression[]): Accumulator {
   const counts: number[] = [];
   return {
     addGroup: () => void counts.push(0),
-    update({ columns, rows, count }, groups) {
+    *update({ columns, rows, count }, groups, budget, work) {
       for (let i = 0; i < count; i++) {
         let k = 0;
         while (k < nullable.length && nullable[k]!.at(columns, rows[i]!) !== null) k++;
         if (k === nullable.length) counts[groups[i]!]! += 1;
+        if (budget.endRow(work)) yield;
       }
     },
     result: (group) => counts[group]!,
@@ -97,10 +106,11 @@ function fold<K extends Kind>(
   const states: Value<K>[] = [];
   return {
     addGroup: () => void states.push(null),
-    update({ columns, rows, count }, groups) {
+    *update({ columns, rows, count }, groups, budget, work) {
       for (let i = 0; i < count; i++) {
         const value = read(columns, rows[i]!);
         if (value !== null) states[groups[i]!] = combine(states[groups[i]!]!, value);
+        if (budget.endRow(work)) yield;
       }
     },
     result: (group) => finish(states[group]!),
@@ -150,7 +160,7 @@ function extreme(
   const kind = kindOf(type);
   // Unlike ORDER BY, MIN and MAX compare an ENUM or SET by its name.
   const isByName = type.tp === MysqlType.Enum || type.tp === MysqlType.Set;
-  const compare = comparatorOf(isByName ? "bytes" : kind, type, context.ports);
+  const compare = comparatorOf(isByName ? "bytes" : kind, type, context);
   const keyOf = (value: NonNullable<Value>): NonNullable<Value> =>
     isByName ? hybridBytes(value as Int, arg.type) : value;
   return fold<Kind>(readAs(arg, kind, context), (best, value) => {
@@ -165,10 +175,12 @@ function first({ context, meter }: Scope, arg: Expression, type: FieldType): Acc
   const values: Value[] = [];
   return {
     addGroup: () => undefined,
-    update({ columns, rows, count }, groups) {
+    *update({ columns, rows, count }, groups, budget, work) {
       // Groups are numbered in the order of their first rows.
-      for (let i = 0; i < count; i++)
+      for (let i = 0; i < count; i++) {
         if (groups[i] === values.length) values.push(meter.retain(read(columns, rows[i]!)));
+        if (budget.endRow(work)) yield;
+      }
     },
     result: (group) => values[group]!,
   };

@@ -4,6 +4,8 @@
  */
 import type { Aggregation as Plan } from "../../protocol/gen/tipb.ts";
 import { ENTRY_WORK } from "../../storage/read-budget.ts";
+import type { Steps } from "../expression/budget.ts";
+import { isUnhashed } from "../expression/ordering.ts";
 import { type Meter, sizeOf } from "../meter.ts";
 import type { FieldType } from "../types/field-type.ts";
 import type { Column } from "../types/value.ts";
@@ -25,6 +27,8 @@ export class Aggregation implements Executor {
   /** The group of each row of the current batch. */
   readonly #groups: number[] = [];
   #lastKey: GroupKey | undefined;
+  /** Of the keys in `numbers` that a look-up may have to compare. */
+  #unhashedBytes = 0;
   #count = 0;
   #flushed = 0;
 
@@ -41,40 +45,45 @@ export class Aggregation implements Executor {
     return this.#numbers === undefined ? Math.max(this.#count - 1, 0) : 0;
   }
 
-  push(batch: Batch): undefined {
-    if (this.#groupValues.length > 0) this.#assignGroups(batch);
+  *push(batch: Batch): Steps<undefined> {
+    if (this.#groupValues.length > 0) yield* this.#assignGroups(batch);
     else {
       if (this.#count === 0) this.#addGroup(null);
       while (this.#groups.length < batch.count) this.#groups.push(0);
     }
     for (const aggregate of this.#aggregates) {
       batch.load(aggregate.reads);
-      aggregate.update(batch, this.#groups);
+      yield* aggregate.update(batch, this.#groups, this.#meter.budget, aggregate.work);
     }
   }
 
-  flush(): Batch | undefined {
+  *flush(): Steps<Batch | undefined> {
     const from = this.#flushed;
     const length = Math.min(this.#count - from, BATCH_ROWS);
     if (length === 0) return undefined;
     this.#flushed += length;
     const output = new Batch(0).reset(length);
-    for (const aggregate of this.#aggregates)
+    for (const aggregate of this.#aggregates) {
       output.columns.push(output.rows.map((row) => aggregate.result(from + row)));
+      if (this.#meter.budget.endRow(8 * length)) yield;
+    }
     for (const values of this.#groupValues) output.columns.push(values.slice(from, from + length));
     return output;
   }
 
-  #assignGroups(batch: Batch): void {
+  *#assignGroups(batch: Batch): Steps {
     const { columns, rows, count } = batch;
     const grouping = this.#grouping;
     const numbers = this.#numbers;
     const groups = this.#groups;
+    const { budget } = this.#meter;
     batch.load(grouping.reads);
     for (let i = 0; i < count; i++) {
       const key = grouping.keyOf(columns, rows[i]!);
+      if (isUnhashed(key)) budget.charge(this.#unhashedBytes >> 4);
       if (numbers !== undefined) groups[i] = numbers.get(key) ?? this.#addGroup(key);
       else groups[i] = key === this.#lastKey ? this.#count - 1 : this.#addGroup(key);
+      if (budget.endRow(grouping.work)) yield;
     }
   }
 
@@ -83,6 +92,7 @@ export class Aggregation implements Executor {
     meter.work += ENTRY_WORK;
     meter.hold(sizeOf(key) + SLOT_BYTES * (1 + this.#aggregates.length));
     this.#numbers?.set(key, this.#count);
+    if (this.#numbers !== undefined && isUnhashed(key)) this.#unhashedBytes += key.length;
     this.#lastKey = key;
     for (const aggregate of this.#aggregates) aggregate.addGroup();
     this.#grouping.values.forEach((value, i) => this.#groupValues[i]!.push(meter.retain(value)));

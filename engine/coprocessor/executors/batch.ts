@@ -1,5 +1,6 @@
 /** What executors pass to each other, and what they share. */
 import type { ByteWriter } from "../codec/byte-writer.ts";
+import type { Steps } from "../expression/budget.ts";
 import type { FieldType } from "../types/field-type.ts";
 import type { Column } from "../types/value.ts";
 
@@ -70,7 +71,7 @@ export interface Executor {
   readonly isSatisfied?: boolean;
   /** Rows that wait for `flush` and count towards a page. */
   readonly pendingRows?: number;
-  push(batch: Batch): Batch | undefined;
-  /** Called after the last input, until it returns undefined. Each call does bounded work. */
-  flush?(): Batch | undefined;
+  push(batch: Batch): Steps<Batch | undefined>;
+  /** Called after the last input, until it returns undefined. */
+  flush?(): Steps<Batch | undefined>;
 }

@@ -45,7 +45,7 @@ export function indexLookup(
 
   return {
     types: found.types,
-    push(batch) {
+    *push(batch) {
       pairs.clear();
       if (handleAt >= 0) {
         batch.load([handleAt]);
@@ -57,7 +57,7 @@ export function indexLookup(
         for (const [i, row] of left.entries()) batch.rows[i] = row;
         batch.count = left.length;
       }
-      unresolved.add(batch);
+      yield* unresolved.add(batch);
       return found.batch();
     },
   };

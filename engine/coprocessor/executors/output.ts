@@ -9,6 +9,7 @@ import { Chunk, EncodeType } from "../../protocol/gen/tipb.ts";
 import { ByteWriter } from "../codec/byte-writer.ts";
 import { writeDatum } from "../codec/datum.ts";
 import { setInt64 } from "../codec/numbers.ts";
+import type { Steps } from "../expression/budget.ts";
 import { reject } from "../failure.ts";
 import { writeChunkTime } from "../time/codec.ts";
 import type { Time } from "../time/time.ts";
@@ -41,19 +42,19 @@ export class Output {
     this.encodeType = encodeType;
   }
 
-  add(batch: Batch): void {
+  *add(batch: Batch): Steps {
     if (batch.count === 0) return;
     const { meter } = this.#scope;
     if (this.encodeType === EncodeType.TypeChunk)
-      for (const offset of this.#offsets) this.#writeColumn(batch, offset);
-    else this.#writeDatums(batch);
+      for (const offset of this.#offsets) yield* this.#writeColumn(batch, offset);
+    else yield* this.#writeDatums(batch);
     meter.work += this.#out.length;
     meter.hold(CHUNK_BYTES);
     this.rowCount += batch.count;
     this.chunks.push(Chunk.make({ rowsData: this.#out.take() }));
   }
 
-  #writeDatums(batch: Batch): void {
+  *#writeDatums(batch: Batch): Steps {
     const { types, context, meter } = this.#scope;
     const out = this.#out;
     batch.load(this.#offsets);
@@ -62,22 +63,24 @@ export class Output {
         const before = out.length;
         writeDatum(out, batch.columns[offset]![batch.rows[i]!]!, types[offset]!, context.zone);
         meter.hold(out.length - before);
+        if (meter.budget.endRow(out.length - before)) yield;
       }
     }
   }
 
-  #writeColumn(batch: Batch, offset: number): void {
+  *#writeColumn(batch: Batch, offset: number): Steps {
     const out = this.#out;
     const type = this.#scope.types[offset]!;
     const head = out.reserve(8);
     const size = fixedSizeOf(type);
     const nulls =
       size === undefined
-        ? this.#writeVarying(batch, offset, type)
+        ? yield* this.#writeVarying(batch, offset, type)
         : this.#writeFixed(batch, offset, type, size);
     out.view.setUint32(head, batch.count, true);
     out.view.setUint32(head + 4, nulls.length, true);
     if (nulls.length > 0) insertBitmap(out, head + 8, batch.count, nulls);
+    if (this.#scope.meter.budget.endRow((size ?? 0) * batch.count)) yield;
   }
 
   /** Returns the positions of NULLs, like `writeVarying`. */
@@ -104,7 +107,7 @@ export class Output {
     return nulls;
   }
 
-  #writeVarying(batch: Batch, offset: number, type: FieldType): readonly number[] {
+  *#writeVarying(batch: Batch, offset: number, type: FieldType): Steps<readonly number[]> {
     const { rows, count } = batch;
     const out = this.#out;
     const source = isHybrid(type) ? undefined : batch.source;
@@ -122,6 +125,7 @@ export class Output {
       }
       this.#scope.meter.hold(8 + out.length - before);
       setInt64(out.view, ends + 8 * (i + 1), out.length - start);
+      if (this.#scope.meter.budget.endRow(8 + out.length - before)) yield;
     }
     return nulls;
   }

@@ -1,5 +1,5 @@
 /** What an executor is built from, and the keys by which it groups rows. */
-import type { Expr } from "../../protocol/gen/tipb.ts";
+import { type Expr, ScalarFuncSig } from "../../protocol/gen/tipb.ts";
 import { compileExpression } from "../expression/compile.ts";
 import type { EvalContext } from "../expression/context.ts";
 import type { Expression } from "../expression/expression.ts";
@@ -19,12 +19,41 @@ export interface Scope {
 export const compileIn = ({ types, context }: Scope, expr: Expr | undefined): Expression =>
   compileExpression(expr ?? reject("an executor lacks an expression"), types, context);
 
+/** Per row: of a column, and of a function call. */
+export const COLUMN_WORK = 16;
+const CALL_WORK = 48;
+const { InInt, InReal, InDecimal, InString, InTime, InDuration, InJson } = ScalarFuncSig;
+const IN: ReadonlySet<number> = new Set([
+  InInt,
+  InReal,
+  InDecimal,
+  InString,
+  InTime,
+  InDuration,
+  InJson,
+]);
+
+/** The work of an expression for one row, without what depends on the lengths of values. */
+export function fixedWorkOf(expr: Expr | undefined): number {
+  return COLUMN_WORK + callWork(expr);
+}
+
+function callWork(expr: Expr | undefined): number {
+  if (expr === undefined || expr.children.length === 0) return 0;
+  // IN charges for the candidates that are not in its hash set.
+  const isLong = expr.children.length > 3 && !IN.has(expr.sig);
+  let work = CALL_WORK + (isLong ? COLUMN_WORK * expr.children.length : 0);
+  for (const child of expr.children) work += callWork(child);
+  return work;
+}
+
 export type GroupKey = string | number | bigint | null;
 
 /** Gives rows the same key if they are equal in all expressions, by their collations. */
 export class Grouping {
   readonly expressions: readonly Expression[];
   readonly reads: readonly number[];
+  readonly work: number;
   /** Of the row that `keyOf` saw last. */
   readonly values: Value[];
   readonly #keys: readonly ((value: NonNullable<Value>) => GroupKey)[];
@@ -32,10 +61,9 @@ export class Grouping {
   constructor(scope: Scope, exprs: readonly (Expr | undefined)[]) {
     this.expressions = exprs.map((expr) => compileIn(scope, expr));
     this.reads = this.expressions.flatMap(({ reads }) => reads);
+    this.work = exprs.reduce((sum, expr) => sum + fixedWorkOf(expr), 0);
     this.values = exprs.map(() => null);
-    this.#keys = this.expressions.map(({ kind, type }) =>
-      groupKeyOf(kind, type, scope.context.ports),
-    );
+    this.#keys = this.expressions.map(({ kind, type }) => groupKeyOf(kind, type, scope.context));
   }
 
   keyOf(columns: Columns, row: number): GroupKey {

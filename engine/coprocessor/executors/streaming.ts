@@ -1,20 +1,28 @@
 /** The executors that keep no rows: selection, projection and limit. */
 import type { Limit, Projection, Selection } from "../../protocol/gen/tipb.ts";
+import type { Steps } from "../expression/budget.ts";
 import { compileCondition } from "../expression/compile.ts";
 import { sizeOf } from "../meter.ts";
 import { Batch, type Executor } from "./batch.ts";
-import { compileIn, Grouping, type GroupKey, type Scope } from "./scope.ts";
+import { compileIn, fixedWorkOf, Grouping, type GroupKey, type Scope } from "./scope.ts";
 
 export function selection({ types, context }: Scope, plan: Selection): Executor {
-  const conditions = plan.conditions.map((expr) => compileCondition(expr, types, context));
+  const conditions = plan.conditions.map((expr) => ({
+    ...compileCondition(expr, types, context),
+    work: fixedWorkOf(expr),
+  }));
+  const { budget } = context;
   return {
     types,
-    push(batch) {
+    *push(batch) {
       const { columns, rows } = batch;
-      for (const { reads, test } of conditions) {
+      for (const { reads, test, work } of conditions) {
         batch.load(reads);
         let kept = 0;
-        for (let i = 0; i < batch.count; i++) if (test(columns, rows[i]!)) rows[kept++] = rows[i]!;
+        for (let i = 0; i < batch.count; i++) {
+          if (test(columns, rows[i]!)) rows[kept++] = rows[i]!;
+          if (budget.endRow(work)) yield;
+        }
         batch.count = kept;
       }
       return batch;
@@ -23,19 +31,25 @@ export function selection({ types, context }: Scope, plan: Selection): Executor 
 }
 
 export function projection(scope: Scope, plan: Projection): Executor {
-  const expressions = plan.exprs.map((expr) => compileIn(scope, expr));
+  const expressions = plan.exprs.map((expr) => ({
+    ...compileIn(scope, expr),
+    work: fixedWorkOf(expr),
+  }));
   const output = new Batch(expressions.length);
   const { meter } = scope;
   return {
     types: expressions.map(({ type }) => type),
-    push(batch) {
+    *push(batch) {
       const { columns, rows, count } = batch;
       const before = meter.bytes;
-      for (const [offset, { reads, at }] of expressions.entries()) {
+      for (const [offset, { reads, at, work }] of expressions.entries()) {
         batch.load(reads);
         const column = output.columns[offset]!;
         column.fill(null, count);
-        for (let i = 0; i < count; i++) meter.hold(sizeOf((column[i] = at(columns, rows[i]!))));
+        for (let i = 0; i < count; i++) {
+          meter.hold(sizeOf((column[i] = at(columns, rows[i]!))));
+          if (meter.budget.endRow(work)) yield;
+        }
       }
       meter.bytes = before;
       return output.reset(count);
@@ -52,7 +66,7 @@ export function limit(scope: Scope, plan: Limit): Executor {
   const executor = {
     types: scope.types,
     isSatisfied: left === 0,
-    push(batch: Batch): Batch | undefined {
+    *push(batch: Batch): Steps<Batch | undefined> {
       if (executor.isSatisfied) return undefined;
       const { columns, rows, count } = batch;
       let kept = Math.min(left, count);
@@ -60,7 +74,8 @@ export function limit(scope: Scope, plan: Limit): Executor {
       if (left === 0 && ties !== undefined) {
         batch.load(ties.reads);
         if (kept > 0) lastKey = ties.keyOf(columns, rows[kept - 1]!);
-        while (kept < count && ties.keyOf(columns, rows[kept]!) === lastKey) kept++;
+        for (; kept < count && ties.keyOf(columns, rows[kept]!) === lastKey; kept++)
+          if (scope.meter.budget.endRow(ties.work)) yield;
       }
       executor.isSatisfied = left === 0 && (ties === undefined || kept < count);
       batch.count = kept;
@@ -79,7 +94,7 @@ function limitPerPartition(scope: Scope, plan: Limit): Executor {
   let left = 0;
   return {
     types: scope.types,
-    push(batch) {
+    *push(batch) {
       const { columns, rows, count } = batch;
       batch.load(partitions.reads);
       batch.count = 0;
@@ -88,6 +103,7 @@ function limitPerPartition(scope: Scope, plan: Limit): Executor {
         if (key !== partition) left = Number(plan.limit);
         partition = key;
         if (left-- > 0) rows[batch.count++] = rows[i]!;
+        if (scope.meter.budget.endRow(partitions.work)) yield;
       }
       return batch;
     },

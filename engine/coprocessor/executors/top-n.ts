@@ -1,6 +1,7 @@
 /** The first rows in an order. NULL is least, and of equal rows the earlier one comes first. */
 import type { TopN as Plan } from "../../protocol/gen/tipb.ts";
 import { ENTRY_WORK } from "../../storage/read-budget.ts";
+import type { Steps } from "../expression/budget.ts";
 import type { Expression } from "../expression/expression.ts";
 import { comparatorOf } from "../expression/ordering.ts";
 import type { Meter } from "../meter.ts";
@@ -8,7 +9,7 @@ import type { FieldType } from "../types/field-type.ts";
 import type { Value } from "../types/value.ts";
 import { Batch, BATCH_ROWS, type Executor } from "./batch.ts";
 import { Least } from "./least.ts";
-import { compileIn, Grouping, type GroupKey, type Scope } from "./scope.ts";
+import { compileIn, fixedWorkOf, Grouping, type GroupKey, type Scope } from "./scope.ts";
 
 /** The sort keys, the row's number, and the row's columns. */
 type Entry = Value[];
@@ -21,6 +22,7 @@ export class TopN implements Executor {
   readonly #heap: Least<Entry>;
   readonly #meter: Meter;
   readonly #output: Batch;
+  readonly #rowWork: number;
   /** Taken from the heap, greatest first. */
   readonly #sorted: Entry[] = [];
   #partition: GroupKey | undefined;
@@ -39,9 +41,11 @@ export class TopN implements Executor {
             partitionBy.map(({ expr }) => expr),
           )
         : undefined;
-    const comparators = this.#keys.map(({ kind, type }) =>
-      comparatorOf(kind, type, scope.context.ports),
+    this.#rowWork = [...orderBy, ...partitionBy].reduce(
+      (sum, { expr }) => sum + fixedWorkOf(expr),
+      0,
     );
+    const comparators = this.#keys.map(({ kind, type }) => comparatorOf(kind, type, scope.context));
     this.#heap = new Least(Number(limit), (a, b) => {
       for (let i = 0; i < comparators.length; i++) {
         const x = a[i] ?? null;
@@ -53,7 +57,7 @@ export class TopN implements Executor {
     });
   }
 
-  push(batch: Batch): Batch {
+  *push(batch: Batch): Steps<Batch> {
     const { columns, rows, count } = batch;
     const keys = this.#keys;
     for (const { reads } of keys) batch.load(reads);
@@ -63,19 +67,20 @@ export class TopN implements Executor {
     for (let i = 0; i < count; i++) {
       const row = rows[i]!;
       const partition = this.#partitions?.keyOf(columns, row);
-      if (partition !== this.#partition) this.#emit(Number.POSITIVE_INFINITY);
+      if (partition !== this.#partition) yield* this.#emit(Number.POSITIVE_INFINITY);
       this.#partition = partition;
       for (let k = 0; k < keys.length; k++) probe[k] = keys[k]!.at(columns, row);
       probe[keys.length] = this.#seen++;
       if (this.#heap.admits(probe)) this.#add(probe, batch, row);
+      if (this.#meter.budget.endRow(this.#rowWork)) yield;
     }
     return this.#output.reset(this.#output.count);
   }
 
-  flush(): Batch | undefined {
+  *flush(): Steps<Batch | undefined> {
     if (this.#heap.items.length + this.#sorted.length === 0) return undefined;
     this.#output.count = 0;
-    this.#emit(BATCH_ROWS);
+    yield* this.#emit(BATCH_ROWS);
     return this.#output.reset(this.#output.count);
   }
 
@@ -85,22 +90,23 @@ export class TopN implements Executor {
     for (let offset = 0; offset < this.types.length; offset++)
       entry.push(meter.retain(batch.loadOne(offset, row)));
     for (const value of this.#heap.add(entry) ?? []) meter.release(value);
-    meter.work += ENTRY_WORK;
+    meter.budget.charge(ENTRY_WORK + entry.length);
   }
 
   /** Does `steps` of emptying the heap and then appending its rows to the output. */
-  #emit(steps: number): void {
+  *#emit(steps: number): Steps {
     const output = this.#output;
     let left = steps;
     for (; left > 0 && this.#heap.items.length > 0; left--) {
       this.#sorted.push(this.#heap.popGreatest());
-      this.#meter.work += ENTRY_WORK;
+      if (this.#meter.budget.endRow(ENTRY_WORK + this.#rowWork)) yield;
     }
     for (; left > 0 && this.#sorted.length > 0; left--, output.count++) {
       const entry = this.#sorted.pop()!;
       for (const [offset, column] of output.columns.entries())
         column[output.count] = entry[this.#keys.length + 1 + offset]!;
       for (const value of entry) this.#meter.release(value);
+      if (this.#meter.budget.endRow(entry.length)) yield;
     }
   }
 }

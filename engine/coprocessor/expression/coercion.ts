@@ -12,7 +12,7 @@ import { MysqlType, isBinaryString, isHybrid, isUnsigned } from "../types/field-
 import type { Kind } from "../types/field-type.ts";
 import { bitsOf, hybridBytes, hybridValue } from "../types/hybrid.ts";
 import { formatReal } from "../types/real-text.ts";
-import type { Value, ValueOf } from "../types/value.ts";
+import type { ValueOf } from "../types/value.ts";
 import type { EvalContext } from "./context.ts";
 import {
   bytesToDecimal,
@@ -23,6 +23,7 @@ import {
   realToInt,
 } from "./conversion.ts";
 import type { Evaluator, Expression } from "./expression.ts";
+import { metered, PARSE, TEXT } from "./work.ts";
 
 type Converters<From extends Kind> = {
   readonly [To in Kind]?: (value: ValueOf[From]) => ValueOf[To];
@@ -33,16 +34,20 @@ export function readAs<K extends Kind>(
   kind: K,
   context: EvalContext,
 ): Evaluator<K> {
-  const { at } = expression;
-  if (expression.kind === kind) return at as Evaluator<K>;
+  if (expression.kind === kind) return expression.at as Evaluator<K>;
   if (expression.constant === null || expression.type.tp === MysqlType.Null) return () => null;
   const convert = converters(expression, context)[expression.kind]?.[kind];
   if (convert === undefined)
     throw invalid(`expected a value of kind ${kind}, not ${expression.kind}`);
-  return (columns, row) => {
+  const { budget } = context;
+  const { at } = metered(expression, TEXT, budget);
+  const converted: Evaluator = (columns, row) => {
     const value = at(columns, row);
-    return value === null ? null : (convert(value as never) as Value<K>);
+    return value === null ? null : convert(value as never);
   };
+  // The names of an ENUM or SET can be long, and no function has been charged for them.
+  const result = { ...expression, kind, at: converted };
+  return (isHybrid(expression.type) ? metered(result, PARSE, budget) : result).at as Evaluator<K>;
 }
 
 function converters(
@@ -52,7 +57,10 @@ function converters(
   const unsigned = isUnsigned(type);
   // A hexadecimal or bit literal arrives as a binary string.
   const numeric = isHybrid(type) || (constant !== undefined && isBinaryString(type));
-  const number = (s: string): ValueOf["int"] => (isHybrid(type) ? hybridValue(s, type) : bitsOf(s));
+  const number = (s: string): ValueOf["int"] => {
+    context.budget.charge(4 * type.elems.length);
+    return isHybrid(type) ? hybridValue(s, type) : bitsOf(s);
+  };
   return {
     int: {
       real: Number,

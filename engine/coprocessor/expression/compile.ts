@@ -20,8 +20,16 @@ import type { Evaluator, Expression } from "./expression.ts";
 import { decodeLiteral, signedWord } from "./literal.ts";
 import { truthOf } from "./ordering.ts";
 import { findSignature } from "./registry.ts";
+import { COPY, metered, TEXT } from "./work.ts";
 
 export const MAX_EXPRESSION_DEPTH = 1000;
+/**
+ * Of compiling a node, a call, and each column that a call reads. All count as one row, which also
+ * limits the calls that a row can go through to about 50,000.
+ */
+const NODE_WORK = 512;
+const CALL_WORK = 4096;
+const READ_WORK = 32;
 
 export interface Condition {
   readonly reads: readonly number[];
@@ -40,7 +48,9 @@ export function compileExpression(
   columnTypes: readonly FieldType[],
   context: EvalContext,
 ): Expression {
-  const compiled = compile(expr, columnTypes, context, 1);
+  const root = compile(expr, columnTypes, context, 1);
+  // A function can make a long result from short arguments.
+  const compiled = expr.tp === ExprType.ScalarFunc ? metered(root, COPY, context.budget) : root;
   const kind = kindOf(compiled.type);
   if (compiled.kind === kind) return compiled;
   return {
@@ -57,7 +67,8 @@ export function compileCondition(
   columnTypes: readonly FieldType[],
   context: EvalContext,
 ): Condition {
-  const { kind, at, reads } = compileExpression(expr, columnTypes, context);
+  const compiled = compileExpression(expr, columnTypes, context);
+  const { kind, at, reads } = metered(compiled, TEXT, context.budget);
   if (kind === "int") return { reads, test: (columns, row) => (at(columns, row) ?? 0) !== 0 };
   const isTrue = truthOf<Kind>(kind);
   return {
@@ -77,6 +88,8 @@ function compile(
 ): Expression {
   if (depth > MAX_EXPRESSION_DEPTH)
     throw invalid(`an expression is nested more than ${MAX_EXPRESSION_DEPTH} levels deep`);
+  const { budget } = context;
+  budget.charge(NODE_WORK);
   if (expr.tp === ExprType.ColumnRef) return columnReference(expr, columnTypes);
   if (expr.tp !== ExprType.ScalarFunc) {
     const type = fieldTypeOf(expr.fieldType);
@@ -87,9 +100,14 @@ function compile(
   const found = findSignature(expr.sig);
   if (found === undefined)
     throw invalid(`scalar function ${ScalarFuncSigName(expr.sig)} is not supported`);
-  const { name, kind, build } = found;
+  const { name, kind, build, rate } = found;
+  budget.charge(CALL_WORK);
   const type = resultType(name, fieldTypeOf(expr.fieldType));
-  const args = expr.children.map((child) => compile(child, columnTypes, context, depth + 1));
+  const args = expr.children.map((child) => {
+    const arg = compile(child, columnTypes, context, depth + 1);
+    budget.charge(READ_WORK * arg.reads.length);
+    return rate === undefined ? arg : metered(arg, rate, budget);
+  });
   const at = build({ name, type, args, metadata: expr.val, context });
   const reads = [...new Set(args.flatMap((arg) => arg.reads))];
   return {

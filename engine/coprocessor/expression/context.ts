@@ -2,6 +2,7 @@
 import { UTC } from "../time/zone.ts";
 import type { Zone } from "../time/zone.ts";
 import { ErrorCode, SqlError } from "../types/errors.ts";
+import { EvalBudget } from "./budget.ts";
 import type { EvalPorts } from "./ports.ts";
 
 /** The bits of `DAGRequest.flags`. */
@@ -52,12 +53,17 @@ export interface EvalSettings {
 
 export interface EvalContext extends EvalSettings {
   readonly ports: EvalPorts;
+  readonly budget: EvalBudget;
   /** The first `maxWarnings` of `warningCount`. */
   readonly warnings: Warning[];
   warningCount: number;
 }
 
-export function evalContext(ports: EvalPorts, settings: Partial<EvalSettings> = {}): EvalContext {
+export function evalContext(
+  ports: EvalPorts,
+  settings: Partial<EvalSettings> = {},
+  budget: EvalBudget = new EvalBudget(),
+): EvalContext {
   return {
     flags: settings.flags ?? 0,
     sqlMode: settings.sqlMode ?? 0,
@@ -66,6 +72,7 @@ export function evalContext(ports: EvalPorts, settings: Partial<EvalSettings> = 
     divPrecisionIncrement: Math.min(settings.divPrecisionIncrement ?? 4, 30),
     maxWarnings: Math.min(settings.maxWarnings ?? 64, MAX_WARNINGS),
     ports,
+    budget,
     warnings: [],
     warningCount: 0,
   };

@@ -148,9 +148,9 @@ export function fitBytes(context: EvalContext, s: Bytes, type: FieldType): Bytes
   if (flen < 0) return s;
   if (s.length <= flen) {
     if (tp !== MysqlType.String || !isBinaryString(type)) return s;
-    return flen > MAX_RESULT_BYTES
-      ? resultTooLarge(context, "cast_as_binary")
-      : s.padEnd(flen, "\0");
+    if (flen > MAX_RESULT_BYTES) return resultTooLarge(context, "cast_as_binary");
+    context.budget.charge(flen);
+    return s.padEnd(flen, "\0");
   }
   const binary = type.charset === "binary";
   const blob = tp >= MysqlType.TinyBlob && tp <= MysqlType.Blob;

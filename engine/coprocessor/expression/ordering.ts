@@ -1,4 +1,7 @@
-/** Order, equality and truth of the values of each kind. None of the functions takes NULL. */
+/**
+ * Order, equality and truth of the values of each kind. None of the functions takes NULL.
+ * Comparators and keys charge for the length of their values.
+ */
 import { JsonType } from "../json/binary.ts";
 import { compareJson, jsonKey } from "../json/compare.ts";
 import { collationOf } from "../text/collation.ts";
@@ -11,7 +14,7 @@ import type { ValueOf } from "../types/value.ts";
 import { compareFloatVectors, dimensionsOf, floatVectorKey } from "../vector/float-vector.ts";
 import type { EvalContext } from "./context.ts";
 import { bytesToReal } from "./conversion.ts";
-import type { EvalPorts } from "./ports.ts";
+import { JSON_BYTE_WORK, PARSE } from "./work.ts";
 
 export type Comparator<K extends Kind = Kind> = (a: ValueOf[K], b: ValueOf[K]) => number;
 /** The same key of a `Map` for values that compare as equal. */
@@ -28,19 +31,54 @@ const NUMERIC = {
   key: (value: Int): Int => (value === 0 ? 0 : value),
 };
 
-const ORDERINGS: { readonly [K in Kind]: (type: FieldType, ports: EvalPorts) => Ordering<K> } = {
-  int: () => NUMERIC,
-  real: () => NUMERIC,
-  duration: () => NUMERIC,
-  decimal: () => ({ compare: compareDecimals, key: (d) => formatDecimal(trimDecimal(d)) }),
-  bytes: (type, ports) => {
-    const { compare, sortKey } = collationOf(type.collate, ports);
-    return { compare, key: sortKey };
-  },
-  time: () => ({ compare: compareTime, key: timeKey }),
-  json: () => ({ compare: compareJson, key: jsonKey }),
-  vector: () => ({ compare: compareFloatVectors, key: floatVectorKey }),
-};
+const ORDERINGS: { readonly [K in Kind]: (type: FieldType, context: EvalContext) => Ordering<K> } =
+  {
+    int: () => NUMERIC,
+    real: () => NUMERIC,
+    duration: () => NUMERIC,
+    decimal: () => ({ compare: compareDecimals, key: (d) => formatDecimal(trimDecimal(d)) }),
+    bytes: (type, context) => {
+      const { compare, sortKey, compareWork, byteWork } = collationOf(type.collate, context.ports);
+      return charged<"bytes">(context, { compare, key: sortKey }, compareWork, byteWork);
+    },
+    time: () => ({ compare: compareTime, key: timeKey }),
+    json: (_, context) =>
+      charged<"json">(
+        context,
+        { compare: compareJson, key: jsonKey },
+        (a, b) => JSON_BYTE_WORK * (a.length + b.length),
+        PARSE.ascii,
+      ),
+    vector: (_, context) =>
+      charged<"vector">(
+        context,
+        { compare: compareFloatVectors, key: floatVectorKey },
+        (a, b) => 8 * (a.length + b.length),
+        PARSE.ascii,
+      ),
+  };
+
+function charged<K extends "bytes" | "json" | "vector">(
+  { budget }: EvalContext,
+  { compare, key }: Ordering<K>,
+  compareWork: Comparator<K>,
+  byteWork: number,
+): Ordering<K> {
+  return {
+    compare(a, b) {
+      budget.charge(compareWork(a, b));
+      return compare(a, b);
+    },
+    key(value) {
+      budget.charge(byteWork * value.length);
+      return key(value);
+    },
+  };
+}
+
+/** V8 hashes such a string by its length alone, so a `Map` compares it with all of that length. */
+export const isUnhashed = (key: unknown): key is string =>
+  typeof key === "string" && key.length > 16_383;
 
 const JSON_ZERO = Uint8Array.of(JsonType.int, 0, 0, 0, 0, 0, 0, 0, 0);
 
@@ -58,17 +96,17 @@ const TRUTH: { readonly [K in Kind]: Truth<K> } = {
 export function comparatorOf<K extends Kind>(
   kind: K,
   type: FieldType,
-  ports: EvalPorts,
+  context: EvalContext,
 ): Comparator<K> {
-  return ORDERINGS[kind](type, ports).compare;
+  return ORDERINGS[kind](type, context).compare;
 }
 
 export function groupKeyOf<K extends Kind>(
   kind: K,
   type: FieldType,
-  ports: EvalPorts,
+  context: EvalContext,
 ): GroupKey<K> {
-  return ORDERINGS[kind](type, ports).key;
+  return ORDERINGS[kind](type, context).key;
 }
 
 export function truthOf<K extends Kind>(kind: K): Truth<K> {

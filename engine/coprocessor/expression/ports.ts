@@ -1,6 +1,7 @@
 /** What evaluation takes from the platform. The simulator supplies deterministic ones. */
 import type { ZoneSource } from "../time/zone.ts";
 import type { Bytes } from "../types/value.ts";
+import type { EvalBudget } from "./budget.ts";
 
 export type HashName = "md5" | "sha1" | "sha224" | "sha256" | "sha384" | "sha512";
 export type ChineseCharset = "gbk" | "gb18030";
@@ -18,12 +19,19 @@ export interface RegexpMatch {
   /** Offsets in UTF-16 units. */
   readonly start: number;
   readonly end: number;
-  /** Group 0 is the whole match. */
-  readonly groups: readonly (string | undefined)[];
+  /**
+   * Of groups 0 to 9, where 0 is the whole match. Undefined if the pattern has no such group. Valid
+   * until the next match is read.
+   */
+  readonly group: (index: number) => string | undefined;
 }
 
-/** Works on text, not on byte strings. One search takes time linear in the length of the text. */
+/** Works on text, not on byte strings. Searches charge all but one pass over the text. */
 export interface Regexp {
+  /** An estimate of its memory, without the cache. */
+  readonly bytes: number;
+  readonly cacheBytes: () => number;
+  readonly clearCache: () => void;
   readonly test: (text: string) => boolean;
   readonly matches: (text: string) => Iterable<RegexpMatch>;
 }
@@ -38,6 +46,6 @@ export interface EvalPorts {
   readonly weights: (table: WeightTable) => (codePoint: number) => Bytes;
   /** Maps a character to the UTF-8 of its other case, by the rules of MySQL for GB18030. */
   readonly gb18030Case: (to: "upper" | "lower") => (codePoint: number) => Bytes;
-  /** Compiles RE2 syntax, or says why it is invalid. */
-  readonly regexp: (pattern: string) => Regexp | { readonly error: string };
+  /** Compiles RE2 syntax, or says why it is invalid. Compiling and searching charge `budget`. */
+  readonly regexp: (pattern: string, budget: EvalBudget) => Regexp | { readonly error: string };
 }

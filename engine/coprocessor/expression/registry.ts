@@ -18,9 +18,11 @@ import { TIME_FUNCTIONS } from "../functions/time.ts";
 import { UUIDS } from "../functions/uuid.ts";
 import { VECTOR_FUNCTIONS } from "../functions/vector.ts";
 import type { Signature, Signatures } from "./expression.ts";
+import { type Rate, rateOf } from "./work.ts";
 
 export interface NamedSignature extends Signature {
   readonly name: string;
+  readonly rate: Rate | undefined;
 }
 
 const GROUPS: readonly Signatures[] = [
@@ -48,7 +50,7 @@ const REGISTRY: ReadonlyMap<number, NamedSignature> = new Map(
   GROUPS.flatMap((group) => Object.entries(group)).map(([name, signature]) => {
     const number = NUMBERS[name];
     assert(number !== undefined, `${name} is a signature of tipb`);
-    return [number, { name, ...signature }];
+    return [number, { name, rate: rateOf(name), ...signature }];
   }),
 );
 

@@ -1,13 +1,15 @@
 /** Comparisons, IN, FIELD and IS NULL. Strings compare in the collation of the call. */
 import { readAs } from "../expression/coercion.ts";
 import type { Call, Evaluator, Signature, Signatures } from "../expression/expression.ts";
-import { comparatorOf, groupKeyOf } from "../expression/ordering.ts";
+import { comparatorOf, groupKeyOf, isUnhashed } from "../expression/ordering.ts";
 import type { Comparator } from "../expression/ordering.ts";
 import { argument, argumentsFrom, operand, signature } from "../expression/signature.ts";
 import type { Kind } from "../types/field-type.ts";
 import { asSigned } from "../types/integer.ts";
 import type { Int } from "../types/integer.ts";
 import { ALL_KINDS, SCALAR_KINDS, forKinds } from "./families.ts";
+
+const CANDIDATE_WORK = 32;
 
 export const COMPARISON: Signatures = {
   ...forKinds(ALL_KINDS, (kind, name) => ({
@@ -43,7 +45,7 @@ function comparison(kind: Kind, ifLess: number, ifEqual: number, ifGreater: numb
       };
     }
     const [left, right] = [argument(call, 0, kind), argument(call, 1, kind)];
-    const compare = comparatorOf(kind, call.type, call.context.ports);
+    const compare = comparatorOf(kind, call.type, call.context);
     return (columns, row) => {
       const a = left(columns, row);
       const b = right(columns, row);
@@ -56,7 +58,7 @@ function comparison(kind: Kind, ifLess: number, ifEqual: number, ifGreater: numb
 
 function nullSafeEqual(call: Call, kind: Kind): Evaluator<"int"> {
   const [left, right] = [argument(call, 0, kind), argument(call, 1, kind)];
-  const compare = comparatorOf(kind, call.type, call.context.ports);
+  const compare = comparatorOf(kind, call.type, call.context);
   return (columns, row) => {
     const a = left(columns, row);
     const b = right(columns, row);
@@ -69,17 +71,22 @@ function isNull(call: Call): Evaluator<"int"> {
   return (columns, row) => (at(columns, row) === null ? 1 : 0);
 }
 
-/** Literals go into a hash set; other candidates are compared one by one. */
+/** Literals that are not very long go into a hash set; other candidates are compared one by one. */
 function isIn(call: Call, kind: Kind): Evaluator<"int"> {
   const subject = argument(call, 0, kind);
-  const keyOf = groupKeyOf(kind, call.type, call.context.ports);
-  const compare = comparatorOf(kind, call.type, call.context.ports);
+  const keyOf = groupKeyOf(kind, call.type, call.context);
+  const compare = comparatorOf(kind, call.type, call.context);
   const literals = new Set<unknown>();
   const others: Evaluator[] = [];
   for (const arg of call.args.slice(1)) {
     const { constant } = arg;
-    if (constant === null) literals.add(null);
-    else if (constant !== undefined && arg.kind === kind) literals.add(keyOf(constant));
+    const key =
+      constant === null
+        ? null
+        : constant !== undefined && arg.kind === kind
+          ? keyOf(constant)
+          : undefined;
+    if (key !== undefined && !isUnhashed(key)) literals.add(key);
     else others.push(readAs(arg, kind, call.context));
   }
   const ifAbsent = literals.has(null) ? null : 0;
@@ -87,6 +94,7 @@ function isIn(call: Call, kind: Kind): Evaluator<"int"> {
     const value = subject(columns, row);
     if (value === null) return null;
     if (literals.size > 0 && literals.has(keyOf(value))) return 1;
+    call.context.budget.charge(CANDIDATE_WORK * others.length);
     let result = ifAbsent;
     for (const other of others) {
       const candidate = other(columns, row);
@@ -104,7 +112,7 @@ function field(call: Call, kind: Kind): Evaluator<"int"> {
   const compare: Comparator =
     kind === "int"
       ? (a, b) => Number(asSigned(a as Int) !== asSigned(b as Int))
-      : comparatorOf<Kind>(kind, call.type, call.context.ports);
+      : comparatorOf<Kind>(kind, call.type, call.context);
   return (columns, row) => {
     const value = subject(columns, row);
     if (value === null) return 0;

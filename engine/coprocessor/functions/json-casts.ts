@@ -43,9 +43,12 @@ export const JSON_CASTS: Signatures = {
     const from = argumentType(call, 0);
     // A function such as IFNULL(enum, bit) compares as binary, but its result is text.
     if (!isBinaryString(from) || (from.charset !== "" && from.charset !== "binary"))
-      return hasFlag(call.type, FieldFlag.ParseToJson) ? parseJson(text) : stringNode(text);
+      return hasFlag(call.type, FieldFlag.ParseToJson)
+        ? parseJson(text, call.context.budget)
+        : stringNode(text);
     const size = from.tp === MysqlType.String && from.flen > 0 ? from.flen : text.length;
     if (size > MAX_RESULT_BYTES) return resultTooLarge(call.context, "cast_as_json");
+    call.context.budget.charge(2 * size);
     return opaqueNode(from.tp, text.slice(0, size).padEnd(size, "\0"));
   }),
 

@@ -1,11 +1,13 @@
 /** JSON functions. SQL's NULL as a document or path gives NULL; as a value it is JSON's null. */
+import type { EvalBudget } from "../expression/budget.ts";
 import { warn } from "../expression/context.ts";
 import type { Call, Signature, Signatures } from "../expression/expression.ts";
 import { argument, binary, operand, signature, unary } from "../expression/signature.ts";
-import { childCount, isContainer, isObject, rootOf, typeName } from "../json/binary.ts";
+import { JSON_BYTE_WORK } from "../expression/work.ts";
+import { childCount, isContainer, isObject, NODE_WORK, rootOf, typeName } from "../json/binary.ts";
 import type { JsonMember, JsonNode } from "../json/binary.ts";
 import { arrayNode, checkDepth, documentOf, NULL_NODE, objectNode } from "../json/builder.ts";
-import { compareNodes, contains } from "../json/compare.ts";
+import { contains, isEqual } from "../json/compare.ts";
 import {
   appendAt,
   asElements,
@@ -26,6 +28,7 @@ import type { Bytes, Columns } from "../types/value.ts";
 type Read<T> = (columns: Columns, row: number) => T;
 
 const DEPRECATED_SYNTAX = 1681;
+const PATH_BYTE_WORK = 256;
 
 export const JSON_FUNCTIONS: Signatures = {
   JsonTypeSig: unary("json", "bytes", (json) => typeName(rootOf(json))),
@@ -36,28 +39,32 @@ export const JSON_FUNCTIONS: Signatures = {
     const { at } = operand(call, 0);
     return (columns, row) => (at(columns, row) === null ? null : 0);
   }),
-  JsonMemberOfSig: binary("json", "json", "int", (value, array) => {
-    const wanted = rootOf(value);
-    return Number(asElements(rootOf(array)).some((element) => compareNodes(element, wanted) === 0));
+  JsonMemberOfSig: binary("json", "json", "int", (value, array, { context: { budget } }) => {
+    const [wanted, root] = [rootOf(value), rootOf(array)];
+    if (isContainer(root)) budget.charge(NODE_WORK * childCount(root));
+    return Number(asElements(root).some((element) => isEqual(element, wanted, budget)));
   }),
   JsonLengthSig: inspecting(1, (target) => (isContainer(target) ? childCount(target) : 1)),
-  JsonContainsSig: inspecting(2, (target, [candidate]) => Number(contains(target, candidate!))),
+  JsonContainsSig: inspecting(2, (target, [candidate], budget) =>
+    Number(contains(target, candidate!, budget)),
+  ),
 
-  JsonExtractSig: withPaths((root, paths) => {
-    if (paths.length === 1 && isExact(paths[0]!)) return select(root, paths[0])[0] ?? null;
-    const found = paths.flatMap((path) => select(root, path));
+  JsonExtractSig: withPaths((root, paths, budget) => {
+    if (paths.length === 1 && isExact(paths[0]!)) return select(root, paths[0], budget)[0] ?? null;
+    const found = paths.flatMap((path) => select(root, path, budget));
+    for (const { body } of found) budget.charge(body.length);
     return found.length === 0 ? null : arrayNode(found);
   }),
-  JsonRemoveSig: withPaths((root, paths) =>
-    paths.reduce((node, path) => removeAt(node, exactPath(path)), root),
+  JsonRemoveSig: withPaths((root, paths, budget) =>
+    paths.reduce((node, path) => removeAt(node, exactPath(path), budget), root),
   ),
   JsonSetSig: editing(setAt),
   JsonInsertSig: editing(insertAt),
   JsonReplaceSig: editing(replaceAt),
   JsonArrayAppendSig: editing(appendAt),
 
-  JsonArraySig: combining((values) =>
-    checkDepth(arrayNode(values.map((value) => value ?? NULL_NODE))),
+  JsonArraySig: combining((values, { context }) =>
+    checkDepth(arrayNode(values.map((value) => value ?? NULL_NODE)), context.budget),
   ),
   JsonObjectSig: returningJson((call) => {
     const readers = positions(call, 0, 2).map((i): Read<JsonMember> => {
@@ -69,9 +76,10 @@ export const JSON_FUNCTIONS: Signatures = {
         return [key, readValue(columns, row) ?? NULL_NODE];
       };
     });
-    return (columns, row) => checkDepth(objectNode(readers.map((read) => read(columns, row))));
+    return (columns, row) =>
+      checkDepth(objectNode(readers.map((read) => read(columns, row))), call.context.budget);
   }),
-  JsonMergeSig: combining((values, { context }) => {
+  JsonMergeSig: merging((values, { context }) => {
     if (!values.every((value) => value !== null)) return null;
     warn(
       context,
@@ -81,7 +89,7 @@ export const JSON_FUNCTIONS: Signatures = {
     return mergePreserving(values);
   }),
   // A patch that is no object replaces its target, even an unknown one.
-  JsonMergePatchSig: combining(([first = null, ...patches]) =>
+  JsonMergePatchSig: merging(([first = null, ...patches]) =>
     patches.reduce(
       (target, patch) =>
         patch !== null && isObject(patch) ? target && mergePatch(target, patch) : patch,
@@ -112,15 +120,29 @@ function combining(apply: (values: (JsonNode | null)[], call: Call) => JsonNode 
   });
 }
 
+/** Each value is merged with the result of all before it. */
+function merging(apply: (values: (JsonNode | null)[], call: Call) => JsonNode | null): Signature {
+  return combining((values, call) => {
+    let bytes = 0;
+    for (const value of values) {
+      bytes += value?.body.length ?? 0;
+      call.context.budget.charge(JSON_BYTE_WORK * bytes);
+    }
+    return apply(values, call);
+  });
+}
+
 /** `f(document, path, ...)` */
-function withPaths(apply: (root: JsonNode, paths: Path[]) => JsonNode | null): Signature {
+function withPaths(
+  apply: (root: JsonNode, paths: Path[], budget: EvalBudget) => JsonNode | null,
+): Signature {
   return returningJson((call) => {
     const readRoot = nodeArgument(call, 0);
     const readPaths = pathArguments(call, 1, 1);
     return (columns, row) => {
       const root = readRoot(columns, row);
       const paths = root && readPaths(columns, row);
-      return root && paths && apply(root, paths);
+      return root && paths && apply(root, paths, call.context.budget);
     };
   });
 }
@@ -136,8 +158,9 @@ function editing(edit: Edit): Signature {
       const values = readers.map((read) => read(columns, row) ?? NULL_NODE);
       const paths = root && readPaths(columns, row);
       if (root === null || paths === null) return null;
+      const { budget } = call.context;
       return paths.reduce(
-        (node, path, i) => checkDepth(edit(node, exactPath(path), values[i]!)),
+        (node, path, i) => checkDepth(edit(node, exactPath(path), values[i]!, budget), budget),
         root,
       );
     };
@@ -147,7 +170,7 @@ function editing(edit: Edit): Signature {
 /** `count` documents, then an optional path into the first. */
 function inspecting(
   count: number,
-  apply: (target: JsonNode, others: JsonNode[]) => number,
+  apply: (target: JsonNode, others: JsonNode[], budget: EvalBudget) => number,
 ): Signature {
   return signature("int", (call) => {
     const readers = Array.from({ length: count }, (_, i) => nodeArgument(call, i));
@@ -156,8 +179,9 @@ function inspecting(
       const documents = readers.map((read) => read(columns, row));
       if (!documents.every((node) => node !== null)) return null;
       const paths = readPaths(columns, row);
-      const target = paths && select(documents[0]!, exactPath(paths[0] ?? []))[0];
-      return target ? apply(target, documents.slice(1)) : null;
+      const { budget } = call.context;
+      const target = paths && select(documents[0]!, exactPath(paths[0] ?? []), budget)[0];
+      return target ? apply(target, documents.slice(1), budget) : null;
     };
   });
 }
@@ -179,7 +203,9 @@ function pathArguments(call: Call, start: number, step: number): Read<Path[] | n
     for (const [i, read] of readers.entries()) {
       const text = read(columns, row);
       if (text === null) return null;
-      if (text !== texts[i]) paths[i] = parsePath(text);
+      if (text === texts[i]) continue;
+      call.context.budget.charge(PATH_BYTE_WORK * text.length);
+      paths[i] = parsePath(text);
       texts[i] = text;
     }
     return paths;

@@ -1,8 +1,10 @@
 /** LIKE and the REGEXP functions. Each call keeps the last pattern that it compiled. */
+import type { EvalBudget } from "../expression/budget.ts";
 import { MAX_RESULT_BYTES, resultTooLarge } from "../expression/context.ts";
 import type { Call, Evaluator, Signatures } from "../expression/expression.ts";
 import type { Regexp, RegexpMatch } from "../expression/ports.ts";
 import { argument, prepared, signature, ternary } from "../expression/signature.ts";
+import { COPY, TEXT, workOf } from "../expression/work.ts";
 import { collationOf } from "../text/collation.ts";
 import { compileLike } from "../text/like.ts";
 import { TextBuilder, bytesOf, characterCount, characterOffset, textOf } from "../text/utf8.ts";
@@ -20,11 +22,18 @@ interface Search {
 }
 
 const MAX_PATTERN_BYTES = 64 * 1024;
+/** For all regular expressions of a request. */
+const MAX_COMPILED_BYTES = 32 << 20;
+const MAX_CACHE_BYTES = 16 << 20;
+/** Of appending one piece of a replacement. */
+const PIECE_WORK = 64;
 
 export const PATTERNS: Signatures = {
   LikeSig: prepared("int", ({ type, context }) => {
     const collation = collationOf(type.collate, context.ports);
-    const compile = cacheLast((pattern, escape: number) => compileLike(pattern, escape, collation));
+    const compile = cacheLast((pattern, escape: number) =>
+      compileLike(pattern, escape, collation, context.budget),
+    );
     return ternary("bytes", "bytes", "int", "int", (s, pattern, escape) =>
       Number(compile(pattern, Number(escape) & 0xff)(s)),
     );
@@ -41,7 +50,10 @@ export const PATTERNS: Signatures = {
     return searching<"bytes">(call, 3, 5, (search, columns, row) => {
       const template = templateAt(columns, row);
       if (template === null) return null;
-      return replaceMatches(search, template) ?? resultTooLarge(call.context, "regexp_replace");
+      return (
+        replaceMatches(search, template, call.context.budget) ??
+        resultTooLarge(call.context, "regexp_replace")
+      );
     });
   }),
 };
@@ -59,7 +71,22 @@ function searching<K extends Kind>(
     .map((_, i) => argument(call, firstNumber + i, "int"));
   const matchTypeAt: Evaluator<"bytes"> =
     call.args.length > matchTypeIndex ? argument(call, matchTypeIndex, "bytes") : () => "";
-  const compile = cacheLast((pattern, matchType: Bytes) => compileRegexp(call, pattern, matchType));
+  const { budget } = call.context;
+  let [bytes, cacheBytes] = [0, 0];
+  const compile = cacheLast((pattern, matchType: Bytes) => {
+    const regexp = compileRegexp(call, pattern, matchType);
+    budget.patternBytes += regexp.bytes - bytes;
+    ({ bytes } = regexp);
+    if (budget.patternBytes > MAX_COMPILED_BYTES)
+      throw regexpError(`Patterns need more than ${MAX_COMPILED_BYTES} bytes`);
+    return regexp;
+  });
+  const countCache = (regexp: Regexp): void => {
+    budget.patternCacheBytes -= cacheBytes;
+    if (budget.patternCacheBytes + regexp.cacheBytes() > MAX_CACHE_BYTES) regexp.clearCache();
+    cacheBytes = regexp.cacheBytes();
+    budget.patternCacheBytes += cacheBytes;
+  };
   return (columns, row) => {
     const subject = subjectAt(columns, row);
     const pattern = patternAt(columns, row);
@@ -68,7 +95,10 @@ function searching<K extends Kind>(
     if (subject === null || pattern === null || matchType === null || given.includes(null))
       return null;
     const numbers = given.map((n) => Number(asSigned(n ?? 0)));
-    return apply({ subject, regexp: compile(pattern, matchType), numbers }, columns, row);
+    const regexp = compile(pattern, matchType);
+    const result = apply({ subject, regexp, numbers }, columns, row);
+    countCache(regexp);
+    return result;
   };
 }
 
@@ -83,7 +113,10 @@ function compileRegexp({ type, context }: Call, pattern: Bytes, matchType: Bytes
   const ignoresCase = options.lastIndexOf("i") > options.lastIndexOf("c");
   const flags =
     (ignoresCase ? "i" : "") + ["m", "s"].filter((flag) => options.includes(flag)).join("");
-  const regexp = context.ports.regexp((flags === "" ? "" : `(?${flags})`) + textOf(pattern));
+  const regexp = context.ports.regexp(
+    (flags === "" ? "" : `(?${flags})`) + textOf(pattern),
+    context.budget,
+  );
   if ("error" in regexp) throw regexpError(regexp.error);
   return regexp;
 }
@@ -116,6 +149,7 @@ function matchedPosition({
 function replaceMatches(
   { subject, regexp, numbers: [position = 1, occurrence = 0] }: Search,
   template: Bytes,
+  budget: EvalBudget,
 ): Bytes | undefined {
   const offset = offsetOf(subject, position);
   const text = textOf(subject.slice(offset));
@@ -124,16 +158,17 @@ function replaceMatches(
   const result = new TextBuilder();
   result.append(subject.slice(0, offset));
   let copied = 0;
-  for (const { start, end, groups } of occurrence === 0
+  for (const { start, end, group } of occurrence === 0
     ? regexp.matches(text)
     : nthMatch(regexp, text, occurrence)) {
     result.append(bytesOf(text.slice(copied, start)));
     copied = end;
     for (const [i, piece] of pieces.entries()) {
-      const group = i % 2 === 1 && /\d/.test(piece) ? Number(piece) : undefined;
-      if (group !== undefined && group >= groups.length)
-        throw regexpError("Substitution number is out of range");
-      result.append(group === undefined ? piece : bytesOf(groups[group] ?? ""));
+      const isGroup = i % 2 === 1 && /\d/.test(piece);
+      const part = isGroup ? group(Number(piece)) : piece;
+      if (part === undefined) throw regexpError("Substitution number is out of range");
+      budget.charge(PIECE_WORK + workOf(part, isGroup ? TEXT : COPY));
+      result.append(isGroup ? bytesOf(part) : part);
       if (result.length > MAX_RESULT_BYTES) return undefined;
     }
   }

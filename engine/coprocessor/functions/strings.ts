@@ -14,6 +14,7 @@ import {
 } from "../expression/signature.ts";
 import { changeCase, decodeText, encodeText } from "../text/charset.ts";
 import type { LetterCase } from "../text/charset.ts";
+import { indexOf } from "../text/search.ts";
 import {
   TextBuilder,
   characterCount,
@@ -40,6 +41,7 @@ const CHARACTER: Unit = {
   slice: (s, start, end) => wellFormed(s.slice(characterOffset(s, start), characterOffset(s, end))),
 };
 const MAX_SPACES = 16 * 1024 * 1024;
+const REPLACEMENT_WORK = 32;
 
 export const STRINGS: Signatures = {
   ...positional("", BYTE),
@@ -61,7 +63,9 @@ export const STRINGS: Signatures = {
   Space: unary("int", "bytes", (n, { context }) => {
     const count = Math.max(0, Number(asSigned(n)));
     if (count > MAX_RESULT_BYTES) return resultTooLarge(context, "space");
-    return count > MAX_SPACES ? null : " ".repeat(count);
+    if (count > MAX_SPACES) return null;
+    context.budget.charge(count);
+    return " ".repeat(count);
   }),
   HexIntArg: unary("int", "bytes", (n) => asUnsigned(n).toString(16).toUpperCase()),
   HexStrArg: unary("bytes", "bytes", (s, { context }) =>
@@ -134,6 +138,7 @@ function concatWithSeparator(call: Call): Evaluator<"bytes"> {
     for (const at of parts) {
       const part = at(columns, row);
       if (part === null) continue;
+      call.context.budget.charge(separator.length);
       result = result === undefined ? part : result + separator + part;
       if (result.length > MAX_RESULT_BYTES) return resultTooLarge(call.context, "concat_ws");
     }
@@ -145,7 +150,9 @@ function replace(s: Bytes, from: Bytes, to: Bytes, { context }: Call): Bytes | n
   if (from === "") return s;
   const result = new TextBuilder();
   let start = 0;
-  for (let at = s.indexOf(from); at >= 0; at = s.indexOf(from, start)) {
+  const { budget } = context;
+  for (let at = indexOf(s, from, 0, budget); at >= 0; at = indexOf(s, from, start, budget)) {
+    budget.charge(REPLACEMENT_WORK + to.length);
     const part = s.slice(start, at) + to;
     start = at + from.length;
     if (result.length + part.length + s.length - start > MAX_RESULT_BYTES)

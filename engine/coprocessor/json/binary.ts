@@ -16,6 +16,7 @@
  */
 import { keyFromRange } from "../../base/bytes.ts";
 import { readVarint } from "../../base/varint.ts";
+import type { EvalBudget } from "../expression/budget.ts";
 import { readChunkTime } from "../time/codec.ts";
 import { durationFromNanos, MAX_FSP } from "../time/duration.ts";
 import type { Duration } from "../time/duration.ts";
@@ -51,6 +52,9 @@ export const JsonType = {
 export const HEADER_SIZE = 8;
 export const KEY_ENTRY_SIZE = 6;
 export const VALUE_ENTRY_SIZE = 5;
+
+/** The work of reading one value of a container. */
+export const NODE_WORK = 96;
 
 const MYSQL_VARCHAR = 15;
 const MYSQL_BIT = 16;
@@ -96,22 +100,34 @@ export function childrenOf(node: JsonNode): JsonNode[] {
   return size <= node.body.length ? children : malformed();
 }
 
-export const membersOf = (object: JsonNode): JsonMember[] =>
-  childrenOf(object).map((value, i) => [keyAt(object, i), value]);
+export function membersOf(object: JsonNode): JsonMember[] {
+  let size = 0;
+  return childrenOf(object).map((value, i) => {
+    const key = keyAt(object, i);
+    // Keys that share bytes would take far more memory than the document.
+    size += key.length;
+    return size <= object.body.length ? [key, value] : malformed();
+  });
+}
 
-export function keyAt({ body }: JsonNode, index: number): string {
+function keyAt({ body }: JsonNode, index: number): string {
   const entry = HEADER_SIZE + index * KEY_ENTRY_SIZE;
   const start = readUint32(body, entry);
   const end = start + (body[entry + 4]! | (body[entry + 5]! << 8));
   return end <= body.length ? keyFromRange(body, start, end) : malformed();
 }
 
-export function findMember(object: JsonNode, key: string): JsonNode | undefined {
+export function findMember(
+  object: JsonNode,
+  key: string,
+  budget: EvalBudget,
+): JsonNode | undefined {
   let low = 0;
   let high = childCount(object);
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const found = keyAt(object, middle);
+    budget.charge(32 + found.length);
     if (found === key) return childAt(object, middle);
     if (found < key) low = middle + 1;
     else high = middle;

@@ -2,6 +2,7 @@
 import { writeKey } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { varintSize, writeVarint } from "../../base/varint.ts";
+import type { EvalBudget } from "../expression/budget.ts";
 import { MAX_RESULT_BYTES } from "../expression/context.ts";
 import { writeChunkTime } from "../time/codec.ts";
 import { durationToNanos, MAX_FSP } from "../time/duration.ts";
@@ -12,10 +13,13 @@ import { ErrorCode, SqlError } from "../types/errors.ts";
 import type { Int } from "../types/integer.ts";
 import type { Bytes } from "../types/value.ts";
 import {
+  childCount,
   childrenOf,
   HEADER_SIZE,
+  isContainer,
   JsonType,
   KEY_ENTRY_SIZE,
+  NODE_WORK,
   VALUE_ENTRY_SIZE,
   viewOf,
 } from "./binary.ts";
@@ -40,9 +44,10 @@ export function documentOf({ type, body }: JsonNode): Json {
   return json;
 }
 
-export function checkDepth(node: JsonNode, depth = 0): JsonNode {
+export function checkDepth(node: JsonNode, budget: EvalBudget, depth = 0): JsonNode {
   if (depth > MAX_JSON_DEPTH) throw tooDeep();
-  for (const child of childrenOf(node)) checkDepth(child, depth + 1);
+  if (isContainer(node)) budget.charge(NODE_WORK * childCount(node));
+  for (const child of childrenOf(node)) checkDepth(child, budget, depth + 1);
   return node;
 }
 

@@ -1,5 +1,7 @@
 /** The order of JSON values: by type first, then by value. All numbers count as one type. */
 import { keyFromBytes } from "../../base/bytes.ts";
+import type { EvalBudget } from "../expression/budget.ts";
+import { JSON_BYTE_WORK } from "../expression/work.ts";
 import { compareTime } from "../time/time.ts";
 import {
   booleanOf,
@@ -8,17 +10,18 @@ import {
   durationOf,
   findMember,
   isArray,
+  isContainer,
   isObject,
   JsonType,
-  keyAt,
   membersOf,
+  NODE_WORK,
   numberOf,
   rootOf,
   stringOf,
   timeOf,
   typeName,
 } from "./binary.ts";
-import type { Json, JsonNode } from "./binary.ts";
+import type { Json, JsonMember, JsonNode } from "./binary.ts";
 
 const TYPE_RANKS: Readonly<Record<string, number>> = {
   NULL: 0,
@@ -45,7 +48,7 @@ export const compareJson = (a: Json, b: Json): number => compareNodes(rootOf(a),
 /** The key for grouping, in which 1 and 1.0 are the same. */
 export const jsonKey = (json: Json): string => nodeKey(rootOf(json));
 
-export function compareNodes(a: JsonNode, b: JsonNode): number {
+function compareNodes(a: JsonNode, b: JsonNode): number {
   const byType = order(TYPE_RANKS[typeName(a)]!, TYPE_RANKS[typeName(b)]!);
   if (byType !== 0) return byType;
   switch (a.type) {
@@ -59,9 +62,12 @@ export function compareNodes(a: JsonNode, b: JsonNode): number {
     case JsonType.opaque:
       return order(stringOf(a), stringOf(b));
     case JsonType.array:
-      return compareChildren(a, b) || order(childCount(a), childCount(b));
+      return compareLists(childrenOf(a), childrenOf(b), compareNodes);
     case JsonType.object:
-      return order(childCount(a), childCount(b)) || compareChildren(a, b);
+      return (
+        order(childCount(a), childCount(b)) ||
+        compareLists(membersOf(a), membersOf(b), compareMembers)
+      );
     case JsonType.duration:
       return order(durationOf(a), durationOf(b));
     default:
@@ -69,29 +75,39 @@ export function compareNodes(a: JsonNode, b: JsonNode): number {
   }
 }
 
+export function isEqual(a: JsonNode, b: JsonNode, budget: EvalBudget): boolean {
+  const rate = a.type !== b.type ? 0 : isContainer(a) ? JSON_BYTE_WORK : 1;
+  budget.charge(NODE_WORK + rate * (a.body.length + b.body.length));
+  return compareNodes(a, b) === 0;
+}
+
 /** `JSON_CONTAINS` */
-export function contains(target: JsonNode, candidate: JsonNode): boolean {
+export function contains(target: JsonNode, candidate: JsonNode, budget: EvalBudget): boolean {
   if (isArray(target)) {
+    const listed = isArray(candidate) ? candidate : target;
+    budget.charge(NODE_WORK * (1 + childCount(listed)));
     return isArray(candidate)
-      ? childrenOf(candidate).every((element) => contains(target, element))
-      : childrenOf(target).some((element) => contains(element, candidate));
+      ? childrenOf(candidate).every((element) => contains(target, element, budget))
+      : childrenOf(target).some((element) => contains(element, candidate, budget));
   }
-  if (!isObject(target) || !isObject(candidate)) return compareNodes(target, candidate) === 0;
+  if (!isObject(target) || !isObject(candidate)) return isEqual(target, candidate, budget);
+  budget.charge(4 * NODE_WORK * (1 + childCount(candidate)) + candidate.body.length);
   return membersOf(candidate).every(([key, value]) => {
-    const found = findMember(target, key);
-    return found !== undefined && contains(found, value);
+    const found = findMember(target, key, budget);
+    return found !== undefined && contains(found, value, budget);
   });
 }
 
-function compareChildren(a: JsonNode, b: JsonNode): number {
-  const [left, right] = [childrenOf(a), childrenOf(b)];
+function compareLists<T>(left: T[], right: T[], compare: (a: T, b: T) => number): number {
   for (let i = 0; i < left.length && i < right.length; i++) {
-    const byKey = isObject(a) ? order(keyAt(a, i), keyAt(b, i)) : 0;
-    const result = byKey || compareNodes(left[i]!, right[i]!);
+    const result = compare(left[i]!, right[i]!);
     if (result !== 0) return result;
   }
-  return 0;
+  return order(left.length, right.length);
 }
+
+const compareMembers = ([aKey, a]: JsonMember, [bKey, b]: JsonMember): number =>
+  order(aKey, bKey) || compareNodes(a, b);
 
 function compareNumbers(a: number | bigint, b: number | bigint): number {
   if (typeof a === typeof b) return order(a, b);

@@ -1,35 +1,51 @@
 /** Edits and merges of JSON values. Only the containers above a change are rebuilt. */
-import { childrenOf, isArray, isJsonNull, isObject, membersOf } from "./binary.ts";
+import type { EvalBudget } from "../expression/budget.ts";
+import {
+  childCount,
+  childrenOf,
+  isArray,
+  isContainer,
+  isJsonNull,
+  isObject,
+  membersOf,
+  NODE_WORK,
+} from "./binary.ts";
 import type { JsonNode } from "./binary.ts";
 import { arrayNode, NULL_NODE, objectNode } from "./builder.ts";
 import { rootNotAllowed } from "./errors.ts";
 import { follow, select } from "./path.ts";
 import type { ExactLeg } from "./path.ts";
 
-export type Edit = (root: JsonNode, path: readonly ExactLeg[], value: JsonNode) => JsonNode;
+export type Edit = (
+  root: JsonNode,
+  path: readonly ExactLeg[],
+  value: JsonNode,
+  budget: EvalBudget,
+) => JsonNode;
 
-export const replaceAt: Edit = (root, path, value) => update(root, path, () => value);
+export const replaceAt: Edit = (root, path, value, budget) =>
+  update(root, path, budget, () => value);
 
-export const appendAt: Edit = (root, path, value) =>
-  update(root, path, (old) => arrayNode([...asElements(old), value]));
+export const appendAt: Edit = (root, path, value, budget) =>
+  update(root, path, budget, (old) => arrayNode([...asElements(old), value]));
 
-export const insertAt: Edit = (root, path, value) => {
+export const insertAt: Edit = (root, path, value, budget) => {
   const last = path.at(-1);
-  if (last === undefined || select(root, path).length > 0) return root;
-  if (last.type === "element") return appendAt(root, path.slice(0, -1), value);
-  return update(root, path.slice(0, -1), (parent) =>
+  if (last === undefined || select(root, path, budget).length > 0) return root;
+  if (last.type === "element") return appendAt(root, path.slice(0, -1), value, budget);
+  return update(root, path.slice(0, -1), budget, (parent) =>
     isObject(parent) ? withChild(parent, last, value) : parent,
   );
 };
 
-export const setAt: Edit = (root, path, value) =>
-  (select(root, path).length > 0 ? replaceAt : insertAt)(root, path, value);
+export const setAt: Edit = (root, path, value, budget) =>
+  (select(root, path, budget).length > 0 ? replaceAt : insertAt)(root, path, value, budget);
 
-export function removeAt(root: JsonNode, path: readonly ExactLeg[]): JsonNode {
+export function removeAt(root: JsonNode, path: readonly ExactLeg[], budget: EvalBudget): JsonNode {
   const last = path.at(-1);
   if (last === undefined) throw rootNotAllowed();
-  return update(root, path.slice(0, -1), (parent) => {
-    if (follow(parent, last).length === 0) return parent;
+  return update(root, path.slice(0, -1), budget, (parent) => {
+    if (follow(parent, last, budget).length === 0) return parent;
     if (last.type === "member")
       return objectNode(membersOf(parent).filter(([key]) => key !== last.key));
     return isArray(parent) ? arrayNode(childrenOf(parent).toSpliced(last.index, 1)) : parent;
@@ -73,14 +89,17 @@ function mergeObjects(a: JsonNode, b: JsonNode): JsonNode {
 function update(
   root: JsonNode,
   path: readonly ExactLeg[],
+  budget: EvalBudget,
   change: (old: JsonNode) => JsonNode,
 ): JsonNode {
   const nodes = [root];
   for (const leg of path) {
-    const [child] = follow(nodes.at(-1)!, leg);
+    const [child] = follow(nodes.at(-1)!, leg, budget);
     if (child === undefined) return root;
     nodes.push(child);
   }
+  for (const node of nodes)
+    budget.charge(node.body.length + (isContainer(node) ? 4 * NODE_WORK * childCount(node) : 0));
   return path.reduceRight(
     (child, leg, i) => withChild(nodes[i]!, leg, child),
     change(nodes.at(-1)!),

@@ -1,7 +1,17 @@
 /** MySQL's JSON paths: their syntax, and the values that they select. */
+import type { EvalBudget } from "../expression/budget.ts";
 import { textOf } from "../text/utf8.ts";
 import type { Bytes } from "../types/value.ts";
-import { childAt, childCount, childrenOf, findMember, isArray, isObject } from "./binary.ts";
+import {
+  childAt,
+  childCount,
+  childrenOf,
+  findMember,
+  isArray,
+  isContainer,
+  isObject,
+  NODE_WORK,
+} from "./binary.ts";
 import type { JsonNode } from "./binary.ts";
 import { invalidPath, wildcardNotAllowed } from "./errors.ts";
 import { isValidJson, unquote } from "./text.ts";
@@ -53,22 +63,24 @@ export function exactPath(path: Path): readonly ExactLeg[] {
 }
 
 /** Each selected value once. */
-export function select(root: JsonNode, path: Path): JsonNode[] {
+export function select(root: JsonNode, path: Path, budget: EvalBudget): JsonNode[] {
   let nodes = [root];
   for (const leg of path) {
     nodes =
       nodes.length === 1
-        ? follow(nodes[0]!, leg)
-        : distinct(nodes.flatMap((node) => follow(node, leg)));
+        ? follow(nodes[0]!, leg, budget)
+        : distinct(nodes.flatMap((node) => follow(node, leg, budget)));
   }
   return nodes;
 }
 
 /** For an index or a range, any other value counts as an array of itself. */
-export function follow(node: JsonNode, leg: Leg): JsonNode[] {
+export function follow(node: JsonNode, leg: Leg, budget: EvalBudget): JsonNode[] {
+  const listsChildren = leg.type !== "member" && leg.type !== "element" && isContainer(node);
+  budget.charge(2 * NODE_WORK * (listsChildren ? 1 + childCount(node) : 1));
   switch (leg.type) {
     case "member": {
-      const value = isObject(node) ? findMember(node, leg.key) : undefined;
+      const value = isObject(node) ? findMember(node, leg.key, budget) : undefined;
       return value === undefined ? [] : [value];
     }
     case "element": {
@@ -85,8 +97,11 @@ export function follow(node: JsonNode, leg: Leg): JsonNode[] {
       return isObject(node) ? childrenOf(node) : [];
     case "all_elements":
       return isArray(node) ? childrenOf(node) : [];
-    default:
-      return [node, ...childrenOf(node).flatMap((child) => follow(child, leg))];
+    default: {
+      const below = childrenOf(node).flatMap((child) => follow(child, leg, budget));
+      budget.charge(32 * below.length);
+      return [node, ...below];
+    }
   }
 }
 

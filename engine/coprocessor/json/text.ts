@@ -2,6 +2,7 @@
  * JSON text, as UTF-8 in one-byte strings. `JSON.parse` checks the syntax and reads strings, but
  * cannot build the document: it loses 64-bit integers and the difference between 1 and 1.0.
  */
+import type { EvalBudget } from "../expression/budget.ts";
 import { bytesOf, textOf } from "../text/utf8.ts";
 import { formatDuration, MAX_FSP } from "../time/duration.ts";
 import { formatTime } from "../time/time.ts";
@@ -35,6 +36,7 @@ import { invalidText, tooDeep } from "./errors.ts";
 
 /** In valid text, commas and colons carry no information. */
 const TOKEN = /[[\]{}]|"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+/g;
+const TOKEN_WORK = 640;
 /** A well-formed multi-byte character, or else one byte. */
 const NON_ASCII =
   /(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]|[\x80-\xff]/g;
@@ -53,11 +55,14 @@ export function isValidJson(text: Bytes): boolean {
   }
 }
 
-export function parseJson(text: Bytes): JsonNode {
+export function parseJson(text: Bytes, budget?: EvalBudget): JsonNode {
   if (text === "") throw invalidText("The document is empty");
   if (!isValidJson(text)) throw invalidText();
   const tokens = text.matchAll(TOKEN);
-  const next = (): string => tokens.next().value![0];
+  const next = (): string => {
+    budget?.charge(TOKEN_WORK);
+    return tokens.next().value![0];
+  };
   return parseValue(next(), next, 0);
 }
 

@@ -14,6 +14,9 @@ import {
 export interface Collation {
   readonly compare: (a: Bytes, b: Bytes) => number;
   readonly sortKey: (s: Bytes) => Bytes;
+  /** The work of `compare`, and of `sortKey` for each byte. */
+  readonly compareWork: (a: Bytes, b: Bytes) => number;
+  readonly byteWork: number;
   /** Whether trailing spaces are ignored. */
   readonly padded: boolean;
   /** Whether the sort key is the string itself, apart from padding. */
@@ -27,9 +30,17 @@ export interface Collation {
 
 const compareKeys = (a: Bytes, b: Bytes): number => (a === b ? 0 : a < b ? -1 : 1);
 
+/** Of looking up the weights of characters, per byte. */
+const WEIGHT_WORK = 24;
+const workOfKeys = (a: Bytes, b: Bytes): number => WEIGHT_WORK * (a.length + b.length);
+const workOfPrefix = (a: Bytes, b: Bytes): number =>
+  a.length + b.length + WEIGHT_WORK * Math.min(a.length, b.length);
+
 const UNPADDED: Collation = {
   compare: compareKeys,
   sortKey: (s) => s,
+  compareWork: (a, b) => a.length + b.length,
+  byteWork: 1,
   padded: false,
   binary: true,
   caseInsensitive: false,
@@ -86,6 +97,8 @@ function encoded(name: ChineseCharset, ports: EvalPorts): Collation {
     ...PADDED,
     compare: (a, b) => compareKeys(sortKey(a), sortKey(b)),
     sortKey,
+    compareWork: workOfKeys,
+    byteWork: WEIGHT_WORK,
     binary: false,
     matchesBytes: name === "gb18030",
   };
@@ -105,6 +118,8 @@ function weighted(table: WeightTable, ports: EvalPorts): Collation {
       ? (a, b) => compareExpanded(a, b, sortKey)
       : (a, b) => compareCharacters(trim(a), trim(b), weight),
     sortKey,
+    compareWork: expands ? workOfKeys : workOfPrefix,
+    byteWork: WEIGHT_WORK,
     padded,
     binary: false,
     caseInsensitive: true,

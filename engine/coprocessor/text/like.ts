@@ -1,25 +1,29 @@
 /** LIKE patterns. Only the last `%` is retried, so a match takes at most text × pattern steps. */
-import { invalid } from "../types/errors.ts";
+import type { EvalBudget } from "../expression/budget.ts";
 import type { Bytes } from "../types/value.ts";
 import type { Collation } from "./collation.ts";
 import { characterSize, codePointAt } from "./utf8.ts";
 
 const ANY = -1;
 const ONE = -2;
-/** For one value, in addition to two steps per byte. */
-const MAX_STEPS = 20_000_000;
+/** Of one step, without and with a look-up of weights. */
+const STEP_WORK = 6;
+const WEIGHTED_STEP_WORK = 16;
 
 export function compileLike(
   pattern: Bytes,
   escape: number,
   collation: Collation,
+  budget: EvalBudget,
 ): (s: Bytes) => boolean {
   const { matchesBytes, equivalent } = collation;
+  const stepWork = collation.caseInsensitive ? WEIGHTED_STEP_WORK : STEP_WORK;
+  budget.charge(STEP_WORK * pattern.length);
   const tokens = tokenize(pattern, escape, matchesBytes);
-  return (s) => {
+  let work = 0;
+  const matches = (s: Bytes, maxWork: number): boolean => {
     let [at, next, retryAt, retryNext] = [0, 0, 0, -1];
-    for (let steps = MAX_STEPS + 2 * s.length; at < s.length; steps--) {
-      if (steps === 0) throw invalid(`LIKE needs more than ${MAX_STEPS} steps for one value`);
+    for (work = 0; at < s.length && work <= maxWork; work += stepWork) {
       const token = tokens[next++];
       if (token === ANY) {
         if (next === tokens.length) return true;
@@ -39,6 +43,12 @@ export function compileLike(
       next = retryNext;
     }
     return next + (tokens[next] === ANY ? 1 : 0) === tokens.length;
+  };
+  return (s) => {
+    // If the loop ends for lack of budget, the charge fails.
+    const result = matches(s, budget.left);
+    budget.charge(work);
+    return result;
   };
 }
 

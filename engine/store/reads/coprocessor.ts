@@ -22,6 +22,14 @@ export function runCoprocessor(
   const running = task.running ?? { job: startJob(turn, task, request, isNew), since: monotonicMs };
   const { job, since } = running;
   const response = job.run(turn.staged.work.config.sliceWork, monotonicMs - since);
+  if (job.fault !== undefined) {
+    turn.effects.push({
+      type: "log",
+      level: "error",
+      message: "a coprocessor request failed with an unexpected error",
+      fields: { region: task.region.id, type: request.tp, error: String(job.fault).slice(0, 1024) },
+    });
+  }
   return response === undefined
     ? { type: "suspended", work: job.work, task: { ...task, running, bytes: job.heldBytes } }
     : { type: "done", work: job.work, reply: { method: "Coprocessor", response } };

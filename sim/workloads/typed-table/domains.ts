@@ -69,7 +69,7 @@ const JSON_TEXTS = [
   '[]|[1,[2,"a"],{"a":1}]|[1,2.5]|{"a":1}|{"a":{"a":[0,1],"b":null},"c d":false}',
 ];
 const JSON_VALUES = [
-  ...split(JSON_TEXTS).map(parseJson),
+  ...split(JSON_TEXTS).map((text) => parseJson(text)),
   timeNode(makeTime(packDate(2024, 2, 29), HOUR, MysqlType.Datetime, 6)),
   durationNode(-HOUR),
   opaqueNode(MysqlType.Blob, "\xff\0"),

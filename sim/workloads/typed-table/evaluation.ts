@@ -8,6 +8,7 @@ import { Batch } from "../../../engine/coprocessor/executors/batch.ts";
 import { fixedSizeOf, Output } from "../../../engine/coprocessor/executors/output.ts";
 import { executorOf } from "../../../engine/coprocessor/executors/plan.ts";
 import type { Scope } from "../../../engine/coprocessor/executors/scope.ts";
+import type { Steps } from "../../../engine/coprocessor/expression/budget.ts";
 import { evalContext } from "../../../engine/coprocessor/expression/context.ts";
 import { Meter } from "../../../engine/coprocessor/meter.ts";
 import { convertZone, type Time } from "../../../engine/coprocessor/time/time.ts";
@@ -60,9 +61,10 @@ export function evaluate(
     const executor = plan && executorOf(scope, plan);
     const result = { ...scope, types: executor?.types ?? types };
     const output = new Output(result, [...result.types.keys()], settings.encodeType);
-    let batch = executor === undefined || rows.length === 0 ? input : executor.push(input);
-    for (batch ??= executor?.flush?.(); batch !== undefined; batch = executor?.flush?.())
-      output.add(batch);
+    const flush = (): Batch | undefined => executor?.flush && completed(executor.flush());
+    let batch =
+      executor === undefined || rows.length === 0 ? input : completed(executor.push(input));
+    for (batch ??= flush(); batch !== undefined; batch = flush()) completed(output.add(batch));
     return {
       types: result.types,
       rows: rowTexts(output, result.types),
@@ -71,6 +73,13 @@ export function evaluate(
   } catch (error) {
     if (error instanceof SqlError) return undefined;
     throw error;
+  }
+}
+
+function completed<T>(steps: Steps<T>): T {
+  for (;;) {
+    const next = steps.next();
+    if (next.done === true) return next.value;
   }
 }
 

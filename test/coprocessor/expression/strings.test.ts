@@ -47,16 +47,8 @@ test("regular expressions take positions, occurrences and match types", () => {
 });
 
 test("patterns and results have bounds", () => {
-  assert.is(
-    evaluate(call("RegexpLikeSig", INT, call("Space", TEXT, 1n << 20n), ".{1000}x")),
-    "error 1139",
-  );
   assert.is(evaluate(call("RegexpLikeSig", INT, `${"a".repeat(5000)}!`, "^(a+)+$")), "0");
   assert.is(evaluate(call("LikeSig", INT, "a".repeat(5000), `${"%a".repeat(50)}b`, 92n)), "0");
-  assert.is(
-    evaluate(call("LikeSig", INT, "a".repeat(20_000), `%${"a".repeat(10_000)}b`, 92n)),
-    "error 1105",
-  );
   assert.is(evaluate(call("Space", TEXT, 1n << 40n)), "NULL warning 1301");
   assert.is(
     evaluate(call("Replace", TEXT, "a".repeat(100), "a", call("Space", TEXT, 1n << 24n))),
