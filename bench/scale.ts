@@ -1,14 +1,16 @@
-/** Horizontal scale: balancing, hibernation, merge, and the placement driver of a large cluster. */
+/** Horizontal scale: balancing, hibernation, merge, restarts, and PD in a large cluster. */
 import { whole } from "../runtime/cli/numbers.ts";
 import { type Declare, listOption } from "./options.ts";
 import { growAndShrink } from "./scale/grow-shrink.ts";
 import { largeCluster } from "./scale/large-cluster.ts";
 import { idleRegions } from "./scale/idle-regions.ts";
 import { mergeRegions } from "./scale/merge-regions.ts";
+import { restart } from "./scale/restart.ts";
 
 interface Options {
   readonly parts: readonly string[];
   readonly stores: number;
+  readonly regions: number;
 }
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<void> | void>> = {
@@ -16,6 +18,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<void> | void>
   hibernation: () => idleRegions(),
   merge: () => mergeRegions(),
   placement: ({ stores }) => largeCluster(stores),
+  restart: ({ regions }) => restart(regions),
 };
 
 export const declare: Declare = (program) =>
@@ -29,6 +32,7 @@ export const declare: Declare = (program) =>
       whole(10, 2000),
       1000,
     )
+    .option("--regions <count>", "regions of the restart part", whole(100, 100_000), 10_000)
     .action(async (options: Options) => {
       for (const part of options.parts) await PARTS[part]?.(options);
     });

@@ -5,22 +5,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { assert } from "../../engine/base/assert.ts";
 import { hex, Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import {
-  ClientError,
-  connectTxn,
-  type Transaction,
-  type TxnClient,
-} from "../../runtime/client/index.ts";
+import { connectTxn } from "../../runtime/client/index.ts";
 import { type Cluster, startCluster } from "../cluster/rutile.ts";
+import { audit, openAccounts, transfer } from "./bank.ts";
 
 const REGIONS = 70;
 const ACCOUNTS = 10 * REGIONS;
-const BALANCE = 1000;
 const WORKERS = 4;
-const THINK_MS = 100;
 const TOLERANCE = 0.2;
 const QUIET_MS = 15_000;
 const PATIENCE_MS = 300_000;
@@ -31,8 +24,6 @@ interface RegionPage {
 }
 
 const account = (i: number): string => `account/${String(i).padStart(4, "0")}`;
-const read = async (t: Transaction, key: string): Promise<number> =>
-  Number(new TextDecoder().decode(await t.get(key)));
 
 export async function growAndShrink(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-scale-"));
@@ -40,15 +31,14 @@ export async function growAndShrink(): Promise<void> {
   const { client, close } = connectTxn([cluster.endpoints]);
   const stop = new AbortController();
   try {
-    await client.transaction(async (t) => {
-      for (let i = 0; i < ACCOUNTS; i++) await t.put(account(i), String(BALANCE));
-    });
+    const accounts = Array.from({ length: ACCOUNTS }, (_, i) => account(i));
+    await openAccounts(client, accounts);
     const keys = Array.from({ length: REGIONS - 1 }, (_, i) =>
       hex(encodeMemcomparable(Key(account(10 * (i + 1))))),
     );
     await api(cluster, "POST", "regions/split", { split_keys: keys });
     const workers = Array.from({ length: WORKERS }, (_, i) =>
-      transfer(client, `count/${i}`, stop.signal),
+      transfer(client, accounts, `count/${i}`, stop.signal),
     );
     const first = await converge(cluster, "3 stores", 3, 0);
     const grown = await converge(cluster, "3 to 5 stores", 5, (2 * 3 * REGIONS) / 5, () =>
@@ -60,7 +50,7 @@ export async function growAndShrink(): Promise<void> {
       Promise.all(leaving.map((id) => api(cluster, "DELETE", `store/${id}`))),
     );
     stop.abort();
-    await audit(client, await Promise.all(workers));
+    await audit(client, accounts, await Promise.all(workers));
   } finally {
     stop.abort();
     close();
@@ -126,59 +116,4 @@ function tally(stores: readonly number[]): ReadonlyMap<number, number> {
   for (const store of stores.toSorted((a, b) => a - b))
     counts.set(store, (counts.get(store) ?? 0) + 1);
   return counts;
-}
-
-interface Outcomes {
-  /** The key in which the worker counts its transfers. */
-  readonly counter: string;
-  committed: number;
-  failed: number;
-}
-
-async function transfer(client: TxnClient, counter: string, stop: AbortSignal): Promise<Outcomes> {
-  const outcomes = { counter, committed: 0, failed: 0 };
-  const anyAccount = (): string => account(Math.floor(Math.random() * ACCOUNTS));
-  while (!stop.aborted) {
-    try {
-      await client.transaction(async (t) => {
-        for (const [key, amount] of [
-          [anyAccount(), -1],
-          [anyAccount(), 1],
-          [counter, 1],
-        ] as const) {
-          await t.put(key, String((await read(t, key)) + amount));
-        }
-      });
-      outcomes.committed += 1;
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      outcomes.failed += 1;
-    }
-    await sleep(THINK_MS);
-  }
-  return outcomes;
-}
-
-async function audit(client: TxnClient, workers: readonly Outcomes[]): Promise<void> {
-  await client.transaction(async (t) => {
-    const balances = await Promise.all(
-      Array.from({ length: ACCOUNTS }, (_, i) => read(t, account(i))),
-    );
-    assert(
-      balances.reduce((sum, one) => sum + one) === ACCOUNTS * BALANCE,
-      "the total is unchanged",
-    );
-    for (const { counter, committed, failed } of workers) {
-      const stored = await read(t, counter);
-      assert(
-        stored >= committed && stored <= committed + failed,
-        "every acknowledged transfer is stored",
-      );
-    }
-  });
-  const total = (field: "committed" | "failed"): number =>
-    workers.reduce((sum, worker) => sum + worker[field], 0);
-  console.log(
-    `bank: ${total("committed")} transfers stored, ${total("failed")} failed, total unchanged`,
-  );
 }
