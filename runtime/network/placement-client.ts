@@ -65,17 +65,34 @@ export function createPlacementClient(
     endpoints,
   );
   return {
-    ask: (call) =>
-      new Promise((resolve) => {
-        leader.call(call, (reply) =>
-          resolve(reply === undefined ? UNAVAILABLE : { ok: true, reply }),
-        );
-      }),
+    ask: sharingTimestamps(
+      (call) =>
+        new Promise((resolve) => {
+          leader.call(call, (reply) =>
+            resolve(reply === undefined ? UNAVAILABLE : { ok: true, reply }),
+          );
+        }),
+    ),
     close() {
       leader.close();
       heartbeats?.cancel();
       for (const client of clients.values()) client.close();
     },
+  };
+}
+
+/**
+ * Sends one `Tso` call for all those of a step, such as the `max_ts` syncs of many new leaders. A
+ * store needs a timestamp that was drawn after it asked, not a unique one.
+ */
+export function sharingTimestamps(ask: PlacementClient["ask"]): PlacementClient["ask"] {
+  let unsent: Promise<PlacementAnswer> | undefined;
+  return (call) => {
+    if (call.method !== "Tso" || call.request.count !== 1) return ask(call);
+    return (unsent ??= Promise.resolve().then(() => {
+      unsent = undefined;
+      return ask(call);
+    }));
   };
 }
 
