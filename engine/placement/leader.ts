@@ -7,6 +7,7 @@ import { idKey } from "../base/big-endian.ts";
 import * as tree from "../base/tree.ts";
 import { plusIndex } from "../base/ids.ts";
 import type { LogIndex, PeerId, Term } from "../base/ids.ts";
+import { itemsOf, queueOf } from "../base/queue.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
 import { UNAVAILABLE } from "../protocol/status.ts";
 import { applied, leaseReadIndex } from "../raft/query.ts";
@@ -67,7 +68,7 @@ function lose(turn: Turn, leadership: Leadership): void {
   }
   for (const job of leadership.scheduling.bulkJobs)
     turn.effects.push(refusalOf(job, UNAVAILABLE, NOT_LEADER));
-  for (const { ticket } of leadership.held) {
+  for (const { ticket } of itemsOf(leadership.held)) {
     turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message: NOT_LEADER });
   }
 }
@@ -225,7 +226,7 @@ export function serve(turn: Turn): void {
   if (catalog.clusterId === undefined || readIndex === undefined) return;
   let blocked: Set<string> | undefined;
   const held: Held[] = [];
-  for (const waiting of leadership.held) {
+  for (const waiting of itemsOf(leadership.held)) {
     const { ticket, call } = waiting;
     const isBehind =
       !FROM_MEMORY.has(call.method) && applied(raft) < (waiting.readIndex ?? readIndex);
@@ -238,18 +239,18 @@ export function serve(turn: Turn): void {
     blocked.add(call.method);
     held.push(waiting.readIndex === undefined ? { ...waiting, readIndex } : waiting);
   }
-  keepHeld(turn, held);
+  keepHeld(turn, queueOf(held));
 }
 
 /** Refuses calls that have waited too long for this leader to become able to answer. */
 export function expireHeld(turn: Turn): void {
   const { leadership, config } = turn.draft;
-  const [oldest] = leadership?.held ?? [];
-  if (leadership === undefined || oldest === undefined) return;
+  if (leadership === undefined) return;
+  const [oldest] = itemsOf(leadership.held);
   const sinceMs = turn.now.monotonicMs - config.holdMs;
-  if (oldest.sinceMs > sinceMs) return;
+  if (oldest === undefined || oldest.sinceMs > sinceMs) return;
   const held: Held[] = [];
-  for (const waiting of leadership.held) {
+  for (const waiting of itemsOf(leadership.held)) {
     if (waiting.sinceMs > sinceMs) held.push(waiting);
     else {
       const message = `${NOT_LEADER}: leadership is not confirmed`;
@@ -257,7 +258,7 @@ export function expireHeld(turn: Turn): void {
       turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message });
     }
   }
-  keepHeld(turn, held);
+  keepHeld(turn, queueOf(held));
 }
 
 /**

@@ -10,6 +10,7 @@ import * as idMap from "../base/id-map.ts";
 import type { IdMap } from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
+import { type Queue, queueOf } from "../base/queue.ts";
 import { Peer, PeerRole, StoreState } from "../protocol/gen/metapb.ts";
 import type { Store } from "../protocol/gen/metapb.ts";
 import type { StoreStats } from "../protocol/gen/pdpb.ts";
@@ -110,7 +111,7 @@ export interface Leadership {
   /** In ascending order of index. */
   readonly waiters: readonly Waiter[];
   /** In the order in which they came. */
-  readonly held: readonly Held[];
+  readonly held: Queue<Held>;
 }
 
 /** A leadership just won: it answers nothing until `ready`. */
@@ -132,7 +133,7 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     unrecorded: tree.empty(),
     recording: false,
     waiters: [],
-    held: [],
+    held: queueOf(),
   };
 }
 
@@ -151,7 +152,7 @@ export function makeReady(leadership: Leadership, catalog: Catalog, now: Now): L
  * With what every request for timestamps changes. Written out in full, as the next one: a spread
  * costs ten times more.
  */
-export function withHeld(leadership: Leadership, held: readonly Held[]): Leadership {
+export function withHeld(leadership: Leadership, held: Queue<Held>): Leadership {
   return {
     term: leadership.term,
     sinceMs: leadership.sinceMs,

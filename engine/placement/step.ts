@@ -29,6 +29,7 @@ import { amend, withContext, deliver, keepHeld, turnOf } from "./turn.ts";
 import type { Turn } from "./turn.ts";
 import type { AdminOrder, PlacementCall, PlacementEffect, PlacementInput } from "./types.ts";
 import { BASE_LEVELS } from "../base/features.ts";
+import { enqueue, itemsOf, queueOf } from "../base/queue.ts";
 import { onMemberLevels, proposeLevel, recordLevel } from "./feature-level.ts";
 import { checkRemoved, onDiscovered } from "./discovery.ts";
 import { isJoined, onReceived } from "./messages.ts";
@@ -138,8 +139,7 @@ function onRequest(turn: Turn, ticket: Ticket, call: PlacementCall): void {
     deliver(turn, ticket, call, refuse(UNAVAILABLE, NOT_LEADER));
     return;
   }
-  const held = [...leadership.held, { ticket, call, sinceMs: turn.now.monotonicMs }];
-  keepHeld(turn, held);
+  keepHeld(turn, enqueue(leadership.held, { ticket, call, sinceMs: turn.now.monotonicMs }));
 }
 
 /** The answer of any member, whoever leads. */
@@ -174,7 +174,7 @@ function onCancelled(turn: Turn, ticket: Ticket): void {
   withContext(turn, (context) => cancelBulkJob(context, ticket));
   const waits = (other: { readonly ticket?: Ticket }): boolean => other.ticket !== ticket;
   amend(turn, {
-    held: leadership.held.filter(waits),
+    held: queueOf(itemsOf(leadership.held).filter(waits)),
     waiters: leadership.waiters.filter(({ purpose }) => purpose.type !== "call" || waits(purpose)),
   });
 }

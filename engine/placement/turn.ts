@@ -1,5 +1,6 @@
 /** One step in progress: the state while it is being made, and what is to be done with it. */
 import type { Ticket } from "../base/ids.ts";
+import type { Queue } from "../base/queue.ts";
 import type { Now } from "../base/time.ts";
 import type { RaftInput } from "../raft/types.ts";
 import type { Answer, CallContext } from "./calls/answer.ts";
@@ -119,7 +120,7 @@ export function deliver(turn: Turn, ticket: Ticket, call: PlacementCall, answer:
 }
 
 /** Changes which calls wait. */
-export function keepHeld(turn: Turn, held: readonly Held[]): void {
+export function keepHeld(turn: Turn, held: Queue<Held>): void {
   const { leadership } = turn.draft;
   assert(leadership !== undefined, "only a leader lets calls wait");
   turn.draft.leadership = withHeld(leadership, held);

@@ -21,6 +21,29 @@ export function isQuiescent(state: RaftState): boolean {
   );
 }
 
+/** The state with its next election at `atMs`. */
+export function withElectionAt(state: RaftState, atMs: number): RaftState {
+  const draft = draftOf(state);
+  draft.electionAtMs = atMs;
+  return draft;
+}
+
+/** The state as if the last `stallMs` had not counted towards any wait for another peer. */
+export function withStall(state: RaftState, nowMs: number, stallMs: number): RaftState {
+  if (state.role === "follower" && state.leader === 0) return state;
+  if (state.role !== "leader") {
+    return withElectionAt(state, Math.min(state.electionAtMs + stallMs, nowMs + state.timeoutMs));
+  }
+  const draft = draftOf(state);
+  draft.heldUpMs = Math.min(nowMs, state.heldUpMs + stallMs);
+  draft.peers = state.peers.map((peer) => {
+    const copy = copyProgress(peer);
+    copy.heardMs = Math.min(nowMs, peer.heardMs + stallMs);
+    return copy;
+  });
+  return draft;
+}
+
 /** The state as if each peer had last sent a message at `contactMs`. */
 export function withContact(
   state: RaftState,

@@ -36,7 +36,9 @@ export function drive(
   // Effects of one step are done before the next step is taken: what they ask to be written, and
   // what they send, keeps its order.
   const inputs: RaftInput[] = [input];
-  let current: Replica | undefined = wakesReplica(replica, input) ? wake(turn, replica) : replica;
+  let current: Replica | undefined = wakesReplica(turn, replica, input)
+    ? wake(turn, replica)
+    : replica;
   for (let i = 0; i < inputs.length && current !== undefined; i++) {
     const next = step(current.raft, turn.now.monotonicMs, inputs[i] as RaftInput);
     if (next.state !== current.raft) current = withRaft(current, next.state);

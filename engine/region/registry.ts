@@ -7,6 +7,7 @@ import { idKey } from "../base/big-endian.ts";
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import type { RegionId } from "../base/ids.ts";
 import * as tree from "../base/tree.ts";
+import { NEVER_MS } from "../raft/progress.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
@@ -17,6 +18,8 @@ export interface Replicas {
   readonly activity: Activity;
   /** Memory used by all Raft logs. */
   readonly logBytes: number;
+  /** Replicas that make or send a snapshot. */
+  readonly sendingCount: number;
   readonly byId: tree.Tree<Replica>;
   /** Start keys of known ranges. */
   readonly byStart: tree.Tree<RegionId>;
@@ -41,11 +44,15 @@ export interface Tombstone {
 export const noReplicas = (): Replicas => ({
   activity: noActivity(),
   logBytes: 0,
+  sendingCount: 0,
   byId: tree.empty(),
   byStart: tree.empty(),
   tombstones: tree.empty(),
   sleeping: tree.empty(),
 });
+
+const sendsOf = (replica: Replica | undefined): number =>
+  replica?.extraction !== undefined && replica.outgoing.length > 0 ? 1 : 0;
 
 /**
  * The replicas while one step changes them. Those touched in the step are kept aside and written
@@ -54,6 +61,7 @@ export const noReplicas = (): Replicas => ({
 export class Registry {
   activity: Activity;
   logBytes: number;
+  sendingCount: number;
   private byId: Replicas["byId"];
   private byStart: Replicas["byStart"];
   private tombstones: Replicas["tombstones"];
@@ -65,6 +73,7 @@ export class Registry {
   constructor(start: Replicas) {
     this.activity = start.activity;
     this.logBytes = start.logBytes;
+    this.sendingCount = start.sendingCount;
     this.byId = start.byId;
     this.byStart = start.byStart;
     this.tombstones = start.tombstones;
@@ -83,10 +92,17 @@ export class Registry {
     const before = this.get(region);
     if (before === replica) return;
     if (before === undefined) {
-      this.activity = withAwake(this.activity, { region, busyAt: 0, lastIndex: -1 });
+      this.activity = withAwake(this.activity, {
+        region,
+        busyAt: 0,
+        lastIndex: -1,
+        requestedAt: NEVER_MS,
+        dequeuedAt: NEVER_MS,
+      });
       assert(this.tombstone(region)?.mergedInto === undefined, "a merged region does not return");
     }
     this.logBytes += replica.raft.log.bytes - (before?.raft.log.bytes ?? 0);
+    this.sendingCount += sendsOf(replica) - sendsOf(before);
     this.index(before, replica);
     const { latest } = this;
     if (latest !== undefined && regionId(latest) !== region) {
@@ -119,6 +135,7 @@ export class Registry {
 
   private drop(replica: Replica): void {
     this.logBytes -= this.get(regionId(replica))?.raft.log.bytes ?? 0;
+    this.sendingCount -= sendsOf(this.get(regionId(replica)));
     this.activity = withoutRegion(this.activity, regionId(replica));
     this.write();
     this.byId = tree.remove(this.byId, idKey(regionId(replica)));
@@ -189,10 +206,10 @@ export class Registry {
     return list;
   }
 
-  /** Those that do not hibernate, in order of region. */
+  /** Those that are awake, in order of region. */
   active(): readonly Replica[] {
-    const { awake, hibernating } = this.activity;
-    if (hibernating.size === 0) return this.all();
+    const { awake, hibernating, queued } = this.activity;
+    if (hibernating.size + queued.size === 0) return this.all();
     return Array.from(tree.entries(awake), ([, { region }]) => this.found(region));
   }
 
@@ -211,6 +228,7 @@ export class Registry {
     return {
       activity: this.activity,
       logBytes: this.logBytes,
+      sendingCount: this.sendingCount,
       byId,
       byStart,
       tombstones,

@@ -90,6 +90,8 @@ export interface ReadCall {
 export interface OutgoingSnapshot {
   readonly to: PeerId;
   readonly atLeast: LogIndex;
+  /** Monotonic time at which Raft asked for it. */
+  readonly since: number;
   readonly sending: Sending | undefined;
 }
 
@@ -133,6 +135,8 @@ export interface IncomingSnapshot {
   readonly table: number;
   readonly received: number;
   readonly crc32: number;
+  /** Monotonic time at which the last piece came. */
+  readonly pieceAt: number;
   /** The write that the last piece waits for, and to which store its answer goes. */
   readonly writing: { readonly ticket: Ticket; readonly to: StoreId } | undefined;
   /** Everything is here, checked and durable. */

@@ -130,6 +130,8 @@ export interface RegionConfig {
    */
   readonly chunkRetryMs: number;
   readonly snapshotGiveUpMs: number;
+  /** How many regions a store sends at one time, and how many it receives; 32 by default. */
+  readonly maxSnapshots?: number;
   /** A read that could not be confirmed for this long is answered `ReadIndexNotReady`. */
   readonly readTimeoutMs: number;
   /** A peer that was silent for this long is reported as down. */

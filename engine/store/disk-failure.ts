@@ -13,6 +13,7 @@ import { abandonWrites } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { entries } from "../base/tree.ts";
+import { itemsOf, queueOf } from "../base/queue.ts";
 import { noPdCalls } from "./pd-calls.ts";
 import { failImports } from "./import/service.ts";
 import { NO_IMPORTS } from "./import/state.ts";
@@ -22,7 +23,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   const { before } = turn;
   if (before.disk.failure !== undefined) return before;
   const error = diskFailureError(turn);
-  for (const { write } of turn.flow.queue) rejectWrite(turn, write, error);
+  for (const { write } of itemsOf(turn.flow.queue)) rejectWrite(turn, write, error);
   for (const { ticket, call } of [...turn.readPool.tasks, ...turn.staged.work.suspendedReads]) {
     answerError(turn, ticket, call, error);
   }
@@ -40,7 +41,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   return {
     ...before,
     disk: { ...before.disk, failure: turn.disk.failure, events: [] },
-    flow: { ...before.flow, queue: [], queuedBytes: 0 },
+    flow: { ...before.flow, queue: queueOf(), queuedBytes: 0 },
     pd: { ...before.pd, calls: noPdCalls() },
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,

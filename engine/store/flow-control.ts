@@ -20,6 +20,7 @@ import type { IncomingWrite, QueuedWrite } from "./state.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { RegionId } from "../base/ids.ts";
+import { enqueue, itemsOf, queueOf } from "../base/queue.ts";
 import { fullStoreInQuorum } from "./space/disk-full.ts";
 
 /** The flow control decision for this step. */
@@ -83,7 +84,12 @@ export function admitWrite(turn: StoreTurn, write: IncomingWrite, deadlineAt: nu
     rejectWrite(turn, write, error);
     return;
   }
-  turn.flow.queue = [...turn.flow.queue, { write, bytes, since: turn.now.monotonicMs, deadlineAt }];
+  turn.flow.queue = enqueue(turn.flow.queue, {
+    write,
+    bytes,
+    since: turn.now.monotonicMs,
+    deadlineAt,
+  });
   turn.flow.queuedBytes += bytes;
 }
 
@@ -182,7 +188,7 @@ export function admitQueuedWrites(turn: StoreTurn): void {
   if (verdict.type === "slow")
     turn.flow.bucket = filled(turn.flow.bucket, now, verdict.bytesPerSecond);
   const left: QueuedWrite[] = [];
-  for (const waiting of turn.flow.queue) {
+  for (const waiting of itemsOf(turn.flow.queue)) {
     const { write, bytes, since, deadlineAt } = waiting;
     const isPaid = verdict.type === "slow" && mayPass(turn.flow.bucket);
     if (now >= deadlineAt) {
@@ -207,5 +213,5 @@ export function admitQueuedWrites(turn: StoreTurn): void {
     }
     turn.flow.queuedBytes -= bytes;
   }
-  turn.flow.queue = left;
+  turn.flow.queue = queueOf(left);
 }

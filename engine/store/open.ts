@@ -41,10 +41,12 @@ import { type MergeState, type Merging, mergingFrom } from "../region/merge/stat
 import { initialSpaceState } from "./space/state.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { initialHibernation } from "./hibernation/state.ts";
+import { queueRecovered } from "./hibernation/wake-queue.ts";
 import { noPdCalls } from "./pd-calls.ts";
 import { noLoad } from "./load/state.ts";
 import { NO_IMPORTS } from "./import/state.ts";
 import { NO_KEYSPACE_SAFE_POINTS } from "../base/keyspace.ts";
+import { queueOf } from "../base/queue.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -76,7 +78,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
       warnedAt: Number.NEGATIVE_INFINITY,
       idle: { loggedBytes: 0, since: now.monotonicMs, notified: false },
     },
-    flow: { queue: [], queuedBytes: 0, bucket: emptyBucket(now.monotonicMs), raftBytes: 0 },
+    flow: { queue: queueOf(), queuedBytes: 0, bucket: emptyBucket(now.monotonicMs), raftBytes: 0 },
     pd: {
       registration: { type: "find_cluster" },
       calls: noPdCalls(),
@@ -106,6 +108,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     if (turn.replicas.tombstone(id as RegionId)?.mergedInto === id) clearUnowned(turn, region);
   }
   recoverQuarantine(turn, begun, known.regions, recovered);
+  queueRecovered(turn);
   const { state, effects } = closeTurn(turn);
   return { ok: true, state, effects: [...repairs, ...effects] };
 }

@@ -29,7 +29,7 @@ import { isInMerge } from "../region/merge/propose.ts";
 import { checkStaleReplica } from "./stale-replicas.ts";
 import { allows } from "../base/features.ts";
 import { withoutIncoming } from "../region/snapshot/receive.ts";
-import { isHibernating, raftWithContact, wakeForRequest } from "../region/wake.ts";
+import { isHibernating, isJustDequeued, raftWithContact, wakeForRequest } from "../region/wake.ts";
 import { takeLoadStats } from "./load/flow.ts";
 
 /** Sends the heartbeats that are due. */
@@ -238,6 +238,8 @@ function checkMembership(turn: StoreTurn, replica: Replica): void {
   const silent = now - Math.max(replica.raft.heardMs, replica.reportedAt) >= enough;
   // Without an epoch there is nothing that the answer could be compared with.
   if (!silent || epochOf(replica.region).confVer === 0) return;
+  // The silence of a queued replica says nothing until it has tried to find a leader.
+  if (isJustDequeued(turn, replica)) return;
   turn.replicas.put(withReplica(replica, { reportedAt: now }));
   askMembership(turn, region);
 }

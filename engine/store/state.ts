@@ -2,6 +2,7 @@
  * The state of one store, between steps.
  */
 import type { LogIndex, RegionId, Term, Ticket } from "../base/ids.ts";
+import type { Queue } from "../base/queue.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Wire } from "../base/wire.ts";
 import type { Key } from "../base/bytes.ts";
@@ -81,7 +82,7 @@ export interface DiskState {
 /** Write flow control. */
 export interface FlowState {
   /** Throttled writes, oldest first. */
-  readonly queue: readonly QueuedWrite[];
+  readonly queue: Queue<QueuedWrite>;
   readonly queuedBytes: number;
   readonly bucket: Bucket;
   /** Memory used by all Raft logs at the last tick. */

@@ -1,4 +1,5 @@
 /** The periodic work of a store: Raft timers, timeouts, heartbeats and garbage collection. */
+import { isLeader } from "../raft/query.ts";
 import { epochOf } from "../region/descriptor.ts";
 import { canLeave, destroy } from "../region/destroy.ts";
 import { isDetached } from "../region/detached.ts";
@@ -9,7 +10,8 @@ import { logCommit } from "../region/records.ts";
 import { regionId, type Replica } from "../region/replica.ts";
 import { tickReceiving } from "../region/snapshot/receive.ts";
 import { canRestore } from "../region/snapshot/restore.ts";
-import { tickSending } from "../region/snapshot/send.ts";
+import { freeSendSlots } from "../region/snapshot/limit.ts";
+import { dropSilentFollowers, pursueSending, tickSending } from "../region/snapshot/send.ts";
 import { awaitsRetry } from "../storage/lsm/pressure.ts";
 import { tickRecovery } from "./recovery/rounds.ts";
 import { tickSpace } from "./space/reclaim.ts";
@@ -29,16 +31,20 @@ import { tickDetector } from "./scheduler/deadlock-reporting.ts";
 import { tickOracle } from "./scheduler/oracle.ts";
 import { tickWaiters } from "./scheduler/lock-manager.ts";
 import { retry } from "./scheduler/writes.ts";
+import { applySendResult } from "./storage-events.ts";
 import type { StoreTurn } from "./turn.ts";
 import { tickMerge } from "./merges.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain.ts";
 import { tickHibernation } from "./hibernation/tick.ts";
+import { discountStall } from "./hibernation/stall.ts";
+import { deferElection, tickWakeQueue } from "./hibernation/wake-queue.ts";
 import { sumFlow } from "./load/flow.ts";
 import { inspectDisk } from "./load/health.ts";
 import { expireImports } from "./import/service.ts";
 
 export function onTick(turn: StoreTurn): void {
+  const sinceTickMs = discountStall(turn);
   measureUsage(turn);
   if (isMemoryLow(turn)) truncateFlushedLogs(turn);
   retryWrites(turn);
@@ -46,6 +52,7 @@ export function onTick(turn: StoreTurn): void {
   sumFlow(turn);
   inspectDisk(turn);
   tickReplicas(turn);
+  tickWakeQueue(turn, sinceTickMs);
   tickDrain(turn);
   limitSnapshots(turn);
   expireImports(turn);
@@ -73,8 +80,28 @@ function retryWrites(turn: StoreTurn): void {
     stepDisk(turn, { type: "retry" });
 }
 
+/** When more snapshots wait than may be sent, the oldest go first. */
+function startWaitingSnapshots(turn: StoreTurn, awake: readonly Replica[]): void {
+  const waiting = awake.filter(
+    ({ outgoing, extraction }) => outgoing.length > 0 && extraction === undefined,
+  );
+  if (waiting.length <= freeSendSlots(turn)) return;
+  const sinceOf = ({ outgoing }: Replica): number =>
+    Math.min(...outgoing.map(({ since }) => since));
+  for (const region of waiting.sort((a, b) => sinceOf(a) - sinceOf(b)).map(regionId)) {
+    if (freeSendSlots(turn) <= 0) return;
+    const replica = turn.replicas.get(region);
+    if (replica === undefined || !isLeader(replica.raft)) continue;
+    const left = dropSilentFollowers(turn, replica);
+    const begun = pursueSending(turn, left.replica);
+    applySendResult(turn, { replica: begun.replica, inputs: [...left.inputs, ...begun.inputs] });
+  }
+}
+
 function tickReplicas(turn: StoreTurn): void {
-  for (const region of turn.replicas.active().map(regionId)) {
+  const awake = turn.replicas.active();
+  startWaitingSnapshots(turn, awake);
+  for (const region of awake.map(regionId)) {
     // A merge changes or removes other replicas than the one that is ticked.
     const replica = turn.replicas.get(region);
     if (replica === undefined || isDetached(replica)) continue;
@@ -82,7 +109,7 @@ function tickReplicas(turn: StoreTurn): void {
     if (isStranger(replica) && canLeave(turn, replica)) {
       logCommit(turn, replica);
       destroy(turn, replica, epochOf(replica.region));
-    } else {
+    } else if (!deferElection(turn, replica)) {
       tickReplica(turn, replica);
       if (replica.merge !== undefined) tickMerge(turn, region);
     }

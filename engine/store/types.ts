@@ -145,6 +145,8 @@ export interface StoreConfig {
   readonly reads?: ReadConfig;
   /** Without it no region with a replica on this store hibernates. */
   readonly hibernation?: HibernationConfig | undefined;
+  /** How many elections and wake-ups without a request may be in progress; 256 by default. */
+  readonly maxElections?: number;
   /** The names of the coprocessor plugins that the driver can run. */
   readonly plugins?: readonly string[];
   readonly maxTs: MaxTsConfig;

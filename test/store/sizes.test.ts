@@ -168,7 +168,7 @@ test("a split waits for a follower that needs a snapshot, though not for ever", 
     const { state } = node;
     const to = replica.region.peers.find(({ id }) => id !== replica.peer.id)?.id as PeerId;
     if (state === undefined) throw new Error("the leader is up");
-    const never = { to, atLeast: 1e9 as LogIndex, sending: undefined };
+    const never = { to, atLeast: 1e9 as LogIndex, since: 0, sending: undefined };
     const waited = withReplica(replica, { outgoing: isWanted ? [never] : [] });
     const byId = tree.set(state.replicas.byId, idKey(replica.region.id), waited);
     node.state = { ...state, replicas: { ...state.replicas, byId } };

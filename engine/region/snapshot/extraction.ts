@@ -16,6 +16,7 @@ import { configurationOf, epochOf, peerById } from "../descriptor.ts";
 import { decodeMeta } from "../meta.ts";
 import { type Extraction, type OutgoingSnapshot, type Replica, withReplica } from "../replica.ts";
 import { holdsOwnRange, type SnapshotHead } from "./head.ts";
+import { freeSendSlots } from "./limit.ts";
 import type { Turn } from "../turn.ts";
 
 /** A replica, and what its Raft group must hear of transfers that have ended. */
@@ -44,6 +45,7 @@ export function pursueExtraction(turn: Turn, replica: Replica): Replica {
   if (extraction === undefined) {
     const { region, applied } = replica;
     if (!waiting.some((snapshot) => isEnoughFor(snapshot, region, applied))) return replica;
+    if (freeSendSlots(turn) <= 0) return replica;
     turn.wantsFreeze = true;
     const index = applied;
     return withExtraction(replica, { ticket: undefined, index, made: undefined, usedAt: now });
@@ -59,7 +61,9 @@ export function pursueExtraction(turn: Turn, replica: Replica): Replica {
   if (isRecent && waiting.some((snapshot) => isEnoughFor(snapshot, made.region, index))) {
     return used(replica, extraction, now);
   }
-  if (isRecent && waiting.length === 0 && now - extraction.usedAt < KEPT_MS) return replica;
+  // Kept tables keep the region awake, in a slot that a queued replica waits for.
+  const keptMs = turn.replicas.activity.queued.size > 0 ? 0 : KEPT_MS;
+  if (isRecent && waiting.length === 0 && now - extraction.usedAt < keptMs) return replica;
   if (ticket !== undefined) turn.tree.release(ticket);
   return pursueExtraction(turn, withExtraction(replica, undefined));
 }

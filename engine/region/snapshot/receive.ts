@@ -14,6 +14,7 @@ import { peerById } from "../descriptor.ts";
 import { type IncomingSnapshot, type Replica, regionId, withReplica } from "../replica.ts";
 import { isLater } from "./attempt.ts";
 import { decodeHead, holdsOwnRange } from "./head.ts";
+import { mayReceive } from "./limit.ts";
 import type { Turn } from "../turn.ts";
 import type { SnapshotAck, SnapshotChunk } from "../types.ts";
 import { isRangeAvailable } from "./overlap.ts";
@@ -85,6 +86,8 @@ const isComplete = (incoming: IncomingSnapshot, chunk: SnapshotChunk): boolean =
 
 /** A transfer begins with the head: files for its tables, in the place of an earlier transfer. */
 function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId): Replica {
+  // The sender repeats the head until there is room.
+  if (!mayReceive(turn, replica)) return replica;
   const head = decodeHead(chunk.bytes, turn.wire);
   const isSound = head?.metadata.index === chunk.index && holdsOwnRange(head);
   if (!isSound || !isFree(turn, replica, head)) {
@@ -110,6 +113,7 @@ function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId
       table: 0,
       received: 0,
       crc32: 0,
+      pieceAt: turn.now.monotonicMs,
       writing: { ticket, to: from },
       complete: false,
     },
@@ -168,6 +172,7 @@ function take(
       table: isWhole ? incoming.table + 1 : incoming.table,
       received: isWhole ? 0 : received,
       crc32: isWhole ? 0 : running,
+      pieceAt: turn.now.monotonicMs,
       writing: { ticket, to: from },
       complete: false,
     },

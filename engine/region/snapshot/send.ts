@@ -38,7 +38,8 @@ export function startSending(turn: Turn, replica: Replica, to: PeerId, atLeast: 
   if (known !== undefined && (known.sending !== undefined || known.atLeast >= atLeast)) {
     return { replica, inputs: NOTHING };
   }
-  const wanted: OutgoingSnapshot = { to, atLeast, sending: undefined };
+  const since = known?.since ?? turn.now.monotonicMs;
+  const wanted: OutgoingSnapshot = { to, atLeast, since, sending: undefined };
   const waiting = withOutgoing(replica, known, wanted);
   // Nobody may learn from data that cannot be known.
   if (replica.damaged !== undefined) return failAllRequests(waiting, wanted);
@@ -162,6 +163,18 @@ function withOutgoing(
 ): Replica {
   const others = replica.outgoing.filter((other) => other !== before);
   return withReplica(replica, { outgoing: after === undefined ? others : [...others, after] });
+}
+
+/** Ends the requests of followers that have become silent, before tables are made for them. */
+export function dropSilentFollowers(turn: Turn, replica: Replica): Sent {
+  const sinceMs = turn.now.monotonicMs - turn.config.raft.electionMs;
+  const silent = replica.outgoing.filter(({ to }) =>
+    replica.raft.peers.some(({ peer, heardMs }) => peer === to && heardMs <= sinceMs),
+  );
+  return {
+    replica: silent.reduce((left, snapshot) => withOutgoing(left, snapshot, undefined), replica),
+    inputs: silent.map((snapshot) => ended(snapshot, false)),
+  };
 }
 
 /** Sends again what was not answered, gives up what never is, begins what has waited. */

@@ -38,9 +38,9 @@ export function tickLiveness(turn: StoreTurn, expiryMs: number): void {
 }
 
 function setContact({ replicas }: StoreTurn, store: StoreId, contact: Contact | undefined): void {
-  const { awake, hibernating } = replicas.activity;
+  const { awake, hibernating, queued } = replicas.activity;
   const contacts = new Map(replicas.activity.contacts);
   if (contact === undefined) contacts.delete(store);
   else contacts.set(store, contact);
-  replicas.activity = { awake, hibernating, contacts };
+  replicas.activity = { awake, hibernating, queued, contacts };
 }

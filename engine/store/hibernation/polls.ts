@@ -6,54 +6,26 @@ import { idKey } from "../../base/big-endian.ts";
 import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
-import { isJoint } from "../../raft/configuration.ts";
-import { configuration, isLeader, quorumActive } from "../../raft/query.ts";
-import { isQuiescent } from "../../raft/quiescence.ts";
+import { configuration, isLeader } from "../../raft/query.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import { withHibernating } from "../../region/activity.ts";
-import { isInitialized, storeIdOf } from "../../region/descriptor.ts";
+import { storeIdOf } from "../../region/descriptor.ts";
 import type {
   HibernateRequest,
   HibernateResponse,
   HibernationMessage,
   IdleRegion,
 } from "../../region/hibernation-messages.ts";
-import { isStranger } from "../../region/members.ts";
 import { regionId, type Replica, storeOf } from "../../region/replica.ts";
-import { isHibernating, raftWithContact, wake } from "../../region/wake.ts";
+import { isHibernating } from "../../region/wake.ts";
 import { queueLockScans } from "../scheduler/resolver.ts";
-import { isSynced } from "../scheduler/sync.ts";
 import { refreshSize } from "../sizes.ts";
 import type { StoreTurn } from "../turn.ts";
+import { isIdle, requiredFollowers } from "./idleness.ts";
 import { recordContact, watchStore } from "./liveness.ts";
 import { reportSoon } from "./report-soon.ts";
 import { type Poll, setHibernation } from "./state.ts";
-
-/** True if ticks would do nothing for the replica but send heartbeats or wait for them. */
-const isIdle = (replica: Replica): boolean =>
-  isQuiescent(replica.raft) &&
-  replica.pending.length + replica.reads.length + replica.outgoing.length === 0 &&
-  (replica.extraction ?? replica.incoming ?? replica.damaged ?? replica.merge) === undefined &&
-  isInitialized(replica.region) &&
-  !isStranger(replica) &&
-  !isJoint(configuration(replica.raft));
-
-/**
- * The followers that must agree before this leader hibernates: all that are alive. Undefined if it
- * must be awake.
- */
-export function requiredFollowers(
-  turn: StoreTurn,
-  replica: Replica,
-): readonly PeerId[] | undefined {
-  if (!isLeader(replica.raft) || !isIdle(replica) || !isSynced(turn, replica)) return undefined;
-  const now = turn.now.monotonicMs;
-  const raft = raftWithContact(turn, replica);
-  const alive = raft.peers.filter(({ heardMs }) => now - heardMs < raft.config.electionMs);
-  if (!quorumActive(raft, now) || alive.some(({ matched }) => matched < raft.log.last))
-    return undefined;
-  return alive.map(({ peer }) => peer);
-}
+import { wakeInTurn } from "./wake-queue.ts";
 
 export const isPolled = (turn: StoreTurn, replica: Replica): boolean =>
   tree.has(turn.hibernation.polls, idKey(regionId(replica)));
@@ -168,7 +140,8 @@ function onResponse(
   if (confirmed.length > 0) queueLockScans(turn, confirmed, ts);
   for (const region of rejected) {
     const replica = turn.replicas.get(region);
-    if (replica !== undefined && isLeader(replica.raft)) wake(turn, replica);
+    if (replica !== undefined && isLeader(replica.raft) && isHibernating(turn, replica))
+      wakeInTurn(turn, replica, "check");
   }
 }
 

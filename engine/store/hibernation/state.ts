@@ -1,5 +1,5 @@
 /** The settings and state of hibernation (docs/design/020-hibernation.md). Times are monotonic. */
-import type { StoreId } from "../../base/ids.ts";
+import type { RegionId, StoreId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import type { IdleRegion } from "../../region/hibernation-messages.ts";
@@ -30,6 +30,18 @@ export interface HibernationState {
   readonly report: Pass;
   /** When PD last asked for the heartbeats of all regions. */
   readonly fullReportAt: number;
+  /** The elections and wake-ups in progress, by `idKey` of the region. */
+  readonly slots: tree.Tree<Slot>;
+  /** The order in which queued replicas get slots, and the position in it. */
+  readonly round: readonly RegionId[];
+  readonly roundAt: number;
+  readonly tickedAt: number | undefined;
+}
+
+export interface Slot {
+  readonly region: RegionId;
+  readonly since: number;
+  readonly hasCampaigned: boolean;
 }
 
 export interface Poll extends IdleRegion {
@@ -58,6 +70,10 @@ export const initialHibernation = (): HibernationState => ({
   checkedTs: ZERO_TIMESTAMP,
   report: NO_PASS,
   fullReportAt: Number.NEGATIVE_INFINITY,
+  slots: tree.empty(),
+  round: [],
+  roundAt: 0,
+  tickedAt: undefined,
 });
 
 export function setHibernation(
@@ -76,5 +92,9 @@ export function setHibernation(
     checkedTs: change.checkedTs ?? old.checkedTs,
     report: change.report ?? old.report,
     fullReportAt: change.fullReportAt ?? old.fullReportAt,
+    slots: change.slots ?? old.slots,
+    round: change.round ?? old.round,
+    roundAt: change.roundAt ?? old.roundAt,
+    tickedAt: change.tickedAt ?? old.tickedAt,
   };
 }

@@ -8,12 +8,14 @@ import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import { isLeader } from "../../raft/query.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
-import { isHibernating, isLeaderSilent, markBusy, wake } from "../../region/wake.ts";
+import { isHibernating, isRequested, markBusy } from "../../region/wake.ts";
 import { reportRegion } from "../reports.ts";
 import type { StoreTurn } from "../turn.ts";
+import { mustWake, requiredFollowers } from "./idleness.ts";
 import { tickLiveness } from "./liveness.ts";
-import { expirePolls, isPolled, pollFollowers, requiredFollowers } from "./polls.ts";
+import { expirePolls, isPolled, pollFollowers } from "./polls.ts";
 import { type HibernationConfig, type Pass, setHibernation } from "./state.ts";
+import { isPaced, wakeInTurn } from "./wake-queue.ts";
 
 /** Limits per tick. Waking is slow enough that elections do not delay the keepalives. */
 const MAX_VISITS = 1024;
@@ -43,11 +45,14 @@ export function tickHibernation(turn: StoreTurn): void {
 
 function pollIdleLeaders(turn: StoreTurn, { idleMs }: HibernationConfig): void {
   const idle: Replica[] = [];
+  const paced = isPaced(turn);
   for (const [, { region, busyAt, lastIndex }] of tree.entries(turn.replicas.activity.awake)) {
     const replica = turn.replicas.get(region);
     if (replica === undefined || !isLeader(replica.raft)) continue;
+    // Without clients, the region may hold a slot: it stays only for its next tick's heartbeat.
+    const waitMs = paced && !isRequested(turn, replica) ? Math.min(1, idleMs) : idleMs;
     if (lastIndex !== replica.raft.log.last) markBusy(turn, replica);
-    else if (turn.now.monotonicMs - busyAt >= idleMs && !isPolled(turn, replica)) {
+    else if (turn.now.monotonicMs - busyAt >= waitMs && !isPolled(turn, replica)) {
       if (requiredFollowers(turn, replica) !== undefined) idle.push(replica);
       if (idle.length === MAX_POLLS) break;
     }
@@ -55,18 +60,16 @@ function pollIdleLeaders(turn: StoreTurn, { idleMs }: HibernationConfig): void {
   pollFollowers(turn, idle, ZERO_TIMESTAMP);
 }
 
-const mustWake = (turn: StoreTurn, replica: Replica): boolean =>
-  isLeader(replica.raft)
-    ? requiredFollowers(turn, replica) === undefined
-    : isLeaderSilent(turn, replica);
+/** Queueing a replica is much cheaper than waking it. */
+const maxWakes = (turn: StoreTurn): number => (isPaced(turn) ? MAX_VISITS : MAX_WAKES);
 
 function failOver(turn: StoreTurn): void {
   const { failover: pass, isFailoverDue } = turn.hibernation;
   let woken = 0;
   const failover = advance(turn, pass, isFailoverDue, (replica) => {
     if (!isHibernating(turn, replica) || !mustWake(turn, replica)) return true;
-    wake(turn, replica);
-    return ++woken < MAX_WAKES;
+    wakeInTurn(turn, replica, "failover");
+    return ++woken < maxWakes(turn);
   });
   setHibernation(turn, { failover, isFailoverDue: isFailoverDue && pass.after !== undefined });
 }
@@ -84,13 +87,14 @@ function checkRegions(turn: StoreTurn, { checkMs }: HibernationConfig, expiryMs:
       const confirmedAt = tree.get(turn.replicas.activity.hibernating, idKey(regionId(replica)));
       if (confirmedAt === undefined) return true;
       const leads = isLeader(replica.raft);
-      if (mustWake(turn, replica) || (!leads && now - confirmedAt >= expiryMs)) {
-        wake(turn, replica);
+      const isExpired = !leads && now - confirmedAt >= expiryMs;
+      if (isExpired || mustWake(turn, replica)) {
+        wakeInTurn(turn, replica, isExpired ? "check" : "failover");
         woken += 1;
       } else if (leads && !isPolled(turn, replica)) {
         leaders.push(replica);
       }
-      return leaders.length < MAX_POLLS && woken < MAX_WAKES;
+      return leaders.length < MAX_POLLS && woken < maxWakes(turn);
     },
   );
   setHibernation(turn, { check, checkedTs: pass.after === undefined ? ts : checkedTs });

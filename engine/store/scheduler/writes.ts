@@ -118,7 +118,8 @@ function confirm(turn: StoreTurn, { ticket, region, call }: Running): void {
   }
   turn.staged.reads ??= new Map();
   const calls = turn.staged.reads.get(region) ?? [];
-  turn.staged.reads.set(region, [...calls, { ticket, call }]);
+  calls.push({ ticket, call });
+  turn.staged.reads.set(region, calls);
 }
 
 /** Evaluates, proposes and completes writes until none can proceed. */

@@ -4,6 +4,7 @@
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
+import { itemsOf } from "../../../engine/base/queue.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { type StoreStep, type Problem, verify } from "../published/step.ts";
@@ -20,19 +21,29 @@ export function checkAccounting(step: StoreStep): void {
 
 function registryProblem({ replicas }: StoreState): Problem {
   const { byId, byStart, activity } = replicas;
-  let [logBytes, initialized] = [0, 0];
-  for (const [key, { raft, region }] of tree.entries(byId)) {
+  let [logBytes, initialized, leaderless, sending] = [0, 0, 0, 0];
+  for (const [key, { raft, region, extraction, outgoing }] of tree.entries(byId)) {
     logBytes += raft.log.bytes;
     if (isInitialized(region)) initialized += 1;
-    if (tree.has(activity.awake, key) === tree.has(activity.hibernating, key)) {
-      return `has region ${region.id} both or neither awake and hibernating`;
+    const isLeaderless = tree.get(activity.queued, key)?.reason === "election";
+    if (isLeaderless) leaderless += 1;
+    if (extraction !== undefined && outgoing.length > 0) sending += 1;
+    const states = [
+      tree.has(activity.awake, key),
+      tree.has(activity.hibernating, key),
+      isLeaderless,
+    ];
+    if (states.filter(Boolean).length !== 1) {
+      return `has region ${region.id} not exactly one of awake, hibernating and queued for an election`;
     }
     if ((raft.history[1]?.index ?? Infinity) <= raft.log.base)
       return `keeps truncated configurations of region ${region.id}`;
   }
   if (logBytes !== replicas.logBytes)
     return `counts ${replicas.logBytes} bytes of Raft log and has ${logBytes}`;
-  if (activity.awake.size + activity.hibernating.size !== byId.size)
+  if (sending !== replicas.sendingCount)
+    return `counts ${replicas.sendingCount} outgoing snapshots and has ${sending}`;
+  if (activity.awake.size + activity.hibernating.size + leaderless !== byId.size)
     return "schedules a removed replica";
   if (byStart.size !== initialized)
     return `indexes ${byStart.size} ranges for ${initialized} regions`;
@@ -95,7 +106,7 @@ function bufferProblem({ storage, disk, flow, config, identity }: StoreState): P
   if (storage.tree.layers.length === 0 && disk.loggedBytes > config.freezeLogBytes) {
     return `has logged ${disk.loggedBytes} bytes without a flush; the limit is ${config.freezeLogBytes}`;
   }
-  const queued = flow.queue.reduce((sum, write) => sum + write.bytes, 0);
+  const queued = itemsOf(flow.queue).reduce((sum, write) => sum + write.bytes, 0);
   if (queued === flow.queuedBytes && (flow.queue.length < 2 || queued <= config.throttle.lineBytes))
     return undefined;
   return `has ${queued} bytes of throttled writes, counted as ${flow.queuedBytes}; the limit is ${config.throttle.lineBytes}`;

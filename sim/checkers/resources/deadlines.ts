@@ -4,6 +4,7 @@
  */
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
+import { itemsOf, queueOf } from "../../../engine/base/queue.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
@@ -38,7 +39,7 @@ export function checkDeadlines(step: Step, items: Iterable<string>): void {
 
 export function* overdueOnPlacement({ after, nowMs }: PlacementStep): Overdue {
   yield* overdueInRaft(after.raft, nowMs);
-  for (const { call, sinceMs } of after.leadership?.held ?? []) {
+  for (const { call, sinceMs } of itemsOf(after.leadership?.held ?? queueOf<never>())) {
     if (nowMs > sinceMs + after.config.holdMs) yield `a ${call.method} held since ${sinceMs}`;
   }
   for (const { index } of after.leadership?.waiters ?? []) {
@@ -55,11 +56,13 @@ export function* overdueOnStore(step: StoreStep): Overdue {
     yield `no store heartbeat since ${pd.heartbeatAt}`;
   for (const [key, replica] of tree.entries(replicas.byId)) {
     if (isDetached(replica)) continue;
+    // Its timers wait for its turn. The liveness checks require that the turn comes.
+    if (tree.get(replicas.activity.queued, key)?.reason === "election") continue;
     const isAwake = !tree.has(replicas.activity.hibernating, key);
     for (const item of overdueInReplica(step, replica, isAwake))
       yield `${item} in region ${replica.region.id}`;
   }
-  for (const { since } of flow.queue) {
+  for (const { since } of itemsOf(flow.queue)) {
     if (nowMs > since + config.throttle.lineMs) yield `a write throttled since ${since}`;
   }
   for (const { deadlineAt } of readPool.tasks) {

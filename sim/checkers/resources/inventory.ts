@@ -13,6 +13,7 @@ import { tablesOf } from "../named-tables.ts";
 import { safeTsIn } from "../published/resolved-ts.ts";
 import { processRecord } from "../published/state.ts";
 import { allows } from "../../../engine/base/features.ts";
+import { itemsOf, queueOf } from "../../../engine/base/queue.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
 
 /** Slower periodic work is not waited for, which keeps runs short. */
@@ -129,7 +130,8 @@ function* placementItems(
   for (const [ticket, { request }] of machine.serving)
     yield `unanswered request ${ticket} (${request.method})`;
   for (const { index } of leadership?.waiters ?? []) yield `a waiter for entry ${index}`;
-  for (const { ticket } of leadership?.held ?? []) yield `held request ${ticket}`;
+  for (const { ticket } of itemsOf(leadership?.held ?? queueOf<never>()))
+    yield `held request ${ticket}`;
   for (const [, { ticket }] of tree.entries(watching.streams)) {
     if (!machine.streams.has(ticket)) yield `closed watch stream ${ticket}`;
   }

@@ -1,0 +1,25 @@
+/** Bounds the snapshots that a store sends, and those that it receives, at one time. */
+import type { Replica } from "../replica.ts";
+import type { Turn } from "../turn.ts";
+
+/** As `concurrent-send-snap-limit` and `concurrent-recv-snap-limit` in TiKV. */
+const DEFAULT_MAX_SNAPSHOTS = 32;
+
+const limitOf = ({ config }: Turn): number => config.maxSnapshots ?? DEFAULT_MAX_SNAPSHOTS;
+
+/** How many more regions may have tables made for their followers. */
+export const freeSendSlots = (turn: Turn): number => limitOf(turn) - turn.replicas.sendingCount;
+
+/** A transfer does not count once it is complete, or silent for so long that its sender is gone. */
+export function mayReceive(turn: Turn, replica: Replica): boolean {
+  const sinceMs = turn.now.monotonicMs - turn.config.snapshotGiveUpMs;
+  const others = turn.replicas
+    .active()
+    .filter(
+      ({ region, incoming }) =>
+        incoming?.complete === false &&
+        incoming.pieceAt > sinceMs &&
+        region.id !== replica.region.id,
+    );
+  return others.length < limitOf(turn);
+}

@@ -1,0 +1,48 @@
+/** Whether a replica can do without ticks. */
+import type { PeerId } from "../../base/ids.ts";
+import { isJoint } from "../../raft/configuration.ts";
+import { configuration, isLeader, quorumActive } from "../../raft/query.ts";
+import { isQuiescent } from "../../raft/quiescence.ts";
+import { isInitialized } from "../../region/descriptor.ts";
+import { isStranger } from "../../region/members.ts";
+import type { Replica } from "../../region/replica.ts";
+import { isLeaderSilent, raftWithContact } from "../../region/wake.ts";
+import { isSynced } from "../scheduler/sync.ts";
+import type { StoreTurn } from "../turn.ts";
+
+/** True if ticks drive a snapshot, a repair, a merge or the removal of the replica. */
+export const hasBackgroundWork = (replica: Replica): boolean =>
+  replica.outgoing.length > 0 ||
+  (replica.extraction ?? replica.incoming ?? replica.damaged ?? replica.merge) !== undefined ||
+  !isInitialized(replica.region) ||
+  isStranger(replica);
+
+/** True if ticks would do nothing for the replica but send heartbeats or wait for them. */
+export const isIdle = (replica: Replica): boolean =>
+  isQuiescent(replica.raft) &&
+  replica.pending.length + replica.reads.length === 0 &&
+  !hasBackgroundWork(replica) &&
+  !isJoint(configuration(replica.raft));
+
+/**
+ * The followers that must agree before this leader hibernates: all that are alive. Undefined if it
+ * must be awake.
+ */
+export function requiredFollowers(
+  turn: StoreTurn,
+  replica: Replica,
+): readonly PeerId[] | undefined {
+  if (!isLeader(replica.raft) || !isIdle(replica) || !isSynced(turn, replica)) return undefined;
+  const now = turn.now.monotonicMs;
+  const raft = raftWithContact(turn, replica);
+  const alive = raft.peers.filter(({ heardMs }) => now - heardMs < raft.config.electionMs);
+  if (!quorumActive(raft, now) || alive.some(({ matched }) => matched < raft.log.last))
+    return undefined;
+  return alive.map(({ peer }) => peer);
+}
+
+/** True if a hibernating replica has lost its leader or its quorum, or a live follower lags. */
+export const mustWake = (turn: StoreTurn, replica: Replica): boolean =>
+  isLeader(replica.raft)
+    ? requiredFollowers(turn, replica) === undefined
+    : isLeaderSilent(turn, replica);

@@ -1,0 +1,28 @@
+/**
+ * A store that was not running could not hear its peers. It adds that time to its timeouts, or its
+ * leaders would step down and its followers campaign, and cause the next stall. No lease changes.
+ */
+import { withStall } from "../../raft/quiescence.ts";
+import { withRaft } from "../../region/replica.ts";
+import type { StoreTurn } from "../turn.ts";
+import { setHibernation } from "./state.ts";
+import { isPaced } from "./wake-queue.ts";
+
+/** Call first in a tick. Returns the time since the previous one. */
+export function discountStall(turn: StoreTurn): number {
+  const now = turn.now.monotonicMs;
+  const sinceTickMs = now - (turn.hibernation.tickedAt ?? now);
+  setHibernation(turn, { tickedAt: now });
+  const stallMs = sinceTickMs - turn.before.config.tickMs;
+  if (stallMs < turn.config.raft.heartbeatMs || !isPaced(turn)) return sinceTickMs;
+  const { replicas } = turn;
+  for (const replica of replicas.active()) {
+    replicas.put(withRaft(replica, withStall(replica.raft, now, stallMs)));
+  }
+  const contacts = new Map(replicas.activity.contacts);
+  for (const [store, { seenAt, neededAt }] of contacts) {
+    contacts.set(store, { seenAt: Math.min(now, seenAt + stallMs), neededAt });
+  }
+  replicas.activity = { ...replicas.activity, contacts };
+  return sinceTickMs;
+}
