@@ -1,18 +1,43 @@
 /** The actions of `rutile backup` and `rutile restore`: from flags to requests, and the summary. */
 import { type Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
-import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
+import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
-import { type Chain, checkFiles, openChain } from "../../engine/client/backup/chain.ts";
+import {
+  type Chain,
+  checkFiles,
+  openChain,
+  type Stored,
+} from "../../engine/client/backup/chain.ts";
+import { quoted } from "../../engine/client/backup/entries.ts";
+import { keysLeftOut } from "../../engine/client/backup/left-out.ts";
+import { MANIFEST } from "../../engine/client/backup/manifest.ts";
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
-import { restoreBackup } from "../../engine/client/backup/restore.ts";
+import { refuse, type Run } from "../../engine/client/backup/ports.ts";
+import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { type EncodingFlags, parseBytes } from "../cli/bytes.ts";
-import { type ConnectionFlags, connectionOf } from "../cli/connection.ts";
+import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { reachCluster } from "../cli/pd-http.ts";
 import { printable, printableJson } from "../cli/printable.ts";
+import {
+  CLUSTER_FILE,
+  type ClusterFile,
+  type PlacementState,
+  readClusterFile,
+  writeClusterFile,
+} from "./cluster-file.ts";
 import { FileDirectory } from "./directory.ts";
 import { type HostOptions, withRun } from "./host.ts";
+import { PdAccess } from "./pd-access.ts";
+import {
+  countsOf,
+  describeCounts,
+  NO_PLACEMENT,
+  type RestoredPlacement,
+  restorePlacement,
+  savePlacement,
+} from "./placement.ts";
 import { formatSize, plural } from "./progress.ts";
 
 interface CommonFlags extends ConnectionFlags, EncodingFlags {
@@ -39,6 +64,7 @@ export interface BackupFlags extends CommonFlags {
 
 export interface RestoreFlags extends CommonFlags {
   readonly addPrefix?: string;
+  readonly placement?: boolean;
 }
 
 /** A resumed restore does not need the barrier of an earlier run. */
@@ -58,22 +84,35 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
     resume: flags.resume === true,
     verify: flags.verify === true,
   };
-  const chain = flags.verifyOnly
-    ? await withRun(connectionOf(flags), options, async (run) => {
-        const found = await openChain(directory, request.bases, run.digest);
-        await checkFiles(run, found, found[0]);
-        return found;
-      })
-    : await withRun(await reachCluster(connectionOf(flags)), options, (run) =>
-        directory.whileLocked(() => takeBackup(run, request)),
-      );
-  printBackup(chain, flags);
+  const connection = flags.verifyOnly
+    ? connectionOf(flags)
+    : await reachCluster(connectionOf(flags));
+  let wasComplete = false;
+  const [chain, file] = await withRun(connection, options, async (run) => {
+    const found = flags.verifyOnly
+      ? await openChain(directory, request.bases, run.digest)
+      : await directory.whileLocked(async () => {
+          wasComplete = (await directory.list()).includes(MANIFEST);
+          const onPlanned = (plan: Stored): Promise<void> => saveCluster(run, connection, plan);
+          return takeBackup(run, { ...request, onPlanned });
+        });
+    if (flags.verifyOnly) await checkFiles(run, found, found[0]);
+    return [found, await readClusterFile(found[0])] as const;
+  });
+  if (wasComplete) warn(`${directory.path} already held a complete backup; nothing new was saved`);
+  printBackup(chain, file, flags);
+}
+
+async function saveCluster(run: Run, connection: Connection, plan: Stored): Promise<void> {
+  const file = await savePlacement(new PdAccess(run, connection), plan);
+  const leftOut = [...(await keysLeftOut(run, plan)), ...file.leftOut];
+  await writeClusterFile(plan, { ...file, leftOut });
 }
 
 export async function restore(path: string, flags: RestoreFlags): Promise<void> {
   const directory = directoryAt(path);
   const bases = flags.base?.map(directoryAt) ?? [];
-  const request = {
+  const fields = {
     range: rangeOf(flags),
     addPrefix: keyOf(flags.addPrefix, flags, "--add-prefix"),
     keyspace: flags.keyspace,
@@ -81,25 +120,76 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     verify: flags.verify === true,
   };
   const connection = await reachCluster(connectionOf(flags));
-  const result = await withRun(
+  const options = hostOptions(flags, RESTORE_GC_TTL_SECONDS);
+  const { result, leftOut, restored, problems } = await withRun(
     connection,
-    hostOptions(flags, RESTORE_GC_TTL_SECONDS),
-    async (run) =>
-      restoreBackup(run, { ...request, chain: await openChain(directory, bases, run.digest) }),
+    options,
+    async (run) => {
+      const request = { ...fields, chain: await openChain(directory, bases, run.digest) };
+      const file = await readClusterFile(request.chain[0]);
+      if (file === undefined && flags.placement === true)
+        refuse(`${directory.path} has no ${CLUSTER_FILE}`);
+      const result = await restoreBackup(run, request);
+      const saved = file ?? NO_PLACEMENT;
+      const placement =
+        (flags.placement ?? isWholeCluster(request))
+          ? await restorePlacement(new PdAccess(run, connection), saved)
+          : skippedPlacement(saved);
+      return { result, leftOut: [...outsideBackup(request), ...leftOutOf(file)], ...placement };
+    },
   );
+  for (const what of leftOut) warn(`not in the backup: ${what}`);
+  for (const what of problems) warn(`not restored: ${what}`);
+  if (flags.placement === true && problems.length > 0) {
+    throw new CommandError(
+      EXIT.refused,
+      "the keys were restored, but not all placement state: remove the causes and repeat the command with --resume",
+    );
+  }
+  const counts = countsOf(restored);
   const parts = [`restored ${plural(result.keys, "key")} (${formatSize(result.bytes)})`];
+  if (describeCounts(counts) !== "") parts.push(describeCounts(counts));
   if (result.expired > 0) parts.push(`${plural(result.expired, "key")} had expired`);
   if (result.present > 0) parts.push(`${plural(result.present, "key")} already present`);
-  if (request.verify) parts.push("verified");
-  console.log(
-    flags.json ? printableJson({ ...result, verified: request.verify }) : parts.join("; "),
-  );
+  if (fields.verify) parts.push("verified");
+  const summary = { ...result, verified: fields.verify, ...counts, leftOut, notRestored: problems };
+  console.log(flags.json ? printableJson(summary) : parts.join("; "));
 }
 
-function printBackup(chain: Chain, flags: BackupFlags): void {
+/** Rules and labels name key ranges, so they fit only if every key returns to its place. */
+const isWholeCluster = ({ chain: [backup], range, addPrefix }: RestoreRequest): boolean =>
+  range === undefined &&
+  addPrefix === "" &&
+  backup.keyspace === undefined &&
+  backup.start === "" &&
+  backup.end === "";
+
+function skippedPlacement(saved: PlacementState): RestoredPlacement {
+  const what = describeCounts(countsOf(saved));
+  return { restored: NO_PLACEMENT, problems: what === "" ? [] : [`${what} (add --placement)`] };
+}
+
+/** What the restore was asked for beyond the range of the backup. */
+function outsideBackup({ chain: [backup], range }: RestoreRequest): string[] {
+  const covered = within(range ?? EVERYWHERE, backup);
+  if (range === undefined || (covered.start === range.start && covered.end === range.end))
+    return [];
+  const end = backup.end === "" ? "the last" : quoted(backup.end);
+  return [`keys outside its range, from ${quoted(backup.start)} to ${end}`];
+}
+
+const leftOutOf = (file: ClusterFile | undefined): readonly string[] =>
+  file?.leftOut ?? [
+    `resource groups, placement rules, region labels and keys of another kind, if there were any (${CLUSTER_FILE} is missing, as in a backup of release 0.2.0)`,
+  ];
+
+const warn = (text: string): void => console.error(`warning: ${printable(text)}`);
+
+function printBackup(chain: Chain, file: ClusterFile | undefined, flags: BackupFlags): void {
   const [{ directory, mode, keyspace, timestamp, files }, ...bases] = chain;
   const sum = (field: "puts" | "deletes" | "bytes"): number =>
     files.reduce((total, file) => total + file[field], 0);
+  const counts = countsOf(file ?? NO_PLACEMENT);
   const summary = {
     directory: directory.path,
     mode,
@@ -112,19 +202,24 @@ function printBackup(chain: Chain, flags: BackupFlags): void {
     files: files.length,
     bytes: sum("bytes"),
     verified: flags.verify === true || flags.verifyOnly === true,
+    ...counts,
+    leftOut: leftOutOf(file),
   };
   const isFull = bases.length === 0;
   if (isFull && mode !== "raw" && summary.keys === 0) {
-    console.error("warning: the backup holds no keys; raw data needs --raw");
+    warn("the backup holds no keys; raw data needs --raw");
   }
+  for (const what of summary.leftOut) warn(`not in the backup: ${what}`);
   if (flags.json) return console.log(printableJson(summary));
   const deletes = isFull ? "" : ` and ${plural(summary.deletes, "delete")}`;
   const lines = [
     `${isFull ? "full" : "incremental"} backup in ${directory.path}${summary.verified ? ", verified" : ""}`,
     `  ${plural(summary.keys, `${mode} key`)}${deletes}, ${formatSize(summary.bytes)} in ${plural(files.length, "file")}`,
+    ...(describeCounts(counts) === "" ? [] : [`  ${describeCounts(counts)}`]),
     `  timestamp ${timestamp} (${summary.time})`,
     ...(keyspace === undefined ? [] : [`  keyspace ${keyspace}`]),
     ...summary.bases.map((path) => `  needs ${path}`),
+    "  without the cluster's settings, schedulers and store labels",
   ];
   console.log(lines.map(printable).join("\n"));
 }

@@ -12,7 +12,7 @@ import {
 import { lockDirectory } from "../files/lock.ts";
 import { problemOf } from "../problem.ts";
 
-const TEMPORARY = /^(\d{6,}\.data|plan\.json|manifest\.json)\.tmp$/;
+const TEMPORARY = /^(\d{6,}\.data|(plan|manifest|cluster)\.json)\.tmp$/;
 const IGNORED = /^(lock\.[0-9a-z]+\.\d+\.\d+(\.\w+)?|lost\+found)$/;
 
 export const sha256: Digest = (bytes) => createHash("sha256").update(bytes).digest();

@@ -42,6 +42,8 @@ export function addRestore(program: Command): void {
     .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
     .option("--add-prefix <key>", "put this before every restored key")
     .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
+    .option("--placement", "restore resource groups, placement rules and region labels, or fail")
+    .option("--no-placement", "restore only the keys")
     .option("--resume", "continue an interrupted restore")
     .option("--verify", "afterwards, compare the cluster with the backup");
   addCommonFlags(command).action((directory: string, flags: RestoreFlags) =>

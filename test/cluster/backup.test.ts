@@ -116,7 +116,7 @@ test("a backup under load survives Ctrl-C and kill -9, and keeps a second run ou
     await rutile(source, "backup full --resume --verify").ends(0, /full backup in .*, verified/);
     assert.equal(
       filesOf("full").filter((name) => !name.endsWith(".data")),
-      ["manifest.json"],
+      ["cluster.json", "manifest.json"],
     );
     await client.transaction((t) => t.delete("blob/20"), PATIENT);
     await rutile(source, "backup next --base full").ends(0, /and [1-9] deletes?, \d+ B in/);
@@ -128,7 +128,9 @@ test("a backup under load survives Ctrl-C and kill -9, and keeps a second run ou
 
 test("a damaged base is refused before anything is written", async () => {
   const empty = await digestOf(target);
-  const last = filesOf("full").sort().at(-2)!;
+  const last = filesOf("full")
+    .sort()
+    .findLast((name) => name.endsWith(".data"))!;
   const path = join(root, "full", last);
   const bytes = fs.readFileSync(path);
   fs.writeFileSync(path, bytes.with(100, bytes[100]! ^ 1));

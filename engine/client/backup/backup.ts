@@ -16,6 +16,13 @@ import { type BackupJob, type BackupRequest, planBackup, recoverFiles } from "./
 import { BackupError, damaged, type Run } from "./ports.ts";
 import { verifyRanges } from "./verify.ts";
 
+/** What to do when GC has passed the timestamp. */
+const ADVICE: Readonly<Record<BackupJob["state"], string>> = {
+  new: "",
+  interrupted: ": its GC barrier has expired; start again in an empty directory",
+  complete: ": the backup is complete, but only --verify-only can still check it",
+};
+
 export async function takeBackup(run: Run, request: BackupRequest): Promise<Chain> {
   const job = await planBackup(run, request);
   const { plan, data, bases } = job;
@@ -32,20 +39,23 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
       await directory.write(PLAN, encodeManifest(plan, run.digest));
     }
     isResumable = true;
+    await request.onPlanned?.(plan);
     chain = [{ ...plan, files: await writeMissingFiles(run, job) }, ...bases];
     if (request.verify) await verify(run, job, chain);
     await directory.write(MANIFEST, encodeManifest(chain[0], run.digest));
   };
+  const held = (body: () => Promise<void>): Promise<void> => barrier?.holdDuring(body) ?? body();
   try {
-    if (job.state === "complete") await checkFiles(run, chain, plan);
-    else await (barrier === undefined ? work() : barrier.holdDuring(work));
+    if (job.state !== "complete") await held(work);
+    else {
+      await checkFiles(run, chain, plan);
+      if (request.verify && !data.isRaw) await held(() => verify(run, job, chain));
+    }
   } catch (error) {
-    if (!isResumable) await barrier?.release();
+    if (!isResumable || job.state === "complete") await barrier?.release();
     const isKnown = error instanceof ClientError || error instanceof BackupError;
     if (!isKnown || error.reason !== "expired") throw error;
-    const advice = isResumable
-      ? ": its GC barrier has expired; start again in an empty directory"
-      : "";
+    const advice = ADVICE[job.state === "new" && isResumable ? "interrupted" : job.state];
     const text = `the GC safe point has passed the backup's timestamp ${timestamp}${advice}`;
     throw new BackupError("expired", text);
   }

@@ -55,10 +55,10 @@ export class ClusterData {
   }
 
   /** Reads one page ahead. Raw data has no versions, and ignores `timestamp`. */
-  async *scan({ start, end }: KeyRange, timestamp: Timestamp): Entries {
+  async *scan({ start, end }: KeyRange, timestamp: Timestamp, keysOnly = false): Entries {
     const snapshot = new Snapshot(this.cluster, new LockResolver(this.cluster), timestamp, {});
     const limit = this.run.sizes.pageKeys;
-    const common = { end, limit, reverse: false, keysOnly: false, sizer: new ReplySizer() };
+    const common = { end, limit, reverse: false, keysOnly, sizer: new ReplySizer() };
     const fetch = (from: Key | undefined): Promise<EntryPage> | undefined => {
       if (from === undefined || isEmptyRange({ start: from, end })) return undefined;
       const request = { ...common, start: from };
@@ -128,7 +128,8 @@ export class ClusterData {
   async #rawPage(request: PageRequest): Promise<EntryPage> {
     const { cluster } = this;
     const backoff = this.backoff();
-    const common = { cf: this.#cf, pageBytes: TARGET_BYTES, withExpiry: true };
+    const { keysOnly: keyOnly } = request;
+    const common = { cf: this.#cf, pageBytes: TARGET_BYTES, keyOnly, withExpiry: !keyOnly };
     let entries: readonly Entry[] = [];
     const page = await pageOf(
       cluster,

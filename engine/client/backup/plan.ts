@@ -21,6 +21,8 @@ export interface BackupRequest {
   readonly bases: readonly Directory[];
   readonly resume: boolean;
   readonly verify: boolean;
+  /** Lets the host add files. Every run calls it between the plan and the data files. */
+  readonly onPlanned?: (plan: Stored) => Promise<void>;
 }
 
 export interface BackupJob {

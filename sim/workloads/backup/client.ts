@@ -124,7 +124,8 @@ class BackupOperator {
       try {
         await takeBackup(this.#run(random, ttlSeconds), { ...request, resume, verify });
       } catch (error) {
-        const isProtected = files.has(PLAN) && this.#world.timeUs < protectedUntilUs;
+        const isProtected =
+          files.has(PLAN) && !files.has(MANIFEST) && this.#world.timeUs < protectedUntilUs;
         if (isProtected && error instanceof BackupError && error.reason === "expired") {
           this.#fail(`GC has passed the barrier of backup ${path}`);
         }

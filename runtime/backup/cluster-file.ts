@@ -1,0 +1,98 @@
+/**
+ * `cluster.json` of a backup (docs/formats.md): the placement driver's state, and what the backup
+ * leaves out. The manifest does not name it, so release 0.2.0 restores the backup without it.
+ */
+import type { Stored } from "../../engine/client/backup/chain.ts";
+import { damaged, refuse } from "../../engine/client/backup/ports.ts";
+import { sha256 } from "./directory.ts";
+
+export const CLUSTER_FILE = "cluster.json";
+const FORMAT = "rutile-backup-cluster";
+const VERSION = 1;
+const MAX_BYTES = 256 << 20;
+
+/** A group of placement rules, as in PD's HTTP API. */
+export interface Bundle {
+  readonly group_id: string;
+  readonly rules: readonly { readonly id: string }[];
+}
+
+/** As in PD's HTTP API. */
+export interface LabelRule {
+  readonly id: string;
+  readonly labels: readonly { readonly ttl?: string }[];
+}
+
+export interface ResourceGroup {
+  /** One character for each byte of the name. */
+  readonly name: string;
+  /** The protobuf message, in hex. */
+  readonly settings: string;
+}
+
+export interface PlacementState {
+  readonly resourceGroups: readonly ResourceGroup[];
+  readonly ruleGroups: readonly Bundle[];
+  readonly labelRules: readonly LabelRule[];
+}
+
+export interface ClusterFile extends PlacementState {
+  /** For people. */
+  readonly leftOut: readonly string[];
+}
+
+export async function writeClusterFile(
+  { directory, id }: Stored,
+  file: ClusterFile,
+): Promise<void> {
+  const body = { format: FORMAT, version: VERSION, id, ...file };
+  const text = JSON.stringify({ ...body, sha256: checksumOf(body) }, undefined, 2);
+  const bytes = Buffer.from(`${text}\n`);
+  if (bytes.length > MAX_BYTES) refuse(`${CLUSTER_FILE} would exceed ${MAX_BYTES} bytes`);
+  await directory.write(CLUSTER_FILE, bytes);
+}
+
+/** Undefined if the backup has none. */
+export async function readClusterFile({ directory, id }: Stored): Promise<ClusterFile | undefined> {
+  const bytes = await directory.read(CLUSTER_FILE, MAX_BYTES);
+  if (bytes === undefined) return undefined;
+  const fail = (problem: string): never => damaged(directory, CLUSTER_FILE, problem);
+  const { sha256: checksum, ...body } = parseObject(bytes) ?? fail("is not valid JSON");
+  if (checksum !== checksumOf(body)) fail("fails its checksum");
+  const { format, version, id: owner, ...file } = body;
+  if (format !== FORMAT || owner !== id) fail("belongs to another backup");
+  if (version !== VERSION) {
+    refuse(
+      `${directory.path}/${CLUSTER_FILE} has version ${String(version)}; this release reads version ${VERSION}`,
+    );
+  }
+  const isValid =
+    isListOf(file["leftOut"], isText) &&
+    isListOf(file["resourceGroups"], (one) => hasTexts(one, "name", "settings")) &&
+    isListOf(file["labelRules"], (one) => hasTexts(one, "id")) &&
+    isListOf(
+      file["ruleGroups"],
+      (one) => hasTexts(one, "group_id") && isListOf(one["rules"], (rule) => hasTexts(rule, "id")),
+    );
+  return isValid ? (file as unknown as ClusterFile) : fail("has an invalid field");
+}
+
+function parseObject(bytes: Uint8Array): Record<string, unknown> | undefined {
+  try {
+    return { ...(JSON.parse(new TextDecoder().decode(bytes)) as object) };
+  } catch {
+    return undefined;
+  }
+}
+
+const checksumOf = (body: object): string =>
+  Buffer.from(sha256(Buffer.from(JSON.stringify(body)))).toString("hex");
+
+const isText = (value: unknown): boolean => typeof value === "string";
+
+const isListOf = (value: unknown, fits: (item: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.every(fits);
+
+const hasTexts = (value: unknown, ...names: string[]): value is Record<string, unknown> =>
+  value instanceof Object &&
+  names.every((name) => isText((value as Record<string, unknown>)[name]));

@@ -1,0 +1,83 @@
+/** PD's HTTP API and etcd store for a backup or restore, with retries across the members. */
+import type { Key } from "../../engine/base/bytes.ts";
+import { backoffOf, type Run } from "../../engine/client/backup/ports.ts";
+import type { Cluster } from "../../engine/client/cluster.ts";
+import {
+  PutRequest,
+  RangeRequest,
+  type RangeResponse,
+} from "../../engine/protocol/gen/etcdserverpb.ts";
+import { ETCD_KV_SERVICE } from "../../engine/protocol/services.ts";
+import type { Connection } from "../cli/connection.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
+import { pdRequest } from "../cli/pd-http.ts";
+import { createGrpcClient } from "../grpc/client.ts";
+import type { Method } from "../grpc/method.ts";
+import { CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE } from "../grpc/status.ts";
+
+/** After this long, the next member is asked. */
+const ATTEMPT_MS = 15_000;
+const TRANSIENT: readonly number[] = [CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE];
+
+/** A refusal is a `CommandError`. Every request must be safe to repeat. */
+export class PdAccess {
+  readonly #run: Run;
+  readonly #cluster: Cluster;
+  readonly #connection: Connection;
+  #member = 0;
+
+  constructor(run: Run, connection: Connection) {
+    this.#run = run;
+    this.#cluster = run.connect("transactional", undefined);
+    this.#connection = connection;
+  }
+
+  /** `path` is below `/pd/api/`. With a body, the request is a POST. */
+  http<T>(path: string, body?: object): Promise<T> {
+    const method = body === undefined ? "GET" : "POST";
+    return this.#retry((endpoint, signal) => {
+      const connection = { ...this.#connection, endpoints: [endpoint], timeoutMs: ATTEMPT_MS };
+      return pdRequest<T>(connection, `/pd/api/${path}`, { method, body, signal });
+    });
+  }
+
+  range(fields: Partial<RangeRequest>): Promise<RangeResponse> {
+    return this.#grpc(ETCD_KV_SERVICE.methods.Range, RangeRequest.make(fields));
+  }
+
+  async put(key: Key, value: Uint8Array): Promise<void> {
+    await this.#grpc(ETCD_KV_SERVICE.methods.Put, PutRequest.make({ key, value }));
+  }
+
+  #grpc<Request, Response>(method: Method<Request, Response>, request: Request): Promise<Response> {
+    return this.#retry(async (endpoint, signal) => {
+      const client = createGrpcClient(endpoint, this.#connection.options.tls);
+      const result = await client
+        .unary(method, request, { timeoutMs: ATTEMPT_MS, signal })
+        .finally(() => client.close());
+      if (result.ok) return result.response;
+      const status = TRANSIENT.includes(result.code) ? EXIT.unavailable : EXIT.refused;
+      throw new CommandError(status, result.message);
+    });
+  }
+
+  async #retry<T>(attempt: (endpoint: string, signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { endpoints } = this.#connection;
+    const { stop } = this.#run;
+    const backoff = backoffOf(this.#run, this.#cluster);
+    for (; ; this.#member += 1) {
+      backoff.check();
+      const aborter = new AbortController();
+      const abort = (): void => aborter.abort();
+      stop.addEventListener("abort", abort);
+      try {
+        return await attempt(endpoints[this.#member % endpoints.length]!, aborter.signal);
+      } catch (error) {
+        if (!(error instanceof CommandError) || error.status !== EXIT.unavailable) throw error;
+        await backoff.wait("placement_rpc", error.message);
+      } finally {
+        stop.removeEventListener("abort", abort);
+      }
+    }
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * Saves and restores resource groups, placement rules and region labels. A restore adds what the
+ * target lacks and never replaces what it has.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { hex, Key, prefixEnd } from "../../engine/base/bytes.ts";
+import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
+import type { Manifest } from "../../engine/client/backup/manifest.ts";
+import { CommandError } from "../cli/failure.ts";
+import type {
+  Bundle,
+  ClusterFile,
+  LabelRule,
+  PlacementState,
+  ResourceGroup,
+} from "./cluster-file.ts";
+import type { PdAccess } from "./pd-access.ts";
+import { plural } from "./progress.ts";
+
+const GROUP_PREFIX = Key("resource_group/settings/");
+const GROUP_PAGE = 256;
+const NAMED_KEYSPACES = 5;
+const BUNDLES = "v1/config/placement-rule";
+
+export type PlacementCounts = Record<"resourceGroups" | "placementRules" | "labelRules", number>;
+
+export interface RestoredPlacement {
+  /** What the target now has of the backup. */
+  readonly restored: PlacementState;
+  /** A sentence for each part that it lacks. */
+  readonly problems: readonly string[];
+}
+
+export const NO_PLACEMENT: PlacementState = { resourceGroups: [], ruleGroups: [], labelRules: [] };
+
+/** Every cluster has the default rule, so it is not counted. */
+export const countsOf = (state: PlacementState): PlacementCounts => ({
+  resourceGroups: state.resourceGroups.length,
+  placementRules: state.ruleGroups.flatMap(({ group_id: group, rules }) =>
+    rules.filter(({ id }) => group !== "pd" || id !== "default"),
+  ).length,
+  labelRules: state.labelRules.length,
+});
+
+/** Empty if all counts are 0. */
+export function describeCounts(counts: PlacementCounts): string {
+  const parts = [
+    [counts.resourceGroups, "resource group"],
+    [counts.placementRules, "placement rule"],
+    [counts.labelRules, "region label rule"],
+  ] as const;
+  return parts.flatMap(([count, noun]) => (count > 0 ? plural(count, noun) : [])).join(", ");
+}
+
+export async function savePlacement(pd: PdAccess, plan: Manifest): Promise<ClusterFile> {
+  const members = await pd.http<{ feature_level?: number }>("v1/members");
+  // A cluster of level 1 has none of this.
+  if (!allows(members.feature_level ?? BASE_LEVEL, "etcd")) return { ...NO_PLACEMENT, leftOut: [] };
+  const leftOut: string[] = [];
+  const ruleGroups = await unlessRefused(
+    () => readBundles(pd),
+    (reason) => leftOut.push(`placement rules (${reason})`),
+  );
+  const resourceGroups = await readResourceGroups(pd);
+  const labelRules = (await readLabelRules(pd))
+    .map((rule) => ({ ...rule, labels: rule.labels.filter(({ ttl }) => ttl === undefined) }))
+    .filter(({ labels }) => labels.length > 0);
+  const { count } = await pd.range({ key: Key("\0"), rangeEnd: Key("\0"), countOnly: true });
+  if (count > resourceGroups.length) {
+    leftOut.push(`${plural(count - resourceGroups.length, "etcd key")} (TiDB recreates its own)`);
+  }
+  if (plan.apiVersion === 2) leftOut.push(...(await otherKeyspaces(pd, plan.keyspace)));
+  return { resourceGroups, ruleGroups: ruleGroups ?? [], labelRules, leftOut };
+}
+
+export async function restorePlacement(
+  pd: PdAccess,
+  saved: PlacementState,
+): Promise<RestoredPlacement> {
+  const problems: string[] = [];
+  const resourceGroups = await restoreItems(saved.resourceGroups, problems, {
+    name: ({ name }) => `resource group ${name}`,
+    read: () => readResourceGroups(pd),
+    async write({ name, settings }, present) {
+      const key = (GROUP_PREFIX + name) as Key;
+      if (present === undefined) await pd.put(key, new Uint8Array(Buffer.from(settings, "hex")));
+    },
+  });
+  const ruleGroups = await restoreItems(saved.ruleGroups, problems, {
+    name: ({ group_id: id }) => `placement rule group ${id}`,
+    read: () => readBundles(pd),
+    async write(bundle, present) {
+      const merged = present === undefined ? bundle : withMissingRules(present, bundle);
+      if (merged !== present) await pd.http(`${BUNDLES}?partial`, [merged]);
+    },
+  });
+  const labelRules = await restoreItems(saved.labelRules, problems, {
+    name: ({ id }) => `region label rule ${id}`,
+    read: () => readLabelRules(pd),
+    async write(rule, present) {
+      if (present === undefined) await pd.http("v1/config/region-label/rule", rule);
+    },
+  });
+  return { restored: { resourceGroups, ruleGroups, labelRules }, problems };
+}
+
+interface Kind<T> {
+  /** Identifies an item. */
+  readonly name: (item: T) => string;
+  readonly read: () => Promise<readonly T[]>;
+  readonly write: (item: T, present: T | undefined) => Promise<void>;
+}
+
+/** Returns the items that the target has afterwards, and adds the others to `problems`. */
+async function restoreItems<T>(
+  items: readonly T[],
+  problems: string[],
+  { name, read, write }: Kind<T>,
+): Promise<T[]> {
+  if (items.length === 0) return [];
+  const refusals = new Map<T, string>();
+  const byName = async (): Promise<Map<string, T>> => {
+    const found = await unlessRefused(read, (reason) => {
+      for (const item of items) refusals.set(item, reason);
+    });
+    return new Map(found?.map((item) => [name(item), item]));
+  };
+  const before = await byName();
+  for (const item of items.filter((one) => !refusals.has(one))) {
+    await unlessRefused(
+      () => write(item, before.get(name(item))),
+      (reason) => refusals.set(item, reason),
+    );
+  }
+  const after = await byName();
+  return items.filter((item) => {
+    if (isDeepStrictEqual(after.get(name(item)), item)) return true;
+    problems.push(
+      `${name(item)} (${refusals.get(item) ?? "it differs in the target, which keeps its own"})`,
+    );
+    return false;
+  });
+}
+
+/** `present` itself if it lacks nothing, or has rules that `saved` would only add replicas to. */
+function withMissingRules(present: Bundle, saved: Bundle): Bundle {
+  const idsOf = ({ rules }: Bundle): Set<string> => new Set(rules.map(({ id }) => id));
+  const [has, wanted] = [idsOf(present), idsOf(saved)];
+  const missing = saved.rules.filter(({ id }) => !has.has(id));
+  if (missing.length === 0 || [...has].some((id) => !wanted.has(id))) return present;
+  return { ...present, rules: [...present.rules, ...missing] };
+}
+
+const readBundles = (pd: PdAccess): Promise<Bundle[]> => pd.http(BUNDLES);
+
+const readLabelRules = (pd: PdAccess): Promise<LabelRule[]> =>
+  pd.http("v1/config/region-label/rules");
+
+async function readResourceGroups(pd: PdAccess): Promise<ResourceGroup[]> {
+  const groups: ResourceGroup[] = [];
+  const rangeEnd = prefixEnd(GROUP_PREFIX);
+  for (let key = GROUP_PREFIX; ;) {
+    const { kvs, more } = await pd.range({ key, rangeEnd, limit: GROUP_PAGE });
+    for (const pair of kvs) {
+      groups.push({ name: pair.key.slice(GROUP_PREFIX.length), settings: hex(pair.value) });
+      key = `${pair.key}\0` as Key;
+    }
+    if (!more) return groups;
+  }
+}
+
+async function otherKeyspaces(pd: PdAccess, own: string | undefined): Promise<string[]> {
+  const page = await pd.http<{ keyspaces: { name: string }[] }>(
+    `v2/keyspaces?limit=${NAMED_KEYSPACES + 2}`,
+  );
+  const names = page.keyspaces.map(({ name }) => name).filter((name) => name !== own);
+  if (names.length === 0) return [];
+  const rest = names.length > NAMED_KEYSPACES ? " and more" : "";
+  return [`other keyspaces: ${names.slice(0, NAMED_KEYSPACES).join(", ")}${rest} (use --keyspace)`];
+}
+
+async function unlessRefused<T>(
+  work: () => Promise<T>,
+  onRefusal: (reason: string) => void,
+): Promise<T | undefined> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    onRefusal(error.message);
+    return undefined;
+  }
+}

@@ -1,0 +1,163 @@
+/** What a backup saves besides its keys, and what it says about the rest. */
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { openBackup } from "../../engine/client/backup/chain.ts";
+import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
+import {
+  backup,
+  type BackupFlags,
+  restore,
+  type RestoreFlags,
+} from "../../runtime/backup/commands.ts";
+import { FileDirectory } from "../../runtime/backup/directory.ts";
+import { withRun } from "../../runtime/backup/host.ts";
+import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
+import { afterRun, suite } from "../harness.ts";
+import { type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";
+import { entry, GOLDEN, messageOf } from "./fixtures.ts";
+import { addPlacement, api, placementOf } from "./placement.ts";
+
+const test = suite("backup: cluster state");
+
+const root = mkdtempSync(join(tmpdir(), "rutile-cluster-state-"));
+afterRun(() => rmSync(root, { recursive: true }));
+
+async function start(plan: SmallPlan = {}): Promise<string> {
+  const cluster = await startSmallCluster(plan);
+  afterRun(() => cluster.stop());
+  const { client, close } = connectTxn(
+    cluster.pd,
+    plan.tikv === undefined ? {} : { keyspace: "a" },
+  );
+  await (await client.snapshot()).get("ready").finally(close);
+  return cluster.pd;
+}
+
+/** Runs a command, and returns what it prints. */
+async function outputOf(command: () => Promise<void>): Promise<string> {
+  const { log, error } = console;
+  const lines: string[] = [];
+  console.log = console.error = (line: string): void => void lines.push(line);
+  await command().finally(() => Object.assign(console, { log, error }));
+  return lines.join("\n");
+}
+
+const FLAGS = { concurrency: 2, quiet: true, timeout: 60_000, encoding: "escaped" } as const;
+const backUp = (pd: string, name: string, flags: Partial<BackupFlags> = {}): Promise<string> =>
+  outputOf(() => backup(join(root, name), { ...FLAGS, pd, gcTtl: 600, ...flags }));
+const restoreInto = (
+  pd: string,
+  name: string,
+  flags: Partial<RestoreFlags> = {},
+): Promise<string> => outputOf(() => restore(join(root, name), { ...FLAGS, pd, ...flags }));
+
+async function write(pd: string, kind: "raw" | "txn", key: string, options = {}): Promise<void> {
+  const value = "long enough for the column family default ".repeat(10);
+  if (kind === "raw") {
+    const { client, close } = connectRaw(pd, options);
+    await client.put(key, value).finally(close);
+  } else {
+    const { client, close } = connectTxn(pd, options);
+    await client.transaction((t) => t.put(key, value)).finally(close);
+  }
+}
+
+const COUNTS = "1 resource group, 2 placement rules, 1 region label rule";
+const RAW_WARNING = 'warning: not in the backup: raw keys, such as "session"';
+let source: string;
+let target: string;
+
+test("the long values of transactions are not taken for raw keys", async () => {
+  [source, target] = await Promise.all([start(), start()]);
+  await write(source, "txn", "row");
+  assert.not.match(await backUp(source, "plain"), "warning");
+});
+
+test("backup and verification name the keys of the other kind", async () => {
+  await write(source, "raw", "session");
+  await addPlacement(source);
+  const output = await backUp(source, "full", { verify: true });
+  for (const text of [RAW_WARNING, COUNTS, "not in the backup: 1 etcd key"])
+    assert.match(output, text);
+  assert.match(await backUp(source, "full", { verifyOnly: true }), RAW_WARNING);
+  assert.match(await backUp(source, "raw", { raw: true }), "not in the backup: transactional keys");
+  assert.not.match(await backUp(source, "part", { prefix: "ro" }), "raw keys");
+});
+
+test("a restore of a part or to another place leaves the placement state out, and says so", async () => {
+  const before = await placementOf(target);
+  assert.match(
+    await restoreInto(target, "full", { addPrefix: "copy/" }),
+    `not restored: ${COUNTS}`,
+  );
+  assert.match(await restoreInto(target, "part", { prefix: "r" }), "keys outside its range");
+  assert.equal(await placementOf(target), before);
+});
+
+test("a damaged cluster file is refused, and a missing one is reported", async () => {
+  cpSync(join(root, "full"), join(root, "damaged"), { recursive: true });
+  const path = join(root, "damaged", "cluster.json");
+  writeFileSync(path, readFileSync(path, "utf8").replace("merge_option", "other"));
+  assert.match(await messageOf(backUp(source, "damaged", { verifyOnly: true })), "checksum");
+  assert.match(await messageOf(restoreInto(target, "damaged")), "checksum");
+  cpSync(join(root, "plain", "cluster.json"), path);
+  assert.match(await messageOf(restoreInto(target, "damaged")), "belongs to another backup");
+  cpSync(join(GOLDEN, "full"), join(root, "old"), { recursive: true });
+  assert.match(await backUp(source, "old", { verifyOnly: true }), "cluster.json is missing");
+  assert.match(await messageOf(restoreInto(target, "old", { placement: true })), "no cluster.json");
+});
+
+test("a whole restore brings back resource groups, rules and labels, and replaces none", async () => {
+  const empty = await start();
+  const output = await restoreInto(empty, "full", { verify: true });
+  for (const text of [RAW_WARNING, `${COUNTS}; verified`]) assert.match(output, text);
+  assert.not.match(output, "not restored");
+  assert.equal(await placementOf(empty), await placementOf(source));
+  await api(empty, "config/rule_group", { id: "orders", index: 7 });
+  const changed = await placementOf(empty);
+  assert.match(
+    await restoreInto(empty, "full", { resume: true }),
+    "not restored: placement rule group orders (it differs",
+  );
+  assert.match(
+    await messageOf(restoreInto(empty, "full", { resume: true, placement: true })),
+    "not all placement state",
+  );
+  assert.equal(await placementOf(empty), changed);
+});
+
+test("resuming a complete backup says that it saved nothing, and --verify reads the cluster", async () => {
+  assert.match(await backUp(source, "full", { resume: true }), "nothing new was saved");
+  // An ingestion below the backup's timestamp changes its snapshot.
+  await ingestBefore(source, join(root, "full"));
+  const again = backUp(source, "full", { resume: true, verify: true });
+  assert.match(await messageOf(again), 'key "late" is missing from the backup');
+});
+
+test("the backup of a keyspace names its raw keys and the other keyspaces", async () => {
+  const pd = await start({
+    pd: { "keyspace.pre-alloc": ["a", "b"] },
+    tikv: { "storage.api-version": 2 },
+  });
+  await write(pd, "raw", "session", { keyspace: "a" });
+  await write(pd, "txn", "row", { keyspace: "a" });
+  const output = await backUp(pd, "a", { keyspace: "a" });
+  for (const text of [RAW_WARNING, "other keyspaces: DEFAULT, b"]) assert.match(output, text);
+  assert.match(
+    await backUp(pd, "a-raw", { keyspace: "a", raw: true }),
+    'transactional keys, such as "row"',
+  );
+  assert.not.match(await backUp(pd, "b", { keyspace: "b" }), "raw keys");
+});
+
+async function ingestBefore(pd: string, path: string): Promise<void> {
+  const options = { concurrency: 1, gcTtlSeconds: 600, quiet: true };
+  await withRun({ endpoints: [pd], options: {}, timeoutMs: 60_000 }, options, async (run) => {
+    const found = await openBackup(new FileDirectory(path), run.digest);
+    await new ClusterData(run, found).ingest([entry("late", "1")], found.timestamp);
+  });
+}
+
+test.run();
