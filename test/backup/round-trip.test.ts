@@ -9,6 +9,7 @@ import { verifyRanges } from "../../engine/client/backup/verify.ts";
 import { Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { FileDirectory, sha256 } from "../../runtime/backup/directory.ts";
 import { suite } from "../harness.ts";
+import { DELETED, fixtureOf, PAIRS } from "../upgrade/fixture.ts";
 import { entry, GOLDEN, messageOf, pairsOf, writeBackup, YEAR_2200 } from "./fixtures.ts";
 import { prefixed, Site } from "./site.ts";
 
@@ -35,6 +36,15 @@ async function prewrite(keys: readonly string[], lockTtl: number): Promise<bigin
   assert.equal((await v1.call("KvPrewrite", keys[0]!, { ...fields, ...locks })).errors, []);
   return startVersion;
 }
+
+test("the full and the incremental backup of release 0.2.0 are restored", async () => {
+  const site = new Site({});
+  for (const [name, pairs] of [["full", PAIRS], ["incremental", PAIRS.slice(DELETED)]] as const) {
+    const directory = new FileDirectory(join(fixtureOf("0.2.0", "backups"), name));
+    await site.restore(await openChain(directory, [], sha256), { addPrefix: Key(`${name}/`) });
+    assert.equal(await site.read(`${name}/`), pairs.map((pair) => pair.join("=")));
+  }
+});
 
 test("the golden backups of format 1 are restored", async () => {
   const [, raw] = await Promise.all([

@@ -1,12 +1,20 @@
-/** A cluster of the released build is upgraded node by node under a bank load. */
+/** A cluster of each release is upgraded node by node under a bank load. */
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
 import * as assert from "uvu/assert";
-import { CURRENT_CLI, releasedCli } from "../../bench/released.ts";
-import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { CURRENT_CLI, type Release, releasedCli, RELEASES } from "../../bench/released.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import { connectTxn } from "../../runtime/client/index.ts";
+import { addPlacement } from "../backup/placement.ts";
 import { skip, suite } from "../harness.ts";
 import { withBank } from "../upgrade/bank.ts";
 import { type Node, until, withNodes } from "../upgrade/nodes.ts";
 
 const test = suite("cluster/upgrade");
+
+const run = promisify(execFile);
+const RISEN = new RegExp(`the feature level has risen.*level\\W+${LATEST_LEVEL}`);
 
 async function isReplicated(member: Node): Promise<boolean> {
   const { regions = [] } = await member.api<{
@@ -18,9 +26,12 @@ async function isReplicated(member: Node): Promise<boolean> {
   );
 }
 
-test("nodes upgrade and roll back until the level rises; then the old build is refused", async () => {
-  const released =
-    releasedCli() ?? skip("the history lacks the release, and RUTILE_RELEASED is not set");
+const cliOf = (release: Release): string =>
+  releasedCli(release) ?? skip(`the history lacks release ${release}, and ${RELEASES[release].variable} is not set`);
+
+async function upgradeFrom(release: Release): Promise<void> {
+  const released = cliOf(release);
+  const { level } = RELEASES[release];
   await withNodes(async (nodes) => {
     const members = await nodes.founders(["pd1", "pd2", "pd3"]);
     const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, members)));
@@ -28,6 +39,7 @@ test("nodes upgrade and roll back until the level rises; then the old build is r
     const [s1, s2, s3] = stores as [Node, Node, Node];
     await Promise.all(nodes.all.map((node) => node.start(released)));
     await until("the region has three voters", () => isReplicated(pd1));
+    await until("the cluster has the level of the release", async () => ((await pd1.level()) ?? 1) === level);
     await withBank(
       members.map(({ address }) => address),
       async (audit) => {
@@ -47,27 +59,49 @@ test("nodes upgrade and roll back until the level rises; then the old build is r
             await restart(pd3, released);
           return ["pd1", "pd2"].includes((await pd1.api<{ name?: string }>("leader")).name ?? "");
         });
-        assert.is(await pd1.level(), BASE_LEVEL, "an old member holds the level back");
+        assert.is(await pd1.level(), level, "an old member holds the level back");
         for (const node of [s1, pd1]) await restart(node, released);
         for (const node of [pd1, pd3]) await restart(node, CURRENT_CLI);
-        assert.is(await pd1.level(), BASE_LEVEL, "an old store holds the level back");
+        assert.is(await pd1.level(), level, "an old store holds the level back");
         await restart(s1, CURRENT_CLI);
         await until("all nodes know the level", () =>
-          nodes.all.every(({ log }) => log.includes("the feature level has risen")),
+          nodes.all.every(({ log }) => RISEN.test(log)),
         );
         assert.is(await pd1.level(), LATEST_LEVEL);
         for (const node of [s2, pd2]) {
           await node.stop();
           await node.start(released);
-          assert.match(node.log, "version 3 of the log format is unknown");
+          assert.match(node.log, `version ${LATEST_LEVEL + 1} of the log format is unknown`);
           await restart(node, CURRENT_CLI);
         }
         const late = await nodes.store("s4", members);
         await late.start(released);
         await until("the old store exits", () => !late.running);
-        assert.match(late.log, "this store supports only level 1");
+        assert.match(late.log, `this store supports only level ${level}`);
       },
     );
+  });
+}
+
+for (const release of ["0.1.0", "0.2.0"] as const) {
+  test(`nodes of ${release} upgrade and roll back until the level rises; then it is refused`, () =>
+    upgradeFrom(release));
+}
+
+test("this build backs up a cluster of 0.2.0, and 0.2.0 restores that backup", async () => {
+  const released = cliOf("0.2.0");
+  await withNodes(async (nodes) => {
+    const member = await nodes.member("pd");
+    await nodes.store("store", [member]);
+    await Promise.all(nodes.all.map((node) => node.start(released)));
+    const { client, close } = connectTxn(member.address);
+    await client.transaction((t) => t.put("row", "1")).finally(close);
+    await addPlacement(member.address);
+    const common = [join(nodes.directory, "backup"), "--verify", "--pd", member.address];
+    const saved = await run(process.execPath, [CURRENT_CLI, "backup", ...common]);
+    assert.match(saved.stdout, "1 resource group, 2 placement rules, 1 region label rule");
+    const restored = await run(process.execPath, [released, "restore", ...common, "--add-prefix=z"]);
+    assert.match(restored.stdout, /restored 1 key .*verified/);
   });
 });
 

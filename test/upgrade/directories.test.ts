@@ -1,15 +1,21 @@
-/** Directories that release 0.1.0 wrote open whole, and again after the feature level has risen. */
+/** Directories that the releases wrote open whole, and again after the feature level has risen. */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import type { Release } from "../../bench/released.ts";
+import { hex, Key } from "../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
+import { etcdValueOf, placementOf } from "../backup/placement.ts";
 import { suite } from "../harness.ts";
 import {
   DELETED,
   type Facts,
-  FIXTURES,
+  fixtureOf,
+  KEYSPACE,
+  type Kind,
   MEMBER_TOML,
   PAIRS,
   storeToml,
@@ -29,22 +35,28 @@ async function pairsOf(
 }
 
 const withFixture = (
-  kind: string,
+  release: Release,
+  kind: Kind,
   body: (member: Node, store: Node, facts: Facts) => Promise<void>,
 ): Promise<void> =>
   withNodes(async (nodes) => {
-    cpSync(join(FIXTURES, kind), nodes.directory, { recursive: true });
+    cpSync(fixtureOf(release, kind), nodes.directory, { recursive: true });
     const facts = JSON.parse(readFileSync(join(nodes.directory, "facts.json"), "utf8")) as Facts;
     const member = await nodes.member("pd", MEMBER_TOML);
-    const store = await nodes.store("store", [member], storeToml(kind === "ttl"));
+    const store = await nodes.store("store", [member], storeToml(kind));
     await Promise.all([member.start(), store.start()]);
     await until("the level rises", async () => (await member.level()) === LATEST_LEVEL);
     assert.is((await member.api<{ id: number }>("cluster")).id, facts.clusterId);
+    if (release !== "0.1.0") {
+      assert.equal(await placementOf(member.address), facts.placement);
+      assert.is(await etcdValueOf(member.address), "on");
+    }
     await body(member, store, facts);
   });
 
-test("tables, the log tail, old versions, locks and the catalog are kept", () =>
-  withFixture("txn", async (member, _, facts) => {
+for (const release of ["0.1.0", "0.2.0"] as const) {
+test(`${release}: tables, the log tail, old versions, locks and the catalog are kept`, () =>
+  withFixture(release, "txn", async (member, _, facts) => {
     const { client, close } = connectTxn([member.address]);
     try {
       const committed = [
@@ -57,7 +69,9 @@ test("tables, the log tail, old versions, locks and the catalog are kept", () =>
       ]);
       const old = await client.snapshot(Timestamp(BigInt(facts.beforeDeletes)));
       assert.equal(await pairsOf(old.scan()), PAIRS);
-      assert.is((await member.api<{ count: number }>("regions")).count, 2);
+      // The borders of placement rules, from `t` on, may split further regions.
+      const starts = (await member.regionStarts()).filter((start) => start < "74");
+      assert.equal(starts, ["", hex(encodeMemcomparable(Key("key/1080"))).toUpperCase()]);
       assert.is(
         (await member.api<{ gc_safe_point: number }>("gc/safepoint")).gc_safe_point,
         Number(facts.safePoint),
@@ -67,8 +81,8 @@ test("tables, the log tail, old versions, locks and the catalog are kept", () =>
     }
   }));
 
-test("raw values keep their expiry, and the store remembers the new level", () =>
-  withFixture("ttl", async (member, store, facts) => {
+test(`${release}: raw values keep their expiry, and the store remembers the new level`, () =>
+  withFixture(release, "ttl", async (member, store, facts) => {
     const { client, close } = connectRaw([member.address]);
     try {
       await until("the store knows the level", () =>
@@ -83,6 +97,22 @@ test("raw values keep their expiry, and the store remembers the new level", () =
       assert.not.match(store.log, "the feature level has risen");
     } finally {
       close();
+    }
+  }));
+
+}
+
+test("0.2.0: a keyspace keeps its raw and its transactional keys", () =>
+  withFixture("0.2.0", "keyspaces", async ({ address }) => {
+    const raw = connectRaw([address], { keyspace: KEYSPACE });
+    const txn = connectTxn([address], { keyspace: KEYSPACE });
+    try {
+      assert.equal(await pairsOf(raw.client.scan()), PAIRS.slice(DELETED, 2 * DELETED));
+      assert.ok(((await raw.client.ttl("key/1010")) ?? 0) > 0);
+      assert.equal(await pairsOf((await txn.client.snapshot()).scan()), PAIRS.slice(0, 2 * DELETED));
+    } finally {
+      raw.close();
+      txn.close();
     }
   }));
 

@@ -1,29 +1,38 @@
-/** Writes the directories of `fixture.ts` with the released build, and kills its processes. */
+/**
+ * `make-fixtures.js RELEASE` writes the directories of `fixture.ts` with that release, and kills
+ * its processes.
+ */
+import { execFileSync } from "node:child_process";
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { releasedCli } from "../../bench/released.ts";
+import { type Release, releasedCli } from "../../bench/released.ts";
+import { fail } from "../../engine/base/assert.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
+import { addPlacement, api, placementOf } from "../backup/placement.ts";
 import {
   DELETED,
   type Facts,
-  FIXTURES,
+  fixtureOf,
+  KEYSPACE,
+  type Kind,
   MEMBER_TOML,
   PAIRS,
   storeToml,
   TTL_SECONDS,
 } from "./fixture.ts";
-import { type Node, withNodes } from "./nodes.ts";
+import { type Node, until, withNodes } from "./nodes.ts";
 
-const cli = releasedCli();
-if (cli === undefined) throw new Error("the released build is not available");
+const release = process.argv[2] as Release;
+const isFirst = release === "0.1.0";
+const cli = releasedCli(release) ?? fail("the released build is not available");
 const transport = new GrpcTransport();
 const ports = { transport, clock: new MonotonicClock(), random: chance, log: undefined };
 const backoff = (): Backoff => new Backoff(ports, 60_000, undefined);
@@ -65,27 +74,57 @@ async function leaveLocks({ placement }: Cluster, store: Node): Promise<void> {
   });
 }
 
-for (const kind of ["txn", "ttl"]) {
+/** Splits a region and merges its halves again, which leaves merge entries and a tombstone. */
+async function splitAndMerge(cluster: Cluster, member: Node): Promise<void> {
+  const key = Key("key/1120");
+  const { regions } = await cluster.send(backoff(), key, REPEATABLE, (context) => ({
+    method: "SplitRegion",
+    request: kv.SplitRegionRequest.make({ context, splitKeys: [key] }),
+  }));
+  const [source, target] = regions.map(({ id }) => id);
+  const operator = { name: "merge-region", source_region_id: source, target_region_id: target };
+  await until("the merge is accepted", () =>
+    api(member.address, "operators", operator).then(() => true, () => false),
+  );
+  await until("the regions have merged", async () => (await member.regionStarts()).length === 2);
+}
+
+function backUp({ address }: Node, name: string, ...flags: string[]): void {
+  const directory = join(fixtureOf(release, "backups"), name);
+  rmSync(directory, { recursive: true, force: true });
+  execFileSync(process.execPath, [cli, "backup", directory, "--pd", address, ...flags]);
+}
+
+const KINDS: readonly Kind[] = isFirst ? ["txn", "ttl"] : ["txn", "ttl", "keyspaces"];
+
+for (const kind of KINDS) {
   await withNodes(async (nodes) => {
-    const member = await nodes.member("pd", MEMBER_TOML);
-    const store = await nodes.store("store", [member], storeToml(kind === "ttl"));
+    const keyspace = kind === "keyspaces" ? KEYSPACE : undefined;
+    const keyspaces = keyspace === undefined ? "" : `[keyspace]\npre-alloc = ["${keyspace}"]\n`;
+    const member = await nodes.member("pd", MEMBER_TOML + keyspaces);
+    const store = await nodes.store("store", [member], storeToml(kind));
     await Promise.all([member.start(cli), store.start(cli)]);
-    const cluster = new Cluster(ports, [member.address], "transactional");
+    const cluster = new Cluster(ports, [member.address], "transactional", keyspace);
     const txn = new TxnClient(cluster);
-    const raw = new RawClient(new Cluster(ports, [member.address], "raw"));
+    const raw = new RawClient(new Cluster(ports, [member.address], "raw", keyspace));
+    const hasLevel2 = kind === "txn" && !isFirst;
     const safePoint = await txn.timestamp();
-    for (const [key, value] of PAIRS) {
-      if (kind === "ttl") await raw.put(key, value, { ttlSeconds: TTL_SECONDS });
-      else await txn.transaction((t) => t.put(key, value));
+    for (const [key, value] of kind === "keyspaces" ? PAIRS.slice(0, 2 * DELETED) : PAIRS) {
+      if (kind !== "txn") await raw.put(key, value, { ttlSeconds: TTL_SECONDS });
+      if (kind !== "ttl") await txn.transaction((t) => t.put(key, value));
     }
     const beforeDeletes = await txn.timestamp();
     const clusterId = await cluster.placement.clusterId(backoff());
-    if (kind === "ttl") await raw.deleteRange("key/", PAIRS[DELETED]![0]);
+    if (hasLevel2) backUp(member, "full");
+    if (kind !== "txn") await raw.deleteRange("key/", PAIRS[DELETED]![0]);
     else {
-      await leaveLocks(cluster, store);
       for (const [key] of PAIRS.slice(0, DELETED)) await txn.transaction((t) => t.delete(key));
+      if (hasLevel2) backUp(member, "incremental", "--base", join(fixtureOf(release, "backups"), "full"));
+      await leaveLocks(cluster, store);
     }
-    // 1,000 entries make a checkpoint of the catalog. The other cluster has none.
+    if (hasLevel2) await splitAndMerge(cluster, member);
+    if (!isFirst) await addPlacement(member.address);
+    // 1,000 entries make a checkpoint of the catalog. The other clusters have none.
     const request = { header: RequestHeader.make({ clusterId }), safePoint };
     await Promise.all(
       Array.from({ length: kind === "txn" ? 1000 : 1 }, () =>
@@ -93,19 +132,20 @@ for (const kind of ["txn", "ttl"]) {
       ),
     );
     await ports.clock.sleep(1000, undefined);
-    await Promise.all(nodes.all.map((node) => node.stop("SIGKILL")));
-    const target = join(FIXTURES, kind);
-    rmSync(target, { recursive: true, force: true });
-    cpSync(nodes.directory, target, {
-      recursive: true,
-      filter: (path) => !/^lock\.|\.toml$/.test(basename(path)),
-    });
     const facts: Facts = {
       clusterId: Number(clusterId),
       writtenSeconds: Math.floor(Date.now() / 1000),
       safePoint: `${safePoint}`,
       beforeDeletes: `${beforeDeletes}`,
+      ...(!isFirst && { placement: await placementOf(member.address) }),
     };
+    await Promise.all(nodes.all.map((node) => node.stop("SIGKILL")));
+    const target = fixtureOf(release, kind);
+    rmSync(target, { recursive: true, force: true });
+    cpSync(nodes.directory, target, {
+      recursive: true,
+      filter: (path) => !/^lock\.|^space_placeholder|\.toml$/.test(basename(path)),
+    });
     writeFileSync(join(target, "facts.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
   });
 }

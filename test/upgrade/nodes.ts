@@ -60,6 +60,12 @@ export class Node {
     return (await response.json()) as T;
   }
 
+  /** The start key of each region, in hex and in order. */
+  async regionStarts(): Promise<string[]> {
+    const { regions } = await this.api<{ regions: { start_key: string }[] }>("regions");
+    return regions.map((region) => region.start_key).sort((a, b) => (a < b ? -1 : 1));
+  }
+
   async level(): Promise<number | undefined> {
     return (await this.api<{ feature_level?: number }>("members")).feature_level;
   }
