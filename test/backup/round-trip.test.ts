@@ -39,10 +39,16 @@ async function prewrite(keys: readonly string[], lockTtl: number): Promise<bigin
 
 test("the full and the incremental backup of release 0.2.0 are restored", async () => {
   const site = new Site({});
-  for (const [name, pairs] of [["full", PAIRS], ["incremental", PAIRS.slice(DELETED)]] as const) {
+  for (const [name, pairs] of [
+    ["full", PAIRS],
+    ["incremental", PAIRS.slice(DELETED)],
+  ] as const) {
     const directory = new FileDirectory(join(fixtureOf("0.2.0", "backups"), name));
     await site.restore(await openChain(directory, [], sha256), { addPrefix: Key(`${name}/`) });
-    assert.equal(await site.read(`${name}/`), pairs.map((pair) => pair.join("=")));
+    assert.equal(
+      await site.read(`${name}/`),
+      pairs.map((pair) => pair.join("=")),
+    );
   }
 });
 

@@ -27,7 +27,8 @@ async function isReplicated(member: Node): Promise<boolean> {
 }
 
 const cliOf = (release: Release): string =>
-  releasedCli(release) ?? skip(`the history lacks release ${release}, and ${RELEASES[release].variable} is not set`);
+  releasedCli(release) ??
+  skip(`the history lacks release ${release}, and ${RELEASES[release].variable} is not set`);
 
 async function upgradeFrom(release: Release): Promise<void> {
   const released = cliOf(release);
@@ -39,7 +40,10 @@ async function upgradeFrom(release: Release): Promise<void> {
     const [s1, s2, s3] = stores as [Node, Node, Node];
     await Promise.all(nodes.all.map((node) => node.start(released)));
     await until("the region has three voters", () => isReplicated(pd1));
-    await until("the cluster has the level of the release", async () => ((await pd1.level()) ?? 1) === level);
+    await until(
+      "the cluster has the level of the release",
+      async () => ((await pd1.level()) ?? 1) === level,
+    );
     await withBank(
       members.map(({ address }) => address),
       async (audit) => {
@@ -100,7 +104,12 @@ test("this build backs up a cluster of 0.2.0, and 0.2.0 restores that backup", a
     const common = [join(nodes.directory, "backup"), "--verify", "--pd", member.address];
     const saved = await run(process.execPath, [CURRENT_CLI, "backup", ...common]);
     assert.match(saved.stdout, "1 resource group, 2 placement rules, 1 region label rule");
-    const restored = await run(process.execPath, [released, "restore", ...common, "--add-prefix=z"]);
+    const restored = await run(process.execPath, [
+      released,
+      "restore",
+      ...common,
+      "--add-prefix=z",
+    ]);
     assert.match(restored.stdout, /restored 1 key .*verified/);
   });
 });

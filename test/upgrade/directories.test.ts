@@ -55,51 +55,50 @@ const withFixture = (
   });
 
 for (const release of ["0.1.0", "0.2.0"] as const) {
-test(`${release}: tables, the log tail, old versions, locks and the catalog are kept`, () =>
-  withFixture(release, "txn", async (member, _, facts) => {
-    const { client, close } = connectTxn([member.address]);
-    try {
-      const committed = [
-        ["lock/primary", "1"],
-        ["lock/secondary", "1"],
-      ];
-      assert.equal(await pairsOf((await client.snapshot()).scan()), [
-        ...PAIRS.slice(DELETED),
-        ...committed,
-      ]);
-      const old = await client.snapshot(Timestamp(BigInt(facts.beforeDeletes)));
-      assert.equal(await pairsOf(old.scan()), PAIRS);
-      // The borders of placement rules, from `t` on, may split further regions.
-      const starts = (await member.regionStarts()).filter((start) => start < "74");
-      assert.equal(starts, ["", hex(encodeMemcomparable(Key("key/1080"))).toUpperCase()]);
-      assert.is(
-        (await member.api<{ gc_safe_point: number }>("gc/safepoint")).gc_safe_point,
-        Number(facts.safePoint),
-      );
-    } finally {
-      close();
-    }
-  }));
+  test(`${release}: tables, the log tail, old versions, locks and the catalog are kept`, () =>
+    withFixture(release, "txn", async (member, _, facts) => {
+      const { client, close } = connectTxn([member.address]);
+      try {
+        const committed = [
+          ["lock/primary", "1"],
+          ["lock/secondary", "1"],
+        ];
+        assert.equal(await pairsOf((await client.snapshot()).scan()), [
+          ...PAIRS.slice(DELETED),
+          ...committed,
+        ]);
+        const old = await client.snapshot(Timestamp(BigInt(facts.beforeDeletes)));
+        assert.equal(await pairsOf(old.scan()), PAIRS);
+        // The borders of placement rules, from `t` on, may split further regions.
+        const starts = (await member.regionStarts()).filter((start) => start < "74");
+        assert.equal(starts, ["", hex(encodeMemcomparable(Key("key/1080"))).toUpperCase()]);
+        assert.is(
+          (await member.api<{ gc_safe_point: number }>("gc/safepoint")).gc_safe_point,
+          Number(facts.safePoint),
+        );
+      } finally {
+        close();
+      }
+    }));
 
-test(`${release}: raw values keep their expiry, and the store remembers the new level`, () =>
-  withFixture(release, "ttl", async (member, store, facts) => {
-    const { client, close } = connectRaw([member.address]);
-    try {
-      await until("the store knows the level", () =>
-        store.log.includes("the feature level has risen"),
-      );
-      await client.put("new", "1");
-      await store.stop("SIGKILL");
-      await store.start();
-      assert.equal(await pairsOf(client.scan()), [...PAIRS.slice(DELETED), ["new", "1"]]);
-      const expiry = Date.now() / 1000 + ((await client.ttl("key/1020")) ?? 0);
-      assert.ok(Math.abs(expiry - facts.writtenSeconds - TTL_SECONDS) < 120);
-      assert.not.match(store.log, "the feature level has risen");
-    } finally {
-      close();
-    }
-  }));
-
+  test(`${release}: raw values keep their expiry, and the store remembers the new level`, () =>
+    withFixture(release, "ttl", async (member, store, facts) => {
+      const { client, close } = connectRaw([member.address]);
+      try {
+        await until("the store knows the level", () =>
+          store.log.includes("the feature level has risen"),
+        );
+        await client.put("new", "1");
+        await store.stop("SIGKILL");
+        await store.start();
+        assert.equal(await pairsOf(client.scan()), [...PAIRS.slice(DELETED), ["new", "1"]]);
+        const expiry = Date.now() / 1000 + ((await client.ttl("key/1020")) ?? 0);
+        assert.ok(Math.abs(expiry - facts.writtenSeconds - TTL_SECONDS) < 120);
+        assert.not.match(store.log, "the feature level has risen");
+      } finally {
+        close();
+      }
+    }));
 }
 
 test("0.2.0: a keyspace keeps its raw and its transactional keys", () =>
@@ -109,7 +108,10 @@ test("0.2.0: a keyspace keeps its raw and its transactional keys", () =>
     try {
       assert.equal(await pairsOf(raw.client.scan()), PAIRS.slice(DELETED, 2 * DELETED));
       assert.ok(((await raw.client.ttl("key/1010")) ?? 0) > 0);
-      assert.equal(await pairsOf((await txn.client.snapshot()).scan()), PAIRS.slice(0, 2 * DELETED));
+      assert.equal(
+        await pairsOf((await txn.client.snapshot()).scan()),
+        PAIRS.slice(0, 2 * DELETED),
+      );
     } finally {
       raw.close();
       txn.close();

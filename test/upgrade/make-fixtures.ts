@@ -84,7 +84,10 @@ async function splitAndMerge(cluster: Cluster, member: Node): Promise<void> {
   const [source, target] = regions.map(({ id }) => id);
   const operator = { name: "merge-region", source_region_id: source, target_region_id: target };
   await until("the merge is accepted", () =>
-    api(member.address, "operators", operator).then(() => true, () => false),
+    api(member.address, "operators", operator).then(
+      () => true,
+      () => false,
+    ),
   );
   await until("the regions have merged", async () => (await member.regionStarts()).length === 2);
 }
@@ -119,7 +122,8 @@ for (const kind of KINDS) {
     if (kind !== "txn") await raw.deleteRange("key/", PAIRS[DELETED]![0]);
     else {
       for (const [key] of PAIRS.slice(0, DELETED)) await txn.transaction((t) => t.delete(key));
-      if (hasLevel2) backUp(member, "incremental", "--base", join(fixtureOf(release, "backups"), "full"));
+      if (hasLevel2)
+        backUp(member, "incremental", "--base", join(fixtureOf(release, "backups"), "full"));
       await leaveLocks(cluster, store);
     }
     if (hasLevel2) await splitAndMerge(cluster, member);
