@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { connectTxn } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
 import { withBank } from "../upgrade/bank.ts";
-import { FIXTURES, storeToml } from "../upgrade/fixture.ts";
+import { fixtureOf, storeToml } from "../upgrade/fixture.ts";
 import { type Node, until, withNodes } from "../upgrade/nodes.ts";
 import {
   FAST_STORE,
@@ -78,11 +78,11 @@ test("three members are rebuilt under load from a running and a restarted store"
 
 test("directories of release 0.1.0 are recovered, also when timestamps are ahead of the clocks", () =>
   withNodes(async (nodes) => {
-    cpSync(join(FIXTURES, "txn"), nodes.directory, { recursive: true });
+    cpSync(fixtureOf("0.1.0", "txn"), nodes.directory, { recursive: true });
     const other = join(nodes.directory, "other");
-    cpSync(join(FIXTURES, "ttl"), other, { recursive: true });
+    cpSync(fixtureOf("0.1.0", "ttl"), other, { recursive: true });
     const pd = await nodes.member("pd");
-    const store = await nodes.store("store", [pd], storeToml(false));
+    const store = await nodes.store("store", [pd], storeToml("txn"));
     await restartEmpty([pd]);
     assert.match(
       await recoverPd(pd, [store], `--data-dir=${other}/store`),
