@@ -17,6 +17,8 @@ export interface Logger {
   /** `message` is a constant sentence; what varies goes into `fields`. */
   readonly log: (level: Level, message: string, fields?: Fields) => void;
   readonly close: () => void;
+  /** Absent if the logger does not filter by level. */
+  readonly setLevel?: (level: Level) => void;
 }
 
 export interface NodeLogger extends Logger {
@@ -44,6 +46,7 @@ export function openLog(
   rotation: Rotation = NO_ROTATION,
 ): NodeLogger {
   const file = path === undefined ? undefined : new LogFile(path, rotation);
+  let least = level;
   const write: Logger["log"] = (at, message, fields) => {
     const line = (format === "json" ? formatJson : formatLine)(new Date(), at, message, fields);
     try {
@@ -62,10 +65,11 @@ export function openLog(
   };
   return {
     log(at, message, fields) {
-      if (RANK[at] < RANK[level]) return;
+      if (RANK[at] < RANK[least]) return;
       attempt("cannot rotate the log file", () => file?.rotateIfFull());
       write(at, message, fields);
     },
+    setLevel: (next) => void (least = next),
     reopen: () => attempt("cannot reopen the log file", () => file?.reopen()),
     close: () => file?.close(),
   };

@@ -27,6 +27,12 @@ export async function serve(
   ignored: readonly string[],
   start: (logger: Logger, failed: Failed) => Promise<Started>,
 ): Promise<void> {
+  if (process.platform === "win32") {
+    process.stderr.write(
+      `error: ${name} runs on Linux and macOS. On Windows, run it in WSL 2 or in a container.\n`,
+    );
+    return process.exit(FAILED_STATUS);
+  }
   const logger = openLogOrEnd(settings);
   const end = (status: number): never => {
     logger.close();

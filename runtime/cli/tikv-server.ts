@@ -2,6 +2,7 @@
 import { randomInt } from "node:crypto";
 import { Option } from "commander";
 import type { Command } from "commander";
+import { heapShortage } from "../config/memory.ts";
 import { TIKV_SCHEMA, tikvSettings } from "../config/tikv.ts";
 import type { TikvFlags } from "../config/tikv.ts";
 import { TIKV_UPSTREAM } from "../config/upstream.ts";
@@ -81,7 +82,14 @@ async function run(options: Options): Promise<void> {
   const { settings } = made;
   if (options.configInfo !== undefined) return void process.stdout.write(configInfo(settings));
   if (options.configCheck === true) return reportCheck(ignored);
-  return serve("the store", settings, ignored, (logger, failed) =>
-    startTikvServer(settings, logger, failed),
-  );
+  return serve("the store", settings, ignored, (logger, failed) => {
+    const shortage = heapShortage(settings.file);
+    if (shortage !== undefined)
+      logger.log(
+        "warn",
+        "memory-usage-limit exceeds the heap: the store may run out of memory",
+        shortage,
+      );
+    return startTikvServer(settings, logger, failed);
+  });
 }

@@ -47,6 +47,11 @@ const LEVEL_ALIASES: ReadonlyMap<string, Level> = new Map([
   ["fatal", "error"],
 ]);
 
+export function levelOf(value: unknown): Level | undefined {
+  const name = typeof value === "string" ? value.toLowerCase() : "";
+  return LEVELS.find((known) => known === name) ?? LEVEL_ALIASES.get(name);
+}
+
 const DURATION_UNITS: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
@@ -107,8 +112,7 @@ export const READERS: { readonly [K in Kind]: (value: unknown) => Read<Kinds[K]>
   },
   flag: (value) => (typeof value === "boolean" ? good(value) : bad("true or false")),
   level: (value) => {
-    const name = typeof value === "string" ? value.toLowerCase() : "";
-    const level = LEVELS.find((known) => known === name) ?? LEVEL_ALIASES.get(name);
+    const level = levelOf(value);
     return level === undefined ? bad(`one of ${LEVELS.join(", ")}`) : good(level);
   },
   action: (value) =>

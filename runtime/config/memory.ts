@@ -5,6 +5,7 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { DEFAULT_BASE } from "../../engine/store/defaults.ts";
+import type { Fields } from "../log.ts";
 
 /** In bytes. */
 export interface MemoryShares {
@@ -45,6 +46,26 @@ export function memoryShares(file: MemoryFile): MemoryShares {
     memtable:
       file["rocksdb.defaultcf.write-buffer-size"] ??
       Math.min(DEFAULT_BASE.memtableBytes, Math.floor(limit / 16), Math.floor(heap / 8)),
+  };
+}
+
+/**
+ * The fields of a warning, if the limit allows more on V8's heap than that can hold. The block
+ * cache is outside the heap.
+ */
+export function heapShortage(
+  file: MemoryFile,
+  heapBytes: number = getHeapStatistics().heap_size_limit,
+): Fields | undefined {
+  if (file["memory-usage-limit"] === undefined) return undefined;
+  const { limit, cache } = memoryShares(file);
+  if (limit - cache <= heapBytes) return undefined;
+  const neededMib = Math.ceil((limit - cache) / 2 ** 20);
+  return {
+    memory_usage_limit: limit,
+    block_cache: cache,
+    heap_limit: heapBytes,
+    remedy: `lower the limit, or set NODE_OPTIONS=--max-old-space-size=${neededMib}`,
   };
 }
 

@@ -230,6 +230,7 @@ class Member {
         tls,
         calls,
         heat: this.#heat,
+        logger: this.#logger,
         order: (order) => this.#orders.outcome(order.type, order),
         call: ({ method, request }) => this.#requests.outcome(method, request),
       }),

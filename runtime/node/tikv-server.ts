@@ -18,6 +18,7 @@ import {
 import * as engine from "../../engine/store/index.ts";
 import type { StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
+import { BACKUP_SERVICE, refuseBackup } from "../service/backup.ts";
 import { createBatchHandler } from "../service/batch-commands.ts";
 import { readClocks } from "../clock.ts";
 import type { TikvSettings } from "../config/tikv.ts";
@@ -275,6 +276,7 @@ class Store {
       services: [
         { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
         { service: IMPORT_SERVICE, handler: this.#imports },
+        { service: BACKUP_SERVICE, handler: refuseBackup },
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ],
       ...limitsFor(this.#driver.state.config.throttle.memoryBytes),

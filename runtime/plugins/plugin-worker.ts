@@ -1,4 +1,5 @@
 /** One worker thread of the plugin pool. After any failure it is terminated and not used again. */
+import { setFlagsFromString } from "node:v8";
 import { Worker } from "node:worker_threads";
 import { timeLimitExceeded } from "../../engine/plugin/run.ts";
 import {
@@ -11,6 +12,16 @@ import { codecsOf, decode, type FromWorker, type PluginFiles, type ToWorker } fr
 
 const LOAD_LIMIT_MS = 60_000;
 
+/**
+ * V8 prefers its heap flags to a worker's `resourceLimits`. A thread reads them once, at its start,
+ * so clearing them leaves the store's own heap as it is.
+ */
+function clearHeapFlags(): void {
+  const flags = [...process.execArgv, process.env["NODE_OPTIONS"] ?? ""].join(" ");
+  if (/max[-_]old[-_]space[-_]size/.test(flags)) setFlagsFromString("--max-old-space-size=0");
+  if (/max[-_]heap[-_]size/.test(flags)) setFlagsFromString("--max-heap-size=0");
+}
+
 export class PluginWorker {
   /** Resolves when the plugins are loaded. */
   readonly ready: Promise<unknown>;
@@ -21,6 +32,7 @@ export class PluginWorker {
 
   constructor(files: PluginFiles, { timeLimitMs, heapBytes }: PluginSettings) {
     this.#timeLimitMs = timeLimitMs;
+    clearHeapFlags();
     this.#thread = new Worker(new URL("./worker.js", import.meta.url), {
       workerData: files,
       resourceLimits: { maxOldGenerationSizeMb: heapBytes / 2 ** 20 },

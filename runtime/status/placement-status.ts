@@ -8,26 +8,33 @@ import type { HeatRecorder } from "../dashboard/heat-recorder.ts";
 import { dashboardRoutes } from "../dashboard/routes.ts";
 import type { GrpcServer } from "../grpc/server.ts";
 import type { Routes } from "../http/server.ts";
+import type { Logger } from "../log.ts";
 import type { LatencyTable } from "../metrics/latency.ts";
 import { createMetrics } from "../metrics/registry.ts";
 import type { Metrics, Sample } from "../metrics/registry.ts";
 import type { Transport } from "../network/network.ts";
 import { registryOf } from "../pd-api/context.ts";
 import type { ApiContext } from "../pd-api/context.ts";
+import { withLogLevel } from "../pd-api/log-level.ts";
 import { pdApiRoutes } from "../pd-api/router.ts";
 import { metricsWithRegionStatus } from "./region-status.ts";
+
+const SET_CONFIG = "POST /pd/api/v1/config";
 
 export interface Observed extends ApiContext {
   readonly grpc: GrpcServer;
   readonly transport: Transport;
   readonly calls: LatencyTable;
   readonly heat: HeatRecorder;
+  readonly logger: Logger;
 }
 
 export function placementRoutes(observed: Observed): Routes {
   const metrics = placementMetrics(observed);
+  const api = new Map(pdApiRoutes(observed));
   return new Map([
-    ...pdApiRoutes(observed),
+    ...api,
+    [SET_CONFIG, withLogLevel(api.get(SET_CONFIG)!, observed.logger)],
     ...dashboardRoutes(observed, observed.heat),
     ["/metrics", metricsWithRegionStatus(metrics, () => observed.driver.state)],
   ]);

@@ -6,12 +6,13 @@ import type { TableCache } from "../../engine/storage/table/cache.ts";
 import { effectiveValues, nested } from "../config/effective.ts";
 import type { TikvSettings } from "../config/tikv.ts";
 import type { Driver } from "../driver.ts";
+import { withTikvLabels } from "../metrics/tikv-labels.ts";
 import { engineFamilies, engineStatus } from "./engine-status.ts";
 import type { ObservedEngine } from "./engine-status.ts";
 import type { GrpcServer } from "../grpc/server.ts";
 import { json, text } from "../http/server.ts";
 import type { JobRunner } from "../jobs/jobs.ts";
-import type { Answer, Page, Routes } from "../http/server.ts";
+import type { Answer, HttpRequest, Page, Routes } from "../http/server.ts";
 import type { LatencyTable } from "../metrics/latency.ts";
 import { createMetrics } from "../metrics/registry.ts";
 import type { Metrics } from "../metrics/registry.ts";
@@ -49,25 +50,32 @@ export function statusRoutes(observed: Observed): Routes {
   for (const family of engineFamilies(storage)) metrics.add(family);
   return new Map<string, Answer>([
     ["/status", () => json({ ...statusOf(state()), ...engineStatus(storage) })],
-    // The internal names were released, so they stay beside the keys of the file.
-    [
-      "/config",
-      () =>
-        json(
-          nested(
-            { ...effectiveValues(observed.settings, state().config), ...NO_LOG_BACKUP },
-            state().config,
-          ),
-        ),
-    ],
+    ["/config", (_, __, request) => json(configOf(observed, request))],
     ["/ready", async () => readyPage(await readiness.problem())],
-    ["/metrics", () => metrics.page()],
+    ["/metrics", (_, query) => metricsPage(metrics, query.get("labels"))],
     [INVENTORY_PATH, (_, query) => serveInventory(state(), observed.tables, query)],
   ]);
 }
 
 const readyPage = (problem: string | undefined): Page =>
   problem === undefined ? text("ready\n") : text(`not ready: ${problem}\n`, 503);
+
+/** The internal names were released, so they stay beside the keys of the file. */
+function configOf({ settings, driver }: Observed, { headers }: HttpRequest): object {
+  const { config } = driver.state;
+  // TiDB sends this header, and warns of every item that differs between stores.
+  const { address: _, statusAddress: __, seed: ___, ...shared } = config;
+  const internal = headers["pd-allow-follower-handle"] === undefined ? config : shared;
+  return nested({ ...effectiveValues(settings, config), ...NO_LOG_BACKUP }, internal);
+}
+
+/** One page has one set of labels, so that a sum counts each call once. */
+async function metricsPage(metrics: Metrics, labels: string | null): Promise<Page> {
+  if (labels === null) return metrics.page();
+  if (labels !== "tikv") return text('labels must be "tikv"\n', 400);
+  const page = await metrics.page();
+  return { ...page, body: withTikvLabels(page.body) };
+}
 
 function statusOf(state: StoreState): object {
   const replicas = engine.replicas(state);

@@ -141,6 +141,9 @@ function driverAnswers(): (method: string, row: MethodRow<unknown, unknown>) => 
       );
     }
     const answer = cluster.ask(1, method as "GetRegion", request as never);
+    // Go clients read the header without a test for nil.
+    if (answer.type === "reply" && "header" in answer.reply.response)
+      assert.ok(answer.reply.response.header, `the reply to ${method} has a header`);
     return answer.type !== "refuse" || answer.code !== UNIMPLEMENTED;
   };
 }
