@@ -83,6 +83,9 @@ const EVERYTHING: readonly Fault[] = [
     every: [500, 5000],
     lasts: [1, 1],
   },
+  { type: "lagging_leader", chance: 500_000, every: [500, 4000], lasts: [2000, 5000] },
+  { type: "overload", chance, every: [2000, 10_000], lasts: [300, 3000] },
+  { type: "slow_cpu", chance, every: [1000, 8000], lasts: [300, 4000] },
 ];
 
 /**
@@ -101,6 +104,7 @@ export const swarm: Scenario = {
   settings: "drawn",
   extreme: ["hibernateMs"],
   buggify: true,
+  testsRecoveryTime: true,
   bursts: { maxEvents: 26_000 },
   scheduling: "balance",
 };

@@ -38,6 +38,7 @@ import { type WorkloadState, workloadStateOf } from "./workloads/isolation/state
 import { deployMember } from "./machines/first-start.ts";
 import { EtcdWorkload } from "./workloads/etcd/workload.ts";
 import { addClients, clientCount } from "./workload-clients.ts";
+import { drawTiming } from "./machines/timing.ts";
 import { installPlugins } from "./machines/plugins.ts";
 import { emptyArchive } from "./checkers/version-archive.ts";
 import { drawFeatures, type SwarmFeature, withFeatures } from "./swarm-features.ts";
@@ -118,6 +119,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const world: World = {
     seed,
     knobs,
+    timing: drawTiming(decisions, knobs, scenario),
     sites: drawSites(decisions, scenario),
     decisions,
     queue: emptyQueue(),
@@ -147,6 +149,9 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     fewestReplicas: Math.min(knobs.replicas, ...scenario.workload.replicaCounts),
     losesGroups: scenario.faults.some((fault) => "regardless" in fault && fault.regardless),
     operationsInFlight: 0,
+    isTransactional: scenario.workload.bank + scenario.workload.recorded > 0,
+    splitKeys: undefined,
+    loads: 0,
     allowedFaults: "all",
     onCall: options.onCall,
     clientsActive: true,
@@ -233,6 +238,9 @@ function storeMachine(world: World, i: number): StoreMachine {
     starts: 0,
     turnDue: false,
     busyUntilUs: 0,
+    outputAtUs: 0,
+    cpuSlowdown: 1,
+    logStalls: undefined,
     nextTicket: 1,
     serving: new Map(),
     streams: new Map(),
@@ -274,6 +282,9 @@ function placementMachine(
     starts: 0,
     turnDue: false,
     busyUntilUs: 0,
+    outputAtUs: 0,
+    cpuSlowdown: 1,
+    logStalls: undefined,
     nextTicket: 1,
     serving: new Map(),
     streams: new Map(),

@@ -36,6 +36,8 @@ import type { Recorder } from "./timeline/recorder.ts";
 import type { Knobs } from "./knobs.ts";
 import type { LeftOut } from "./liveness/core.ts";
 import type { RunningJob } from "./machines/jobs.ts";
+import type { Timing } from "./machines/timing.ts";
+import type { LogStalls, SplitKeys } from "./faults/lagging-leaders.ts";
 import type { Network } from "./network/network.ts";
 import type { CoverageCounts } from "./search/coverage.ts";
 import type { Novelty } from "./search/novelty.ts";
@@ -48,6 +50,7 @@ import type { LoadedPlugin } from "../engine/plugin/types.ts";
 export interface World {
   readonly seed: string;
   readonly knobs: Knobs;
+  readonly timing: Timing;
   readonly sites: LiveSites;
   readonly decisions: Decisions;
   readonly queue: EventQueue<WorldEvent>;
@@ -85,6 +88,12 @@ export interface World {
   readonly losesGroups: boolean;
   /** Client operations that have started and not ended. */
   operationsInFlight: number;
+  /** Whether the clients use transactions, rather than raw keys. */
+  readonly isTransactional: boolean;
+  /** Undefined if the workload splits no regions. */
+  splitKeys: SplitKeys | undefined;
+  /** How many loads were started (`workloads/load.ts`). */
+  loads: number;
   /** Which faults may start (`faults/suspension.ts`). */
   allowedFaults: "all" | "mild" | "none";
   readonly onCall: ((call: unknown) => void) | undefined;
@@ -161,6 +170,11 @@ export interface Process {
   /** Whether a `turn` is scheduled, and until when the last one keeps the processor busy. */
   turnDue: boolean;
   busyUntilUs: number;
+  /** When the effects of the last step leave the process (`machines/timing.ts`). */
+  outputAtUs: number;
+  /** Multiplies the cost of its steps: 1 without a fault. */
+  cpuSlowdown: number;
+  logStalls: LogStalls | undefined;
   nextTicket: number;
   /** Calls that wait for this process, by ticket. */
   readonly serving: Map<Ticket, Call>;

@@ -38,6 +38,7 @@ import { startAdministrator } from "./workloads/administrator.ts";
 import { startDataCentres } from "./workloads/data-centres.ts";
 import { setLearnerRule } from "./workloads/learner-rule.ts";
 import { awaitRelease, awaitSpaceBound } from "./liveness/leaks.ts";
+import { testRecoveryTime } from "./recovery-time/tests.ts";
 import { AdminWorkload } from "./workloads/admin/workload.ts";
 
 export interface RunResult {
@@ -145,6 +146,7 @@ async function runPhases(
   if (!over(world)) undecided = checkHistories(world).undecided;
   if (!over(world)) await awaitRelease(world);
   if (!over(world)) await awaitSpaceBound(world);
+  if (!over(world)) await testRecoveryTime(world, scenario);
   world.phase = "over";
   const { violation } = world.checks;
   const exemptions = [...world.checks.exemptions.values()];

@@ -44,6 +44,8 @@ export interface Scenario {
   readonly hasFixedDuration?: boolean;
   /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */
   readonly buggify?: boolean;
+  /** Whether a run may end with one of the tests of `recovery-time/`. */
+  readonly testsRecoveryTime?: boolean;
   /** Whether a placement rule gives every region a learner. It needs a store of its own. */
   readonly hasLearners?: boolean;
   /**
@@ -264,6 +266,12 @@ export type Fault = FaultTiming &
     | { readonly type: "slow_disk"; readonly of: Disks; readonly times: readonly number[] }
     /** Some operations of a disk take far longer than the others. */
     | { readonly type: "sticking_disk"; readonly of: Disks }
+    /** The next log writes of a region's or PD's leader stall, perhaps during a split. */
+    | { readonly type: "lagging_leader" }
+    /** More requests than the servers can handle. Needs raw, bank or recorded clients. */
+    | { readonly type: "overload" }
+    /** Steps of one server or of all take far longer; all may also restart. */
+    | { readonly type: "slow_cpu" }
     /** Syncs fail, and what they should have made durable is lost. The process stops. */
     | { readonly type: "failing_disk"; readonly of: Disks }
     /** There is hardly any room left, or none at moments, whatever is asked for. */

@@ -8,6 +8,7 @@ import { UNAVAILABLE } from "../engine/protocol/status.ts";
 import type { StreamEffect, StreamInput } from "../engine/protocol/stream.ts";
 import { schedule } from "./event-queue.ts";
 import { isAlive, wake } from "./machines/inbox.ts";
+import { departureUs } from "./machines/timing.ts";
 import type { Machine, World } from "./model.ts";
 import { messageType } from "./network/lanes.ts";
 import { transmit } from "./network/network.ts";
@@ -135,11 +136,11 @@ class Stream<Call, Reply> implements ClientStream<Call> {
 
   #transmit(direction: "call" | "answer", content: unknown, run: () => void): void {
     if (this.#broken) return;
-    const { network, queue, timeUs, trace } = this.#world;
+    const { network, queue, trace } = this.#world;
     const { node } = this.#machine;
     const [from, to] = direction === "call" ? [this.#from, node] : [node, this.#from];
     const type = messageType(network.lanes, direction, "stream");
-    const [arrivalUs] = transmit(network, timeUs, {
+    const [arrivalUs] = transmit(network, departureUs(this.#world, from), {
       from,
       to,
       type,

@@ -19,6 +19,7 @@ import type {
   WorldEvent,
 } from "./model.ts";
 import { schedule } from "./event-queue.ts";
+import { departureUs } from "./machines/timing.ts";
 import { notePacket } from "./timeline/recorder.ts";
 import { messageType, type MessageType } from "./network/lanes.ts";
 import { transmit } from "./network/network.ts";
@@ -47,7 +48,7 @@ export function sendMessage(
     bytes,
     once: false,
   };
-  const copies = transmit(world.network, world.timeUs, packet);
+  const copies = transmit(world.network, departureUs(world, from), packet);
   if (world.timeline !== undefined)
     notePacket(world.timeline, world.timeUs, packet, copies, message);
   for (const time of copies)
@@ -95,7 +96,7 @@ function passOn(
   event: WorldEvent,
 ): void {
   const packet = { from, to, type, bytes: CALL_BYTES, once: true };
-  const copies = transmit(world.network, world.timeUs, packet);
+  const copies = transmit(world.network, departureUs(world, from), packet);
   if (world.timeline !== undefined) notePacket(world.timeline, world.timeUs, packet, copies, event);
   const time = copies[0];
   if (time === undefined) return;

@@ -15,7 +15,7 @@ import { type WorkloadState, workloadStateBorder } from "./workloads/isolation/s
 import { membershipClient } from "./workloads/membership.ts";
 import { registerClient } from "./workloads/registers.ts";
 import { flashbackClient } from "./workloads/flashback.ts";
-import { splitClient } from "./workloads/splitter.ts";
+import { rawSplitKey, splitClient } from "./workloads/splitter.ts";
 import { strayClient } from "./workloads/future-reads.ts";
 import { timestampClient } from "./workloads/timestamps.ts";
 import { transactionalSplitter } from "./workloads/transactional-splitter.ts";
@@ -112,9 +112,11 @@ export function addClients(
   }
   const border = borderOf(bank, workloadState);
   if (border !== undefined && workload.splits > 0) {
+    world.splitKeys = { draw: border, isRaw: false };
     add((node, name) => transactionalSplitter(world, node, name, workload.splits, border));
   } else if (hasSplitter(workload)) {
     const options = { slots: knobs.slots, most: workload.splits, thinkUs: 1_500_000 };
+    world.splitKeys = { draw: (random) => rawSplitKey(random, knobs.slots), isRaw: true };
     add((node, name) => splitClient(world, node, name, options));
   }
   for (let i = 0; i < workload.collectors; i++) {

@@ -91,6 +91,11 @@ export type CheckName =
   /** The results of a plugin cover their range once, and show each acknowledged write once. */
   | "plugins"
   | "convergence"
+  /** Idle groups elect leaders in bounded time after one server fails, or after all restart. */
+  | "failover time"
+  | "restart time"
+  /** After an overload the cluster is as fast as before. */
+  | "throughput"
   | "schedule limits"
   /** What PD acknowledges to an administrator is durable and takes effect. */
   | "administration"

@@ -151,6 +151,9 @@ const FAULT_EVENTS: Readonly<Record<FaultEvent["type"], Readonly<Record<string, 
   bad_sector: { ...DAMAGE, regardless: "flag" },
   stray_write: { ...DAMAGE, regardless: "flag" },
   log_rot: DAMAGE,
+  lagging_leader: { machine: "text", stallsUs: "list", splitKey: "text" },
+  overload: { kind: "text", users: "number", times: "number" },
+  slow_cpu: { machines: "list", times: "number", restarts: "flag" },
 };
 
 const isPlannedFaultEvent = (value: unknown): value is PlannedFaultEvent =>

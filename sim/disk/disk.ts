@@ -24,6 +24,7 @@ import type { Random } from "./content.ts";
 import { Directory } from "./directory.ts";
 import { HEALTHY_DISK, durationUs, readingUs } from "./model.ts";
 import type { DiskModel } from "./model.ts";
+import { filled, readerOf } from "./reader.ts";
 import { Tracks } from "./tracks.ts";
 import type { Track } from "./tracks.ts";
 
@@ -51,6 +52,7 @@ export class SimulatedDisk implements DiskReader {
   #used = 0;
   /** What reads have cost since somebody asked. */
   #readingUs = 0;
+  #reads = 0;
   #syncsToFail = 0;
   #stray: Stray | undefined;
   /** Files that the run has damaged, also those that are gone. */
@@ -147,6 +149,7 @@ export class SimulatedDisk implements DiskReader {
     this.#stray = undefined;
     this.#syncsToFail = 0;
     this.#readingUs = 0;
+    this.#reads = 0;
     if (kind === "process") return;
     this.#directory.settle(random);
     const contents = new Set([...this.#directory.entries()].map(([, content]) => content));
@@ -173,6 +176,7 @@ export class SimulatedDisk implements DiskReader {
 
   read(file: FileName, offset: number, length: number): DiskRead {
     const read = this.#read(file, offset, length);
+    this.#reads += 1;
     this.#readingUs += readingUs(this.#model, read.ok ? read.bytes.length : 0);
     return read;
   }
@@ -198,15 +202,16 @@ export class SimulatedDisk implements DiskReader {
     return whole;
   }
 
+  /** Reads since the last call. */
+  takeReadCount(): number {
+    const reads = this.#reads;
+    this.#reads = 0;
+    return reads;
+  }
+
   /** The same files, read by somebody whose reads cost nothing: a checker. */
   observer(): DiskReader {
-    return {
-      list: () => this.list(),
-      size: (file) => this.size(file),
-      read: (file, offset, length) => this.#read(file, offset, length),
-      readInto: (file, offset, length, into) => filled(this.#read(file, offset, length), into),
-      free: () => this.free(),
-    };
+    return readerOf(this, (file, offset, length) => this.#read(file, offset, length));
   }
 
   /** The files that the run has ever damaged; they may be gone by now. */
@@ -381,11 +386,4 @@ export class SimulatedDisk implements DiskReader {
       this.#append(next.file, next.bytes.slice(0, length));
     }
   }
-}
-
-/** What was read, moved into `into`. */
-function filled(read: DiskRead, into: Uint8Array): DiskFill {
-  if (!read.ok) return read;
-  into.set(read.bytes);
-  return { ok: true, length: read.bytes.length };
 }

@@ -66,8 +66,14 @@ import { drawWipe, type Wipe, wipe } from "./wipes.ts";
 import { wordsOf } from "./words.ts";
 import { drawMerge, type MergeOrder, orderMerge } from "./merges.ts";
 import { drawUpgrade, type Upgrade, upgrade } from "./upgrade.ts";
+import { drawLaggingLeader, type LaggingLeader, lagLeader } from "./lagging-leaders.ts";
+import { drawOverload, type Overload, overload } from "./overload.ts";
+import { drawSlowCpu, type SlowCpu, slowCpus } from "./processors.ts";
 
 export type FaultEvent =
+  | LaggingLeader
+  | Overload
+  | SlowCpu
   | CutFaultEvent
   | ClogFaultEvent
   | HoldFaultEvent
@@ -158,6 +164,12 @@ export function drawFaultEvent(
     case "failing_disk":
     case "full_disk":
       return drawDisk(world, fault, random);
+    case "lagging_leader":
+      return drawLaggingLeader(world, random);
+    case "overload":
+      return drawOverload(random);
+    case "slow_cpu":
+      return drawSlowCpu(world, random);
     case "damage":
       return drawDamage(world, fault.kinds, fault.regardless ?? false, random);
     default:
@@ -243,6 +255,12 @@ function affectedBy(
     case "refusing_disk":
     case "full_disk":
       return disturbDisk(world, faultEvent);
+    case "lagging_leader":
+      return lagLeader(world, faultEvent);
+    case "overload":
+      return overload(world, faultEvent);
+    case "slow_cpu":
+      return slowCpus(world, faultEvent);
     case "rot":
     case "bad_sector":
     case "stray_write":

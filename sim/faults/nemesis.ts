@@ -3,11 +3,12 @@
  * random part of its scenario's faults, some of them much harder than usual), strikes, and takes
  * everything back when the safety phase is over.
  */
-import type { Scenario, Span, TimedFault } from "../scenario.ts";
+import type { Fault, Scenario, Span, TimedFault } from "../scenario.ts";
 import type { World } from "../model.ts";
 import type { Random } from "../random.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
 import { below, between, chance, pickWeighted } from "../random.ts";
+import { isTimed } from "../machines/timing.ts";
 import { lieInWait } from "./triggered.ts";
 import { watchTransferees } from "./transfer-stall.ts";
 import { startFaultRules } from "./rules.ts";
@@ -22,6 +23,9 @@ const HASTE: readonly (readonly [weight: number, quarters: number])[] = [
   [2, 8],
   [1, 24],
 ];
+
+/** A schedule in which work takes no time was saved before these faults existed. */
+const NEED_TIMING: ReadonlySet<Fault["type"]> = new Set(["lagging_leader", "overload", "slow_cpu"]);
 
 /**
  * Schedules the faults of this seed, and those that are laid down. They strike until the world
@@ -39,6 +43,7 @@ export function unleash(world: World, scenario: Scenario): readonly string[] {
     later(world, waitUs, faultEvent.type, () => deal(world, name, faultEvent, lastsUs));
   }
   for (const fault of scenario.faults) {
+    if (NEED_TIMING.has(fault.type) && !isTimed(world)) continue;
     const nth = (seen.get(fault.type) ?? 0) + 1;
     seen.set(fault.type, nth);
     const name = `fault/${fault.type} ${nth}`;

@@ -103,6 +103,21 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
       return `the disk of ${faultEvent.machine} has no room for ${faultEvent.percent} % of operations ${lasts}`;
     case "full_disk":
       return `the disk of ${faultEvent.machine} has room for ${faultEvent.roomBytes} bytes ${lasts}`;
+    case "lagging_leader": {
+      const { machine, stallsUs, splitKey } = faultEvent;
+      const split = splitKey === "" ? "" : `, during a split at ${splitKey}`;
+      return `the next log writes of ${machine} stall for ${stallsUs.map(seconds).join(", ")}${split}`;
+    }
+    case "overload": {
+      const { users, kind, times } = faultEvent;
+      const slow = times === 1 ? "" : `, on processors that are ${times} times slower`;
+      return `${users} users overload the cluster with ${kind} ${lasts}${slow}`;
+    }
+    case "slow_cpu": {
+      const { machines, times, restarts } = faultEvent;
+      const restart = restarts ? ", after a loss of power" : "";
+      return `the processors of ${listed(machines)} are ${times} times slower ${lasts}${restart}`;
+    }
     case "rot":
       return `${faultEvent.machine}: a bit of ${faultEvent.file} flips at ${faultEvent.offset}`;
     case "bad_sector":

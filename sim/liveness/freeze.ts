@@ -51,6 +51,8 @@ export function freeze(world: World, leftOut: LeftOut): void {
     const permanentFault = leftOut.get(machine);
     machine.disk.straighten();
     machine.trap = undefined;
+    machine.cpuSlowdown = 1;
+    machine.logStalls = undefined;
     thawWall(machine.clock, world.timeUs, false);
     if (permanentFault === undefined) recover(world, machine);
     else leave(world, machine, permanentFault);

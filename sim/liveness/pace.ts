@@ -19,13 +19,15 @@ const SLACK = 2;
 /** Of one message in calm, and of one sync of a healthy disk, at most. */
 const MESSAGE_US = 700;
 const SYNC_US = 500;
+/** The work of one of its steps (`machines/timing.ts`). */
+const STEP_WORK_US = 50;
 
 /**
  * What a put takes in calm at most: two messages between client and leader, two between leader and
  * follower, a sync on both, and a turn of a server for each of the six.
  */
-export const calmPutUs = ({ knobs: { turnDelayUs, turnUs } }: World): number =>
-  4 * MESSAGE_US + 2 * SYNC_US + 6 * (turnDelayUs + turnUs);
+export const calmPutUs = ({ knobs: { turnDelayUs, turnUs }, timing }: World): number =>
+  4 * MESSAGE_US + 2 * SYNC_US + 6 * (turnDelayUs + turnUs + STEP_WORK_US * timing.cpuFactor);
 
 /**
  * What is wrong with the pace of the probe's puts, which took `tookUs` together; undefined where

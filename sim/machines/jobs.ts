@@ -1,7 +1,8 @@
 /**
- * The jobs of a store in virtual time. The code of a job is run to its end at once, as its inputs
- * never change; the slices it yields go to the disk one by one, as far apart as the job may write,
- * so that a crash or another's write can fall between any two.
+ * The jobs of a store in virtual time. A job computes its next slice when the disk has written the
+ * last one, so it reads its tables while the store changes, and a crash, damage or another write
+ * can fall between any two slices. A slice takes the time of its reads and writes, or longer if
+ * the job is rate-limited.
  */
 import { assert } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
@@ -9,44 +10,56 @@ import type { DiskOperation } from "../../engine/storage/disk.ts";
 import { runStoreJob } from "../../engine/store/jobs.ts";
 import type { Job, JobOutcome } from "../../engine/storage/lsm/types.ts";
 import { onBeginning, onEnding } from "../disk/randomness.ts";
+import { readerOf } from "../disk/reader.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { schedule } from "../event-queue.ts";
 import { giveStore } from "./inbox.ts";
+import { isTimed } from "./timing.ts";
 
-/** A job whose slices are being written. */
+type Slices = Iterator<readonly DiskOperation[], JobOutcome, void>;
+
 export interface RunningJob {
   readonly bytesPerSecond: number;
-  /** Those not handed to the disk yet. */
-  readonly slices: (readonly DiskOperation[])[];
-  /** What it says when they are written. */
-  readonly outcome: JobOutcome;
+  readonly slices: Slices;
+  /** Mutable: reads of the slice that is being computed. */
+  readonly reads: { count: number };
 }
 
 export function beginJob(world: World, machine: StoreMachine, ticket: Ticket, job: Job): void {
-  const slices: (readonly DiskOperation[])[] = [];
-  const code = runStoreJob(job, machine.disk.observer());
-  let next = code.next();
-  for (; next.done !== true; next = code.next()) slices.push(next.value);
-  const { bytesPerSecond } = job;
-  machine.jobs.set(ticket, { bytesPerSecond, slices, outcome: next.value });
+  const reads = { count: 0 };
+  const disk = machine.disk.observer();
+  const reader = readerOf(disk, (file, offset, length) => {
+    reads.count += 1;
+    return disk.read(file, offset, length);
+  });
+  const code = runStoreJob(job, reader);
+  const slices = isTimed(world) ? code : computedAtOnce(code);
+  machine.jobs.set(ticket, { bytesPerSecond: job.bytesPerSecond, slices, reads });
   nextSlice(world, machine, ticket);
 }
 
-/** Hands the next slice to the disk; behind the last one the job is done. */
+/** For schedules in which work takes no time: the job reads everything when it starts. */
+function computedAtOnce(code: Slices): Slices {
+  const results = [code.next()];
+  while (results.at(-1)?.done !== true) results.push(code.next());
+  return { next: () => results.shift()! };
+}
+
+/** Hands the next slice to the disk; after the last one the job is done. */
 function nextSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
   const job = machine.jobs.get(ticket);
   assert(job !== undefined, "a slice is of a job that runs");
-  const slice = job.slices.shift();
-  if (slice === undefined) {
-    end(world, machine, ticket, job.outcome);
-    return;
-  }
+  const next = job.slices.next();
+  if (next.done === true) return end(world, machine, ticket, next.value);
+  const slice = next.value;
   machine.disk.submitSlice(ticket, slice);
   const durationUs = machine.disk.start(onBeginning(machine.diskRandomness, ticket), ticket);
   assert(durationUs !== undefined, "the slices of a job are written one at a time");
+  const readingUs = job.reads.count * world.timing.readUs;
+  job.reads.count = 0;
   const { incarnation } = machine;
   const paceUs = job.bytesPerSecond === 0 ? 0 : (bytesOf(slice) * 1e6) / job.bytesPerSecond;
-  const time = world.timeUs + Math.max(durationUs, Math.floor(paceUs));
+  const time = world.timeUs + Math.max(readingUs + durationUs, Math.floor(paceUs));
   schedule(world.queue, time, { type: "disk", machine, incarnation, track: ticket });
 }
 

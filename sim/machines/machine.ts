@@ -13,6 +13,7 @@ import { buggify } from "../faults/buggify.ts";
 import { sendAnswer } from "../transport.ts";
 import { isAlive, wake } from "./inbox.ts";
 import { finishSlice } from "./jobs.ts";
+import { isTimed } from "./timing.ts";
 import { finishWrite } from "./process.ts";
 import * as placement from "./placement.ts";
 import * as store from "./store.ts";
@@ -33,7 +34,8 @@ export function start(world: World, machine: Machine): void {
     if (machine.kind === "store") store.open(world, machine);
     else placement.open(world, machine);
   });
-  machine.busyUntilUs += machine.disk.takeReadingUs();
+  machine.busyUntilUs +=
+    machine.disk.takeReadingUs() + machine.disk.takeReadCount() * world.timing.readUs;
   if (machine.status === "up") scheduleTick(world, machine);
 }
 
@@ -57,12 +59,15 @@ export function turn(world: World, machine: Machine): void {
 /** The disk has finished what was first on a track. */
 export function diskDone(world: World, machine: Machine, track: Track): void {
   if (typeof track === "string") finishWrite(world, machine, track);
-  else if (machine.kind === "store") finishSlice(world, machine, track);
+  else if (machine.kind === "store")
+    guarded(world, machine, () => finishSlice(world, machine, track));
 }
 
-/** Timers of a process that stands still pile up no ticks. */
+/** A process that is paused or busy piles up no ticks. */
 export function tick(world: World, machine: Machine): void {
-  const waiting = machine.status === "paused" && machine.inbox.at(-1)?.type === "tick";
+  const waiting = isTimed(world)
+    ? machine.inbox.some(({ type }) => type === "tick")
+    : machine.status === "paused" && machine.inbox.at(-1)?.type === "tick";
   if (!waiting) machine.inbox.push({ type: "tick" });
   wake(world, machine);
   scheduleTick(world, machine);

@@ -19,6 +19,7 @@ import { coverStart } from "../search/store-coverage.ts";
 import { buggify } from "../faults/buggify.ts";
 import { springs } from "../faults/traps.ts";
 import { sendMessage } from "../transport.ts";
+import { chargeStep } from "./timing.ts";
 import { givePlacement, takeInputs } from "./inbox.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
@@ -53,7 +54,9 @@ export function turn(world: World, machine: PlacementMachine): void {
   if (world.knobs.balances) checkOperators(world, machine, state, result.state);
   machine.afterStep?.(result.effects);
   coverPlacement(world, state, result.state);
-  perform(world, machine, result.effects);
+  const { effects } = result;
+  chargeStep(world, machine, { inputs: inbox.length, effects, replicas: 0, readWork: 0 });
+  perform(world, machine, effects);
 }
 
 /** Stands for the HTTP request of `--join`. */

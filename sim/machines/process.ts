@@ -20,6 +20,7 @@ import { narrate, seconds } from "../trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "./inbox.ts";
 import { checkWrite } from "../checkers/feature-level.ts";
+import { departureUs } from "./timing.ts";
 
 /** Answers the call of this ticket, unless it was cancelled. */
 export function answer(world: World, machine: Machine, ticket: Ticket, outcome: Outcome): void {
@@ -40,7 +41,16 @@ function startWrite(world: World, machine: Machine, track: Lane): void {
   const durationUs = machine.disk.start(onBeginning(machine.diskRandomness, track), track);
   if (durationUs === undefined) return;
   const { incarnation } = machine;
-  schedule(world.queue, world.timeUs + durationUs, { type: "disk", machine, incarnation, track });
+  const stallUs = track === "log" ? takeStallUs(machine) : 0;
+  const time = departureUs(world, machine.node) + durationUs + stallUs;
+  schedule(world.queue, time, { type: "disk", machine, incarnation, track });
+}
+
+function takeStallUs({ logStalls }: Machine): number {
+  if (logStalls === undefined) return 0;
+  logStalls.onFirst?.();
+  logStalls.onFirst = undefined;
+  return logStalls.stallsUs.shift() ?? 0;
 }
 
 /** The disk has finished a write. A paused process hears of it when it goes on. */
@@ -59,6 +69,7 @@ export function crash(world: World, machine: Machine, kind: Crash): void {
   machine.turnDue = false;
   machine.inbox = [];
   machine.trap = undefined;
+  machine.outputAtUs = 0;
   const name = `crash/${machine.name}/${machine.starts}`;
   machine.disk.crash(kind, drawsOf(world.decisions, name));
   machine.state = undefined;

@@ -21,6 +21,7 @@ import { buggify } from "../faults/buggify.ts";
 import { springs } from "../faults/traps.ts";
 import { askPlacement, sendMessage } from "../transport.ts";
 import { giveStore, takeInputs } from "./inbox.ts";
+import { chargeStep } from "./timing.ts";
 import { beginJob } from "./jobs.ts";
 import { answer, fallInto, logged, refuseToStart, stopped, write } from "./process.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
@@ -79,7 +80,9 @@ export function turn(world: World, machine: StoreMachine): void {
   const changes = afterStoreStep(world, machine, result.effects);
   observeStore(world, machine, state, inbox, result, changes);
   coverStore(world, state, result.state, result.effects);
-  perform(world, machine, result.effects);
+  const { effects, readWork } = result;
+  chargeStep(world, machine, { inputs: inbox.length, effects, replicas: changes.length, readWork });
+  perform(world, machine, effects);
   restartAfterDiskFailure(world, machine, state);
   stopCleanly(world, machine, state);
 }

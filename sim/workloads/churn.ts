@@ -15,7 +15,7 @@ import { valueBytes } from "./value.ts";
 
 export type ChurnKind = "raw" | "transactional";
 
-interface Api {
+export interface BatchApi {
   put(keys: readonly string[], value: Uint8Array): Promise<void>;
   remove(keys: readonly string[], random: Random): Promise<void>;
   get(key: string): Promise<Uint8Array | undefined>;
@@ -66,7 +66,7 @@ export function churnClient(
   });
 }
 
-function rawApi(raw: RawClient): Api {
+export function rawApi(raw: RawClient): BatchApi {
   const put = (keys: readonly string[], value: Uint8Array, ttlSeconds = 0): Promise<void> =>
     raw.batchPut(
       keys.map((key) => [key, value] as const),
@@ -85,7 +85,7 @@ function rawApi(raw: RawClient): Api {
   };
 }
 
-const transactionalApi = (txn: TxnClient): Api => ({
+export const transactionalApi = (txn: TxnClient): BatchApi => ({
   put: (keys, value) =>
     txn.transaction(async (transaction) => {
       for (const key of keys) await transaction.put(key, value);

@@ -7,11 +7,16 @@ import type { Client, Outcome, World } from "../model.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { decide } from "../decisions/choices.ts";
 import { firstGuess, type Operation } from "../decisions/operations.ts";
-import { below } from "../random.ts";
+import { below, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { countOutcome } from "./history.ts";
 import { pacingOf } from "./pacing.ts";
 import { begin, onAnswer, onPause, sessionOf } from "./session.ts";
+
+export function rawSplitKey(random: Random, slots: number): Key {
+  const slot = String(below(random, slots)).padStart(3, "0");
+  return (below(random, 5) === 0 ? `s/client${below(random, 9)}` : `r${slot}/`) as Key;
+}
 
 export function splitClient(
   world: World,
@@ -21,9 +26,7 @@ export function splitClient(
 ): Client {
   let done = 0;
   const split = ({ random, way }: Operation): void => {
-    const slot = String(below(random, options.slots)).padStart(3, "0");
-    const drawn = below(random, 5) === 0 ? `s/client${below(random, 9)}` : `r${slot}/`;
-    const key = decide(random, "key", drawn, (said) => said !== "") as Key;
+    const key = decide(random, "key", rawSplitKey(random, options.slots), (said) => said !== "");
     begin(session, way, {
       key,
       writes: true,

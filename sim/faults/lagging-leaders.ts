@@ -1,0 +1,98 @@
+/**
+ * A leader's disk lags behind its followers': its next log writes stall, while the followers
+ * commit and apply without it. A region may be split during the first stall, so that the leader is
+ * the last to learn that it has lost a part of its range.
+ */
+import { inRange, type Key } from "../../engine/base/bytes.ts";
+import type { Ticket } from "../../engine/base/ids.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import { replicasOf } from "../checkers/look.ts";
+import { giveStore } from "../machines/inbox.ts";
+import type { StoreMachine, World } from "../model.ts";
+import { between, chance, pick, type Random } from "../random.ts";
+import type { InjectedFault } from "./fault-event.ts";
+import { leaderOf } from "./orders.ts";
+import { machineCalled } from "./targets.ts";
+
+export interface LaggingLeader {
+  readonly type: "lagging_leader";
+  readonly machine: string;
+  /** Added to its next log writes, one each. */
+  readonly stallsUs: readonly number[];
+  /** Empty if no region is split. */
+  readonly splitKey: string;
+}
+
+/** Mutable: what is left of the fault on its server. */
+export interface LogStalls {
+  readonly stallsUs: number[];
+  /** Called when the first stall begins. */
+  onFirst: (() => void) | undefined;
+}
+
+/** Keys at which the workload lets regions be split. */
+export interface SplitKeys {
+  readonly draw: (random: Random) => Key;
+  readonly isRaw: boolean;
+}
+
+export function drawLaggingLeader(world: World, random: Random): LaggingLeader | undefined {
+  const { electionMs } = world.knobs;
+  // A leader keeps its lease through a stall that is shorter than the election timeout.
+  const slow = (): number => between(random, 50, 950) * electionMs;
+  const hanging = (): number => between(random, 1000, 4000) * electionMs;
+  const stallsUs = pick(random, [[slow], [slow, slow, slow], [hanging], [slow, hanging]]).map(
+    (draw) => draw(),
+  );
+  const { splitKeys, stores } = world;
+  const isPlacement = chance(random, 300_000);
+  const splitKey = !isPlacement && chance(random, 500_000) ? splitKeys?.draw(random) : undefined;
+  const leaders = stores.filter((store) => ledBy(world, store, splitKey) !== undefined);
+  const machine = isPlacement || leaders.length === 0 ? leaderOf(world) : pick(random, leaders);
+  if (machine === undefined) return undefined;
+  const key = machine.kind === "store" ? (splitKey ?? "") : "";
+  return { type: "lagging_leader", machine: machine.name, stallsUs, splitKey: key };
+}
+
+export function lagLeader(world: World, fault: LaggingLeader): InjectedFault | undefined {
+  const machine = machineCalled(world, fault.machine);
+  if (machine === undefined) return undefined;
+  const splits = machine.kind === "store" && fault.splitKey !== "";
+  const stalls: LogStalls = {
+    stallsUs: [...fault.stallsUs],
+    onFirst: splits ? () => split(world, machine, fault.splitKey as Key) : undefined,
+  };
+  machine.logStalls = stalls;
+  return {
+    end() {
+      if (machine.logStalls === stalls) machine.logStalls = undefined;
+    },
+  };
+}
+
+/** A region that the store leads; the one that holds `key`, if that is given. */
+function ledBy(world: World, store: StoreMachine, key: Key | undefined): Replica | undefined {
+  const stored = key === undefined || world.splitKeys?.isRaw === true ? key : encodeKey(key);
+  return replicasOf(store).find(
+    ({ raft, region }) =>
+      raft.role === "leader" &&
+      (stored === undefined || inRange(stored, region.startKey, region.endKey)),
+  );
+}
+
+/** Nobody waits for the reply. */
+function split(world: World, store: StoreMachine, key: Key): void {
+  const replica = ledBy(world, store, key);
+  if (replica === undefined || world.splitKeys === undefined) return;
+  const { region, peer } = replica;
+  const request = SplitRegionRequest.make({
+    context: Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer }),
+    splitKeys: [key],
+    isRawKv: world.splitKeys.isRaw,
+  });
+  const ticket = store.nextTicket as Ticket;
+  store.nextTicket += 1;
+  giveStore(world, store, { type: "request", ticket, call: { method: "SplitRegion", request } });
+}

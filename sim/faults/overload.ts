@@ -1,0 +1,38 @@
+/**
+ * Overload: many concurrent users of the client library, without think time. The servers'
+ * processors may be slowed meanwhile, so that few simulated requests saturate them.
+ */
+import type { World } from "../model.ts";
+import { pick, type Random } from "../random.ts";
+import { LOAD_KINDS, type LoadKind, startLoad } from "../workloads/load.ts";
+import type { InjectedFault } from "./fault-event.ts";
+import { slowDown } from "./processors.ts";
+
+export interface Overload {
+  readonly type: "overload";
+  readonly kind: LoadKind;
+  readonly users: number;
+  /** The slowdown of all processors. */
+  readonly times: number;
+}
+
+export function drawOverload(random: Random): Overload {
+  const kind = pick(random, LOAD_KINDS);
+  const isLarge = kind === "bulk writes" || kind === "deleted writes";
+  const users = pick(random, isLarge ? [4, 8] : [16, 48]);
+  return { type: "overload", kind, users, times: pick(random, [1, 30, 300]) };
+}
+
+/** Bounds what one overload costs to simulate. */
+const OPERATIONS_PER_USER = 4;
+
+export function overload(world: World, { kind, users, times }: Overload): InjectedFault {
+  const load = startLoad(world, kind, users, OPERATIONS_PER_USER);
+  const restore = slowDown(world.servers, times);
+  return {
+    end() {
+      load.isStopped = true;
+      restore();
+    },
+  };
+}

@@ -1,0 +1,51 @@
+/**
+ * Slow processors: every step of one server, or of all, costs many times as much. If all are slow,
+ * they may also lose power together, and then recover under that load.
+ */
+import { isAlive } from "../machines/inbox.ts";
+import { crash, startLater } from "../machines/process.ts";
+import type { Machine, World } from "../model.ts";
+import { chance, pick, type Random } from "../random.ts";
+import type { InjectedFault } from "./fault-event.ts";
+import { machineCalled } from "./targets.ts";
+
+export interface SlowCpu {
+  readonly type: "slow_cpu";
+  readonly machines: readonly string[];
+  readonly times: number;
+  readonly restarts: boolean;
+}
+
+const SLOWDOWNS: readonly number[] = [10, 100, 1000];
+const DOWN_US = 100_000;
+
+export function drawSlowCpu({ servers }: World, random: Random): SlowCpu {
+  const isAll = chance(random, 500_000);
+  return {
+    type: "slow_cpu",
+    machines: (isAll ? servers : [pick(random, servers)]).map(({ name }) => name),
+    times: pick(random, SLOWDOWNS),
+    restarts: isAll && chance(random, 500_000),
+  };
+}
+
+export function slowCpus(world: World, { machines, times, restarts }: SlowCpu): InjectedFault {
+  const slowed = machines.flatMap((name) => machineCalled(world, name) ?? []);
+  if (restarts) restartAll(world, slowed.filter(isAlive));
+  return { end: slowDown(slowed, times) };
+}
+
+/** Returns what ends the slowdown. */
+export function slowDown(machines: readonly Machine[], times: number): () => void {
+  for (const machine of machines) machine.cpuSlowdown = times;
+  return () => {
+    for (const machine of machines) machine.cpuSlowdown = 1;
+  };
+}
+
+export function restartAll(world: World, machines: readonly Machine[]): void {
+  for (const machine of machines) {
+    crash(world, machine, "power");
+    startLater(world, machine, DOWN_US);
+  }
+}

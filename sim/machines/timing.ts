@@ -1,0 +1,86 @@
+/**
+ * What work costs in virtual time. A step keeps its server busy for the inputs, messages, entries
+ * and reads that it handled. Its messages and writes start when it ends, and inputs that arrive
+ * meanwhile wait, so a server can be saturated.
+ */
+import type { PlacementEffect } from "../../engine/placement/types.ts";
+import { ENTRY_WORK } from "../../engine/storage/read-budget.ts";
+import type { StoreEffect } from "../../engine/store/types.ts";
+import { type Decisions, seededDraws } from "../decisions/decisions.ts";
+import { type Knobs, settle } from "../knobs.ts";
+import type { Machine, World } from "../model.ts";
+import { pick } from "../random.ts";
+import type { Scenario } from "../scenario.ts";
+
+export interface Timing {
+  /** Multiplies the costs below. 0 in a schedule without the setting: work is then free. */
+  readonly cpuFactor: number;
+  /** Latency of a read that misses the block cache, on top of the disk's own time. */
+  readonly readUs: number;
+}
+
+/** Microseconds, of the order of a real node's. A step itself costs `turnUs`. */
+const INPUT_US = 5;
+const SEND_US = 10;
+const ENTRY_US = 3;
+const REPLICA_US = 10;
+const WRITTEN_BYTES_PER_US = 200;
+const SSD_READ_US = 100;
+
+/** Schedules saved at lower levels were recorded without costs, and without their faults. */
+const FIRST_TIMED_LEVEL = 3;
+
+export const allowsTiming = ({ featureLevel }: Knobs): boolean => featureLevel >= FIRST_TIMED_LEVEL;
+
+export function drawTiming(decisions: Decisions, knobs: Knobs, { settings }: Scenario): Timing {
+  const setting = (name: keyof Timing, usual: number, others: readonly number[]): number => {
+    if (!allowsTiming(knobs)) return 0;
+    const choices = settings === "usual" ? [usual] : [usual, usual, usual, ...others];
+    return settle(decisions, name, pick(seededDraws(decisions, `knob/${name}`), choices), 0);
+  };
+  return {
+    cpuFactor: setting("cpuFactor", 1, [5]),
+    readUs: setting("readUs", SSD_READ_US, [5 * SSD_READ_US]),
+  };
+}
+
+export const isTimed = ({ timing }: World): boolean => timing.cpuFactor > 0;
+
+/** What a step did. */
+export interface StepWork {
+  readonly inputs: number;
+  readonly effects: readonly (StoreEffect | PlacementEffect)[];
+  /** Replicas that it changed. */
+  readonly replicas: number;
+  /** In the units of `ReadBudget`. */
+  readonly readWork: number;
+}
+
+/** Extends the running step by its work. Call it before the effects are performed. */
+export function chargeStep(world: World, machine: Machine, work: StepWork): void {
+  if (!isTimed(world)) return;
+  let us = work.inputs * INPUT_US + work.replicas * REPLICA_US + work.readWork / ENTRY_WORK;
+  for (const effect of work.effects) us += effectUs(effect);
+  const { cpuFactor, readUs } = world.timing;
+  machine.busyUntilUs +=
+    Math.ceil(us * cpuFactor * machine.cpuSlowdown) +
+    machine.disk.takeReadCount() * readUs +
+    machine.disk.takeReadingUs();
+  machine.outputAtUs = machine.busyUntilUs;
+}
+
+function effectUs(effect: StoreEffect | PlacementEffect): number {
+  if (effect.type === "write") {
+    let bytes = 0;
+    for (const one of effect.operations) if (one.type === "append") bytes += one.bytes.length;
+    return SEND_US + bytes / WRITTEN_BYTES_PER_US;
+  }
+  if (effect.type === "log" || effect.type === "yield") return 0;
+  if (effect.type !== "send" || effect.message.type !== "raft") return SEND_US;
+  const { message } = effect.message;
+  return SEND_US + (message.type === "append_request" ? message.entries.length * ENTRY_US : 0);
+}
+
+/** When what a node sends or writes now leaves it: at the end of its step. */
+export const departureUs = ({ servers, timeUs }: World, node: number): number =>
+  node < servers.length ? Math.max(timeUs, (servers[node] as Machine).outputAtUs) : timeUs;
