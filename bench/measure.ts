@@ -3,7 +3,7 @@
  * the median of the rounds counts, so that all contestants see the machine's good and bad minutes.
  * CPU time is that of the whole process, garbage collection threads included.
  */
-import { garbageCollector } from "../runtime/jobs/garbage.ts";
+import { garbageCollector } from "../runtime/jobs/buffer-gc.ts";
 
 /** One way of doing something. */
 export interface Contestant {

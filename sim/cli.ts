@@ -17,7 +17,7 @@ export { runBatch } from "./cli/batch.ts";
 export { runDebug } from "./cli/debug.ts";
 export type { Host } from "./cli/host.ts";
 export { type One, runOne } from "./cli/one.ts";
-export type { Batch, BatchStrategy } from "./cli/rounds.ts";
+export type { Batch } from "./cli/batch-jobs.ts";
 export { replay, showSchedule, type Subject } from "./cli/schedules.ts";
 export { runShrink } from "./cli/shrinking.ts";
 export { type Job, lostJob, type Summary } from "./cli/summary.ts";

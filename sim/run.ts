@@ -26,7 +26,6 @@ import { startLater } from "./machines/process.ts";
 import { between } from "./random.ts";
 import type { CoveragePoint } from "./search/coverage.ts";
 import type { Novelty } from "./search/novelty.ts";
-import { applyStrategy } from "./search/strategy.ts";
 import { close, traceText } from "./trace/trace.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { type Progress, runSafetyPhase } from "./safety-phase.ts";
@@ -102,7 +101,6 @@ async function runPhases(
   startServers(world);
   if (driver !== undefined) await driver.start(world);
   const faults = unleash(world, scenario);
-  applyStrategy(world, scenario);
   if (scenario.scheduling === "administrator") startAdministrator(world);
   const admin =
     scenario.scheduling === "checked-administrator" ? new AdminWorkload(world) : undefined;

@@ -5,10 +5,9 @@
 import { setImmediate as drain } from "node:timers/promises";
 import { calm } from "../../scenarios/calm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { searchedBy } from "../../sim/decisions/schedule.ts";
+import { wholeRun } from "../../sim/decisions/schedule.ts";
 import type { World } from "../../sim/model.ts";
 import { runSeed } from "../../sim/run.ts";
-import { RANDOM } from "../../sim/search/strategy.ts";
 import { clusterOf, deliver } from "./cluster.ts";
 import type { Figure, Load } from "./load.ts";
 
@@ -26,7 +25,7 @@ async function database(seeds: number, byReference: boolean): Promise<Figure> {
   let messages = 0;
   const inspect = (world: World): void => void (messages += sent(world));
   const play = async (seed: number): Promise<void> => {
-    const options = { ...DEFAULT_OPTIONS, schedule: searchedBy(RANDOM, byReference), inspect };
+    const options = { ...DEFAULT_OPTIONS, schedule: wholeRun(byReference), inspect };
     const { violation } = await runSeed(calm, String(seed), drain, options);
     if (violation !== undefined) throw new Error(violation.text);
   };

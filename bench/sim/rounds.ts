@@ -6,13 +6,12 @@ import { setImmediate as drain } from "node:timers/promises";
 import { calm } from "../../scenarios/calm.ts";
 import { swarm } from "../../scenarios/swarm.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
-import { searchedBy } from "../../sim/decisions/schedule.ts";
+import { wholeRun } from "../../sim/decisions/schedule.ts";
 import type { Due } from "../../sim/event-queue.ts";
 import { emptyQueue, schedule, takeNext } from "../../sim/event-queue.ts";
 import { below, randomOf } from "../../sim/random.ts";
 import { runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/scenario.ts";
-import { RANDOM } from "../../sim/search/strategy.ts";
 import { freshHash, mix, mixNumber } from "../../sim/trace/hash.ts";
 
 /** Events a second of processor time, and the most megabytes that the process has held so far. */
@@ -74,7 +73,7 @@ async function simulate(scenario: Scenario, seed: number, byReference: boolean):
   const begun = process.cpuUsage();
   let ran = begun;
   const onChecks = (): void => void (ran = process.cpuUsage());
-  const options = { ...DEFAULT_OPTIONS, schedule: searchedBy(RANDOM, byReference), onChecks };
+  const options = { ...DEFAULT_OPTIONS, schedule: wholeRun(byReference), onChecks };
   const { violation, events } = await runSeed(scenario, String(seed), drain, options);
   const ended = process.cpuUsage();
   if (violation !== undefined) throw new Error(violation.text);

@@ -2,8 +2,8 @@
  * Bounds a thread's unreachable buffers. V8 lets about 64 MiB of them accumulate per thread, and
  * the allocator rarely returns that peak to the system, which matters under a small memory limit.
  */
-import { getHeapStatistics } from "node:v8";
-import { garbageCollector } from "./garbage.ts";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 
 /** A full collection of a larger heap would pause the thread for too long. */
 const MAX_HEAP_BYTES = 64 << 20;
@@ -13,6 +13,12 @@ const MAIN_THREAD_SLACK_BYTES = 12 << 20;
 export interface Heap {
   readonly usage: () => { readonly external_memory: number; readonly used_heap_size: number };
   readonly collect: (options?: { readonly type: "minor" }) => void;
+}
+
+/** Collects all garbage of the calling thread, or its young generation. */
+export function garbageCollector(): Heap["collect"] {
+  setFlagsFromString("--expose-gc");
+  return runInNewContext("gc") as Heap["collect"];
 }
 
 /**

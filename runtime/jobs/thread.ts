@@ -9,7 +9,6 @@ import { DirectoryWriter } from "../files/writer.ts";
 import { bufferCollector } from "./buffer-gc.ts";
 import { endedWith, refused } from "./code.ts";
 import type { JobCode, JobOrder, JobEnded } from "./code.ts";
-import { GarbageCollector } from "./garbage.ts";
 import { Pace, bytesOf } from "./pace.ts";
 
 const BUFFER_SLACK_BYTES = 4 << 20;
@@ -18,20 +17,14 @@ const BUFFER_SLACK_BYTES = 4 << 20;
 export function serveJobs(port: MessagePort, directory: string, code: JobCode): void {
   const reader = new DirectoryReader(directory);
   const writer = new DirectoryWriter(directory);
-  const garbage = new GarbageCollector();
   const collectBuffers = bufferCollector(BUFFER_SLACK_BYTES);
-  const afterSlice = (writtenBytes: number): void => {
-    garbage.wrote(writtenBytes);
-    // A purge reads far more than it writes.
-    collectBuffers();
-  };
   port.on("message", (order: JobOrder) => {
-    void run(order, reader, writer, code, afterSlice).then((outcome) => {
+    void run(order, reader, writer, code, collectBuffers).then((outcome) => {
       // A table that is removed keeps its room on the disk for as long as it is open here.
       reader.close();
       writer.closeFiles();
       port.postMessage(outcome);
-      garbage.rest();
+      collectBuffers();
     });
   });
 }
@@ -41,7 +34,7 @@ async function run(
   reader: DirectoryReader,
   writer: DirectoryWriter,
   code: JobCode,
-  afterSlice: (writtenBytes: number) => void,
+  afterSlice: () => void,
 ): Promise<JobEnded> {
   const pace = new Pace(job.bytesPerSecond, performance.now());
   const slices = code(job, reader);
@@ -50,9 +43,8 @@ async function run(
     if (next.done === true) return endedWith(ticket, next.value);
     const failure = writer.perform(next.value);
     if (failure !== undefined) return refused(ticket, failure);
-    const written = bytesOf(next.value);
-    afterSlice(written);
-    const delayMs = pace.delay(written, performance.now());
+    afterSlice();
+    const delayMs = pace.delay(bytesOf(next.value), performance.now());
     await (delayMs > 0 ? sleep(delayMs) : turn());
   }
 }

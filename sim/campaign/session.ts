@@ -7,8 +7,7 @@ import type { Host } from "../cli/host.ts";
 import { differenceOf, isSame, run, tellDifference } from "../cli/determinism.ts";
 import type { Job, Summary } from "../cli/summary.ts";
 import type { Workers } from "../cli/workers.ts";
-import { searchedBy } from "../decisions/schedule.ts";
-import { parseStrategy, RANDOM } from "../search/strategy.ts";
+import { wholeRun } from "../decisions/schedule.ts";
 import { Book } from "./book.ts";
 import { durationText, runsText } from "./duration.ts";
 import type { CampaignFiles } from "./files.ts";
@@ -244,8 +243,7 @@ class Session {
   }
 
   #jobOf({ scenario, seed }: Turn): Job {
-    const { strategy, byReference } = this.#command.plan;
-    const schedule = searchedBy(parseStrategy(strategy) ?? RANDOM, byReference);
+    const schedule = wholeRun(this.#command.plan.byReference);
     return { scenario, seed: String(seed), schedule, build: this.#book.header.build };
   }
 

@@ -1,12 +1,12 @@
 /**
  * Linearizability of one key, a register with compare-and-swap: is there an order of the operations
- * that respects real time and explains every answer? The search is Wing and Gong's, with Lowe's
- * memo on (set of ordered operations, state), as in Porcupine. Keys are checked one by one, which
+ * that respects real time and explains every answer? Keys are checked one by one, which
  * is exact: linearizability is local (Herlihy and Wing, theorem 1).
  *
  * An operation of unknown outcome may take effect at any time after its start, or never.
  */
 import { unreachable } from "../../engine/base/assert.ts";
+import { type Order, type SearchModel, searchOrder } from "./order-search.ts";
 
 /** A value of the register: a number for each distinct value, 0 for "no such key". */
 export type Value = number;
@@ -55,22 +55,20 @@ export function checkKey(history: readonly Operation[], budget: number = STEP_BU
 }
 
 const UNKNOWN = Infinity;
-/** No state: the operation cannot have happened here. */
-const IMPOSSIBLE = -1;
 
-/** The state after `operation` in `state`, or IMPOSSIBLE. */
-function after(operation: Operation, state: Value): Value {
+/** The state after `operation` in `state`, or undefined if it cannot have happened there. */
+function after(operation: Operation, state: Value): Value | undefined {
   switch (operation.type) {
     case "write":
       return operation.value;
     case "read":
-      return state === operation.seen ? state : IMPOSSIBLE;
+      return state === operation.seen ? state : undefined;
     case "swap":
       if (operation.end === UNKNOWN) {
         return state === operation.expected ? operation.value : state;
       }
-      if (operation.swapped) return state === operation.expected ? operation.value : IMPOSSIBLE;
-      return state === operation.seen && state !== operation.expected ? state : IMPOSSIBLE;
+      if (operation.swapped) return state === operation.expected ? operation.value : undefined;
+      return state === operation.seen && state !== operation.expected ? state : undefined;
     default:
       return unreachable(operation.type);
   }
@@ -105,140 +103,15 @@ function valuesObserved(history: readonly Operation[]): Set<Value> {
   return observed;
 }
 
-/**
- * The operations as a doubly linked list of their starts and ends in time order. Node `i` is the
- * start of operation i, node `count + i` its end, the last node is the head.
- */
-interface Timeline {
-  readonly next: Int32Array;
-  readonly previous: Int32Array;
-  readonly head: number;
-}
+const REGISTER: SearchModel<Value, Operation> = {
+  initial: 0,
+  next: (state, operation) => [after(operation, state)],
+  isRead: (operation) => !changesState(operation),
+  idOf: (state) => state,
+};
 
-function timelineOf(history: readonly Operation[]): Timeline {
-  const count = history.length;
-  const time = (node: number): number =>
-    node < count ? (history[node] as Operation).start : (history[node - count] as Operation).end;
-  // Of equal times (only the infinite ones) starts come first; within those the order is free.
-  const nodes = Array.from({ length: 2 * count }, (_, i) => i).sort((a, b) => {
-    const difference = time(a) - time(b);
-    return Number.isNaN(difference) || difference === 0 ? a - b : difference;
-  });
-  const head = 2 * count;
-  const next = new Int32Array(2 * count + 1).fill(-1);
-  const previous = new Int32Array(2 * count + 1).fill(-1);
-  let last = head;
-  for (const node of nodes) {
-    next[last] = node;
-    previous[node] = last;
-    last = node;
-  }
-  return { next, previous, head };
-}
-
-/** Depth-first search for an order. */
-function search(history: readonly Operation[], budget: number): "found" | "exhausted" | "gave_up" {
-  const count = history.length;
-  const { next, previous, head } = timelineOf(history);
-  let open = history.filter((one) => one.end !== UNKNOWN).length;
-  if (open === 0) return "found";
-  const unlink = (node: number): void => {
-    const before = previous[node] as number;
-    const behind = next[node] as number;
-    next[before] = behind;
-    if (behind >= 0) previous[behind] = before;
-  };
-  const relink = (node: number): void => {
-    next[previous[node] as number] = node;
-    const behind = next[node] as number;
-    if (behind >= 0) previous[behind] = node;
-  };
-  const memo = newMemo(count);
-  const stack: number[] = [];
-  const states: Value[] = [];
-  let state: Value = 0;
-  let node = next[head] as number;
-  for (let steps = 0; steps < budget; steps++) {
-    if (node >= 0 && node < count) {
-      const operation = history[node] as Operation;
-      const result = after(operation, state);
-      if (result !== IMPOSSIBLE && remember(memo, node, result)) {
-        stack.push(node);
-        states.push(state);
-        state = result;
-        unlink(node);
-        unlink(count + node);
-        if (operation.end !== UNKNOWN && (open -= 1) === 0) return "found";
-        node = next[head] as number;
-      } else {
-        node = next[node] as number;
-      }
-      continue;
-    }
-    // An end was reached (its operation has to be ordered by now), or the list is over: go back.
-    const undone = stack.pop();
-    if (undone === undefined) return "exhausted";
-    state = states.pop() as Value;
-    flip(memo, undone);
-    relink(count + undone);
-    relink(undone);
-    if ((history[undone] as Operation).end !== UNKNOWN) open += 1;
-    node = next[undone] as number;
-  }
-  return "gave_up";
-}
-
-/** Which (set of ordered operations, state) the search has been in. Mutable. */
-interface Memo {
-  readonly ordered: Uint32Array;
-  /** Zobrist hash of `ordered`: each operation has its own random word. */
-  hash: number;
-  readonly seen: Map<number, { readonly ordered: Uint32Array; readonly state: Value }[]>;
-}
-
-const newMemo = (count: number): Memo => ({
-  ordered: new Uint32Array((count + 31) >>> 5),
-  hash: 0,
-  seen: new Map(),
-});
-
-/** Adds or takes away one operation. */
-function flip(memo: Memo, operation: number): void {
-  const at = operation >>> 5;
-  memo.ordered[at] = (memo.ordered[at] as number) ^ (1 << (operation & 31));
-  memo.hash ^= scatter(operation + 1);
-}
-
-/** Adds `operation` where this leads to a place not seen before; otherwise changes nothing. */
-function remember(memo: Memo, operation: number, state: Value): boolean {
-  flip(memo, operation);
-  const key = (memo.hash >>> 0) * 0x100000 + (state & 0xfffff);
-  const places = memo.seen.get(key);
-  if (places === undefined) {
-    memo.seen.set(key, [{ ordered: memo.ordered.slice(), state }]);
-    return true;
-  }
-  for (const place of places) {
-    if (place.state === state && sameWords(place.ordered, memo.ordered)) {
-      flip(memo, operation);
-      return false;
-    }
-  }
-  places.push({ ordered: memo.ordered.slice(), state });
-  return true;
-}
-
-function sameWords(a: Uint32Array, b: Uint32Array): boolean {
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
-  return true;
-}
-
-/** A bijection of 32-bit integers that looks random (murmur3's finaliser). */
-function scatter(value: number): number {
-  let h = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
-  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
-  return h ^ (h >>> 16);
-}
+const search = (history: readonly Operation[], budget: number): Order<Value>["type"] =>
+  searchOrder(REGISTER, history, budget).type;
 
 /**
  * Makes a history that fits no order smaller, such that it still fits none because of what the

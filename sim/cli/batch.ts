@@ -10,7 +10,7 @@ import {
   undecidedText,
 } from "./coverage.ts";
 import { repeat } from "./determinism.ts";
-import { type Batch, runRounds } from "./rounds.ts";
+import { type Batch, jobsOf } from "./batch-jobs.ts";
 import { progressOf } from "./progress.ts";
 import { replayCommand } from "./summary.ts";
 import { formatTable } from "./table.ts";
@@ -40,7 +40,8 @@ export async function runBatch(
         done(summary);
       }),
     );
-  const jobs = await runRounds(command, run);
+  const jobs = jobsOf(command);
+  await Promise.all(jobs.map(run));
   workers.end();
   progress.end();
   const wallSeconds = (host.elapsedMs() - startMs) / 1000;

@@ -3,7 +3,6 @@ import { debuggerOf } from "../debug/branches.ts";
 import { answer, promptOf } from "../debug/commands.ts";
 import { sessionOf } from "../debug/session.ts";
 import { byName, type Scenario } from "../scenario.ts";
-import { RANDOM, strategyText } from "../search/strategy.ts";
 import type { Host } from "./host.ts";
 import { clearLine, passingLine } from "./progress.ts";
 import { runOf, type Subject } from "./schedules.ts";
@@ -22,10 +21,8 @@ export async function runDebug(
   let interrupted = false;
   const options = { schedule, onLine, isInterrupted: () => interrupted };
   const debug = await debuggerOf(() => sessionOf(scenario, seed, host.drain, options));
-  const strategy = schedule.strategy ?? RANDOM;
-  const searched = strategy.type === "random" ? "" : `, ${strategyText(strategy)}`;
   if (host.isTerminal) {
-    host.write(`${scenario.name}, seed ${seed}${searched}; "help" lists the commands\n`);
+    host.write(`${scenario.name}, seed ${seed}; "help" lists the commands\n`);
   }
   await host.readLines(
     () => promptOf(debug),

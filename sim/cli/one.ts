@@ -3,7 +3,7 @@ import type { Host } from "./host.ts";
 import { DEFAULT_OPTIONS } from "../build.ts";
 import { laidDown } from "../decisions/laid-down.ts";
 import { encodeSchedule } from "../decisions/file.ts";
-import { type Schedule, searchedBy } from "../decisions/schedule.ts";
+import { type Schedule, wholeRun } from "../decisions/schedule.ts";
 import { createDecisionLog } from "../decisions/decision-log.ts";
 import { encodeTimeline } from "../timeline/codec.ts";
 import { develop } from "../timeline/assemble.ts";
@@ -11,7 +11,7 @@ import { recorderOf } from "../timeline/recorder.ts";
 import type { World } from "../model.ts";
 import { type RunResult, runSeed } from "../run.ts";
 import { byName, type Scenario } from "../scenario.ts";
-import { type Strategy, strategyText } from "../search/strategy.ts";
+import { RANDOM } from "../search/strategy.ts";
 import type { Failure } from "../shrink/signature.ts";
 import { divergenceText } from "./determinism.ts";
 import { clearLine, passingLine } from "./progress.ts";
@@ -49,15 +49,13 @@ export interface OutputOptions {
 }
 
 export interface One extends OutputOptions {
-  readonly strategy: Strategy;
   readonly byReference: boolean;
 }
 
 /** Runs a seed, tells of it and writes what is asked for; gives the exit status. */
 export function runOne(one: One, scenarios: readonly Scenario[], host: Host): Promise<number> {
-  const { strategy, byReference } = one;
-  const next = commandsOf({ ...one, strategy: strategyText(strategy) }, "");
-  const source = { schedule: searchedBy(strategy, byReference), next };
+  const next = commandsOf({ ...one, strategy: RANDOM }, "");
+  const source = { schedule: wholeRun(one.byReference), next };
   return tellRun(one, byName(scenarios, one.scenario), source, host);
 }
 

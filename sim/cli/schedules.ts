@@ -1,12 +1,11 @@
 /** Schedules from files: shown in words, and played again. */
 import { decodeSchedule, type ScheduleFile } from "../decisions/file.ts";
 import { wordsOfKind } from "../decisions/laid-down.ts";
-import { searchedBy } from "../decisions/schedule.ts";
+import { wholeRun } from "../decisions/schedule.ts";
 import { wordsOfDelivery, wordsOfOperation, wordsOfSetting } from "../decisions/words.ts";
 import { wordsOf } from "../faults/words.ts";
 import { byName, type Scenario } from "../scenario.ts";
 import { sizeOf } from "../shrink/shrink.ts";
-import { type Strategy, strategyText } from "../search/strategy.ts";
 import { seconds } from "../trace/trace.ts";
 import { shellWord } from "./shell.ts";
 import type { Host } from "./host.ts";
@@ -18,7 +17,6 @@ export interface Subject {
   readonly file: string | undefined;
   readonly scenario: string;
   readonly seed: string;
-  readonly strategy: Strategy;
   readonly byReference: boolean;
 }
 
@@ -44,7 +42,10 @@ export function readSchedule(
   if (!read.ok) return refuse(`${read.problem}${missing}`);
   const decoded = decodeSchedule(read.bytes);
   if (!decoded.ok) return refuse(decoded.reason);
-  const { file, leftOut } = decoded;
+  const { file, leftOut, hadStrategy } = decoded;
+  if (hadStrategy) {
+    host.writeError(`sim: ${path}: its search strategy no longer exists and is ignored\n`);
+  }
   if (leftOut > 0) {
     const which = `${leftOut} of its faults ${leftOut === 1 ? "is" : "are"}`;
     host.writeError(`sim: ${path}: ${which} of an unknown type and ignored\n`);
@@ -55,12 +56,12 @@ export function readSchedule(
 
 /** What is to be run; undefined where its file is none, which is then told. */
 export function runOf(
-  { file, scenario, seed, strategy, byReference }: Subject,
+  { file, scenario, seed, byReference }: Subject,
   scenarios: readonly Scenario[],
   host: Host,
 ): Pick<ScheduleFile, "scenario" | "seed" | "schedule"> | undefined {
   if (file !== undefined) return readSchedule(file, scenarios, host, ", and no scenario either");
-  return { scenario, seed, schedule: searchedBy(strategy, byReference) };
+  return { scenario, seed, schedule: wholeRun(byReference) };
 }
 
 /** Does not need the scenario, so it never runs a scenario file. */
@@ -99,7 +100,6 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
     operations,
     fates: deliveries,
     safetyUs,
-    strategy,
     byReference,
   } = schedule;
   const timed = [
@@ -121,7 +121,6 @@ export function tellSchedule({ scenario, seed, check, text, schedule }: Schedule
       return `            drawn by the seed: ${name}${words === undefined ? "" : ` (${words})`}`;
     }),
     ...(safetyUs === undefined ? [] : [`${seconds(safetyUs).padStart(10)}  faults end`]),
-    ...(strategy === undefined ? [] : [`            searched by ${strategyText(strategy)}`]),
     ...(byReference === true ? ["            messages are passed by reference"] : []),
     "            all other delays are median; no other faults",
   ];

@@ -2,7 +2,7 @@
 import { DEFAULT_OPTIONS } from "../build.ts";
 import type { Violation } from "../checkers/verdict.ts";
 import { encodeSchedule, type ScheduleFile } from "../decisions/file.ts";
-import { kindsOf, laidDown, spelledOut, wordsOfKind } from "../decisions/laid-down.ts";
+import { KINDS, laidDown, spelledOut, wordsOfKind } from "../decisions/laid-down.ts";
 import type { Schedule } from "../decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../decisions/decision-log.ts";
 import { type RunResult, runSeed } from "../run.ts";
@@ -157,11 +157,10 @@ async function search(
  * What is laid down, or as much of it as fails in the same way: ties of time may fall otherwise.
  */
 async function startingPoint(trials: Trials, { laid, whole }: Failed): Promise<Schedule> {
-  const kinds = kindsOf(whole.strategy);
   const candidates = [
     laid,
-    { ...laid, strikes: [], drawn: [...kinds, "fault"] },
-    { ...laid, operations: [], drawn: [...kinds, "operation"] },
+    { ...laid, strikes: [], drawn: [...KINDS, "fault"] },
+    { ...laid, operations: [], drawn: [...KINDS, "operation"] },
   ];
   return candidates[await trials.firstFailing(candidates)] ?? whole;
 }

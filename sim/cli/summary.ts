@@ -4,7 +4,7 @@
 import { type Tally, tallyOf } from "../campaign/tally.ts";
 import { type Schedule, WHOLE } from "../decisions/schedule.ts";
 import type { RunResult } from "../run.ts";
-import { RANDOM, strategyText } from "../search/strategy.ts";
+import { RANDOM } from "../search/strategy.ts";
 import type { CoveragePoint } from "../search/coverage.ts";
 import type { Recording } from "../trace/trace.ts";
 import type { Progress } from "../safety-phase.ts";
@@ -19,7 +19,7 @@ export const NOT_DETERMINISTIC = "determinism";
 export interface RunName {
   readonly scenario: string;
   readonly seed: string;
-  /** As on the command line, both. */
+  /** Other than `random` only in the journal of an earlier release. */
   readonly strategy: string;
   readonly byReference: boolean;
 }
@@ -103,7 +103,7 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
 export const runNameOf = ({ scenario, seed, schedule = WHOLE }: Job): RunName => ({
   scenario,
   seed,
-  strategy: strategyText(schedule.strategy ?? RANDOM),
+  strategy: RANDOM,
   byReference: schedule.byReference === true,
 });
 
@@ -130,7 +130,7 @@ export const lostJob = (job: Job, text: string): Summary => ({
 /** What to type to see this run again. */
 export const replayCommand = ({ scenario, seed, strategy, byReference }: RunName): string =>
   `npm run sim -- ${scenario} --seed ${seed}` +
-  (strategy === "random" ? "" : ` --strategy ${strategy}`) +
+  (strategy === RANDOM ? "" : ` --strategy ${strategy}`) +
   (byReference ? " --by-reference" : "");
 
 /** What to type about a run that has failed this check, by what it does. */

@@ -5,7 +5,6 @@
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import type { FaultEvent } from "../faults/fault-event.ts";
-import { isStrategy } from "../search/strategy.ts";
 import type { Choice } from "./choices.ts";
 import type { PlannedDelivery, PlannedOperation, PlannedFaultEvent, Schedule } from "./schedule.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
@@ -23,7 +22,12 @@ export interface ScheduleFile {
 
 export type DecodedSchedule =
   /** `leftOut` counts the fault events of kinds that this version does not know. */
-  | { readonly ok: true; readonly file: ScheduleFile; readonly leftOut: number }
+  | {
+      readonly ok: true;
+      readonly file: ScheduleFile;
+      readonly leftOut: number; /** An earlier release saved it with a search strategy, which is dropped. */
+      readonly hadStrategy: boolean;
+    }
   | { readonly ok: false; readonly reason: string };
 
 export const encodeSchedule = (file: ScheduleFile): Uint8Array =>
@@ -51,7 +55,8 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
   }
   const problem = problemOf(value);
   if (problem !== undefined) return { ok: false, reason: problem };
-  const { scenario, seed, check, text, schedule } = value as unknown as ScheduleFile;
+  const { scenario, seed, check, text, schedule: saved } = value as unknown as ScheduleFile;
+  const { strategy, ...schedule } = saved as Schedule & { readonly strategy?: unknown };
   const faultEvents = schedule.strikes.flatMap((planned) => {
     const faultEvent = knownFaultEvent({ ...planned.strike });
     return faultEvent === undefined ? [] : [{ ...planned, strike: faultEvent }];
@@ -68,7 +73,8 @@ export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
     text,
     schedule: { ...schedule, ...older, strikes: faultEvents },
   };
-  return { ok: true, file, leftOut: schedule.strikes.length - faultEvents.length };
+  const leftOut = schedule.strikes.length - faultEvents.length;
+  return { ok: true, file, leftOut, hadStrategy: strategy !== undefined };
 }
 
 function problemOf(value: Readonly<Record<string, unknown>>): string | undefined {
@@ -84,7 +90,6 @@ function problemOf(value: Readonly<Record<string, unknown>>): string | undefined
     operations,
     fates: deliveries,
     safetyUs,
-    strategy,
     byReference,
   } = schedule;
   if (!isListOf(drawn, (name) => typeof name === "string"))
@@ -97,8 +102,6 @@ function problemOf(value: Readonly<Record<string, unknown>>): string | undefined
   if (!isListOf(deliveries, isDelivery)) return "a message delivery in field fates is malformed";
   if (safetyUs !== undefined && !isTime(safetyUs))
     return "field safetyUs is not a non-negative integer";
-  if (strategy !== undefined && !isStrategy(strategy))
-    return "field strategy is not a known strategy";
   if (byReference !== undefined && byReference !== true)
     return "field byReference must be true or absent";
   return undefined;

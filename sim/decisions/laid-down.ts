@@ -1,5 +1,4 @@
 /** Turns what was decided in a run into a schedule that says it outright. */
-import type { Strategy } from "../search/strategy.ts";
 import { type Schedule, WHOLE } from "./schedule.ts";
 import type { DecisionLog } from "./decision-log.ts";
 
@@ -16,10 +15,6 @@ const WORDS: ReadonlyMap<string, string> = new Map([
 
 export const KINDS: readonly string[] = [...WORDS.keys()];
 
-/** The same, and those of the strategy where there is one. */
-export const kindsOf = (strategy: Strategy | undefined): readonly string[] =>
-  strategy === undefined ? KINDS : [...KINDS, "search"];
-
 /** What a name stands for where it stands for a whole kind of decisions. */
 export const wordsOfKind = (name: string): string | undefined => WORDS.get(name);
 
@@ -27,14 +22,13 @@ export const wordsOfKind = (name: string): string | undefined => WORDS.get(name)
 export const laidDown = (
   { settings, strikes: faultEvents, operations }: DecisionLog,
   beforeUs: number = Infinity,
-  { strategy, byReference }: Pick<Schedule, "strategy" | "byReference"> = WHOLE,
+  { byReference }: Pick<Schedule, "byReference"> = WHOLE,
 ): Schedule => ({
-  drawn: kindsOf(strategy),
+  drawn: KINDS,
   settings,
   strikes: faultEvents.filter(({ atUs }) => atUs <= beforeUs),
   operations: operations.filter(({ atUs }) => atUs <= beforeUs),
   fates: [],
-  ...(strategy === undefined ? {} : { strategy }),
   ...(byReference === undefined ? {} : { byReference }),
 });
 

@@ -4,7 +4,6 @@
  */
 import type { FaultEvent } from "../faults/fault-event.ts";
 import type { NetworkProfile } from "../network/network.ts";
-import type { Strategy } from "../search/strategy.ts";
 import type { Choice, Choices } from "./choices.ts";
 
 export interface Schedule {
@@ -22,8 +21,6 @@ export interface Schedule {
   readonly fates: readonly PlannedDelivery[];
   /** When faults and clients end, where that is earlier than the scenario says. */
   readonly safetyUs?: number | undefined;
-  /** How it is searched, where not at random. */
-  readonly strategy?: Strategy | undefined;
   /**
    * Servers hand messages on without encoding them: faster, but then every message counts the same
    * on a narrow link, which makes it another run.
@@ -65,11 +62,8 @@ export interface PlannedDelivery {
 export const WHOLE: Schedule = { drawn: ["*"], strikes: [], operations: [], fates: [] };
 
 /** The run of the seed, as the flags of a command name it. */
-export const searchedBy = (strategy: Strategy, byReference: boolean = false): Schedule => ({
-  ...WHOLE,
-  ...(strategy.type === "random" ? {} : { strategy }),
-  ...(byReference ? { byReference } : {}),
-});
+export const wholeRun = (byReference: boolean): Schedule =>
+  byReference ? { ...WHOLE, byReference } : WHOLE;
 
 /** Answers whether a name is among those that a schedule leaves to the seed. */
 export interface DrawnNames {

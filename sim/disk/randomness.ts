@@ -9,8 +9,8 @@ import type { Track } from "./tracks.ts";
 
 /** Mutable: counts what was begun and what has ended. */
 interface Series {
-  beginnings: number;
-  endings: number;
+  readonly beginnings: number;
+  readonly endings: number;
   readonly drawn: boolean;
   begun: number;
   ended: number;
@@ -61,12 +61,4 @@ function seriesOf({ decisions, name, series }: DiskRandomness, track: Track): Se
   };
   series.set(lane, made);
   return made;
-}
-
-/** The decisions draw from another seed from now on. */
-export function reseedDisk({ decisions, name, series }: DiskRandomness): void {
-  for (const [lane, one] of series) {
-    one.beginnings = baseOf(decisions, `${name}/${lane}`);
-    one.endings = baseOf(decisions, `${name}/${lane}/end`);
-  }
 }

@@ -56,7 +56,7 @@ export const TYPES: readonly string[] = [
   "call ",
 ];
 
-export const TRANSACTIONAL: readonly string[] = [
+const TRANSACTIONAL: readonly string[] = [
   "call KvPrewrite",
   "answer KvPrewrite",
   "call KvCommit",

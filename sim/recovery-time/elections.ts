@@ -27,7 +27,8 @@ export async function testFailover(world: World, random: Random): Promise<void> 
   const stores = world.stores.filter((store) =>
     replicasOf(store).some(({ raft }) => raft.role === "leader"),
   );
-  const failed = chance(random, 750_000) && stores.length > 0 ? pick(random, stores) : leaderOf(world);
+  const failed =
+    chance(random, 750_000) && stores.length > 0 ? pick(random, stores) : leaderOf(world);
   if (failed === undefined) return;
   narrate(world.trace, world.timeUs, "phase", `recovery test: ${failed.name} loses power`);
   crash(world, failed, "power");
@@ -62,12 +63,19 @@ async function awaitLeaders(
     const [group] = leaderlessGroups(world);
     const tookUs = world.timeUs - fromUs;
     if (group === undefined) {
-      narrate(world.trace, world.timeUs, "phase", `all groups have leaders after ${seconds(tookUs)}`);
+      narrate(
+        world.trace,
+        world.timeUs,
+        "phase",
+        `all groups have leaders after ${seconds(tookUs)}`,
+      );
       return passed(world, check);
     }
     if (tookUs >= withinUs) {
       const name = group === 0 ? "the placement driver" : `region ${group}`;
-      return violated(world, check, `${seconds(tookUs)} after ${since} ${name} has no leader`, { group });
+      return violated(world, check, `${seconds(tookUs)} after ${since} ${name} has no leader`, {
+        group,
+      });
     }
     await runUntil(world, world.timeUs + POLL_US);
   }

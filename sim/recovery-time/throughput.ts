@@ -37,7 +37,10 @@ export async function testThroughput(world: World, random: Random): Promise<void
       return passed(world, "throughput");
     }
     if (world.timeUs - endedUs >= WITHIN_US) {
-      const took = afterUs < Infinity ? `take ${afterUs / 1000} ms, against ${beforeUs / 1000} ms before it` : "fail";
+      const took =
+        afterUs < Infinity
+          ? `take ${afterUs / 1000} ms, against ${beforeUs / 1000} ms before it`
+          : "fail";
       const text = `${seconds(world.timeUs - endedUs)} after an overload ${USERS * OPERATIONS} writes ${took}`;
       return violated(world, "throughput", text, {});
     }

@@ -1,7 +1,7 @@
 /** Parsers for the flag values of `sim`. */
-import type { BatchStrategy } from "../../sim/cli.ts";
+import { Option } from "commander";
 import { NO_LAST, type Seeds, type Shard } from "../../sim/campaign/plan.ts";
-import { parseStrategy, type Strategy } from "../../sim/search/strategy.ts";
+import { isStrategyName } from "../../sim/search/strategy.ts";
 import { refuse, whole, wholeNumber } from "../../runtime/cli/numbers.ts";
 
 /** Reads `1..500`, `7`, or `1000..` without an end. */
@@ -26,11 +26,9 @@ export function shard(text: string): Shard {
 /** Processes at a time. */
 export const jobs: (text: string) => number = whole(1, 256);
 
-export const strategy = (text: string): Strategy =>
-  parseStrategy(text) ?? refuse("random, pct or hold");
-
-/** A batch can learn from one run for the next. */
-export const batchStrategy = (text: string): BatchStrategy =>
-  text === "guided"
-    ? { type: text }
-    : (parseStrategy(text) ?? refuse("random, pct, hold or guided"));
+/** Accepted for the commands of earlier releases; it has no effect. */
+export const strategyOption = (): Option =>
+  new Option(
+    "--strategy <name>",
+    "no effect: pct, hold and guided are aliases of random",
+  ).argParser((name) => (isStrategyName(name) ? name : refuse("random, pct, hold or guided")));

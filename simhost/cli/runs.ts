@@ -2,7 +2,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import {
   type Batch,
-  type BatchStrategy,
   type Campaign,
   type One,
   runBatch,
@@ -10,10 +9,10 @@ import {
   runOne,
 } from "../../sim/cli.ts";
 import { firstSeedOf, NO_LAST, type Seeds, type Shard } from "../../sim/campaign/plan.ts";
-import { RANDOM, type Strategy, strategyText } from "../../sim/search/strategy.ts";
+import { RANDOM } from "../../sim/search/strategy.ts";
 import type { Simulator } from "./commands.ts";
 import { time, whole } from "../../runtime/cli/numbers.ts";
-import { batchStrategy, jobs, seeds, shard } from "./flags.ts";
+import { jobs, seeds, shard, strategyOption } from "./flags.ts";
 import { hostFor } from "../scenarios/load.ts";
 import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
 import { addOverrides, loadScenarios } from "./selection.ts";
@@ -22,7 +21,6 @@ const ALL = "all";
 const LIST = '"npm run sim -- list" shows them';
 
 interface Flags extends Overrides {
-  readonly strategy: BatchStrategy;
   readonly byReference?: true;
   readonly seed: number;
   readonly verbose?: true;
@@ -42,14 +40,6 @@ interface Flags extends Overrides {
   readonly shard: Shard;
 }
 
-const STRATEGIES = `
-Strategies:
-  random  what the scenario draws, and nothing else
-  pct     links have priorities: some messages wait behind all others
-  hold    one to three kinds of messages are starved
-  guided  in a batch: some runs go back to a rare moment of an earlier one, and
-          continue from there with another seed`;
-
 /** The flags of each mode: single run, batch, campaign. */
 const ONE = ["seed", "verbose", "twice", "html", "save"];
 const BATCH = ["json", "novelty", "neverRun"];
@@ -64,11 +54,7 @@ function declare(program: Command, names: readonly string[]): Command {
         `Expected a .mjs or .json file, or a built-in scenario; ${LIST}.`,
       );
     })
-    .addOption(
-      new Option("--strategy <name>", "search strategy")
-        .argParser(batchStrategy)
-        .default(RANDOM, "random"),
-    )
+    .addOption(strategyOption())
     .option("--by-reference", "pass messages without encoding them, which is faster");
   program
     .optionsGroup("One run:")
@@ -99,7 +85,6 @@ function declare(program: Command, names: readonly string[]): Command {
         .argParser(shard)
         .default({ index: 0, count: 1 }, "0/1"),
     );
-  program.addHelpText("after", STRATEGIES);
   for (const option of program.options) {
     const name = option.attributeName();
     if (ONE.includes(name)) option.conflicts([...MANY, ...CAMPAIGN]);
@@ -129,7 +114,7 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       const { runWithCoverage } = await import("../coverage/never-run.ts");
       return runWithCoverage(batch, flags.neverRun, host);
     }
-    return runOne(oneOf(formatReference(name, flags), flags, refuse), loaded, host);
+    return runOne(oneOf(formatReference(name, flags), flags), loaded, host);
   };
   declare(program, names).action(async (name: string | undefined, flags: Flags, command: Command) =>
     end(await run(name, flags, command)),
@@ -139,10 +124,9 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
 /** Exits with a one-line usage error. */
 type Refuse = (problem: string) => never;
 
-const oneOf = (scenario: string, flags: Flags, refuse: Refuse): One => ({
+const oneOf = (scenario: string, flags: Flags): One => ({
   scenario,
   seed: String(flags.seed),
-  strategy: plain(flags.strategy, () => refuse("strategy guided goes with a batch: --seeds A..B")),
   byReference: flags.byReference === true,
   verbose: flags.verbose === true,
   twice: flags.twice === true,
@@ -151,13 +135,12 @@ const oneOf = (scenario: string, flags: Flags, refuse: Refuse): One => ({
 });
 
 function batchOf(scenarios: readonly string[], flags: Flags, refuse: Refuse): Batch {
-  const { seeds: range = { first: 1, last: 20 }, jobs: at, json, strategy } = flags;
+  const { seeds: range = { first: 1, last: 20 }, jobs: at, json } = flags;
   if (range.last === NO_LAST)
     return refuse("missing limit: give --hours N, or --seeds A..B with an end");
   return {
     ...range,
     scenarios,
-    strategy,
     json,
     jobs: at,
     byReference: flags.byReference === true,
@@ -177,18 +160,11 @@ function campaignOf(
   if (total === 0 && range.last === NO_LAST) {
     return refuse("missing limit: give --hours N or --minutes N, or --seeds A..B with an end");
   }
-  const unguided = (): never =>
-    refuse("strategy guided goes with a batch, not with a campaign (--hours, --dir, --shard)");
-  const strategy = strategyText(plain(flags.strategy, unguided));
   const byReference = flags.byReference === true;
   return {
-    plan: { scenarios, ...range, shard: flags.shard, strategy, byReference },
+    plan: { scenarios, ...range, shard: flags.shard, strategy: RANDOM, byReference },
     directory,
     seconds: total === 0 ? Infinity : total,
     jobs: at,
   };
 }
-
-/** Rejects `guided`, which needs the rounds of a batch. */
-const plain = (strategy: BatchStrategy, refuse: () => never): Strategy =>
-  strategy.type === "guided" ? refuse() : strategy;

@@ -1,11 +1,10 @@
 /** The `show`, `replay`, `debug` and `shrink` commands. */
 import { parse } from "node:path";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { replay, runDebug, runShrink, showSchedule, type Subject } from "../../sim/cli.ts";
-import { RANDOM, type Strategy } from "../../sim/search/strategy.ts";
 import type { Simulator } from "./commands.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
-import { jobs, strategy } from "./flags.ts";
+import { jobs, strategyOption } from "./flags.ts";
 import { decodeSchedule } from "../../sim/decisions/file.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import {
@@ -18,7 +17,7 @@ import { addOverrides, loadScenarios } from "./selection.ts";
 
 interface SeedFlags extends Overrides {
   readonly seed?: number;
-  readonly strategy?: Strategy;
+  readonly strategy?: string;
   readonly byReference?: true;
 }
 
@@ -86,11 +85,7 @@ const aboutRun = (command: Command): Command =>
   addOverrides(command)
     .argument("<what>", "a built-in scenario, a scenario file or a schedule file")
     .option("--seed <n>", "random seed (default: 1)", whole(0))
-    .addOption(
-      new Option("--strategy <name>", "search strategy of the run (default: random)").argParser(
-        strategy,
-      ),
-    )
+    .addOption(strategyOption())
     .option("--by-reference", "the run used --by-reference");
 
 /** The scenario that a schedule file names; undefined if the file is not a readable schedule. */
@@ -123,17 +118,16 @@ function subjectOf(
   simulator: Simulator,
   command: Command,
 ): Subject {
-  const { seed, strategy: searched, byReference, stores, duration } = flags;
+  const { seed, strategy, byReference, stores, duration } = flags;
   const isFile = !isScenario(what, simulator);
   // These flags apply only to a scenario.
-  if (isFile && (seed ?? searched ?? byReference ?? stores ?? duration) !== undefined) {
+  if (isFile && (seed ?? strategy ?? byReference ?? stores ?? duration) !== undefined) {
     command.error(`error: unknown scenario "${what}"; "npm run sim -- list" shows them`);
   }
   return {
     file: isFile ? what : undefined,
     scenario: formatReference(what, flags),
     seed: String(seed ?? 1),
-    strategy: searched ?? RANDOM,
     byReference: byReference === true,
   };
 }

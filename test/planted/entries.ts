@@ -16,7 +16,7 @@ export const caughtAfter = (seeds: number, rest: Partial<Entry> = {}): Entry => 
   build: "2026-01-01 abc",
   seeds,
   cpuSeconds: seeds,
-  caught: { scenario: "calm", seed: String(seeds), strategy: "random", check: "answers" },
+  caught: { scenario: "calm", seed: String(seeds), check: "answers" },
   falseAlarms: [],
   ...rest,
 });

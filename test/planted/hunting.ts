@@ -9,15 +9,12 @@ const STRIDE = 1_000_000;
 /** Runs of a process that hunts before what it does counts. */
 export const WARM_UP = 5;
 
-/** Every bug is hunted from so many seeds at least, and raced for from as many. */
+/** Every bug is hunted from so many seeds at least. */
 export const FEWEST_STARTS = 3;
 
 /** The first seeds of so many hunts. */
 export const startsOf = (hunts: number): readonly number[] =>
   Array.from({ length: hunts }, (_, i) => i * STRIDE + 1);
-
-/** Which of them it is, from 0 on. */
-export const placeOfStart = (first: number): number => Math.floor(first / STRIDE);
 
 export type Hunter = Helper<Hunt, Hunted>;
 

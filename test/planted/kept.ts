@@ -49,13 +49,13 @@ export async function keep(
   copy: string,
   root: string,
   bug: PlantedBug,
-  { scenario, seed, strategy }: Failure,
+  { scenario, seed }: Failure,
   runs: number = SHRINK_RUNS,
 ): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "rutile-shrink-"));
   const path = join(folder, "schedule");
   try {
-    const subject = [scenario, "--seed", seed, "--strategy", strategy, "--by-reference"];
+    const subject = [scenario, "--seed", seed, "--by-reference"];
     const limits = ["--runs", String(runs), "--out", path];
     await run(join(copy, "dist/runtime/cli.js"), ["sim", "shrink", ...subject, ...limits]);
     const bytes = readFileSync(path);

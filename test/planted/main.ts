@@ -21,16 +21,16 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 /** Hunts for `bug` from every start, and tells how each hunt has ended. */
 function huntFor(bug: PlantedBug, options: Options): Promise<Row> {
-  const { starts, cpu: cpuSeconds, strategy, jobs } = options;
+  const { starts, cpu: cpuSeconds, jobs } = options;
   const seeds = options.seeds ?? BUDGETS[bug.tier];
   return planting(root, bug, async (copy) => {
     const hunts = startsOf(starts).map((first) => async () => {
       const hunter = startHunter(copy);
       const limits = { done: 0, seeds, cpuSeconds, warmUp: 0 };
       const { scenarios } = bug;
-      const hunted = await hunter.ask({ scenarios, first, strategy, original: root, ...limits });
+      const hunted = await hunter.ask({ scenarios, first, original: root, ...limits });
       hunter.end();
-      console.error(huntText(bug, { first, strategy }, hunted));
+      console.error(huntText(bug, first, hunted));
       reportAlarms(hunted);
       return hunted;
     });

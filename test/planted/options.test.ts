@@ -44,7 +44,7 @@ test("without arguments all bugs are hunted five times, by random seeds", async 
   assert.is(act, "hunt");
   assert.equal(bugs, BUGS);
   assert.equal([options?.starts, options?.seeds, options?.jobs], [5, undefined, 2]);
-  assert.equal([options?.cpu, options?.strategy, status], [Infinity, "random", 1]);
+  assert.equal([options?.cpu, status], [Infinity, 1]);
 });
 
 test("bugs are hunted in the order of the list, each once", async () => {

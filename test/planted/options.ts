@@ -2,9 +2,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { commandLine, type Output, statusOf } from "../../runtime/cli/command-line.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
+import { strategyOption } from "../../simhost/cli/flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
-import { BASE, STRATEGIES } from "./strategies.ts";
 
 export interface Options {
   /** Hunts of each bug, and processes at a time. */
@@ -14,8 +14,6 @@ export interface Options {
   readonly seeds?: number;
   /** Most seconds of a processor for a hunt. */
   readonly cpu: number;
-  /** As for `npm run sim`. */
-  readonly strategy: string;
   /** What the first hunt catches is cut down, and its schedule is kept. */
   readonly keep?: true;
   /** The schedules that are kept are played. */
@@ -24,7 +22,7 @@ export interface Options {
   readonly refresh?: true;
   /** Most runs for shrinking one failure. */
   readonly runs?: number;
-  /** All strategies hunt, and the tables are made of the record. */
+  /** Every bug is hunted, and the table is made of the record. */
   readonly table?: true;
   /** Also for bugs that are done in the record. */
   readonly renew?: true;
@@ -83,11 +81,7 @@ const declareFlags = (program: Command): Command =>
         .default(Infinity, "no limit"),
     )
     .option("--jobs <n>", "processes at a time", whole(1), 2)
-    .addOption(
-      new Option("--strategy <name>", "how each seed is searched")
-        .choices(STRATEGIES)
-        .default(BASE),
-    )
+    .addOption(strategyOption())
     .option("--keep", "cut down what the first hunt catches, and keep the schedule for --replay")
     .option(
       "--refresh",
@@ -103,7 +97,7 @@ const declareFlags = (program: Command): Command =>
     .addOption(
       new Option(
         "--table",
-        "hunt with every strategy for hours, and write the documentation's tables; " +
+        "hunt every bug for hours, and write the documentation's table; " +
           "can be broken off, and goes on where it was",
       ).conflicts(OF_HUNTS),
     )

@@ -5,9 +5,8 @@ import { displayName } from "../../sim/labels.ts";
 import { sizeOf } from "../../sim/shrink/shrink.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
-import { comparisonOf } from "./compare.ts";
 import { keptOf } from "./kept.ts";
-import { type Entry, HUNTS, isOver, RACES, readHunts, readRaces } from "./record.ts";
+import { type Entry, HUNTS, isOver, readHunts } from "./record.ts";
 import { missesOf, numberText, rowOf } from "./report.ts";
 
 /** A page with its tables as they should be. */
@@ -26,10 +25,7 @@ export function pagesOf(root: string): readonly Page[] {
     const text = readFileSync(join(root, path), "utf8");
     return { path, text: withTables(text, source, made) };
   };
-  return [
-    page("docs/planted.md", HUNTS, trackRecordOf(readHunts(root), decisionsOf)),
-    page("docs/design/015-search.md", RACES, comparisonOf(readRaces(root))),
-  ];
+  return [page("docs/planted.md", HUNTS, trackRecordOf(readHunts(root), decisionsOf))];
 }
 
 export function writePages(root: string): void {

@@ -6,10 +6,8 @@ import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { BUDGETS } from "./bug.ts";
 import { bugCalled, caughtAfter, inVain } from "./entries.ts";
-import { startsOf } from "./hunting.ts";
 import { pagesOf, trackRecordOf, withTables, writePages } from "./pages.ts";
-import { racesLeft } from "./racing.ts";
-import { addHunt, addRace, type Entry, HUNTS, readHunts } from "./record.ts";
+import { addHunt, type Entry, HUNTS, readHunts } from "./record.ts";
 import { nextHunt } from "./recording.ts";
 import { lineOf, rowOf } from "./report.ts";
 
@@ -19,7 +17,7 @@ const bug = bugCalled("R01");
 
 test("seeds are told by the hunt in the middle and the longest, and checks by how often", () => {
   const seen = (check: string): Partial<Entry> => ({
-    caught: { scenario: "calm", seed: "1", strategy: "random", check },
+    caught: { scenario: "calm", seed: "1", check },
   });
   const hunts = [
     caughtAfter(50, seen("tables")),
@@ -83,16 +81,6 @@ test("the record keeps the latest of each hunt", () => {
     const newer = caughtAfter(2, { build: "2026-01-02 def" });
     addHunt(root, newer);
     assert.equal(readHunts(root), [newer, second, other]);
-  });
-});
-
-test("races are run once, and again where they are to be renewed", () => {
-  inFolder((root) => {
-    const run = { root, original: root, build: "2026-01-02 def", renew: false };
-    assert.equal(racesLeft(run, bug, 3), startsOf(3));
-    addRace(root, { bug: bug.id, first: 1, build: "2026-01-01 abc", hunts: [] });
-    assert.equal(racesLeft(run, bug, 3), startsOf(3).slice(1));
-    assert.equal(racesLeft({ ...run, renew: true }, bug, 3), startsOf(3));
   });
 });
 

@@ -1,6 +1,6 @@
 /**
- * The record of all hunts by which the simulator is judged: files with a line of JSON for each.
- * `npm run planted -- --table` adds to them, and the tables in the documentation are made of them.
+ * The record of all hunts by which the simulator is judged: a file with a line of JSON for each.
+ * `npm run planted -- --table` adds to it, and the table in the documentation is made of it.
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,9 +8,8 @@ import { BUDGETS, type PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
 import type { Hunted } from "./hunt.ts";
 
-/** From the root of the repository: hunts by random seeds, and races. */
+/** From the root of the repository. */
 export const HUNTS = "test/planted/record.jsonl";
-export const RACES = "test/planted/races.jsonl";
 
 interface Line {
   readonly bug: string;
@@ -23,12 +22,7 @@ interface Line {
 /** A hunt by random seeds, as far as it has come. */
 export interface Entry extends Line, Hunted {}
 
-/** Hunts for one bug from one seed by each of `STRATEGIES`, in their order. */
-export interface Race extends Line {
-  readonly hunts: readonly Hunted[];
-}
-
-/** A long run that adds to both. */
+/** A long run that adds to the record. */
 export interface Run {
   readonly root: string;
   /** A copy as it was at the beginning: what is built in `root` meanwhile does not matter. */
@@ -44,12 +38,9 @@ export const isOver = ({ tier }: PlantedBug, { caught, seeds }: Entry): boolean 
 
 export const readHunts = (root: string): readonly Entry[] =>
   read(join(root, HUNTS)) as readonly Entry[];
-export const readRaces = (root: string): readonly Race[] =>
-  read(join(root, RACES)) as readonly Race[];
 
 /** Puts a hunt in the place of what was known of it. */
 export const addHunt = (root: string, entry: Entry): void => add(join(root, HUNTS), entry);
-export const addRace = (root: string, race: Race): void => add(join(root, RACES), race);
 
 function read(file: string): readonly Line[] {
   if (!existsSync(file)) return [];

@@ -1,7 +1,6 @@
 /**
- * `npm run planted -- --table`: the long run behind the track record and the comparison of
- * strategies. Every bug is hunted from several seeds by random ones, which is the track record, and
- * then raced for by all strategies (`racing.ts`). The quickest bugs come first, and each hunt is
+ * `npm run planted -- --table`: the long run behind the track record. Every bug is hunted from
+ * several seeds. The quickest bugs come first, and each hunt is
  * kept when it ends, a long one bit by bit: the run may be broken off at any time, and goes on
  * where it was.
  */
@@ -13,10 +12,8 @@ import type { Hunted } from "./hunt.ts";
 import { FEWEST_STARTS, type Hunter, startHunter, startsOf, WARM_UP } from "./hunting.ts";
 import { writePages } from "./pages.ts";
 import { copying, planting } from "./plant.ts";
-import { race, racesLeft } from "./racing.ts";
 import { addHunt, type Entry, isOver, readHunts, type Run } from "./record.ts";
 import { huntText, reportAlarms } from "./report.ts";
-import { BASE } from "./strategies.ts";
 
 /** A bug is hunted from so many seeds; a slow one from as many as begin within this time. */
 const SAMPLE = { least: FEWEST_STARTS, most: 10, seconds: 60 };
@@ -65,29 +62,17 @@ export async function record(
   return failed.size + survived.length > 0 ? 1 : 0;
 }
 
-/**
- * Bugs whose first hunt takes long wait until the others are done, and until all have raced. The
- * comparison speaks of all bugs as soon as it can, and gets surer afterwards.
- */
+/** Bugs whose first hunt takes long wait until the others are done. */
 const stagesOf = (run: Run): readonly Stage[] => [
   hunts(run, 20),
   hunts(run, PORTION),
-  races(run, 1),
   hunts(run, Infinity),
-  races(run, 2),
-  races(run, FEWEST_STARTS),
 ];
 
 const hunts = (run: Run, patience: number): Stage => ({
   title: "hunts",
   isDone: (bug) => leftOf(run, bug, patience) === undefined,
   work: (bug) => huntWhile(run, bug, patience),
-});
-
-const races = (run: Run, of: number): Stage => ({
-  title: `races, ${of} for each`,
-  isDone: (bug) => racesLeft(run, bug, of).length === 0,
-  work: (bug) => race(run, bug, of),
 });
 
 /**
@@ -146,11 +131,11 @@ async function goOn(
   const { scenarios } = bug;
   const done = before?.seeds ?? 0;
   const limits = { done, seeds: BUDGETS[bug.tier], ...pace };
-  const hunted = await hunter.ask({ scenarios, first, strategy: BASE, original, ...limits });
+  const hunted = await hunter.ask({ scenarios, first, original, ...limits });
   const entry = { bug: bug.id, first, build, ...joined(before, hunted) };
   addHunt(root, entry);
   writePages(root);
-  console.log(huntText(bug, { first, strategy: BASE }, entry));
+  console.log(huntText(bug, first, entry));
   reportAlarms(hunted);
 }
 

@@ -79,9 +79,8 @@ async function search(
   bug: PlantedBug,
   options: Options,
 ): Promise<void> {
-  const { strategy, cpu, seeds = BUDGETS[bug.tier], runs = DEFAULT_SHRINK_RUNS } = options;
+  const { cpu, seeds = BUDGETS[bug.tier], runs = DEFAULT_SHRINK_RUNS } = options;
   const common = {
-    strategy,
     original: root,
     done: 0,
     warmUp: 0,

@@ -74,14 +74,14 @@ export function lineOf({ id }: PlantedBug, row: Row): string {
 /** How a hunt from `first` on has gone. */
 export function huntText(
   { id }: PlantedBug,
-  { first, strategy }: { readonly first: number; readonly strategy: string },
+  first: number,
   { caught, seeds, cpuSeconds }: Hunted,
 ): string {
   const end =
     caught === undefined
       ? `nothing in ${seeds} seeds`
       : `${caught.check} after ${seeds} seeds, in ${caught.scenario} ${caught.seed}`;
-  return `${id} from seed ${first}, ${strategy}: ${end} (${cpuSeconds.toFixed(1)} s)`;
+  return `${id} from seed ${first}: ${end} (${cpuSeconds.toFixed(1)} s)`;
 }
 
 /** Tells of the seeds that fail without the bug, too, and how to see that. */
@@ -89,6 +89,6 @@ export function reportAlarms({ falseAlarms }: Hunted): void {
   for (const alarm of falseAlarms) console.error(alarmText(alarm));
 }
 
-const alarmText = ({ scenario, seed, strategy, check }: Failure): string =>
+const alarmText = ({ scenario, seed, check }: Failure): string =>
   `FALSE ALARM, or a bug that nobody has planted: ${check} is violated without the planted bug\n` +
-  `  npm run sim -- ${scenario} --seed ${seed} --strategy ${strategy} --by-reference`;
+  `  npm run sim -- ${scenario} --seed ${seed} --by-reference`;

@@ -5,8 +5,7 @@ import { SCENARIOS } from "../../scenarios/index.ts";
 import { type Host, type Job, lostJob, runJob, type Summary } from "../../sim/cli.ts";
 import { tellViolation } from "../../sim/cli/story.ts";
 import { formatTable } from "../../sim/cli/table.ts";
-import { searchedBy } from "../../sim/decisions/schedule.ts";
-import { RANDOM } from "../../sim/search/strategy.ts";
+import { wholeRun } from "../../sim/decisions/schedule.ts";
 import { suite } from "../harness.ts";
 import { NO_CAMPAIGNS } from "./campaign/machine.ts";
 
@@ -117,8 +116,6 @@ test("what is wrong with the command line is named in one line, and the status i
     ["all --seeds 1..2 --jobs 0", "'0' is invalid. It must be a whole number from 1 to 256"],
     ["all --seed 3", "--seed needs a single scenario"],
     ["calm --strategy luck", "'luck' is invalid. It must be random, pct, hold or guided"],
-    ["calm --strategy guided", "strategy guided goes with a batch: --seeds A..B"],
-    ["calm --strategy guided --seeds 1..9 --hours 1", "not with a campaign (--hours, --dir,"],
   ];
   for (const [line, problem] of wrong) {
     const { status, out, err } = await said(line.split(" ").filter((word) => word !== ""));
@@ -190,7 +187,7 @@ test("a terminal gets a bar that is written over, anything else gets lines", asy
 
 test("a worker's summary says what the run says", async () => {
   const host = { elapsedMs: () => 5, drain } as Host;
-  const job = { scenario: "calm", seed: "42", schedule: searchedBy(RANDOM, true) };
+  const job = { scenario: "calm", seed: "42", schedule: wholeRun(true) };
   const summary = await runJob(job, SCENARIOS, host);
   assert.ok(summary.passed);
   assert.is(summary.check, "");
@@ -298,7 +295,7 @@ test("a run is gone through by lines, until one says so", async () => {
     ["debug nonsense --seed 2", /unknown scenario "nonsense"/],
     ["debug calm --json x", /unknown option '--json'/],
     ["debug calm --seed x", /'x' is invalid/],
-    ["debug calm --strategy x", /'x' is invalid. It must be random, pct or hold/],
+    ["debug calm --strategy x", /'x' is invalid. It must be random, pct, hold or guided/],
   ] as const) {
     const wrong = await said(line.split(" "));
     assert.is(wrong.status, 2);

@@ -5,7 +5,6 @@ import { calm } from "../../scenarios/calm.ts";
 import { type Host, runJob, runShrink } from "../../sim/cli.ts";
 import { decodeSchedule, type ScheduleFile } from "../../sim/decisions/file.ts";
 import type { Scenario } from "../../sim/scenario.ts";
-import { RANDOM } from "../../sim/search/strategy.ts";
 import { sizeOf } from "../../sim/shrink/shrink.ts";
 import { suite } from "../harness.ts";
 import { NO_CAMPAIGNS } from "./campaign/machine.ts";
@@ -58,7 +57,7 @@ async function shrunk(
     },
     campaigns: { ...NO_CAMPAIGNS, onInterrupt: (act) => void (interrupt = act) },
   } as Host;
-  const command = { file: undefined, scenario: "calm", seed: "1", strategy: RANDOM, jobs: 1 };
+  const command = { file: undefined, scenario: "calm", seed: "1", jobs: 1 };
   const status = await runShrink(
     { ...command, byReference: false, runs: 60, out },
     [hopeless],

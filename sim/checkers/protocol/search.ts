@@ -1,8 +1,6 @@
-/**
- * Checks that a history of RPCs is linearizable with respect to a nondeterministic model: Wing and
- * Gong's search, with a cache of failed configurations.
- */
+/** Checks that a history of RPCs is linearizable with respect to a nondeterministic model. */
 import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { searchOrder } from "../order-search.ts";
 import { matches, show } from "./match.ts";
 
 /** One request on the wire. A retry is another attempt. */
@@ -41,56 +39,33 @@ export function linearize<State, Item extends Attempt<unknown>>(
   model: Model<State, Item>,
   history: readonly Item[],
 ): SearchResult<State> {
-  const answered = history.filter(({ response }) => response !== undefined);
-  const lost = history.filter((one) => one.response === undefined && !model.isRead(one));
-  const items = [...answered.sort((a, b) => a.end - b.end), ...lost];
-  const isPlaced = new Uint8Array(items.length);
-  const failed = new Map<string, Set<string>>();
-  const idOf = interner();
-  let budget = MAX_TRANSITIONS;
-  let furthest: { at: number; expected: unknown } = { at: -1, expected: undefined };
-
-  const search = (state: State, from: number): State | undefined => {
-    let first = from;
-    while (isPlaced[first] === 1) first += 1;
-    const deadline = answered[first]?.end;
-    if (deadline === undefined) return state;
-    const ready: number[] = [];
-    for (let i = first; i < items.length; i++) {
-      if (isPlaced[i] === 0 && items[i]!.start < deadline) ready.push(i);
-    }
-    const position = ready.join();
-    if (failed.get(position)?.has(idOf(state)) === true) return undefined;
-    const found = placeOneOf(ready, state, first);
-    if (found === undefined) {
-      failed.set(position, (failed.get(position) ?? new Set<string>()).add(idOf(state)));
-    }
-    return found;
-  };
-
-  const placeOneOf = (ready: number[], state: State, first: number): State | undefined => {
-    for (const i of ready) {
-      const item = items[i]!;
-      for (const { state: next, expected } of model.transitions(state, item)) {
-        if ((budget -= 1) < 0) return undefined;
-        if (i === first && i > furthest.at) furthest = { at: i, expected };
-        if (item.response === undefined ? next === state : !matches(expected, item.response))
-          continue;
-        isPlaced[i] = 1;
-        const found = search(next, first);
-        isPlaced[i] = 0;
-        // A read that fits here cannot help by coming later.
-        if (found !== undefined || (next === state && model.isRead(item))) return found;
-      }
-    }
-    return undefined;
-  };
-
-  const state = search(model.initial, 0);
-  if (state !== undefined) return { type: "legal", state };
-  if (budget < 0) return { type: "undecided" };
-  const { call, response } = items[furthest.at]!;
-  return { type: "illegal", problem: mismatch(call, response, furthest.expected) };
+  const operations = history
+    .filter((item) => item.response !== undefined || !model.isRead(item))
+    .map((item) => ({
+      item,
+      start: item.start,
+      end: item.response === undefined ? Infinity : item.end,
+    }));
+  let furthest: { readonly item: Item; readonly expected: unknown } | undefined;
+  const order = searchOrder<State, (typeof operations)[number]>(
+    {
+      initial: model.initial,
+      *next(before, { item }, isDue) {
+        for (const { state, expected } of model.transitions(before, item)) {
+          if (isDue && item.end > (furthest?.item.end ?? -1)) furthest = { item, expected };
+          yield item.response === undefined || matches(expected, item.response) ? state : undefined;
+        }
+      },
+      isRead: ({ item }) => model.isRead(item),
+      idOf: interner(),
+    },
+    operations,
+    MAX_TRANSITIONS,
+  );
+  if (order.type === "found") return { type: "legal", state: order.state };
+  if (order.type === "gave_up") return { type: "undecided" };
+  const { item, expected } = furthest!;
+  return { type: "illegal", problem: mismatch(item.call, item.response, expected) };
 }
 
 export const mismatch = (call: unknown, response: unknown, expected: unknown): string =>

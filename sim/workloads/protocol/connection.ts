@@ -63,9 +63,8 @@ export class Connection {
 
   /** True if nothing delays or drops requests, so that they must succeed in time. */
   get isCalm(): boolean {
-    const { phase, decisions, trace } = this.world;
-    if (this.#hasFaults || phase !== "safety" || decisions.schedule.strategy !== undefined)
-      return false;
+    const { phase, trace } = this.world;
+    if (this.#hasFaults || phase !== "safety") return false;
     return !trace.lines.some(({ topic }) => topic === "fault");
   }
 

@@ -96,7 +96,7 @@ test("what is found by reference is called so in the commands of the report", as
   type Kept = { seeds: { commands: Record<string, string> }[] };
   const [failure] = reportIn(m, "campaign")["failures"] as [Kept];
   for (const command of Object.values(failure.seeds[0]?.commands ?? {})) {
-    assert.match(command, /calm --seed 5 --strategy pct --by-reference( --html run.html)?$/);
+    assert.match(command, /calm --seed 5 --by-reference( --html run.html)?$/);
   }
 });
 
@@ -201,7 +201,6 @@ test("another build and another plan are refused, and the journal stays as it is
   const journal = m.files.get("campaign/runs.jsonl");
   for (const [line, problem] of [
     ["calm --seeds 1..6", 'it was started with seeds "1..5", not "1..6"'],
-    ["calm --seeds 1..5 --strategy pct --hours 1", 'strategy "random", not "pct"'],
     ["calm --seeds 1..5 --shard 0/2", 'shard "0/1", not "0/2"'],
     ["bank --seeds 1..5 --dir campaign", 'scenarios "calm", not "bank"'],
   ] as const) {
@@ -228,7 +227,6 @@ test("what is wrong with a command line is said in one line, and the status is 2
     ["all --hours 1 --shard 3/3", "'3/3' is invalid. It must be like 0/16"],
     ["all --hours 1 --shard 1", "'1' is invalid"],
     ["all --hours 1 --jobs 0", "'0' is invalid"],
-    ["all --hours 1 --strategy guided", "strategy guided goes with a batch"],
     ["all --hours 1 --json f", "cannot be used with option"],
     ["calm --hours 1 --seed 3", "'--seed <n>' cannot be used with option '--hours <n>'"],
     ["merge", "missing required argument 'directories'"],

@@ -13,7 +13,7 @@ import { answer, promptOf } from "../../../sim/debug/commands.ts";
 import { branchOf, type Debugger, debuggerOf } from "../../../sim/debug/branches.ts";
 import { sessionOf } from "../../../sim/debug/session.ts";
 import { differenceLines, differences } from "../../../sim/debug/show.ts";
-import { searchedBy } from "../../../sim/decisions/schedule.ts";
+import { wholeRun } from "../../../sim/decisions/schedule.ts";
 import { DEFAULT_OPTIONS } from "../../../sim/build.ts";
 import { runSeed } from "../../../sim/run.ts";
 import type { Scenario } from "../../../sim/scenario.ts";
@@ -326,14 +326,12 @@ test("who interrupts a command is told, and goes on from there as if nothing had
   assert.is(session.result?.trace, trace);
 });
 
-test("a searched run is gone through as it is searched, and as it ran", async () => {
+test("a run by reference is gone through as it ran", async () => {
   const { trace } = await runSeed(calm, "1", drain, {
     ...DEFAULT_OPTIONS,
-    schedule: searchedBy({ type: "hold" }),
+    schedule: wholeRun(true),
   });
-  const debug = await debuggerOf(() =>
-    sessionOf(calm, "1", drain, { schedule: searchedBy({ type: "hold" }) }),
-  );
+  const debug = await debuggerOf(() => sessionOf(calm, "1", drain, { schedule: wholeRun(true) }));
   await answer(debug, "violation");
   assert.is(branchOf(debug).session.result?.trace, trace);
   const plain = await started();
