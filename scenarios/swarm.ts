@@ -106,6 +106,11 @@ export const swarm: Scenario = {
   buggify: true,
   testsRecoveryTime: true,
   bursts: { maxEvents: 26_000 },
+  lengths: [
+    [7, "short"],
+    [2, "medium"],
+    [1, "long"],
+  ],
   scheduling: "balance",
 };
 
@@ -115,6 +120,8 @@ export const swarmTransactions: Scenario = {
   name: "swarm-transactions",
   summary: "any faults and features at once around recorded transactions, checked for isolation",
   features: SWARM_FEATURES,
+  // Its features need the whole time to meet each other.
+  lengths: undefined,
   workload: {
     ...WORKLOAD,
     registers: 0,

@@ -28,6 +28,7 @@ import { networkOf } from "./network/network.ts";
 import { nameOf } from "./names.ts";
 import { lanesOf } from "./network/lanes.ts";
 import { below, between } from "./random.ts";
+import { withDrawnLength } from "./search/run-length.ts";
 import { traceOf } from "./trace/trace.ts";
 import { auditOf } from "./workloads/audit.ts";
 import type { Audit } from "./workloads/audit.ts";
@@ -109,8 +110,9 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     decisionLog,
   );
   const features = drawFeatures(decisions, written);
-  const scenario = withFeatures(written, features);
-  const knobs = drawKnobs(decisions, scenario, schedule.byReference === true);
+  const featured = withFeatures(written, features);
+  const knobs = drawKnobs(decisions, featured, schedule.byReference === true);
+  const scenario = withDrawnLength(decisions, knobs, featured);
   const profile = drawProfile(decisions, scenario);
   const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests;
   const stores: StoreMachine[] = [];

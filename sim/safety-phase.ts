@@ -111,10 +111,10 @@ const isRunning = ({ checks, phase, timeUs }: World, limitUs: number): boolean =
 /** For slow clients, a tenth of what one of them starts. 0 if the operations are not drawn. */
 function wantedOperations(
   { decisions, clients }: World,
-  { safetyMs, workload, driver }: Scenario,
+  { safetyMs, workload, driver, length }: Scenario,
 ): number {
   if (
-    safetyMs < MIN_JUDGED_MS ||
+    (safetyMs < MIN_JUDGED_MS && length === undefined) ||
     driver !== undefined ||
     clients.length === 0 ||
     !isDrawn(decisions, "operation")

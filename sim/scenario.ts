@@ -10,6 +10,7 @@ import type { FaultRule } from "./faults/rules.ts";
 import type { World } from "./model.ts";
 import type { Knobs } from "./knobs.ts";
 import type { Shape } from "./network/topology.ts";
+import type { RunLength } from "./search/run-length.ts";
 import type { Plugins } from "./machines/plugins.ts";
 import type { SwarmFeature } from "./swarm-features.ts";
 import type { ProtocolWorkload } from "./workloads/protocol/workload.ts";
@@ -40,6 +41,10 @@ export interface Scenario {
    * `maxEvents` and half of `safetyMs`, the faults end early.
    */
   readonly bursts?: { readonly maxEvents: number };
+  /** By weight, the lengths that a run with `bursts` may have (`search/run-length.ts`). */
+  readonly lengths?: readonly (readonly [weight: number, length: RunLength])[] | undefined;
+  /** Set where a length other than `long` was drawn. */
+  readonly length?: RunLength;
   /** The faults end neither early nor late. */
   readonly hasFixedDuration?: boolean;
   /** Whether a seed makes some of the sites of `faults/buggify.ts` live. */

@@ -1,0 +1,45 @@
+/**
+ * The lengths of runs. Most bugs need one or two faults at the right moment, and each seed has
+ * another cluster, other settings and other faults, so many short runs with frequent faults cover
+ * more than a few long ones. Some runs stay long, for what takes time to build up.
+ */
+import { type Decisions, seededDraws } from "../decisions/decisions.ts";
+import { type Knobs, settle } from "../knobs.ts";
+import { allowsTiming } from "../machines/timing.ts";
+import { pickWeighted } from "../random.ts";
+import type { Fault, Scenario, Span } from "../scenario.ts";
+
+export type RunLength = "short" | "medium" | "long";
+
+/** What the scenario's duration, the intervals of its faults and their durations are divided by. */
+const DIVISORS = {
+  short: { run: 6, every: 3, lasts: 2 },
+  medium: { run: 3, every: 1.5, lasts: 1 },
+} as const;
+
+/** The scenario with the length of the setting `length`; as written in a schedule without it. */
+export function withDrawnLength(decisions: Decisions, knobs: Knobs, scenario: Scenario): Scenario {
+  const { lengths, bursts, safetyMs, faults } = scenario;
+  if (lengths === undefined || bursts === undefined) return scenario;
+  if (scenario.hasFixedDuration === true || !allowsTiming(knobs)) return scenario;
+  const drawn = pickWeighted(seededDraws(decisions, "knob/length"), lengths);
+  const length = settle<RunLength>(decisions, "length", drawn, "long");
+  if (length !== "short" && length !== "medium") return scenario;
+  const { run, every, lasts } = DIVISORS[length];
+  return {
+    ...scenario,
+    length,
+    safetyMs: Math.round(safetyMs / run),
+    bursts: { maxEvents: Math.round(bursts.maxEvents / run) },
+    faults: faults.map((fault): Fault => ({
+      ...fault,
+      every: divided(fault.every, every),
+      lasts: divided(fault.lasts, lasts),
+    })),
+  };
+}
+
+const divided = ([low, high]: Span, by: number): Span => [
+  Math.ceil(low / by),
+  Math.ceil(high / by),
+];
