@@ -10,6 +10,7 @@ import { whole } from "../runtime/cli/numbers.ts";
 import { WORKER_FLAGS } from "../simhost/cli/workers.ts";
 import { median, printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
+import { compare } from "./sim/comparison.ts";
 import type { Round } from "./sim/rounds.ts";
 import { playSeeds } from "./sim/seeds.ts";
 
@@ -30,6 +31,9 @@ const WARM_UP = 4;
 interface Options {
   readonly rounds: number;
   readonly seeds?: number;
+  readonly against?: string;
+  readonly scenario: string;
+  readonly cpu: number;
 }
 
 export const declare: Declare = (program) =>
@@ -38,9 +42,16 @@ export const declare: Declare = (program) =>
     .description("simulated events a second in calm and in swarm, against the bare event loop")
     .option("--rounds <n>", "seeds that count", whole(1), 7)
     .option("--seeds <n>", "instead, a batch of so many seeds on two cores", whole(1))
+    .option(
+      "--against <checkout>",
+      "instead, compare seeds and coverage with another built checkout",
+    )
+    .option("--scenario <name>", "of the comparison", "swarm")
+    .option("--cpu <seconds>", "processor time of each build in the comparison", whole(1), 120)
     .action(run);
 
-async function run({ rounds, seeds }: Options): Promise<void> {
+async function run({ rounds, seeds, against, scenario, cpu }: Options): Promise<void> {
+  if (against !== undefined) return compare(against, scenario, cpu);
   if (seeds !== undefined) return batch(seeds);
   const figures = (await play(WARM_UP + rounds)).slice(WARM_UP);
   const loop = median(figures.map(({ bare }) => bare));

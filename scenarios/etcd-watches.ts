@@ -27,6 +27,7 @@ export const etcdWatches: Scenario = {
       lasts: [100, 6000],
     },
     { type: "clock_step", chance: 500_000, every: [500, 4000], lasts: [1, 1] },
+    { type: "lagging_leader", chance: 500_000, every: [1000, 5000], lasts: [2000, 5000] },
   ],
   network: "any",
   safetyMs: 25_000,

@@ -128,7 +128,9 @@ async function runPhases(
     const latecomer = isScripted ? undefined : drawLatecomer(world, leftOut);
     await recover(world, built.audit, scenario.livenessMs, leftOut, latecomer);
   }
-  if (!over(world) && world.knobs.balances && allows(world.knobs.featureLevel, "scheduling")) {
+  const balances = world.knobs.balances && allows(world.knobs.featureLevel, "scheduling");
+  // Waiting for the schedulers to rest would cost more than a short run itself.
+  if (!over(world) && balances && scenario.length !== "short") {
     await awaitBalance(world, scenario.livenessMs);
     if (!over(world)) admin?.finish();
   }

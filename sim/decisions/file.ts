@@ -25,7 +25,8 @@ export type DecodedSchedule =
   | {
       readonly ok: true;
       readonly file: ScheduleFile;
-      readonly leftOut: number; /** An earlier release saved it with a search strategy, which is dropped. */
+      readonly leftOut: number;
+      /** An earlier release saved it with a search strategy, which is dropped. */
       readonly hadStrategy: boolean;
     }
   | { readonly ok: false; readonly reason: string };

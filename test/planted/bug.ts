@@ -14,7 +14,7 @@ export interface PlantedBug {
 
 /**
  * How hard it should be to meet: 1 any good mixture of faults does, 2 it takes many seeds, 3 it
- * takes a scenario or a strategy made for it.
+ * takes a scenario made for it.
  */
 export type Tier = 1 | 2 | 3;
 
