@@ -68,3 +68,14 @@ export const lostPlacement: Scenario = {
   faults: FAULTS,
   safetyMs: 14_000,
 };
+
+export const oldCopies: Scenario = {
+  ...lostPlacement,
+  name: "old-copies",
+  summary: "the placement driver, then a store, is restored from an older copy while regions split",
+  cluster: { stores: [4], members: [1, 3], replicas: [3] },
+  workload: { ...NO_WORKLOAD, bank: 2, timestamps: 1, thinkMs: 200, splits: 24 },
+  disaster: "old-copies",
+  faults: FAULTS.filter(({ type }) => type !== "crash"),
+  safetyMs: 25_000,
+};

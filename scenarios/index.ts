@@ -53,7 +53,7 @@ import { manyRegions, oneHour } from "./scale.ts";
 import { steadyReads } from "./steady-reads.ts";
 import { replicaRepair } from "./replica-repair.ts";
 import { lockContention } from "./lock-contention.ts";
-import { lostPlacement, unsafeRecovery } from "./disasters.ts";
+import { lostPlacement, oldCopies, unsafeRecovery } from "./disasters.ts";
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -86,6 +86,7 @@ export const SCENARIOS: readonly Scenario[] = [
   mixedLevels,
   lostQuorums,
   lostPlacement,
+  oldCopies,
   unsafeRecovery,
   laggingFollowers,
   struckSnapshots,

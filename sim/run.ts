@@ -39,6 +39,7 @@ import { setLearnerRule } from "./workloads/learner-rule.ts";
 import { awaitRelease, awaitSpaceBound } from "./liveness/leaks.ts";
 import { testRecoveryTime } from "./recovery-time/tests.ts";
 import { AdminWorkload } from "./workloads/admin/workload.ts";
+import { restoreOldCopies } from "./disasters/old-copies.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -113,7 +114,7 @@ async function runPhases(
     startDisaster(world, (random) =>
       disaster === "stores"
         ? failStores(world, random, built.inserts)
-        : losePlacement(world, random),
+        : (disaster === "placement" ? losePlacement : restoreOldCopies)(world, random),
     );
   const progress = await runSafetyPhase(world, scenario, options.untilUs);
   if (!over(world) && finishRecovery !== undefined) await finishRecovery(scenario.livenessMs);

@@ -59,7 +59,7 @@ export interface Scenario {
    */
   readonly scheduling?: "balance" | "administrator" | "checked-administrator" | "data-centres";
   /** What is lost once in each run, and recovered by an operator. */
-  readonly disaster?: "stores" | "placement";
+  readonly disaster?: "stores" | "placement" | "old-copies";
   /** Faults with a chosen time or target. */
   readonly faultRules?: readonly FaultRule[];
   /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */

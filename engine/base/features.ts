@@ -32,6 +32,8 @@ const FEATURES = {
   shared_locks: 2,
   disaster_recovery: 2,
   keyspaces: 2,
+  directory_marks: 3,
+  store_problems: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -22,7 +22,7 @@ import { isUnrecorded, makeReady, win, withIds, withOracle } from "./leadership.
 import type { Held, Leadership, Purpose } from "./leadership.ts";
 import { follow, nextWindow, withLimit, withoutProposal } from "./oracle.ts";
 import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
-import { afterRebuild } from "./recovery/orders.ts";
+import { afterRaise, afterRebuild } from "./recovery/orders.ts";
 import { amend, withContext, deliver, keepHeld } from "./turn.ts";
 import type { Proposal, Turn } from "./turn.ts";
 import { refusalOf } from "./schedule/bulk-jobs.ts";
@@ -135,6 +135,7 @@ function withdraw(turn: Turn, leadership: Leadership, purpose: Purpose): void {
     case "admin":
     case "burial":
     case "recovery":
+    case "marks":
     case "label_expiry":
     case "lease_expiry":
     case "pre_alloc":
@@ -154,9 +155,11 @@ export function onApplied(
 ): void {
   const { catalog, leadership } = turn.draft;
   if (leadership === undefined || leadership.term !== term) return;
-  if (!leadership.ready) turn.draft.leadership = makeReady(leadership, catalog, turn.now);
+  if (!leadership.ready)
+    turn.draft.leadership = makeReady(leadership, catalog, turn.now, turn.draft.config.windowMs);
   // The first region comes with the bootstrap, before anyone has reported it.
   else if (size(leadership.registry) === 0) amend(turn, { registry: catalog.regions });
+  if (outcome?.type === "raised") turn.draft.leadership = afterRaise(leadership, outcome.windowEnd);
   const [waiter, ...others] = leadership.waiters;
   if (waiter?.index !== index) return;
   assert(outcome !== undefined, "nobody waits for an empty entry");
@@ -192,6 +195,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
       return undefined;
     }
     case "burial":
+    case "marks":
     case "label_expiry":
     case "lease_expiry":
     case "pre_alloc":
@@ -286,8 +290,9 @@ export function attend(turn: Turn): void {
   const { leadership } = turn.draft;
   if (leadership === undefined || !leadership.ready || turn.dropped) return;
   drawCluster(turn, leadership);
-  extendWindow(turn);
+  // Ids are skipped before a new window hides how old the catalog was.
   reserveIds(turn);
+  extendWindow(turn);
   recordRegions(turn);
 }
 
@@ -317,8 +322,8 @@ function reserveIds(turn: Turn): void {
   const { leadership, config } = turn.draft;
   assert(leadership !== undefined, "only a leader reserves ids");
   const { ids } = leadership;
-  if (ids.wanted === 0 || ids.asked) return;
-  const count = Math.max(ids.wanted, config.idBatch);
+  if (ids.wanted + ids.skip === 0 || ids.asked) return;
+  const count = ids.skip + Math.max(ids.wanted, config.idBatch);
   turn.proposals.push({ command: { type: "reserve_ids", count }, purpose: { type: "ids" } });
   amend(turn, { ids: { ...ids, asked: true } });
 }

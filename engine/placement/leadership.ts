@@ -24,6 +24,7 @@ import { begin } from "./oracle.ts";
 import type { Oracle } from "./oracle.ts";
 import type { Registry, RegionInfo } from "./catalog/registry.ts";
 import type { GroupUsage } from "./resource-groups/token-bucket.ts";
+import { type Origin, originOf } from "./recovery/origin.ts";
 
 /** Ids [next, end) are this leadership's to hand out. */
 export interface ReservedIds {
@@ -33,6 +34,8 @@ export interface ReservedIds {
   readonly wanted: number;
   /** Whether a reservation is on its way through the log. */
   readonly asked: boolean;
+  /** How many ids the next reservation leaves unused (`recovery/origin.ts`). */
+  readonly skip: number;
 }
 
 /** The last heartbeat of a store. */
@@ -40,6 +43,8 @@ export interface LastContact {
   /** The monotonic clock at that time. */
   readonly atMs: number;
   readonly stats: StoreStats;
+  readonly directoryMark?: number;
+  readonly problems?: readonly string[];
 }
 
 /** What is to be done when the entry at `index` is applied. */
@@ -53,6 +58,7 @@ export type Purpose =
   | { readonly type: "admin"; readonly ticket: Ticket }
   | { readonly type: "burial" }
   | { readonly type: "recovery" }
+  | { readonly type: "marks" }
   | { readonly type: "label_expiry" }
   | { readonly type: "lease_expiry" }
   | { readonly type: "pre_alloc" }
@@ -90,6 +96,7 @@ export interface Leadership {
    * committed.
    */
   readonly ready: boolean;
+  readonly origin: Origin;
   readonly oracle: Oracle;
   readonly ids: ReservedIds;
   readonly registry: Registry;
@@ -120,8 +127,9 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     term,
     sinceMs: now.monotonicMs,
     ready: false,
+    origin: originOf(catalog, catalog.windowEnd, 0),
     oracle: begin(catalog.windowEnd, now),
-    ids: { next: 0, end: 0, wanted: 0, asked: false },
+    ids: { next: 0, end: 0, wanted: 0, asked: false, skip: 0 },
     registry: catalog.regions,
     scheduling: initialScheduling(),
     leaseTimers: { deadlines: tree.empty(), nextCheckMs: 0 },
@@ -138,12 +146,21 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
 }
 
 /** The leadership once an entry of its own term is applied: only now the catalog is complete. */
-export function makeReady(leadership: Leadership, catalog: Catalog, now: Now): Leadership {
+export function makeReady(
+  leadership: Leadership,
+  catalog: Catalog,
+  now: Now,
+  windowMs: number,
+): Leadership {
   assert(!leadership.ready, "a leadership becomes ready once");
+  const oracle = begin(catalog.windowEnd, now);
+  const origin = originOf(catalog, oracle.physical, windowMs);
   return {
     ...leadership,
     ready: true,
-    oracle: begin(catalog.windowEnd, now),
+    origin,
+    oracle,
+    ids: { ...leadership.ids, skip: origin.skippedIds },
     registry: catalog.regions,
   };
 }
@@ -157,6 +174,7 @@ export function withHeld(leadership: Leadership, held: Queue<Held>): Leadership 
     term: leadership.term,
     sinceMs: leadership.sinceMs,
     ready: leadership.ready,
+    origin: leadership.origin,
     oracle: leadership.oracle,
     ids: leadership.ids,
     registry: leadership.registry,
@@ -181,6 +199,7 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
     term: leadership.term,
     sinceMs: leadership.sinceMs,
     ready: leadership.ready,
+    origin: leadership.origin,
     oracle,
     ids: leadership.ids,
     registry: leadership.registry,
@@ -231,10 +250,16 @@ export function takeIds(
  * The ids [first, first + count) are reserved, and border on what is left of the last reservation.
  */
 export function withIds(leadership: Leadership, first: number, count: number): Leadership {
-  const { next, end } = leadership.ids;
+  const { next, end, skip } = leadership.ids;
   // Nobody else reserves while this leadership lasts.
   assert(end === 0 || end === first, "the reservations of one leadership follow each other");
-  const ids = { next: end === 0 ? first : next, end: first + count, wanted: 0, asked: false };
+  const ids = {
+    next: end === 0 ? first + skip : next,
+    end: first + count,
+    wanted: 0,
+    asked: false,
+    skip: 0,
+  };
   return { ...leadership, ids };
 }
 

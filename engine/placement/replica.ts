@@ -23,6 +23,7 @@ import type { PendingWrite } from "./state.ts";
 import type { Turn } from "./turn.ts";
 import type { BetweenPeers, PlacementMessage } from "./types.ts";
 import { chunkBytesOf } from "./config.ts";
+import { inconsistency, withProblem } from "../base/problems.ts";
 
 /** Tells Raft what it is to be told, until there is nothing more. */
 export function pump(turn: Turn): void {
@@ -78,6 +79,11 @@ function perform(turn: Turn, effect: RaftEffect): void {
     case "status":
       onStatus(turn, effect.role, effect.term, effect.leader);
       break;
+    case "contradiction": {
+      const problem = inconsistency(`PD member ${memberOf(effect.peer)}`, effect.cause);
+      turn.draft.problems = withProblem(turn.draft.problems, problem, turn);
+      break;
+    }
     case "read_ready":
     case "read_dropped":
       return assert(false, "reads go by the lease");

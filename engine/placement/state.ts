@@ -34,6 +34,7 @@ import type { Discovery } from "./discovery.ts";
 import { loadCatalog, recoverSnapshots } from "./snapshot/file.ts";
 import type { Snapshots } from "./snapshot/state.ts";
 import { initialWatching, type Watching } from "./etcd/watch-state.ts";
+import { NO_PROBLEMS, type Problems } from "../base/problems.ts";
 
 /** The driver's own Raft group. */
 export const GROUP: RegionId = RegionId(0);
@@ -108,6 +109,7 @@ export interface PlacementState {
   readonly kept: Position | undefined;
   /** When it was last said that the disk refuses writes, on the monotonic clock. */
   readonly complainedAt: number;
+  readonly problems: Problems;
   /** The last feature level that each member announced. Updated only while the level can rise. */
   readonly memberLevels: ReadonlyMap<PeerId, { readonly supported: number; readonly atMs: number }>;
   readonly watching: Watching;
@@ -212,6 +214,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     checkpoint: applied.index,
     kept: undefined,
     complainedAt: Number.NEGATIVE_INFINITY,
+    problems: NO_PROBLEMS,
     snapshots: recoverSnapshots(reader, applied.index),
     discovery: { peers: hasAddresses(peers) ? peers : [], announceAtMs: 0, removed: false },
     memberLevels: new Map(),

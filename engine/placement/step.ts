@@ -41,6 +41,7 @@ import { cancelBulkJob } from "./schedule/bulk-jobs.ts";
 import { expireLeases } from "./etcd/leases.ts";
 import { notifyWatches, onStream, tickWatches } from "./etcd/watch-streams.ts";
 import { onKeyspaceOrder, preAllocate } from "./keyspaces/admin.ts";
+import { recordMarks } from "./recovery/old-copies.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -77,6 +78,7 @@ function handle(turn: Turn, input: PlacementInput): void {
       buryDrained(turn);
       if (!isRecovering(turn.draft.catalog)) onScheduleTick(turn);
       tickUnsafeRecovery(turn);
+      recordMarks(turn);
       expireLeases(turn);
       preAllocate(turn);
       tickWatches(turn);

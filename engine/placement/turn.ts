@@ -72,6 +72,7 @@ function draftOf(state: PlacementState): Draft {
     checkpoint: state.checkpoint,
     kept: state.kept,
     complainedAt: state.complainedAt,
+    problems: state.problems,
     snapshots: state.snapshots,
     discovery: state.discovery,
     memberLevels: state.memberLevels,
@@ -83,11 +84,19 @@ function draftOf(state: PlacementState): Draft {
 /** Runs `ask` in the context of the leadership, and keeps what it changes there. */
 export function withContext<T>(turn: Turn, ask: (context: CallContext) => T): T {
   const { draft, now } = turn;
-  const { config, catalog, leadership } = draft;
+  const { config, catalog, leadership, problems } = draft;
   assert(leadership !== undefined, "only a leader has a context");
-  const context: CallContext = { config, now, catalog, leadership, effects: turn.effects };
+  const context: CallContext = {
+    config,
+    now,
+    catalog,
+    leadership,
+    problems,
+    effects: turn.effects,
+  };
   const result = ask(context);
   draft.leadership = context.leadership;
+  draft.problems = context.problems;
   return result;
 }
 

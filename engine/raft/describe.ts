@@ -130,6 +130,8 @@ export function describeEffect(effect: RaftEffect): string {
       return `read_ready ticket=${effect.ticket} index=${effect.index}`;
     case "read_dropped":
       return `read_dropped ticket=${effect.ticket}`;
+    case "contradiction":
+      return `contradiction peer=${effect.peer}: ${effect.cause}`;
     case "proposed":
       return `proposed first=${effect.first} term=${effect.term}`;
     case "proposal_dropped":

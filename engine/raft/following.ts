@@ -17,7 +17,6 @@ export function onAppendRequest(turn: Turn, from: PeerId, m: AppendRequest): voi
   if (m.previousIndex < draft.commit) {
     // Up to the commit index both logs are the same for ever, so the check can begin there.
     const known = draft.commit - m.previousIndex;
-    assertAgreed(turn, m.entries[Math.min(known, m.entries.length) - 1]);
     if (m.entries.length <= known) {
       accept(turn, from, draft.commit, m.sentAt);
       return;
@@ -32,13 +31,6 @@ export function onAppendRequest(turn: Turn, from: PeerId, m: AppendRequest): voi
   commitTo(turn, minIndex(m.commit, last));
   // What was verified, not what the log happens to hold behind it.
   accept(turn, from, last, m.sentAt);
-}
-
-/** A committed entry is the same in every log (section 5.4). */
-function assertAgreed(turn: Turn, entry: Entry | undefined): void {
-  if (entry === undefined || entry.index <= turn.draft.log.base) return;
-  const term = logs.termAt(turn.draft.log, entry.index);
-  assert(term === entry.term, "a leader has every committed entry");
 }
 
 /** Makes the log agree with `entries`, which follow a place where it agrees with the leader's. */
@@ -70,7 +62,11 @@ export function accept(turn: Turn, to: PeerId, index: LogIndex, sentAt: number):
   });
 }
 
-function refuse(turn: Turn, to: PeerId, m: AppendRequest): void {
+function refuse(
+  turn: Turn,
+  to: PeerId,
+  m: Pick<AppendRequest, "previousIndex" | "previousTerm" | "sentAt">,
+): void {
   const { log, term } = turn.draft;
   const hintIndex = logs.agreementBefore(log, m.previousIndex, m.previousTerm);
   const hintTerm = logs.termAt(log, hintIndex);
@@ -89,8 +85,16 @@ function refuse(turn: Turn, to: PeerId, m: AppendRequest): void {
 export function onHeartbeatRequest(turn: Turn, from: PeerId, m: HeartbeatRequest): void {
   const { draft } = turn;
   heardLeader(turn, from, m.sentAt);
-  commitTo(turn, m.commit);
   const { sentAt, round } = m;
+  if (m.commit > draft.log.last) {
+    const cause =
+      "it has an acknowledgment of entries that this member has lost, and sends them again";
+    turn.effects.push({ type: "contradiction", peer: from, cause });
+    refuse(turn, from, { previousIndex: m.commit, previousTerm: m.term, sentAt });
+    return;
+  }
+  // A log from an older copy may end in entries of an earlier term that were overwritten since.
+  if (draft.log.lastTerm === m.term) commitTo(turn, m.commit);
   send(turn, from, { type: "heartbeat_response", term: draft.term, sentAt, round });
   if (draft.lacking) askForSnapshot(turn, from);
 }

@@ -16,8 +16,8 @@ export interface Progress {
   readonly peer: PeerId;
   readonly state: "probe" | "replicate" | "snapshot";
   /**
-   * Highest index known to be durable on the member and equal to the leader's log. Never falls in a
-   * term.
+   * Highest index known to be durable on the member and equal to the leader's log. It falls in a
+   * term only if the member has lost entries.
    */
   readonly matched: LogIndex;
   /** The next entry to send. */

@@ -138,10 +138,23 @@ export function onAppendResponse(turn: Turn, from: PeerId, m: AppendResponse): v
   const at = placeOf(turn, from);
   if (draft.role !== "leader" || at < 0) return;
   const peer = editPeer(turn, at);
+  if (hasLostEntries(peer, m)) {
+    const cause = "it has lost entries that it had acknowledged, and gets them again";
+    turn.effects.push({ type: "contradiction", peer: from, cause });
+    peer.matched = 0 as LogIndex;
+    progress.becomeProbe(peer, nextIndex(m.index));
+  }
   noteHeard(peer, m.sentAt, now);
   turn.flush = true;
   if (m.rejected) onRejected(turn, peer, m);
   else onAccepted(turn, peer, m.index);
+}
+
+/** True if `m` rejects an acknowledged index in a request sent after the acknowledgment came. */
+function hasLostEntries(peer: MutableProgress, m: AppendResponse): boolean {
+  if (!m.rejected || m.index === 0 || m.index > peer.matched) return false;
+  // A probe leaves at the instant of the response before it.
+  return m.sentAt > peer.heardMs || (peer.state === "probe" && m.sentAt === peer.heardMs);
 }
 
 function onAccepted(turn: Turn, peer: MutableProgress, index: LogIndex): void {

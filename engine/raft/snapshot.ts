@@ -9,6 +9,7 @@ import { assert } from "../base/assert.ts";
 import { maxIndex, minIndex, nextIndex } from "../base/ids.ts";
 import { commitTo } from "./applying.ts";
 import { forgotten } from "./configuration.ts";
+import { conflictsWithCommitted } from "./contradiction.ts";
 import { accept } from "./following.ts";
 import * as logs from "./log.ts";
 import * as progress from "./progress.ts";
@@ -51,6 +52,7 @@ export function onSnapshotReceived(turn: Turn, metadata: SnapshotMetadata): void
   const isNews = index > draft.commit && logs.termAt(draft.log, index) !== term;
   const isOfUse = draft.lacking ? index >= draft.applied : isNews;
   if (!isOfUse || draft.restoring !== undefined) return;
+  if (conflictsWithCommitted(draft, metadata)) return;
   // It leads only because nobody else has the data either.
   if (draft.role === "leader") becomeFollower(turn, draft.term, NOBODY);
   install(turn, metadata);

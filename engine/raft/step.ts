@@ -10,6 +10,7 @@ import type { Turn } from "./turn.ts";
 import type { RaftEffect, RaftInput, RaftMessage } from "./types.ts";
 import { assert, unreachable } from "../base/assert.ts";
 import { handOutPage, isApplyDue, onApplied } from "./applying.ts";
+import { contradictionIn } from "./contradiction.ts";
 import {
   onCampaign,
   onElectionTimeout,
@@ -141,7 +142,11 @@ function onTick(turn: Turn): void {
 
 function onReceived(turn: Turn, from: PeerId, m: RaftMessage): void {
   const { draft } = turn;
-  assert(from !== draft.config.id && from !== 0, "messages come from other members");
+  const cause = contradictionIn(draft, from, m);
+  if (cause !== undefined) {
+    turn.effects.push({ type: "contradiction", peer: from, cause });
+    return;
+  }
   if (m.type === "vote_request") return onVoteRequest(turn, from, m);
   if (m.term < draft.term) return answerEarlierTerm(turn, from, m);
   // A granted pre-vote echoes the term asked for, which nobody is in yet.

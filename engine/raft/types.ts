@@ -310,6 +310,8 @@ export type RaftEffect =
       readonly note: Uint8Array;
     }
   | { readonly type: "read_dropped"; readonly ticket: Ticket }
+  /** This member or `peer` has broken a promise. `cause` is a sentence about `peer`. */
+  | { readonly type: "contradiction"; readonly peer: PeerId; readonly cause: string }
   /** The commands of the last proposal are at `first`, `first + 1`, … in `term`. */
   | { readonly type: "proposed"; readonly first: LogIndex; readonly term: Term }
   | {

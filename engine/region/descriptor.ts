@@ -89,3 +89,10 @@ function roleUnder(configuration: Configuration, id: PeerId): number | undefined
   if (outgoing) return PeerRole.DemotingVoter;
   return configuration.learners.includes(id) ? PeerRole.Learner : undefined;
 }
+
+/** Whether a descriptor from another node has an epoch, a range and distinct peers. */
+export const isWellFormed = ({ id, regionEpoch, startKey, endKey, peers }: Region): boolean =>
+  id > 0 &&
+  regionEpoch !== undefined &&
+  (endKey === "" || startKey < endKey) &&
+  peers.every((peer, i) => peer.id > 0 && peers.findIndex((other) => other.id === peer.id) === i);

@@ -14,9 +14,10 @@ import { dropReads, noteReadIndex, serveReads } from "./reads.ts";
 import { type Replica, regionId, withRaft } from "./replica.ts";
 import { install } from "./snapshot/restore.ts";
 import { startSending } from "./snapshot/send.ts";
-import { markChanged, type Turn } from "./turn.ts";
+import { markChanged, noteProblem, type Turn } from "./turn.ts";
 import { slice } from "../raft/log.ts";
 import { wake, wakesReplica } from "./wake.ts";
+import { inconsistency } from "../base/problems.ts";
 
 /**
  * Steps the group with `input` and with everything that follows from it at once. `proposals` are
@@ -115,6 +116,11 @@ function perform(
       return noteReadIndex(turn, replica, effect);
     case "read_dropped":
       return dropReads(turn, replica, effect.ticket);
+    case "contradiction": {
+      const cause = `peer ${effect.peer}: ${effect.cause}`;
+      noteProblem(turn, inconsistency(`region ${replica.region.id}`, cause));
+      return replica;
+    }
     case "proposed":
       return noteProposed(replica, proposals, effect.first, effect.term);
     case "proposal_dropped":

@@ -11,6 +11,7 @@ import type { FileName } from "../storage/disk.ts";
 import { idOf, peerById, storeIdOf } from "./descriptor.ts";
 import type { SnapshotHead } from "./snapshot/head.ts";
 import type { Merging } from "./merge/state.ts";
+import type { ExtractJob } from "../storage/lsm/types.ts";
 
 export interface Replica {
   /**
@@ -117,6 +118,8 @@ export interface Extraction {
   readonly index: LogIndex;
   /** What they hold, once they are made. */
   readonly made: SnapshotHead | undefined;
+  /** Set if they are not on the disk, and are built from this job when they are sent. */
+  readonly source?: ExtractJob | undefined;
   /** Monotonic time at which somebody last had a use for them. */
   readonly usedAt: number;
 }

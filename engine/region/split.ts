@@ -11,14 +11,22 @@ import { isLeader } from "../raft/query.ts";
 import { atLeast, begin, restore, start } from "../raft/start.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { SplitEntry, SplitPart } from "./command.ts";
-import { configurationOf, containsKey, epochOf, idOf, peerIdOf } from "./descriptor.ts";
+import {
+  configurationOf,
+  containsKey,
+  epochOf,
+  idOf,
+  isInitialized,
+  peerIdOf,
+} from "./descriptor.ts";
 import { clearRange } from "./destroy.ts";
 import type { Outcome } from "./propose.ts";
 import { raftConfig } from "./raft-config.ts";
 import { logCommit } from "./records.ts";
 import { newReplica, type Replica, regionId, withReplica } from "./replica.ts";
-import { markChanged, type Turn } from "./turn.ts";
+import { markChanged, noteProblem, type Turn } from "./turn.ts";
 import { withoutIncoming } from "./snapshot/receive.ts";
+import { inconsistency } from "../base/problems.ts";
 
 /**
  * A region that was not grown from index 1 begins behind this one (TiKV's initial log position).
@@ -55,6 +63,9 @@ export function applySplit(
     regions.push(partOf(parent, part, startKey, newEpoch));
     startKey = part.key;
   }
+  if (regions.some((region) => rejectsReusedId(turn, region))) {
+    return { replica, outcome: { type: "void", currentRegions: [parent] } };
+  }
   const derived = Region.make({ ...parent, startKey, regionEpoch: newEpoch });
   const changed = withReplica(replica, { region: derived, splitAt: replica.applied });
   // The parent first: its start key passes to a new region.
@@ -69,6 +80,36 @@ export function applySplit(
   turn.inheritSafeTs(changed, [replica]);
   markChanged(turn, regionId(changed));
   return { replica: changed, outcome: { type: "split", regions: [...regions, derived] } };
+}
+
+/**
+ * True if PD has issued the id of `region` before. The split is void if all its stores have the
+ * earlier region and so decide alike. Otherwise this store cannot follow the others, and stops.
+ */
+function rejectsReusedId(turn: Turn, region: Region): boolean {
+  const id = idOf(region);
+  const peer = region.peers.find(({ storeId }) => storeId === turn.store)?.id ?? 0;
+  const existing = turn.replicas.get(id);
+  const gone = turn.replicas.tombstone(id);
+  const earlier = existing !== undefined && isInitialized(existing.region) ? existing : undefined;
+  if (earlier === undefined) {
+    if (gone?.mergedInto === undefined || gone.peer >= peer) return false;
+  } else if (earlier.peer.id > peer && epochOf(earlier.region).confVer > epochOf(region).confVer) {
+    // The same region has left this store and returned.
+    return false;
+  }
+  const isEverywhere = region.peers.every(
+    ({ storeId }) => earlier?.region.peers.some((other) => other.storeId === storeId) === true,
+  );
+  const remedy = isEverywhere
+    ? "The split is skipped"
+    : "Remove this store, and start it with an empty directory";
+  const reason = `a split reuses region id ${id}, because PD ran on an older copy of its data. ${remedy}`;
+  noteProblem(turn, inconsistency(`region ${id}`, reason));
+  if (!isEverywhere) turn.effects.push({ type: "stop", reason });
+  // A replay might meet the two regions in another order.
+  turn.wantsFreeze = true;
+  return true;
 }
 
 function partOf(parent: Region, part: SplitPart, startKey: Key, epoch: RegionEpoch): Region {

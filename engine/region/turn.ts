@@ -19,6 +19,7 @@ import type { FeatureLevel } from "../base/features.ts";
 import type { MvccRead } from "../mvcc/calls.ts";
 import type { RawRead } from "../raw/request.ts";
 import type { KeyspaceSafePoints } from "../base/keyspace.ts";
+import { type Problem, type Problems, withProblem } from "../base/problems.ts";
 
 export interface Turn {
   readonly now: Now;
@@ -56,6 +57,7 @@ export interface Turn {
   readonly replicas: Registry;
   /** Out: regions that need a heartbeat at once. */
   changedRegions: Set<RegionId> | undefined;
+  problems: Problems;
   /** Out: requests a flush. */
   wantsFreeze: boolean;
   /** Out: corruption found by reads. The affected replicas are quarantined. */
@@ -106,6 +108,11 @@ export interface Persisting {
 export function markChanged(turn: Turn, region: RegionId): void {
   turn.changedRegions ??= new Set();
   turn.changedRegions.add(region);
+}
+
+/** Logs the problem if that is due, and keeps it for the store's heartbeat. */
+export function noteProblem(turn: Turn, problem: Problem): void {
+  turn.problems = withProblem(turn.problems, problem, turn);
 }
 
 export function reply(turn: Turn, ticket: Ticket, answer: TikvReply): void {

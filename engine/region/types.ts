@@ -110,6 +110,8 @@ export type RegionEffect =
       readonly code: number;
       readonly message: string;
     }
+  /** A fatal error: end the process. */
+  | { readonly type: "stop"; readonly reason: string }
   | LogEffect;
 
 /** Settings that every replica of a store shares. */

@@ -171,7 +171,7 @@ const withEpoch = (region: Region, { confVer, version }: RaftEnvelope): Region =
 });
 
 function mayCreate(turn: StoreTurn, envelope: RaftEnvelope): boolean {
-  if (!isRequest(envelope.message) || envelope.version === 0) return false;
+  if (!isRequest(envelope.message) || envelope.version === 0 || envelope.region === 0) return false;
   const gone = turn.replicas.tombstone(envelope.region);
   if (gone?.mergedInto !== undefined) return false;
   if (gone !== undefined && gone.peer >= envelope.to) return false;

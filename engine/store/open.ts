@@ -32,7 +32,7 @@ import { emptyBucket } from "./throttle.ts";
 import { quarantineDamaged } from "./damage.ts";
 import { initialGcState } from "./gc/state.ts";
 import { noSizes } from "./sizes.ts";
-import type { StoreState } from "./state.ts";
+import { NO_MARKS, type StoreState } from "./state.ts";
 import { noTransactions } from "./scheduler/state.ts";
 import type { StoreEffect, StoreConfig } from "./types.ts";
 import { closeTurn, openTurn } from "./turn-ends.ts";
@@ -47,6 +47,8 @@ import { noLoad } from "./load/state.ts";
 import { NO_IMPORTS } from "./import/state.ts";
 import { NO_KEYSPACE_SAFE_POINTS } from "../base/keyspace.ts";
 import { queueOf } from "../base/queue.ts";
+import { NO_PROBLEMS } from "../base/problems.ts";
+import { recoverMark } from "./directory-marks.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -85,6 +87,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
       heartbeatAt: Number.NEGATIVE_INFINITY,
       drain: undefined,
       recovery: undefined,
+      marks: NO_MARKS,
     },
     transactions: noTransactions(),
     safePoint: undefined,
@@ -96,6 +99,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     hibernation: initialHibernation(),
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,
+    problems: NO_PROBLEMS,
     nextTicket: Ticket(1),
     startedSeconds: Math.floor(now.wallMs / 1000),
   };
@@ -107,6 +111,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     // Unsafe recovery has given parts of this replica to new regions since the last flush.
     if (turn.replicas.tombstone(id as RegionId)?.mergedInto === id) clearUnowned(turn, region);
   }
+  recoverMark(turn);
   recoverQuarantine(turn, begun, known.regions, recovered);
   queueRecovered(turn);
   const { state, effects } = closeTurn(turn);

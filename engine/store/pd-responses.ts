@@ -19,11 +19,16 @@ import { onPeerCheck } from "./messages.ts";
 import { takePdCall } from "./pd-calls.ts";
 import { setHibernation } from "./hibernation/state.ts";
 import { reportSoon } from "./hibernation/report-soon.ts";
+import { withoutProblems } from "../base/problems.ts";
+import { noteProblem } from "../region/turn.ts";
+import { onMark } from "./directory-marks.ts";
+import { checkedAnswer } from "./pd-checks.ts";
 
-export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: PlacementAnswer): void {
+export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: PlacementAnswer): void {
   const pending = takePdCall(turn, ticket);
   if (pending === undefined) return;
   const { purpose } = pending;
+  const answer = checkedAnswer(turn, given);
   const reply = answer.ok ? answer.reply : undefined;
   if (reply?.method === "Tso") recordTso(turn, pending.at, reply.response);
   if (reply?.method === "PutStore" || reply?.method === "StoreHeartbeat") {
@@ -37,6 +42,8 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
       if (reply?.method === "StoreHeartbeat") onRecoveryPlan(turn, reply.response.recovery);
       return;
     case "store_heartbeat":
+      if (reply?.method === "StoreHeartbeat") onMark(turn, reply.response.mark);
+      noteHeartbeatFailure(turn, answer);
       if (reply?.method === "StoreHeartbeat") onRecoveryNotice(turn, reply.response);
       if (reply?.method === "StoreHeartbeat") reportRequested(turn, reply.response.reportRegions);
       // A lost response may have carried the request.
@@ -86,4 +93,16 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, answer: Place
     default:
       unreachable(purpose);
   }
+}
+
+const UNHEARD = "store heartbeats fail";
+
+function noteHeartbeatFailure(turn: StoreTurn, answer: PlacementAnswer): void {
+  const reply = answer.ok && answer.reply.method === "StoreHeartbeat" ? answer.reply : undefined;
+  const cause = answer.ok
+    ? reply?.response.header?.error?.message
+    : "no PD leader accepts the call";
+  if (cause === undefined)
+    turn.problems = withoutProblems(turn.problems, ({ message }) => message === UNHEARD);
+  else noteProblem(turn, { message: UNHEARD, subject: "PD", cause, graceMs: 20_000 });
 }

@@ -35,6 +35,9 @@ import { callPdOnce } from "./pd-calls.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
 import { buildTag, LATEST_LEVEL, allows } from "../base/features.ts";
 import { APIVersion } from "../protocol/gen/kvrpcpb.ts";
+import { inconsistency, withoutProblems } from "../base/problems.ts";
+import { noteProblem } from "../region/turn.ts";
+import { onMarkDurable } from "./directory-marks.ts";
 
 /**
  * Makes the current stage's call unless it is in flight. Runs at every tick until registration
@@ -97,7 +100,7 @@ function question(turn: StoreTurn, stage: Registration): PdCall | undefined {
 }
 
 export function describeStore({
-  before: { config, startedSeconds },
+  before: { config, pd, startedSeconds },
   store,
 }: Pick<StoreTurn, "before" | "store">): Store {
   return Store.make({
@@ -108,6 +111,7 @@ export function describeStore({
     gitHash: buildTag(config.maxLevel ?? LATEST_LEVEL),
     labels: config.labels.map((label) => StoreLabel.make(label)),
     startTimestamp: startedSeconds,
+    directoryMark: pd.marks.durable,
     apiVersion: config.region.raw.apiV2 === true ? APIVersion.V2 : APIVersion.V1,
   });
 }
@@ -115,14 +119,28 @@ export function describeStore({
 export function onRegistrationAnswer(turn: StoreTurn, answer: PlacementAnswer): void {
   const stage = turn.pd.registration;
   if (!answer.ok) {
+    noteUnregistered(turn, "no PD leader answers; check --pd and the members");
     // PD may have taken this store's cluster id.
     if (stage.type === "other_cluster") turn.pd.registration = { type: "find_cluster" };
     return;
   }
   const next = afterAnswer(turn, stage, answer.reply);
-  if (next === undefined) return;
+  if (next === undefined) {
+    const { response } = answer.reply;
+    const error = "header" in response ? response.header?.error : undefined;
+    if (error !== undefined) noteUnregistered(turn, error.message);
+    return;
+  }
+  if (next.type === "joined")
+    turn.problems = withoutProblems(turn.problems, ({ message }) => message === UNREGISTERED);
   turn.pd.registration = next;
   pursueRegistration(turn);
+}
+
+const UNREGISTERED = "the store cannot register";
+
+function noteUnregistered(turn: StoreTurn, cause: string): void {
+  noteProblem(turn, { message: UNREGISTERED, subject: "PD", cause, graceMs: 10_000 });
 }
 
 /** The next stage, or undefined to repeat the call. */
@@ -141,7 +159,7 @@ function afterAnswer(
         ? onOtherCluster(turn, stage, response.bootstrapped)
         : undefined;
     case "get_store_id":
-      return method === "AllocID" && isGood(response.header)
+      return method === "AllocID" && isGood(response.header) && response.id > 0
         ? identify(turn, stage.cluster, response.id as StoreId)
         : undefined;
     case "check_bootstrap":
@@ -151,7 +169,7 @@ function afterAnswer(
       }
       return afterCheck(turn, response.bootstrapped);
     case "get_first_ids":
-      return method === "AllocID" && isGood(response.header)
+      return method === "AllocID" && isGood(response.header) && response.id > 1
         ? prepare(turn, response.id - 1, response.id)
         : undefined;
     case "bootstrap": {
@@ -229,12 +247,18 @@ function awaitLevel(
   return { type: "check_bootstrap", hasWarned: true };
 }
 
-function afterCheck(turn: StoreTurn, bootstrapped: boolean): Registration {
+function afterCheck(turn: StoreTurn, bootstrapped: boolean): Registration | undefined {
   const prepared = unconfirmedRegion(turn);
   if (prepared !== undefined) {
     return { type: bootstrapped ? "compare" : "bootstrap", region: prepared };
   }
-  return bootstrapped ? { type: "put_store" } : { type: "get_first_ids" };
+  if (bootstrapped) return { type: "put_store" };
+  if (turn.replicas.all().length === 0 && turn.pd.marks.last === undefined)
+    return { type: "get_first_ids" };
+  const cause =
+    "it is not bootstrapped, so it runs on an older copy of its data. Run rutile ctl recover-pd; this store waits";
+  noteProblem(turn, inconsistency("PD", cause));
+  return undefined;
 }
 
 /** A first region that was made here and never started. */
@@ -279,8 +303,9 @@ function prepare(turn: StoreTurn, regionNumber: number, peerNumber: number): Reg
   return { type: "prepare", region, ticket };
 }
 
-/** A write that a stage may wait for is durable. */
+/** A write that a stage or a directory mark may wait for is durable. */
 export function onRegistrationDurable(turn: StoreTurn, ticket: Ticket): void {
+  onMarkDurable(turn, ticket);
   const stage = turn.pd.registration;
   if (stage.type === "identify" && stage.ticket <= ticket) {
     // The next tick continues with the new store id.

@@ -31,6 +31,8 @@ import { allows } from "../base/features.ts";
 import { withoutIncoming } from "../region/snapshot/receive.ts";
 import { isHibernating, isJustDequeued, raftWithContact, wakeForRequest } from "../region/wake.ts";
 import { takeLoadStats } from "./load/flow.ts";
+import { evidenceOf } from "./directory-marks.ts";
+import { checkStalls } from "./stalls.ts";
 
 /** Sends the heartbeats that are due. */
 export function report(turn: StoreTurn): void {
@@ -92,6 +94,8 @@ function reportStore(turn: StoreTurn, replicas: readonly Replica[]): void {
       method: "StoreHeartbeat",
       request: StoreHeartbeatRequest.make({
         header: header(turn),
+        evidence: evidenceOf(turn, replicas),
+        problems: checkStalls(turn, replicas),
         stats: StoreStats.make({
           storeId: turn.store,
           ...splitThresholds(turn),

@@ -29,6 +29,8 @@ import type { Tree } from "../base/tree.ts";
 import type { Load } from "./load/state.ts";
 import type { Imports } from "./import/state.ts";
 import type { KeyspaceSafePoints } from "../base/keyspace.ts";
+import type { Problems } from "../base/problems.ts";
+import type { CatalogMark } from "../protocol/gen/recoverypb.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -52,6 +54,7 @@ export interface StoreState {
   readonly hibernation: HibernationState;
   readonly readPool: ReadPool;
   readonly imports: Imports;
+  readonly problems: Problems;
   readonly nextTicket: Ticket;
   /** Wall clock at the start, in seconds of the Unix epoch. */
   readonly startedSeconds: number;
@@ -99,7 +102,25 @@ export interface PdState {
   /** Set once the store has been asked to stop. */
   readonly drain: Drain | undefined;
   readonly recovery: StoreRecovery | undefined;
+  readonly marks: Marks;
 }
+
+/** PD's marks (`directory-marks.ts`). */
+export interface Marks {
+  readonly last: CatalogMark | undefined;
+  /** False if `last` was read from the disk. */
+  readonly isReceived: boolean;
+  /** The window end of the last durable mark. */
+  readonly durable: number;
+  readonly writing: { readonly ticket: Ticket; readonly windowEnd: number } | undefined;
+}
+
+export const NO_MARKS: Marks = {
+  last: undefined,
+  isReceived: false,
+  durable: 0,
+  writing: undefined,
+};
 
 export interface UnsyncedBatch {
   readonly ticket: Ticket;

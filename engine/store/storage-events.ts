@@ -34,7 +34,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       const replica = turn.replicas.get(effect.applyState.region);
       if (replica?.extraction?.ticket !== effect.ticket) turn.tree.release(effect.ticket);
       else {
-        const made = onExtracted(turn, replica, effect.applyState, effect.tables);
+        const made = onExtracted(turn, replica, effect.applyState, effect.tables, effect.source);
         applySendResult(turn, pursueSending(turn, made));
       }
       return;

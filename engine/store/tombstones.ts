@@ -31,7 +31,7 @@ export interface PeerCheck {
   readonly envelope: RaftEnvelope;
 }
 
-const WATERMARK = 0 as RegionId;
+export const WATERMARK = 0 as RegionId;
 export const MAX_TOMBSTONES = 1024;
 const CHECKS_PER_FLUSH = 256;
 
@@ -79,7 +79,13 @@ export function onTombstoneCheck(
     if (isOutdated || peerById(current, peer as PeerId) !== undefined) return;
   }
   if (peer > tombstoneWatermark(turn)) {
-    writeTombstone(turn, { region: WATERMARK, peer, confVer: 0, version: 0 });
+    writeTombstone(turn, {
+      region: WATERMARK,
+      confVer: 0,
+      version: 0,
+      ...turn.replicas.tombstone(WATERMARK),
+      peer,
+    });
   }
   turn.records.push({ type: "destroy", region, meta: EMPTY_BYTES });
   turn.replicas.dropTombstone(region);
@@ -99,7 +105,7 @@ export function excludeOlderPeers(turn: StoreTurn, envelope: RaftEnvelope): void
     turn.records.push({ type: "append", region, hardState, entries: [] });
 }
 
-function writeTombstone(turn: StoreTurn, tombstone: Tombstone): void {
+export function writeTombstone(turn: StoreTurn, tombstone: Tombstone): void {
   const meta = encodeTombstone(tombstone, turn.wire);
   turn.records.push({ type: "destroy", region: tombstone.region, meta });
   turn.replicas.bury(tombstone);

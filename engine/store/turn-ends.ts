@@ -9,7 +9,7 @@ import { Workspace } from "../storage/lsm/workspace.ts";
 import { stackOf } from "../storage/state.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import { shaped } from "./gc/state.ts";
-import { freeze, handBack, logRecords, stepDisk, TurnTree } from "./disk.ts";
+import { freeze, handBack, stepDisk, TurnTree } from "./disk.ts";
 import { isFreezeDue } from "./flush.ts";
 import type { StoreState } from "./state.ts";
 import { type StoreTurn, takeTicket } from "./turn.ts";
@@ -18,6 +18,7 @@ import { startRead } from "./reads/pool.ts";
 import { inheritSafeTs } from "./scheduler/safe-ts.ts";
 import { noWork } from "./reads/state.ts";
 import type { EvalPorts } from "../coprocessor/expression/ports.ts";
+import { logRecordsWithMark } from "./directory-marks.ts";
 
 /** `replaying`: the store is being opened. */
 export function openTurn(
@@ -52,6 +53,7 @@ export function openTurn(
     started: [],
     readyWrites: [],
     applyResults: [],
+    problems: state.problems,
     wantsFreeze: false,
     damage: [],
     before: state,
@@ -70,6 +72,7 @@ export function openTurn(
       heartbeatAt: pd.heartbeatAt,
       drain: pd.drain,
       recovery: pd.recovery,
+      marks: pd.marks,
     },
     transactions: state.transactions,
     space: state.space,
@@ -116,7 +119,7 @@ export function closeTurn(turn: StoreTurn): {
   readonly effects: readonly StoreEffect[];
 } {
   assert(turn.applyResults.length === 0, "whoever was decided about has been answered");
-  logRecords(turn);
+  logRecordsWithMark(turn);
   handBack(turn);
   if (isFreezeDue(turn)) {
     freeze(turn);
@@ -144,6 +147,7 @@ export function closeTurn(turn: StoreTurn): {
     hibernation: turn.hibernation,
     readPool: turn.readPool,
     imports: turn.imports,
+    problems: turn.problems,
     nextTicket: turn.lastTicket,
     startedSeconds,
   };
@@ -157,7 +161,8 @@ function orderExtractions(turn: StoreTurn): void {
     if (extraction === undefined || extraction.ticket !== undefined) continue;
     const ticket = takeTicket(turn);
     const { startKey: start, endKey: end } = region;
-    stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end });
+    const roomBytes = turn.disk.freeBytes - turn.before.config.throttle.reserveBytes;
+    stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end, roomBytes });
     turn.replicas.put(ordered(replica, ticket));
   }
 }

@@ -65,9 +65,7 @@ export type StoreEffect =
       readonly request: RawCoprocessorRequest;
     }
   /** Work is suspended: handle pending I/O, then input `resume`. */
-  | { readonly type: "yield" }
-  /** A fatal error: end the process. */
-  | { readonly type: "stop"; readonly reason: string };
+  | { readonly type: "yield" };
 
 /** A fatal write error. */
 export interface StoreDiskFailure {

@@ -10,6 +10,7 @@ import { plural } from "../ctl/text.ts";
 import { shortText } from "./text.ts";
 
 const MAX_NAMED_STORES = 8;
+const MAX_REPORTED = 16;
 /** The other problems occur in normal operation, and leave the status alone. */
 const DEGRADING: readonly (readonly [RegionProblem, string])[] = [
   ["no-quorum", "without a quorum"],
@@ -26,6 +27,7 @@ export function healthOf(
   stores: readonly StoreRow[],
   regions: Overview["regions"],
   holes: number,
+  reported: readonly string[] = [],
 ): Health {
   const problems = regions.count === 0 ? ["no store has bootstrapped the cluster yet"] : [];
   for (const { name, reachable } of members) {
@@ -44,6 +46,9 @@ export function healthOf(
     if (count > 0) problems.push(`${plural(count, "region")} ${phrase}`);
   }
   if (holes > 0) problems.push(`${plural(holes, "key range")} without a known region`);
+  problems.push(...reported.slice(0, MAX_REPORTED));
+  if (reported.length > MAX_REPORTED)
+    problems.push(plural(reported.length - MAX_REPORTED, "more problem"));
   if (regions.count === 0 || regions.problems["no-quorum"] > 0) {
     return { status: "unavailable", problems };
   }

@@ -16,7 +16,7 @@ import type { Operator } from "../../engine/placement/schedule/operator.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { healthOf, storeProblems } from "./health.ts";
 import { problemsOf, regionBatches, regionRow } from "./regions.ts";
-import { MIB, storeRows } from "./stores.ts";
+import { MIB, reportedProblems, storeRows } from "./stores.ts";
 import { borderText, shortText } from "./text.ts";
 
 const MAX_STORES = 200;
@@ -48,7 +48,7 @@ export async function overviewOf(
   return {
     clusterId: String(context.catalog.clusterId ?? 0n),
     version: RUTILE_VERSION,
-    health: healthOf(members, stores, regions, holes),
+    health: healthOf(members, stores, regions, holes, reportedProblems(context)),
     members,
     stores: {
       count: stores.length,

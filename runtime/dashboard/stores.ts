@@ -4,6 +4,7 @@ import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/calls/answer.ts";
 import { viewOf } from "../../engine/placement/schedule/cluster-view.ts";
+import { describeProblems } from "../../engine/base/problems.ts";
 
 export const MIB: number = 2 ** 20;
 
@@ -43,4 +44,15 @@ export function storeRows(context: CallContext): StoreRow[] {
     writes: Math.round(flow?.write.queries ?? 0),
     writeBytes: Math.round(flow?.write.bytes ?? 0),
   }));
+}
+
+/** What the leader and the live stores have logged as unable to progress. */
+export function reportedProblems(context: CallContext): readonly string[] {
+  const { catalog, leadership, problems, now } = context;
+  const ofStores = catalog.stores
+    .filter(({ id }) => isStoreLive(context, id))
+    .flatMap(({ id }) =>
+      (idMap.get(leadership.lastContact, id)?.problems ?? []).map((line) => `store ${id}: ${line}`),
+    );
+  return [...describeProblems(problems, now), ...ofStores];
 }

@@ -24,13 +24,15 @@ import type { KeyspaceSafePoints } from "../../engine/base/keyspace.ts";
 /** Mutable: one for each run. */
 export interface Checks {
   violation: Violation | undefined;
-  readonly ignored: ReadonlySet<CheckName>;
+  ignored: ReadonlySet<CheckName>;
   readonly published: Published;
   readonly looks: Map<CheckName, number>;
   /** Which groups cannot converge, and why, with proof; 0 is the placement driver. */
   readonly exemptions: Map<number, string>;
   /** The keys that are lost by it. */
   lost: readonly KeyRange[];
+  /** Set once a directory was restored from a copy: nodes may then report an inconsistency. */
+  hasOldCopy: boolean;
   readonly history: History;
   readonly timestamps: TimestampChecker;
   readonly groups: GroupChecker;
@@ -69,6 +71,7 @@ export const checksOf = (ignored: readonly CheckName[] = []): Checks => ({
   looks: new Map(),
   exemptions: new Map(),
   lost: [],
+  hasOldCopy: false,
   history: emptyHistory(),
   timestamps: timestampChecker(),
   groups: groupChecker(),

@@ -79,7 +79,11 @@ function eraseMembers(world: World, random: Random): void {
     machine.config = { ...machine.config, clusterIdSeed: machine.config.clusterIdSeed + 1n };
     startLater(world, machine, between(random, 1, 1_000_000));
   }
-  // The new members are another Raft group, and their transport rejects the old one's messages.
+  forgetPlacementGroup(world);
+}
+
+/** The members that start next have another history, and get no message of the earlier one. */
+export function forgetPlacementGroup(world: World): void {
   world.checks.groups.groups.delete(0);
   world.checks.published.groups.delete(0);
   const { events } = world.queue;

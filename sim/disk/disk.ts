@@ -166,6 +166,13 @@ export class SimulatedDisk implements DiskReader {
     this.#used = 0;
   }
 
+  /** The files of `copy` take the place of all others. */
+  restore(copy: SimulatedDisk): void {
+    this.erase();
+    this.#directory = copy.#directory.clone();
+    this.#used = copy.#used;
+  }
+
   list(): readonly FileName[] {
     return [...this.#directory.entries()].map(([file]) => file).sort((a, b) => (a < b ? -1 : 1));
   }

@@ -21,6 +21,7 @@ import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "./inbox.ts";
 import { checkWrite } from "../checkers/feature-level.ts";
 import { departureUs } from "./timing.ts";
+import { INCONSISTENT } from "../../engine/base/problems.ts";
 
 /** Answers the call of this ticket, unless it was cancelled. */
 export function answer(world: World, machine: Machine, ticket: Ticket, outcome: Outcome): void {
@@ -179,6 +180,8 @@ export function logged(world: World, machine: Machine, effect: LogEffect): void 
   const fields = Object.entries(effect.fields).map(([name, value]) => `${name}=${value}`);
   const text = `${machine.name}: ${[effect.message, ...fields].join(" ")}`;
   narrate(world.trace, world.timeUs, "node", text);
+  if (effect.message === INCONSISTENT && !world.checks.hasOldCopy)
+    violated(world, "assertions", text, { nodes: [machine.name] });
 }
 
 /** Its data could not be opened: without injected corruption that is a broken promise. */

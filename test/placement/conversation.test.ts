@@ -185,12 +185,25 @@ test("a store's heartbeat is answered with the cluster's version, a tombstone's 
   const cluster = bootstrapped();
   cluster.call("PutStore", { store: storeOf(9) });
   const stats = StoreStats.make({ storeId: 9 });
-  assert.is(cluster.call("StoreHeartbeat", { recovery: undefined, stats }).clusterVersion, "8.5.0");
+  assert.is(
+    cluster.call("StoreHeartbeat", {
+      recovery: undefined,
+      evidence: undefined,
+      problems: [],
+      stats,
+    }).clusterVersion,
+    "8.5.0",
+  );
   assert.ok(cluster.call("GetStore", { storeId: 9 }).store!.lastHeartbeat > 0n);
   cluster.order(1, { type: "set_store_state", store: 9, state: "offline" });
   const answer = cluster.order(1, { type: "set_store_state", store: 9, state: "tombstone" });
   assert.ok(answer.type === "admin_done" && answer.ok);
-  const { header } = cluster.call("StoreHeartbeat", { recovery: undefined, stats });
+  const { header } = cluster.call("StoreHeartbeat", {
+    recovery: undefined,
+    evidence: undefined,
+    problems: [],
+    stats,
+  });
   assert.is(header?.error?.type, ErrorType.STORE_TOMBSTONE);
   assert.is(cluster.call("GetAllStores", { excludeTombstoneStores: true }).stores.length, 1);
   assert.is(cluster.call("GetAllStores", { excludeTombstoneStores: false }).stores.length, 2);

@@ -160,7 +160,12 @@ test("a peer on a store that has been silent for too long is replaced", () => {
     cluster.run(10_000);
     for (const storeId of [1, 4, 5, 6]) {
       if (storeId === gone) continue;
-      cluster.call("StoreHeartbeat", { recovery: undefined, stats: StoreStats.make({ storeId }) });
+      cluster.call("StoreHeartbeat", {
+        recovery: undefined,
+        evidence: undefined,
+        problems: [],
+        stats: StoreStats.make({ storeId }),
+      });
     }
   }
   assert.not(region.settle().stores().includes(gone));

@@ -45,9 +45,9 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "engine/placement/leader.ts",
-        find: "turn.draft.leadership = makeReady(leadership, catalog, turn.now);",
+        find: "turn.draft.leadership = makeReady(leadership, catalog, turn.now, turn.draft.config.windowMs);",
         replace:
-          "{\n    const won = makeReady(leadership, catalog, turn.now);\n    turn.draft.leadership = withOracle(won, turn.draft.oracle ?? won.oracle);\n  }",
+          "{\n    const won = makeReady(leadership, catalog, turn.now, turn.draft.config.windowMs);\n    turn.draft.leadership = withOracle(won, turn.draft.oracle ?? won.oracle);\n  }",
       },
     ],
     scenarios: ["moving-oracle"],

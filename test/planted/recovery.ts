@@ -30,4 +30,18 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["lost-placement"],
   },
+  {
+    id: "U03",
+    name: "a placement driver on an older copy of its directory continues with the copy's next id",
+    source: "PD #2576",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/recovery/origin.ts",
+        find: "IDS_PER_MS = 10",
+        replace: "IDS_PER_MS = 0",
+      },
+    ],
+    scenarios: ["old-copies"],
+  },
 ];

@@ -1,5 +1,5 @@
 /** Historical bugs of Raft implementations that the other suites do not name, each as a rule. */
-import { equal, is, ok, throws } from "uvu/assert";
+import { equal, is, ok } from "uvu/assert";
 import { LogIndex, Term } from "../../engine/base/ids.ts";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { createWire } from "../../engine/base/wire.ts";
@@ -266,7 +266,7 @@ test("acknowledgements that become due together are sent as one", () => {
   );
 });
 
-test("a committed entry is never removed: a leader that asks for it is a broken program", () => {
+test("a committed entry is never removed: a leader that asks for it is reported", () => {
   const member = memberWith({
     log: [
       [1, "a"],
@@ -275,19 +275,22 @@ test("a committed entry is never removed: a leader that asks for it is a broken 
     commit: 0,
   });
   member.receive(2, append(1, [2, 1], [], 2));
-  throws(() =>
-    member.receive(
-      3,
-      append(
-        2,
-        [1, 1],
-        [
-          [2, "B"],
-          [2, "C"],
-        ],
-      ),
+  const effects = member.receive(
+    3,
+    append(
+      2,
+      [1, 1],
+      [
+        [2, "B"],
+        [2, "C"],
+      ],
     ),
   );
+  equal(
+    effects.map(({ type }) => type),
+    ["contradiction"],
+  );
+  is(member.terms(), "11");
 });
 
 test.run();

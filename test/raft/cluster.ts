@@ -185,7 +185,7 @@ export class Cluster {
       member.pages.push(effect);
     } else if (effect.type === "send_snapshot") {
       this.sendSnapshot(peer, member, effect);
-    }
+    } else if (effect.type === "contradiction") throw new Error(effect.cause);
   }
 
   /** The data of a snapshot is what all members share, so its metadata alone travels. */

@@ -195,7 +195,7 @@ export class Cluster {
     }
   }
 
-  protected perform(node: Node, effects: readonly StoreEffect[]): void {
+  perform(node: Node, effects: readonly StoreEffect[]): void {
     for (const effect of effects) {
       switch (effect.type) {
         case "send": {

@@ -24,10 +24,12 @@ import type { PlacementState } from "../state.ts";
 
 /** The context for queries, which leave `state` as it is. Undefined unless the member leads. */
 export function inspect(
-  { config, catalog, leadership }: PlacementState,
+  { config, catalog, leadership, problems }: PlacementState,
   now: Now,
 ): CallContext | undefined {
-  return leadership?.ready === true ? { config, catalog, leadership, now, effects: [] } : undefined;
+  return leadership?.ready === true
+    ? { config, catalog, leadership, now, problems, effects: [] }
+    : undefined;
 }
 
 export interface StoreStatus {

@@ -11,6 +11,7 @@ import type { PlacementEffect, PlacementReply } from "../types.ts";
 import { BASE_LEVEL } from "../../base/features.ts";
 import type { SplitRequest } from "../schedule/split-jobs.ts";
 import type { BulkRequest } from "../schedule/bulk-jobs.ts";
+import { type Problem, type Problems, withProblem } from "../../base/problems.ts";
 
 export type Answer =
   | { readonly type: "reply"; readonly reply: PlacementReply }
@@ -34,10 +35,16 @@ export interface CallContext {
   readonly now: Now;
   readonly catalog: Catalog;
   leadership: Leadership;
+  problems: Problems;
   readonly effects: PlacementEffect[];
 }
 
 export const LATER: Answer = { type: "later" };
+
+/** Logs the problem if that is due, and keeps it for `ctl health`. */
+export function noteProblem(context: CallContext, problem: Problem): void {
+  context.problems = withProblem(context.problems, problem, context);
+}
 
 export const header = (catalog: Catalog): ResponseHeader => ({
   clusterId: catalog.clusterId ?? 0n,

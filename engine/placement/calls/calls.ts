@@ -2,10 +2,14 @@
  * Which handler answers which call, and how a call that changed the catalog is answered afterwards.
  */
 import { assert } from "../../base/assert.ts";
-import { BootstrapResponse, PutStoreResponse } from "../../protocol/gen/pdpb.ts";
+import {
+  BootstrapResponse,
+  PutStoreResponse,
+  StoreHeartbeatResponse,
+} from "../../protocol/gen/pdpb.ts";
 import type { PdMethods } from "../../protocol/gen/pdpb.ts";
 import { FAILED_PRECONDITION, UNIMPLEMENTED } from "../../protocol/status.ts";
-import { failure, header, levelField, refuse, reply } from "./answer.ts";
+import { failure, header, levelField, noteProblem, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import * as cluster from "./cluster.ts";
 import * as etcd from "./etcd.ts";
@@ -23,6 +27,7 @@ import { proposeEtcd, startKeyCall } from "../etcd/key-call.ts";
 import * as leases from "../etcd/leases.ts";
 import { acquireTokenBuckets } from "../resource-groups/calls.ts";
 import { checkScope } from "./gc-scope.ts";
+import { markOf } from "../recovery/old-copies.ts";
 
 type Method = PlacementCall["method"];
 type RequestOf<M extends Method> = Extract<PlacementCall, { readonly method: M }>["request"];
@@ -51,7 +56,7 @@ const HANDLERS: Handlers = {
   IsSnapshotRecovering: ({ catalog }) =>
     reply("IsSnapshotRecovering", { header: header(catalog), marked: false }),
   GetStore: cluster.getStore,
-  PutStore: (_, request) => cluster.putStore(request),
+  PutStore: cluster.putStore,
   GetAllStores: cluster.getAllStores,
   StoreHeartbeat: cluster.storeHeartbeat,
   GetClusterConfig: cluster.getClusterConfig,
@@ -217,7 +222,16 @@ export function answerApplied(context: CallContext, call: PlacementCall, outcome
   if (outcome.type === "etcd") return etcd.answerResult(context, call, outcome.result);
   if (call.method === "UpdateKeyspaceState")
     return keyspace.stateUpdated(catalog, call.request, outcome);
+  if (outcome.type === "raised") {
+    const fields = { header: header(catalog), mark: markOf(context), mustRegister: true };
+    return reply("StoreHeartbeat", StoreHeartbeatResponse.make(fields));
+  }
   if (outcome.type === "refused") {
+    if (call.method === "PutStore") {
+      const subject = `store ${call.request.store?.id}`;
+      const cause = outcome.message.slice(0, 512);
+      noteProblem(context, { message: "a store cannot register", subject, cause, graceMs: 0 });
+    }
     return failure(catalog, method as keyof PdMethods, outcome.reason, outcome.message);
   }
   if (outcome.type === "moved") {

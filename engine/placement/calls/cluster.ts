@@ -25,7 +25,16 @@ import { RecoveryPlan } from "../../protocol/gen/recoverypb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { recoveryResponse } from "../recovery/rounds.ts";
 import { isRecovering } from "../recovery/state.ts";
-import { failure, header, LATER, levelField, propose, refuse, reply } from "./answer.ts";
+import {
+  failure,
+  header,
+  LATER,
+  levelField,
+  noteProblem,
+  propose,
+  refuse,
+  reply,
+} from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { presentMembers } from "../catalog/peers.ts";
@@ -34,9 +43,21 @@ import { takeIds } from "../leadership.ts";
 import { checkLevel, checkStore, storeById } from "../catalog/stores.ts";
 import type { Member } from "../types.ts";
 import { onStoreHeartbeat } from "../schedule/dispatch.ts";
+import { allows } from "../../base/features.ts";
+import { inconsistency } from "../../base/problems.ts";
+import {
+  addressResponse,
+  checkDirectory,
+  floorFor,
+  isValidEvidence,
+  markOf,
+} from "../recovery/old-copies.ts";
 
 /** More ids than this in one call are a mistake of the caller. */
 const MOST_IDS = 100_000;
+/** Of the problems in one store heartbeat. */
+const MAX_PROBLEMS = 32;
+const MAX_PROBLEM_LENGTH = 512;
 const NANOS_PER_MS = 1_000_000n;
 
 /**
@@ -122,10 +143,13 @@ export function isBootstrapped(context: CallContext): Answer {
   });
 }
 
-export function putStore(request: PutStoreRequest): Answer {
+export function putStore(context: CallContext, request: PutStoreRequest): Answer {
   const { store } = request;
   if (store === undefined) return refuse(INVALID_ARGUMENT, "a store is to be put");
-  return propose({ type: "put_store", store });
+  const problem = checkDirectory(context, store);
+  if (problem === undefined) return propose({ type: "put_store", store });
+  noteProblem(context, inconsistency(`store ${store.id}`, problem));
+  return failure(context.catalog, "PutStore", "unknown", problem);
 }
 
 export function getStore(context: CallContext, request: GetStoreRequest): Answer {
@@ -162,10 +186,21 @@ function withHeartbeat(context: CallContext, store: Store): Store {
 
 export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequest): Answer {
   const { catalog, leadership } = context;
-  const { stats } = request;
+  const { stats, evidence } = request;
   if (stats === undefined) return refuse(INVALID_ARGUMENT, "a heartbeat carries statistics");
+  if (evidence !== undefined && !isValidEvidence(evidence))
+    return refuse(INVALID_ARGUMENT, "an id or a timestamp in the heartbeat is out of range");
   const store = storeById(catalog.stores, stats.storeId);
-  const forRecovery = recoveryResponse(context, store, request.recovery);
+  const floor = evidence && floorFor(context, stats.storeId, evidence);
+  if (floor !== undefined && allows(catalog.level, "directory_marks"))
+    return propose({ type: "recovery", command: { type: "raise", floor } });
+  const forRecovery =
+    recoveryResponse(context, store, request.recovery) ??
+    // A restored catalog may lack the store, or the feature level that it supports.
+    (evidence &&
+      (store === undefined || (floor !== undefined && store.startTimestamp < stats.startTime)
+        ? { mustRegister: true }
+        : addressResponse(context, store, stats, evidence)));
   if (forRecovery !== undefined)
     return reply(
       "StoreHeartbeat",
@@ -178,7 +213,17 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
   if (store.state === StoreState.Tombstone) {
     return failure(catalog, "StoreHeartbeat", "store_tombstone", `store ${store.id} is tombstone`);
   }
-  const contact = { atMs: context.now.monotonicMs, stats };
+  const contact = {
+    atMs: context.now.monotonicMs,
+    stats,
+    directoryMark: Math.max(
+      evidence?.directoryMark ?? 0,
+      idMap.get(leadership.lastContact, store.id)?.directoryMark ?? 0,
+    ),
+    problems: request.problems
+      .slice(0, MAX_PROBLEMS)
+      .map((line) => line.slice(0, MAX_PROBLEM_LENGTH)),
+  };
   context.leadership = {
     ...leadership,
     lastContact: idMap.set(leadership.lastContact, store.id, contact),
@@ -190,6 +235,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
       clusterVersion: catalog.clusterVersion,
       featureLevel: levelField(catalog),
       state: store.nodeState,
+      mark: markOf(context),
       recovery: isRecovering(catalog) ? RecoveryPlan.make() : undefined,
       ...onStoreHeartbeat(context, stats, idMap.get(leadership.lastContact, store.id)),
     }),

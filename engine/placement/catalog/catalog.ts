@@ -167,6 +167,10 @@ function applied(catalog: Catalog, command: Command): Applied {
     case "recovery": {
       const next = applyRecovery(catalog, command.command);
       if (typeof next === "string") return refused(catalog, "invalid_value", next);
+      if (command.command.type === "raise") {
+        const { windowEnd } = command.command.floor;
+        return { catalog: next, outcome: { type: "raised", windowEnd } };
+      }
       return {
         catalog: next,
         outcome: command.command.type === "rebuild" ? { type: "rebuilt" } : DONE,

@@ -48,6 +48,8 @@ export type Refusal =
 export type Outcome =
   | { readonly type: "done" }
   | { readonly type: "rebuilt" }
+  /** Ids that were reserved before, and timestamps below `windowEnd`, must not be issued. */
+  | { readonly type: "raised"; readonly windowEnd: number }
   | { readonly type: "etcd"; readonly result: EtcdResult }
   /** The ids [first, first + count) are the proposer's. */
   | { readonly type: "ids"; readonly first: number; readonly count: number }

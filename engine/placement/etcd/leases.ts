@@ -10,21 +10,37 @@ import type {
   LeaseTimeToLiveRequest,
 } from "../../protocol/gen/etcdserverpb.ts";
 import { leaseReadIndex } from "../../raft/query.ts";
-import { type Answer, type CallContext, reply } from "../calls/answer.ts";
-import type { LeaseTimers } from "../leadership.ts";
+import { type Answer, type CallContext, LATER, reply } from "../calls/answer.ts";
+import { type LeaseTimers, withOracle } from "../leadership.ts";
 import { amend, type Turn } from "../turn.ts";
 import { outOfRange } from "./errors.ts";
 import { etcdOf } from "./gc-keys.ts";
 import { leaderHeader, proposeEtcd } from "./key-call.ts";
 import { MAX_TTL_SECONDS, MIN_TTL_SECONDS } from "./limits.ts";
 import { findLease, type Lease } from "./store.ts";
+import { composeTimestamp } from "../../base/timestamp.ts";
+import { grant as grantTimestamps } from "../oracle.ts";
 
 const CHECK_INTERVAL_MS = 250;
 const MAX_EXPIRIES_PER_CHECK = 256;
 
 export function grant(context: CallContext, { id, ttl }: LeaseGrantRequest): Answer {
   if (ttl > MAX_TTL_SECONDS) return outOfRange("too large lease TTL");
-  return proposeEtcd(context, { type: "grant", id, ttlSeconds: Math.max(ttl, MIN_TTL_SECONDS) });
+  const chosen = id === 0n ? newLeaseId(context) : id;
+  if (chosen === undefined) return LATER;
+  const ttlSeconds = Math.max(ttl, MIN_TTL_SECONDS);
+  return proposeEtcd(context, { type: "grant", id: chosen, ttlSeconds });
+}
+
+/** A timestamp, which no restore or recovery of PD repeats. Undefined until a window is saved. */
+function newLeaseId(context: CallContext): bigint | undefined {
+  for (;;) {
+    const next = grantTimestamps(context.leadership.oracle, 1);
+    if (next === undefined) return undefined;
+    context.leadership = withOracle(context.leadership, next.oracle);
+    const id = BigInt.asUintN(63, composeTimestamp(next.granted.physical, next.granted.logical));
+    if (findLease(etcdOf(context.catalog), id) === undefined) return id;
+  }
 }
 
 /** A lease past its deadline is not renewed: its revocation may be in the log already. */

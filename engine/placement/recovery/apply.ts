@@ -2,14 +2,23 @@
 import { unreachable } from "../../base/assert.ts";
 import { intersecting } from "../../base/range-set.ts";
 import { type Store, StoreState } from "../../protocol/gen/metapb.ts";
-import type { AffectedRange, RebuiltCatalog, RecoveryRun } from "../../protocol/gen/recoverypb.ts";
+import type {
+  AffectedRange,
+  CatalogFloor,
+  RebuiltCatalog,
+  RecoveryRun,
+} from "../../protocol/gen/recoverypb.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { unreported, put } from "../catalog/registry.ts";
 import { clusterVersionAfter, storeById, withStore, withStoreState } from "../catalog/stores.ts";
-import { publishSafePoint } from "../etcd/gc-keys.ts";
+import { etcdOf, publishSafePoint } from "../etcd/gc-keys.ts";
 import { type RecoveryCommand, isRecovering } from "./state.ts";
+import { allows } from "../../base/features.ts";
+import type { Barrier } from "../catalog/safe-point.ts";
+import { compactTo, type EtcdStore } from "../etcd/store.ts";
+import { keyspaceScopes, safePointsOf, withSafePoints } from "../keyspaces/gc.ts";
 
-/** Holds GC after `recover-pd`, in place of the barriers that were lost. */
+/** Holds GC after `recover-pd` or a restore, in place of the barriers that were lost. */
 export const RECOVERY_BARRIER = "recover-pd";
 const BARRIER_SECONDS = 24 * 3600;
 
@@ -43,6 +52,16 @@ export function applyRecovery(catalog: Catalog, command: RecoveryCommand): Catal
       const affected = recovery.affected.filter((old) => !isRepeated(old)).concat(command.ranges);
       return { ...catalog, recovery: { ...recovery, affected } };
     }
+    case "raise":
+      return raise(catalog, command.floor);
+    case "record_marks": {
+      const marks = new Map(command.marks);
+      const stores = catalog.stores.map((store) => {
+        const directoryMark = marks.get(store.id) ?? 0;
+        return directoryMark > store.directoryMark ? { ...store, directoryMark } : store;
+      });
+      return { ...catalog, stores };
+    }
     default:
       return unreachable(command);
   }
@@ -63,13 +82,11 @@ function startRun(catalog: Catalog, run: RecoveryRun): Catalog | string {
 function rebuild(catalog: Catalog, rebuilt: RebuiltCatalog, nowSeconds: number): Catalog {
   const stores = rebuilt.stores.reduce<readonly Store[]>((all, store) => withStore(all, store), []);
   const { txnSafePoint: transaction, gcSafePoint: gc } = rebuilt;
-  const barrier = {
-    id: RECOVERY_BARRIER,
-    timestamp: transaction,
-    expiresAt: nowSeconds + BARRIER_SECONDS,
-    global: true,
-  };
+  const barrier = barrierAt(transaction, nowSeconds);
   const safePoints = { gc, transaction, moves: transaction > 0n ? 1 : 0, barriers: [barrier] };
+  const etcd = allows(catalog.level, "directory_marks")
+    ? etcdFrom(catalog, revisionAt(rebuilt.windowEnd))
+    : catalog.etcd;
   return {
     ...catalog,
     clusterId: rebuilt.clusterId,
@@ -83,8 +100,45 @@ function rebuild(catalog: Catalog, rebuilt: RebuiltCatalog, nowSeconds: number):
       (all, region) => put(all, unreported(region)) ?? all,
       catalog.regions,
     ),
-    etcd: publishSafePoint(catalog, safePoints),
+    etcd: publishSafePoint({ ...catalog, etcd }, safePoints),
     safePoints,
     recovery: { ...catalog.recovery, groupId: catalog.clusterId },
   };
+}
+
+function raise(catalog: Catalog, floor: CatalogFloor): Catalog {
+  let next: Catalog = {
+    ...catalog,
+    nextId: Math.max(catalog.nextId, floor.nextId),
+    windowEnd: Math.max(catalog.windowEnd, floor.windowEnd),
+    etcd: etcdFrom(catalog, floor.etcdRevision),
+  };
+  const transaction = floor.txnSafePoint;
+  for (const scope of [...keyspaceScopes(catalog), undefined]) {
+    const points = safePointsOf(next, scope);
+    if (points.transaction < transaction)
+      next = withSafePoints(next, scope, { ...points, transaction, moves: points.moves + 1 });
+  }
+  const { safePoints } = next;
+  const barriers = safePoints.barriers
+    .filter(({ id, global }) => !global || id !== RECOVERY_BARRIER)
+    .concat(barrierAt(safePoints.transaction, floor.nowSeconds))
+    .sort((a, b) => Number(a.id > b.id) - Number(a.id < b.id));
+  return { ...next, safePoints: { ...safePoints, barriers } };
+}
+
+const barrierAt = (timestamp: bigint, nowSeconds: number): Barrier => ({
+  id: RECOVERY_BARRIER,
+  timestamp,
+  expiresAt: nowSeconds + BARRIER_SECONDS,
+  global: true,
+});
+
+/** An etcd revision above all that any history has reached by this time of the oracle. */
+export const revisionAt = (ms: number): number => ms * 100;
+
+/** Earlier revisions count as compacted, so that a watcher from the lost history reads again. */
+function etcdFrom(catalog: Catalog, revision: number): EtcdStore {
+  const store = etcdOf(catalog);
+  return store.revision >= revision ? store : compactTo({ ...store, revision }, revision);
 }

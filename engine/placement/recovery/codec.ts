@@ -4,6 +4,8 @@
  *     rebuild       [0, RebuiltCatalog, seconds]
  *     set_run       [1, RecoveryRun]
  *     add_affected  [2, [AffectedRange, …]]
+ *     raise         [3, CatalogFloor]
+ *     record_marks  [4, [[store id, mark], …]]
  *     page          [group id | nil, RecoveryRun | nil, [AffectedRange, …]]
  */
 import type { Key } from "../../base/bytes.ts";
@@ -18,7 +20,12 @@ import {
   malformed,
 } from "../../base/wire.ts";
 import type { MessageCodec } from "../../protocol/codec.ts";
-import { AffectedRange, RebuiltCatalog, RecoveryRun } from "../../protocol/gen/recoverypb.ts";
+import {
+  AffectedRange,
+  CatalogFloor,
+  RebuiltCatalog,
+  RecoveryRun,
+} from "../../protocol/gen/recoverypb.ts";
 import type { Section } from "../catalog/sections.ts";
 import { NO_RECOVERY, type RecoveryCommand } from "./state.ts";
 
@@ -26,13 +33,15 @@ export function recoveryTuple(command: RecoveryCommand): readonly unknown[] {
   if (command.type === "rebuild")
     return [0, RebuiltCatalog.encode(command.rebuilt), command.nowSeconds];
   if (command.type === "set_run") return [1, RecoveryRun.encode(command.run)];
+  if (command.type === "raise") return [3, CatalogFloor.encode(command.floor)];
+  if (command.type === "record_marks") return [4, command.marks];
   return [2, command.ranges.map((range) => AffectedRange.encode(range))];
 }
 
 export function readRecoveryCommand(value: unknown): RecoveryCommand {
   const tag = expectChoice(
     Array.isArray(value) ? value[0] : undefined,
-    [0, 1, 2],
+    [0, 1, 2, 3, 4],
     "recovery command",
   );
   const [, a, b] = expectTuple(value, tag === 0 ? 3 : 2, "recovery command");
@@ -42,6 +51,8 @@ export function readRecoveryCommand(value: unknown): RecoveryCommand {
       rebuilt: read(RebuiltCatalog, a),
       nowSeconds: expectCount(b, "seconds"),
     };
+  if (tag === 3) return { type: "raise", floor: read(CatalogFloor, a) };
+  if (tag === 4) return { type: "record_marks", marks: expectList(a, readMark, "marks") };
   return tag === 1
     ? { type: "set_run", run: read(RecoveryRun, a) }
     : { type: "add_affected", ranges: readRanges(a) };
@@ -72,6 +83,11 @@ export const RECOVERY_SECTION: Section = {
     return { ...catalog, recovery };
   },
 };
+
+function readMark(value: unknown): readonly [number, number] {
+  const [store, mark] = expectTuple(value, 2, "mark");
+  return [expectCount(store, "store"), expectCount(mark, "mark")];
+}
 
 const readRanges = (value: unknown): readonly AffectedRange[] =>
   expectList(value, (bytes) => read(AffectedRange, bytes), "ranges");

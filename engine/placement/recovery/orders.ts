@@ -23,6 +23,7 @@ import {
   isSurvivor,
   isUnregistered,
 } from "./state.ts";
+import { advanceTo } from "../oracle.ts";
 
 const MAX_STORES = 4096;
 
@@ -39,14 +40,21 @@ export function onRecoveryOrder(turn: Turn, ticket: Ticket, order: RecoveryOrder
 
 /** The leadership once the catalog is rebuilt: its ids and timestamps are below the new bounds. */
 export function afterRebuild(leadership: Leadership, catalog: Catalog, now: Now): Leadership {
-  const { ids, oracle } = leadership;
+  const { ids, oracle, origin } = leadership;
   return {
     ...leadership,
     sinceMs: now.monotonicMs,
+    origin: { ...origin, windowEnd: catalog.windowEnd, nextId: catalog.nextId, skippedIds: 0 },
     ids: { ...ids, next: 0, end: 0 },
     oracle: { ...oracle, physical: Math.max(oracle.physical, catalog.windowEnd) },
   };
 }
+
+export const afterRaise = (leadership: Leadership, windowEnd: number): Leadership => ({
+  ...leadership,
+  ids: { ...leadership.ids, next: 0, end: 0 },
+  oracle: advanceTo(leadership.oracle, windowEnd),
+});
 
 function commandOf(context: CallContext, order: RecoveryOrder): RecoveryCommand | string {
   const { catalog, now } = context;

@@ -8,8 +8,8 @@ import type { RebuiltCatalog, StoreInventory } from "../../protocol/gen/recovery
 import { confVerOf, emptyRegistry, unreported, all, put, versionOf } from "../catalog/registry.ts";
 
 /** For ids and timestamps that PD has issued and no store has seen. */
-const ID_MARGIN = 100_000_000;
-const TIMESTAMP_MARGIN_MS = 60_000;
+export const ID_MARGIN = 100_000_000;
+export const TIMESTAMP_MARGIN_MS = 60_000;
 /** Further regions reach PD with their heartbeats. */
 const MAX_REGION_BYTES = 2 << 20;
 

@@ -2,6 +2,7 @@
 import { type Store, StoreState } from "../../protocol/gen/metapb.ts";
 import type {
   AffectedRange,
+  CatalogFloor,
   RebuiltCatalog,
   RecoveryPlan,
   RecoveryReport,
@@ -28,7 +29,13 @@ export type RecoveryCommand =
   | { readonly type: "rebuild"; readonly rebuilt: RebuiltCatalog; readonly nowSeconds: number }
   /** Starts or ends a run. */
   | { readonly type: "set_run"; readonly run: RecoveryRun }
-  | { readonly type: "add_affected"; readonly ranges: readonly AffectedRange[] };
+  | { readonly type: "add_affected"; readonly ranges: readonly AffectedRange[] }
+  /** The catalog comes from an older copy. */
+  | { readonly type: "raise"; readonly floor: CatalogFloor }
+  | {
+      readonly type: "record_marks";
+      readonly marks: readonly (readonly [store: number, mark: number])[];
+    };
 
 export type RecoveryOrder =
   | { readonly type: "rebuild_catalog"; readonly encoded: Uint8Array }

@@ -1,6 +1,6 @@
 /** Runs the checkers on one region, for its heartbeat or for the patrol. */
 import { PeerRole } from "../../protocol/gen/metapb.ts";
-import type { CallContext } from "../calls/answer.ts";
+import { type CallContext, noteProblem } from "../calls/answer.ts";
 import { isJoint, isVoter } from "../catalog/peer.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 import { bordersWithin } from "../policy/range-index.ts";
@@ -36,15 +36,43 @@ export function checkRegion(context: CallContext, info: RegionInfo, isFresh: boo
   if (split !== undefined) return addOperator(context, info, split) === undefined;
   const fit = fitRegion(view, info);
   if (fit.rules.length > 1) {
-    const plan = isIdle && hasRoom(context, "replica") ? checkRules(context, info, fit) : undefined;
+    if (!isIdle || !hasRoom(context, "replica")) return false;
+    const plan = checkRules(context, info, fit);
+    if (plan === undefined) noteUnrepaired(context, info, fit);
     return plan !== undefined && addOperator(context, info, plan) === undefined;
   }
   // An operator that waits for its learner gives its place to the next step.
   if (isIdle && !hasRoom(context, "replica")) return false;
   const plan = checkReplicas(context, info, fit);
+  if (plan === undefined && isIdle) noteUnrepaired(context, info, fit);
   if (plan === undefined || !takeTokens(context, info, plan.steps)) return false;
   startOperator(context, info, { ...plan, unchecked: isFresh });
   return true;
+}
+
+/** A cluster with fewer stores than replicas is not reported, unless a store is leaving. */
+function noteUnrepaired(context: CallContext, info: RegionInfo, fit: RegionFit): void {
+  if (isSatisfied(fit)) return;
+  const { stores } = viewOf(context);
+  const { id, peers } = info.region;
+  const leaving = peers.find(({ storeId }) => !stays(stores.get(storeId)?.health));
+  if (leaving === undefined && stores.size <= peers.length) return;
+  const [pending] = info.pendingPeers;
+  const need =
+    leaving === undefined
+      ? "its replicas do not fit the rules"
+      : `its replica must leave store ${leaving.storeId}`;
+  const obstacle =
+    pending === undefined
+      ? "no other store is up, has space and matches the rules"
+      : `its replica on store ${pending.storeId} is pending`;
+  const cause = `${need}, but ${obstacle}`;
+  noteProblem(context, {
+    message: "no operator can be made",
+    subject: `region ${id}`,
+    cause,
+    graceMs: 60_000,
+  });
 }
 
 /**

@@ -6,7 +6,7 @@ import { idKey } from "../../base/big-endian.ts";
 import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
-import type { CallContext } from "../calls/answer.ts";
+import { type CallContext, noteProblem } from "../calls/answer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../catalog/registry.ts";
 import type { Leadership } from "../leadership.ts";
 import { viewOf } from "./cluster-view.ts";
@@ -127,7 +127,17 @@ export function finishOperator(
     finished: newer.size < MAX_FINISHED ? [newer, finished[1]] : [tree.empty(), newer],
     totals: tree.set(totals, total, (tree.get(totals, total) ?? 0) + 1),
   });
-  log(context, status === "timeout" ? "warn" : "info", "operator finished", {
+  if (status === "timeout") {
+    const step = plan.steps[current];
+    const cause = `${plan.description} did not get past ${step === undefined ? "its end" : describeStep(step)}`;
+    noteProblem(context, {
+      message: "an operator timed out",
+      subject: `region ${region}`,
+      cause,
+      graceMs: 0,
+    });
+  }
+  log(context, "info", "operator finished", {
     region,
     operator: plan.description,
     status,

@@ -120,6 +120,7 @@ function withScheduling(leadership: Leadership, scheduling: Scheduling): Leaders
     term: leadership.term,
     sinceMs: leadership.sinceMs,
     ready: leadership.ready,
+    origin: leadership.origin,
     oracle: leadership.oracle,
     ids: leadership.ids,
     registry: leadership.registry,

@@ -168,6 +168,8 @@ export interface Store {
   readonly nodeState: NodeState;
   /** Not in kvproto: 2 for API version 2, otherwise 0. */
   readonly apiVersion: number;
+  /** Not in kvproto: see `recoverypb.StoreEvidence`. */
+  readonly directoryMark: number;
 }
 
 export const Store: MessageCodec<Store> = messageCodec(
@@ -193,6 +195,7 @@ function makeStore(partial: Partial<Store> = {}): Store {
     physicallyDestroyed: partial.physicallyDestroyed ?? false,
     nodeState: partial.nodeState ?? 0,
     apiVersion: partial.apiVersion ?? 0,
+    directoryMark: partial.directoryMark ?? 0,
   };
 }
 
@@ -211,6 +214,7 @@ export function readStore(r: Reader, end: number): Store {
   let physicallyDestroyed: boolean = false;
   let nodeState: NodeState = 0;
   let apiVersion: number = 0;
+  let directoryMark: number = 0;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -256,6 +260,9 @@ export function readStore(r: Reader, end: number): Store {
       case 8000:
         apiVersion = reader.uint32(r);
         break;
+      case 8320:
+        directoryMark = reader.safeUint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -276,10 +283,14 @@ export function readStore(r: Reader, end: number): Store {
     physicallyDestroyed,
     nodeState,
     apiVersion,
+    directoryMark,
   };
 }
 
 export function writeStore(w: Writer, m: Store): void {
+  if (m.directoryMark !== 0) {
+    writer.safe64Field(w, 8320, m.directoryMark);
+  }
   if (m.apiVersion !== 0) {
     writer.uint32Field(w, 8000, m.apiVersion);
   }

@@ -5480,6 +5480,10 @@ export interface StoreHeartbeatRequest {
   readonly stats: StoreStats | undefined;
   /** Not in kvproto. With it, `stats` has only the store's id. */
   readonly recovery: recoverypb.RecoveryReport | undefined;
+  /** Not in kvproto. */
+  readonly evidence: recoverypb.StoreEvidence | undefined;
+  /** Not in kvproto: what keeps the store from making progress, one line each. */
+  readonly problems: readonly string[];
 }
 
 export const StoreHeartbeatRequest: MessageCodec<StoreHeartbeatRequest> = messageCodec(
@@ -5496,6 +5500,8 @@ function makeStoreHeartbeatRequest(
     header: partial.header,
     stats: partial.stats,
     recovery: partial.recovery,
+    evidence: partial.evidence,
+    problems: partial.problems ?? NO_ITEMS,
   };
 }
 
@@ -5503,6 +5509,8 @@ export function readStoreHeartbeatRequest(r: Reader, end: number): StoreHeartbea
   let header: RequestHeader | undefined;
   let stats: StoreStats | undefined;
   let recovery: recoverypb.RecoveryReport | undefined;
+  let evidence: recoverypb.StoreEvidence | undefined;
+  let problems: string[] | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -5515,6 +5523,12 @@ export function readStoreHeartbeatRequest(r: Reader, end: number): StoreHeartbea
       case 8162:
         recovery = recoverypb.readRecoveryReport(r, reader.nestedEnd(r));
         break;
+      case 8322:
+        evidence = recoverypb.readStoreEvidence(r, reader.nestedEnd(r));
+        break;
+      case 8330:
+        (problems ??= []).push(reader.string(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5524,10 +5538,20 @@ export function readStoreHeartbeatRequest(r: Reader, end: number): StoreHeartbea
     header,
     stats,
     recovery,
+    evidence,
+    problems: problems ?? NO_ITEMS,
   };
 }
 
 export function writeStoreHeartbeatRequest(w: Writer, m: StoreHeartbeatRequest): void {
+  for (let i = m.problems.length - 1; i >= 0; i--) {
+    writer.stringField(w, 8330, m.problems[i]!);
+  }
+  if (m.evidence !== undefined) {
+    const before = w.size;
+    recoverypb.writeStoreEvidence(w, m.evidence);
+    writer.lengthPrefix(w, 8322, before);
+  }
   if (m.recovery !== undefined) {
     const before = w.size;
     recoverypb.writeRecoveryReport(w, m.recovery);
@@ -5658,6 +5682,10 @@ export interface StoreHeartbeatResponse {
   readonly removedAsFailed: boolean;
   /** Not in kvproto: a rebuilt PD needs the store's `PutStore`. */
   readonly mustRegister: boolean;
+  /** Not in kvproto: the store returns it in `evidence`. */
+  readonly mark: recoverypb.CatalogMark | undefined;
+  /** Not in kvproto: another process has registered as this store, at this address. */
+  readonly supersededBy: string;
 }
 
 export const StoreHeartbeatResponse: MessageCodec<StoreHeartbeatResponse> = messageCodec(
@@ -5683,6 +5711,8 @@ function makeStoreHeartbeatResponse(
     recovery: partial.recovery,
     removedAsFailed: partial.removedAsFailed ?? false,
     mustRegister: partial.mustRegister ?? false,
+    mark: partial.mark,
+    supersededBy: partial.supersededBy ?? "",
   };
 }
 
@@ -5699,6 +5729,8 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
   let recovery: recoverypb.RecoveryPlan | undefined;
   let removedAsFailed: boolean = false;
   let mustRegister: boolean = false;
+  let mark: recoverypb.CatalogMark | undefined;
+  let supersededBy: string = "";
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -5743,6 +5775,12 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
       case 8176:
         mustRegister = reader.bool(r);
         break;
+      case 8322:
+        mark = recoverypb.readCatalogMark(r, reader.nestedEnd(r));
+        break;
+      case 8330:
+        supersededBy = reader.string(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -5761,10 +5799,20 @@ export function readStoreHeartbeatResponse(r: Reader, end: number): StoreHeartbe
     recovery,
     removedAsFailed,
     mustRegister,
+    mark,
+    supersededBy,
   };
 }
 
 export function writeStoreHeartbeatResponse(w: Writer, m: StoreHeartbeatResponse): void {
+  if (m.supersededBy.length !== 0) {
+    writer.stringField(w, 8330, m.supersededBy);
+  }
+  if (m.mark !== undefined) {
+    const before = w.size;
+    recoverypb.writeCatalogMark(w, m.mark);
+    writer.lengthPrefix(w, 8322, before);
+  }
   if (m.mustRegister) {
     writer.boolField(w, 8176, m.mustRegister);
   }

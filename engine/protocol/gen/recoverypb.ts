@@ -794,3 +794,235 @@ export function writeRebuiltCatalog(w: Writer, m: RebuiltCatalog): void {
     writer.big64Field(w, 8, m.clusterId);
   }
 }
+
+/** A point in the history of PD's catalog. Times are the oracle's. */
+export interface CatalogMark {
+  /** Where the leader's oracle began. It identifies the leadership. */
+  readonly leaderSinceMs: number;
+  readonly windowEnd: number;
+}
+
+export const CatalogMark: MessageCodec<CatalogMark> = messageCodec(
+  "recoverypb.CatalogMark",
+  makeCatalogMark,
+  readCatalogMark,
+  writeCatalogMark,
+);
+
+function makeCatalogMark(partial: Partial<CatalogMark> = {}): CatalogMark {
+  return {
+    leaderSinceMs: partial.leaderSinceMs ?? 0,
+    windowEnd: partial.windowEnd ?? 0,
+  };
+}
+
+export function readCatalogMark(r: Reader, end: number): CatalogMark {
+  let leaderSinceMs: number = 0;
+  let windowEnd: number = 0;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 8:
+        leaderSinceMs = reader.safeUint64(r);
+        break;
+      case 16:
+        windowEnd = reader.safeUint64(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    leaderSinceMs,
+    windowEnd,
+  };
+}
+
+export function writeCatalogMark(w: Writer, m: CatalogMark): void {
+  if (m.windowEnd !== 0) {
+    writer.safe64Field(w, 16, m.windowEnd);
+  }
+  if (m.leaderSinceMs !== 0) {
+    writer.safe64Field(w, 8, m.leaderSinceMs);
+  }
+}
+
+/** What a store tells PD, so that an older copy of either's directory is noticed. */
+export interface StoreEvidence {
+  /** The last mark that the store got. */
+  readonly mark: CatalogMark | undefined;
+  /** The window end of the last mark that is durable in its directory. */
+  readonly directoryMark: number;
+  readonly maxId: number;
+  /** The store has got the mark and the safe points since its start. */
+  readonly synced: boolean;
+  readonly txnSafePoint: bigint;
+  readonly address: string;
+}
+
+export const StoreEvidence: MessageCodec<StoreEvidence> = messageCodec(
+  "recoverypb.StoreEvidence",
+  makeStoreEvidence,
+  readStoreEvidence,
+  writeStoreEvidence,
+);
+
+function makeStoreEvidence(partial: Partial<StoreEvidence> = {}): StoreEvidence {
+  return {
+    mark: partial.mark,
+    directoryMark: partial.directoryMark ?? 0,
+    maxId: partial.maxId ?? 0,
+    synced: partial.synced ?? false,
+    txnSafePoint: partial.txnSafePoint ?? 0n,
+    address: partial.address ?? "",
+  };
+}
+
+export function readStoreEvidence(r: Reader, end: number): StoreEvidence {
+  let mark: CatalogMark | undefined;
+  let directoryMark: number = 0;
+  let maxId: number = 0;
+  let synced: boolean = false;
+  let txnSafePoint: bigint = 0n;
+  let address: string = "";
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        mark = readCatalogMark(r, reader.nestedEnd(r));
+        break;
+      case 16:
+        directoryMark = reader.safeUint64(r);
+        break;
+      case 24:
+        maxId = reader.safeUint64(r);
+        break;
+      case 32:
+        synced = reader.bool(r);
+        break;
+      case 40:
+        txnSafePoint = reader.uint64(r);
+        break;
+      case 50:
+        address = reader.string(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    mark,
+    directoryMark,
+    maxId,
+    synced,
+    txnSafePoint,
+    address,
+  };
+}
+
+export function writeStoreEvidence(w: Writer, m: StoreEvidence): void {
+  if (m.address.length !== 0) {
+    writer.stringField(w, 50, m.address);
+  }
+  if (m.txnSafePoint !== 0n) {
+    writer.big64Field(w, 40, m.txnSafePoint);
+  }
+  if (m.synced) {
+    writer.boolField(w, 32, m.synced);
+  }
+  if (m.maxId !== 0) {
+    writer.safe64Field(w, 24, m.maxId);
+  }
+  if (m.directoryMark !== 0) {
+    writer.safe64Field(w, 16, m.directoryMark);
+  }
+  if (m.mark !== undefined) {
+    const before = w.size;
+    writeCatalogMark(w, m.mark);
+    writer.lengthPrefix(w, 10, before);
+  }
+}
+
+/** Lower bounds for a catalog that is behind its cluster. */
+export interface CatalogFloor {
+  readonly nextId: number;
+  readonly windowEnd: number;
+  readonly txnSafePoint: bigint;
+  readonly etcdRevision: number;
+  readonly nowSeconds: number;
+}
+
+export const CatalogFloor: MessageCodec<CatalogFloor> = messageCodec(
+  "recoverypb.CatalogFloor",
+  makeCatalogFloor,
+  readCatalogFloor,
+  writeCatalogFloor,
+);
+
+function makeCatalogFloor(partial: Partial<CatalogFloor> = {}): CatalogFloor {
+  return {
+    nextId: partial.nextId ?? 0,
+    windowEnd: partial.windowEnd ?? 0,
+    txnSafePoint: partial.txnSafePoint ?? 0n,
+    etcdRevision: partial.etcdRevision ?? 0,
+    nowSeconds: partial.nowSeconds ?? 0,
+  };
+}
+
+export function readCatalogFloor(r: Reader, end: number): CatalogFloor {
+  let nextId: number = 0;
+  let windowEnd: number = 0;
+  let txnSafePoint: bigint = 0n;
+  let etcdRevision: number = 0;
+  let nowSeconds: number = 0;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 8:
+        nextId = reader.safeUint64(r);
+        break;
+      case 16:
+        windowEnd = reader.safeUint64(r);
+        break;
+      case 24:
+        txnSafePoint = reader.uint64(r);
+        break;
+      case 32:
+        etcdRevision = reader.safeUint64(r);
+        break;
+      case 40:
+        nowSeconds = reader.safeUint64(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    nextId,
+    windowEnd,
+    txnSafePoint,
+    etcdRevision,
+    nowSeconds,
+  };
+}
+
+export function writeCatalogFloor(w: Writer, m: CatalogFloor): void {
+  if (m.nowSeconds !== 0) {
+    writer.safe64Field(w, 40, m.nowSeconds);
+  }
+  if (m.etcdRevision !== 0) {
+    writer.safe64Field(w, 32, m.etcdRevision);
+  }
+  if (m.txnSafePoint !== 0n) {
+    writer.big64Field(w, 24, m.txnSafePoint);
+  }
+  if (m.windowEnd !== 0) {
+    writer.safe64Field(w, 16, m.windowEnd);
+  }
+  if (m.nextId !== 0) {
+    writer.safe64Field(w, 8, m.nextId);
+  }
+}

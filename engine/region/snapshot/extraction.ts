@@ -10,7 +10,7 @@ import type { LogIndex, Ticket } from "../../base/ids.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { firstIndex } from "../../raft/query.ts";
 import type { RaftInput } from "../../raft/types.ts";
-import type { ApplyState, JobFailure } from "../../storage/lsm/types.ts";
+import type { ApplyState, ExtractJob, JobFailure } from "../../storage/lsm/types.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import { configurationOf, epochOf, peerById } from "../descriptor.ts";
 import { decodeMeta } from "../meta.ts";
@@ -18,6 +18,7 @@ import { type Extraction, type OutgoingSnapshot, type Replica, withReplica } fro
 import { holdsOwnRange, type SnapshotHead } from "./head.ts";
 import { freeSendSlots } from "./limit.ts";
 import type { Turn } from "../turn.ts";
+import { noteSnapshotFailure } from "./failure.ts";
 
 /** A replica, and what its Raft group must hear of transfers that have ended. */
 export interface Sent {
@@ -103,6 +104,7 @@ export function onExtracted(
   replica: Replica,
   applyState: ApplyState,
   tables: readonly TableMeta[],
+  source?: ExtractJob,
 ): Replica {
   const { extraction } = replica;
   assert(extraction?.ticket !== undefined, "what was made had been ordered");
@@ -120,12 +122,17 @@ export function onExtracted(
     merge: meta.merge,
   };
   const usedAt = turn.now.monotonicMs;
-  return withExtraction(replica, { ...extraction, made, usedAt });
+  return withExtraction(replica, { ...extraction, made, source, usedAt });
 }
 
 /** The tables could not be made: who waits for them asks again. */
 export function onExtractFailed(turn: Turn, replica: Replica, failure: JobFailure): Sent {
   if (failure.damage !== undefined) turn.damage.push(failure.damage);
+  noteSnapshotFailure(
+    turn,
+    replica,
+    `its tables cannot be made: ${failure.reason}, ${failure.detail}`,
+  );
   return endAll(withExtraction(replica, undefined));
 }
 

@@ -10,14 +10,15 @@ import type { LogIndex, PeerId, StoreId, Ticket } from "../../base/ids.ts";
 import { committed, isLacking } from "../../raft/query.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
 import { tableFile } from "../../storage/table/file.ts";
-import { peerById } from "../descriptor.ts";
+import { isWellFormed, peerById } from "../descriptor.ts";
 import { type IncomingSnapshot, type Replica, regionId, withReplica } from "../replica.ts";
 import { isLater } from "./attempt.ts";
 import { decodeHead, holdsOwnRange } from "./head.ts";
 import { mayReceive } from "./limit.ts";
 import type { Turn } from "../turn.ts";
 import type { SnapshotAck, SnapshotChunk } from "../types.ts";
-import { isRangeAvailable } from "./overlap.ts";
+import { isRangeAvailable, overlappedBy } from "./overlap.ts";
+import { noteSnapshotFailure, noteSnapshotSuccess } from "./failure.ts";
 
 /** Takes one piece from store `from`, and says which it wants next. */
 export function onChunk(
@@ -89,8 +90,14 @@ function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId
   // The sender repeats the head until there is room.
   if (!mayReceive(turn, replica)) return replica;
   const head = decodeHead(chunk.bytes, turn.wire);
-  const isSound = head?.metadata.index === chunk.index && holdsOwnRange(head);
+  const isSound =
+    head?.metadata.index === chunk.index && isWellFormed(head.region) && holdsOwnRange(head);
   if (!isSound || !isFree(turn, replica, head)) {
+    noteSnapshotFailure(
+      turn,
+      replica,
+      isSound ? whyTaken(turn, head.region) : `the header from store ${from} is malformed`,
+    );
     acknowledge(turn, replica, chunk, from, "refused", 0);
     return replica;
   }
@@ -131,6 +138,13 @@ function isFree(
   return isRangeAvailable(turn, replica, region);
 }
 
+function whyTaken(turn: Turn, region: Replica["region"]): string {
+  const [other] = overlappedBy(turn, region);
+  return other === undefined
+    ? "it does not list this replica"
+    : `its range overlaps region ${other.region.id} on this store`;
+}
+
 /** Appends the piece to its table. A table that is whole must be what the head says. */
 function take(
   turn: Turn,
@@ -152,6 +166,7 @@ function take(
     last === isLast &&
     (!isWhole || running === table.crc32);
   if (!isSound) {
+    noteSnapshotFailure(turn, replica, `the data from store ${from} fails its checksum`);
     acknowledge(turn, replica, incoming, from, "refused", 0);
     return withoutIncoming(turn, replica);
   }
@@ -185,6 +200,7 @@ export function onFilesWritten(turn: Turn, replica: Replica, ticket: Ticket): Re
   if (incoming?.writing?.ticket !== ticket) return replica;
   const { to } = incoming.writing;
   const complete = incoming.table === incoming.head.tables.length;
+  if (complete) noteSnapshotSuccess(turn, replica);
   const status = complete ? "done" : "more";
   acknowledge(turn, replica, incoming, to, status, incoming.wanted);
   return withReplica(replica, { incoming: { ...incoming, writing: undefined, complete } });
@@ -195,6 +211,7 @@ export function onFilesFailed(turn: Turn, replica: Replica, ticket: Ticket): Rep
   const { incoming } = replica;
   if (incoming?.writing?.ticket !== ticket) return replica;
   const { to } = incoming.writing;
+  noteSnapshotFailure(turn, replica, "the disk refuses the received tables");
   acknowledge(turn, replica, incoming, to, "refused", 0);
   return withoutIncoming(turn, replica);
 }

@@ -2,7 +2,7 @@
  * The sending side of a snapshot. The tables are made once (see `extraction.ts`); then each
  * follower gets them one piece at a time, each acknowledged, each sent again where the answer does
  * not come. A piece is read from the disk whenever it is sent, so a transfer keeps nothing in
- * memory.
+ * memory. Where the disk had no room for the tables, each is built again when it is sent.
  */
 import type { LogIndex, PeerId } from "../../base/ids.ts";
 import { isLeader, term } from "../../raft/query.ts";
@@ -29,6 +29,9 @@ import { attemptAt } from "./attempt.ts";
 import { encodeHead, pieceAt, pieceCount, type SnapshotHead } from "./head.ts";
 import type { Turn } from "../turn.ts";
 import type { SnapshotAck } from "../types.ts";
+import { buildTable } from "../../storage/lsm/jobs/unwritten.ts";
+import type { ExtractJob } from "../../storage/lsm/types.ts";
+import { noteSnapshotFailure, noteSnapshotSuccess } from "./failure.ts";
 
 const NOTHING: readonly RaftInput[] = [];
 
@@ -75,10 +78,11 @@ function sendPiece(
   inputs: RaftInput[],
 ): Replica {
   const store = storeOf(replica, to);
-  const made = replica.extraction?.made;
+  const { made, source } = replica.extraction ?? {};
   if (store === undefined || made === undefined) return replica;
-  const bytes = pieceOf(turn, made, sequence);
+  const bytes = pieceOf(turn, made, source, sequence);
   if (bytes === undefined) {
+    noteSnapshotFailure(turn, replica, "its tables cannot be read");
     const ended = withoutExtraction(turn, replica);
     inputs.push(...ended.inputs);
     return ended.replica;
@@ -102,11 +106,21 @@ function sendPiece(
   return replica;
 }
 
-function pieceOf(turn: Turn, made: SnapshotHead, sequence: number): Uint8Array | undefined {
+function pieceOf(
+  turn: Turn,
+  made: SnapshotHead,
+  source: ExtractJob | undefined,
+  sequence: number,
+): Uint8Array | undefined {
   if (sequence === 0) return encodeHead(made, turn.wire);
   const place = pieceAt(made.tables, sequence, turn.config.chunkBytes);
   if (place === undefined) return undefined;
   const { table, offset, length } = place;
+  if (source !== undefined) {
+    const built = buildTable(source, table, turn.tables.disk);
+    if (!built.ok && built.damage !== undefined) turn.damage.push(built.damage);
+    return built.ok ? built.bytes.subarray(offset, offset + length) : undefined;
+  }
   const read = turn.tables.disk.read(tableFile(table.number), offset, length);
   return read.ok && read.bytes.length === length ? read.bytes : undefined;
 }
@@ -132,12 +146,14 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
     return { replica: sendPiece(turn, moved, snapshot.to, next, inputs), inputs };
   }
   if (ack.status === "refused") {
+    noteSnapshotFailure(turn, replica, `store ${storeOf(replica, snapshot.to)} refuses it`);
     // For whatever reason: the next transfer gets tables made anew.
     const left = failAllRequests(replica, snapshot);
     if (left.replica.outgoing.some((other) => other.sending !== undefined)) return left;
     const ended = withoutExtraction(turn, left.replica);
     return { replica: ended.replica, inputs: [...left.inputs, ...ended.inputs] };
   }
+  noteSnapshotSuccess(turn, replica);
   // Who has lost its leadership meanwhile may not speak in the term of the next leader.
   if (isLeader(replica.raft)) {
     const { metadata } = made;
@@ -193,6 +209,7 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
       continue;
     }
     if (now - sending.cutAt > snapshotGiveUpMs) {
+      noteSnapshotFailure(turn, replica, `store ${storeOf(replica, to)} does not acknowledge it`);
       current = withOutgoing(current, snapshot, undefined);
       inputs.push(ended(snapshot, false));
     } else if (now - sending.sentAt > chunkRetryMs) {

@@ -142,14 +142,20 @@ function discard(tree: TreeState, numbers: readonly number[], effects: StorageEf
 
 function begun(
   tree: TreeState,
-  { ticket, region, start, end }: Extract<TreeInput, { readonly type: "extract" }>,
+  {
+    ticket,
+    region,
+    start,
+    end,
+    roomBytes = Infinity,
+  }: Extract<TreeInput, { readonly type: "extract" }>,
 ): Extraction {
   assert(
     tree.extractions.every((other) => other.ticket !== ticket),
     "a ticket names one extraction",
   );
   const layersBefore = tree.layers.length;
-  return { ticket, region, start, end, layersBefore, job: undefined, released: false };
+  return { ticket, region, start, end, roomBytes, layersBefore, job: undefined, released: false };
 }
 
 function release(tree: TreeState, ticket: Ticket): TreeState {

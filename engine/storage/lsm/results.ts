@@ -26,7 +26,8 @@ export function onJobDone(
   }
   const extraction = extractionOf(tree, ticket);
   const { job } = extraction;
-  const made = result.tables.map(({ number }) => number);
+  const source = job.unwritten;
+  const made = source === undefined ? result.tables.map(({ number }) => number) : [];
   if (extraction.released) {
     return without(tree, extraction, made);
   }
@@ -35,6 +36,7 @@ export function onJobDone(
     ticket: extraction.ticket,
     applyState: job.applyState,
     tables: result.tables,
+    ...(source && { source }),
   });
   const done = { ...extraction, job: { ...job, made } };
   return {

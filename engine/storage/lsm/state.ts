@@ -13,7 +13,7 @@ import { noFacts } from "./manifest/edit.ts";
 import type { Facts, ManifestEdit } from "./manifest/edit.ts";
 import type { ManifestFile } from "./manifest/manifest.ts";
 import type { Merge } from "./compaction/picking.ts";
-import type { CompactionFilter, ApplyState, JobResult, Layer } from "./types.ts";
+import type { ExtractJob, CompactionFilter, ApplyState, JobResult, Layer } from "./types.ts";
 
 /** The facts are those that the manifest durably says, but for `nextNumber`, which is ahead. */
 export interface TreeState extends Facts {
@@ -93,6 +93,7 @@ export interface Extraction {
   readonly region: RegionId;
   readonly start: Key;
   readonly end: Key;
+  readonly roomBytes: number;
   /** Layers that have to be flushed before. */
   readonly layersBefore: number;
   readonly job: ExtractionJob | undefined;
@@ -107,6 +108,8 @@ export interface ExtractionJob {
   readonly inputs: readonly number[];
   readonly firstNumber: number;
   readonly numbers: number;
+  /** The job, if it writes no tables. */
+  readonly unwritten: ExtractJob | undefined;
   /** Set when the job is done: numbers of the tables it has made. */
   readonly made: readonly number[] | undefined;
 }

@@ -153,6 +153,8 @@ export type CompactionFilter =
  */
 export interface ExtractJob extends JobCommon {
   readonly type: "extract";
+  /** The tables are described but not written (`jobs/unwritten.ts`). */
+  readonly isUnwritten?: boolean;
   readonly start: Key;
   readonly end: Key;
   /** For each family its runs, newest first. */
@@ -211,6 +213,8 @@ export type TreeInput =
       readonly region: RegionId;
       readonly start: Key;
       readonly end: Key;
+      /** If the tables might take more than this, they are not written. */
+      readonly roomBytes?: number;
     }
   /** The extracted files, or their making, are not needed any more. */
   | { readonly type: "release"; readonly ticket: Ticket }
@@ -262,6 +266,8 @@ export type TreeEffect =
       readonly ticket: Ticket;
       readonly applyState: ApplyState;
       readonly tables: readonly TableMeta[];
+      /** Set if they were not written. Its inputs are kept until the release. */
+      readonly source?: ExtractJob;
     }
   | { readonly type: "extract_failed"; readonly ticket: Ticket; readonly failure: JobFailure }
   | { readonly type: "files_written"; readonly ticket: Ticket }

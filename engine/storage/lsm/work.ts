@@ -33,6 +33,9 @@ const REMOVALS = 64;
 /** Tables of a run beside those that its bytes ask for. */
 const SPARE_NUMBERS = 2;
 
+/** A table that is not written is built in one step, and should fit one snapshot chunk. */
+const UNWRITTEN_TABLE_BYTES = 768 << 10;
+
 /** Begins whatever can begin. */
 export function beginTreeWork(state: StorageState, effects: StorageEffect[]): StorageState {
   let next = beginFlush(state, effects);
@@ -73,10 +76,13 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
   const { lsm } = state.config;
   const families = COLUMN_FAMILIES.map((cf) => ({ cf, runs: runsWithin(state.tree, next, cf) }));
   const bytes = totalBytes(families.flatMap(({ runs }) => runs.flat()));
-  const numbers = Math.ceil(bytes / lsm.tableBytes) + SPARE_NUMBERS * families.length;
+  const isUnwritten = bytes > next.roomBytes;
+  const tableBytes = Math.min(lsm.tableBytes, isUnwritten ? UNWRITTEN_TABLE_BYTES : Infinity);
+  const numbers = Math.ceil(bytes / tableBytes) + SPARE_NUMBERS * families.length;
   const job: ExtractJob = {
     type: "extract",
     ...commonOf(state, numbers),
+    ...(isUnwritten && { isUnwritten, tableBytes }),
     // As most of what it reads is written, so that it takes no more room.
     options: optionsAt(lsm, LAST),
     start: next.start,
@@ -88,7 +94,15 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
   const ticket = state.nextTicket;
   const running = {
     ...next,
-    job: { ticket, applyState, inputs, firstNumber, numbers, made: undefined },
+    job: {
+      ticket,
+      applyState,
+      inputs,
+      firstNumber,
+      numbers,
+      unwritten: isUnwritten ? job : undefined,
+      made: undefined,
+    },
   };
   return beginJob(state, job, effects, {
     extractions: extractions.map((other) => (other === next ? running : other)),
@@ -255,7 +269,10 @@ function removable({ doomed, compactions, extractions, pinned }: TreeState): rea
     consulted.some((table) => table.number === number) ||
     compactions.some(({ merge }) => merge.leaving.some((table) => table.number === number)) ||
     extractions.some(
-      ({ job }) => job !== undefined && job.made === undefined && job.inputs.includes(number),
+      ({ job }) =>
+        job !== undefined &&
+        (job.made === undefined || job.unwritten !== undefined) &&
+        job.inputs.includes(number),
     );
   const free: number[] = [];
   for (const number of doomed) {

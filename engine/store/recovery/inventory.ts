@@ -56,7 +56,15 @@ export function inventoryPage(
     store: describeStore({ before: state, store: identity.store }),
     featureLevel: state.storage.log.level,
     maxId: Math.max(page.maxId, identity.store),
-    latestMs: Math.ceil(Math.max(page.latestMs, now.wallMs, oracleMs, issuedMs(concurrency.maxTs))),
+    latestMs: Math.ceil(
+      Math.max(
+        page.latestMs,
+        state.pd.marks.last?.windowEnd ?? 0,
+        now.wallMs,
+        oracleMs,
+        issuedMs(concurrency.maxTs),
+      ),
+    ),
     synced: sample !== undefined && safePoint !== undefined,
     txnSafePoint: [...state.keyspaceSafePoints.values()].reduce(
       (a, b) => maxTimestamp(a, b),

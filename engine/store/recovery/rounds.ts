@@ -39,6 +39,9 @@ export function onRecoveryNotice(turn: StoreTurn, response: StoreHeartbeatRespon
       reason:
         "this store was removed as failed: its data is obsolete, start it with an empty directory",
     });
+  } else if (response.supersededBy !== "") {
+    const reason = `a copy of this store's directory has registered at ${response.supersededBy}. Only one may run: give a new store an empty directory`;
+    turn.effects.push({ type: "stop", reason });
   } else if (response.mustRegister) {
     turn.pd.registration = { type: "put_store" };
   } else if (response.recovery !== undefined) {
@@ -52,8 +55,11 @@ export function onRecoveryPlan(turn: StoreTurn, plan: RecoveryPlan | undefined):
   assert(recovery?.type === "reporting", "only a reporting store asks for a plan");
   if (plan === undefined) turn.pd.recovery = undefined;
   else if (plan.round === recovery.round) turn.pd.recovery = { ...recovery, offset: plan.received };
-  else if (plan.round !== 0) turn.pd.recovery = { type: "executing", plan };
+  else if (plan.round !== 0 && plan.create.every((region) => isOwn(turn, region)))
+    turn.pd.recovery = { type: "executing", plan };
 }
+
+const isOwn = ({ store }: StoreTurn, { peers }: Region): boolean => peers[0]?.storeId === store;
 
 export function tickRecovery(turn: StoreTurn): void {
   const { recovery } = turn.pd;

@@ -11,6 +11,7 @@ import type { Replica } from "../../region/replica.ts";
 import type { StoreMessage } from "../../region/types.ts";
 import { totalBytes } from "../../storage/lsm/version.ts";
 import type { StoreTurn } from "../turn.ts";
+import { noteSnapshotFailure } from "../../region/snapshot/failure.ts";
 
 /** A full store repeats its report this often; others believe it for `REPORT_VALID_MS`. */
 const REPORT_MS = 500;
@@ -63,13 +64,17 @@ export function lacksSpaceFor(
   turn: StoreTurn,
   from: StoreId,
   message: StoreMessage,
-  { region, incoming }: Replica,
+  replica: Replica,
 ): boolean {
+  const { region, incoming } = replica;
   const { freeBytes } = turn.disk;
   if (!isDiskFull(turn) || !exchangesReports(turn)) return false;
   if (message.type === "snapshot_chunk") {
     // Chunk 0 has named the tables.
-    return message.sequence === 1 && totalBytes(incoming?.head.tables ?? []) > freeBytes / 2;
+    const isTooLarge =
+      message.sequence === 1 && totalBytes(incoming?.head.tables ?? []) > freeBytes / 2;
+    if (isTooLarge) noteSnapshotFailure(turn, replica, "this store's disk has no room for it");
+    return isTooLarge;
   }
   if (freeBytes >= turn.before.config.throttle.reserveBytes / 2) return false;
   if (message.type !== "raft" || message.message.type !== "append_request") return false;

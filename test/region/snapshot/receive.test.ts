@@ -138,7 +138,14 @@ class Receiver {
       },
     };
     const { effects, others } = this;
-    return { wire, effects, tree, replicas: { overlapping: () => others } } as unknown as Turn;
+    const rest = { now: { monotonicMs: 0 }, problems: [] };
+    return {
+      ...rest,
+      wire,
+      effects,
+      tree,
+      replicas: { overlapping: () => others },
+    } as unknown as Turn;
   }
 }
 

@@ -59,6 +59,7 @@ class Sender {
       wire: createWire(),
       effects: this.effects,
       damage: [],
+      problems: [],
       wantsFreeze: false,
       tables: { disk: this.disk },
       tree: { release: (ticket: number) => this.released.push(ticket) },

@@ -13,9 +13,10 @@ import type { FilterBuilder } from "../../table/filter.ts";
 import { TableWriter, filterBuilder } from "../../table/writer.ts";
 import type { Entry, TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
-import type { Job } from "../types.ts";
+import type { ExtractJob, Job } from "../types.ts";
 
-export type OutputPlan = Pick<Job, "type" | "firstNumber" | "numbers" | "options" | "tableBytes">;
+export type OutputPlan = Pick<Job, "type" | "firstNumber" | "numbers" | "options" | "tableBytes"> &
+  Pick<ExtractJob, "isUnwritten">;
 
 export class JobOutput {
   /** Finished ones, ascending within each family. */
@@ -73,7 +74,7 @@ export class JobOutput {
     if (this.writer !== undefined) this.append(this.writer.take());
     const { operations } = this;
     this.operations = [];
-    return operations;
+    return this.plan.isUnwritten === true ? [] : operations;
   }
 
   /** Whether a table may be closed: the last number takes all that is left. */

@@ -1,0 +1,107 @@
+/**
+ * Notices directories that were restored or cloned. PD gives each store a mark with every heartbeat
+ * response. The store writes it to its log and returns it. A mark that the catalog's history lacks
+ * shows that PD is on an older copy; a store that registers with less than it has returned is.
+ */
+import { allows } from "../../base/features.ts";
+import * as idMap from "../../base/id-map.ts";
+import { inconsistency } from "../../base/problems.ts";
+import { composeTimestamp } from "../../base/timestamp.ts";
+import type { Store } from "../../protocol/gen/metapb.ts";
+import type { StoreHeartbeatResponse, StoreStats } from "../../protocol/gen/pdpb.ts";
+import type { CatalogFloor, CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
+import { type CallContext, noteProblem } from "../calls/answer.ts";
+import { storeById } from "../catalog/stores.ts";
+import { amend, type Turn } from "../turn.ts";
+import { revisionAt } from "./apply.ts";
+import { ID_MARGIN, TIMESTAMP_MARGIN_MS } from "./rebuild.ts";
+import { isSurvivor, wholeMs } from "./state.ts";
+
+const RECORD_EVERY_MS = 5000;
+
+export const markOf = ({ catalog, leadership }: CallContext): CatalogMark | undefined =>
+  allows(catalog.level, "directory_marks")
+    ? { leaderSinceMs: leadership.origin.sinceMs, windowEnd: catalog.windowEnd }
+    : undefined;
+
+export const isValidEvidence = ({
+  mark,
+  maxId,
+  directoryMark,
+  txnSafePoint,
+}: StoreEvidence): boolean =>
+  maxId <= 2 ** 52 + ID_MARGIN &&
+  Math.max(mark?.windowEnd ?? 0, directoryMark) < 2 ** 45 + 2 ** 40 &&
+  txnSafePoint < 2n ** 63n + 2n ** 58n;
+
+/** If the store knows of a history that the catalog lacks: the bounds that cover that history. */
+export function floorFor(
+  context: CallContext,
+  store: number,
+  { mark, maxId, synced, txnSafePoint }: StoreEvidence,
+): CatalogFloor | undefined {
+  const { catalog, config, leadership, now } = context;
+  const { origin } = leadership;
+  const firstId = origin.nextId + origin.skippedIds;
+  const windowEnd = mark?.windowEnd ?? 0;
+  const isOwnMark = mark?.leaderSinceMs === origin.sinceMs;
+  const hasLostMark = !isOwnMark && windowEnd > origin.windowEnd;
+  const hasLostId =
+    maxId >= catalog.nextId || (!isOwnMark && maxId >= origin.nextId && maxId < firstId);
+  if (!hasLostMark && !hasLostId) return undefined;
+  const cause = `store ${store} knows a later state, so PD runs on an older copy of its data. It continues above the ids, timestamps and safe points in use. Repeat later changes to rules, settings, keyspaces and GC barriers, and restart TiDB`;
+  noteProblem(context, inconsistency("PD", cause));
+  const isClockBehind = origin.sinceMs < windowEnd - config.windowMs;
+  const lostUntilMs = isClockBehind ? windowEnd + TIMESTAMP_MARGIN_MS : origin.sinceMs;
+  return {
+    nextId: maxId < firstId ? 0 : maxId + ID_MARGIN,
+    windowEnd: lostUntilMs,
+    // A store that has restarted may have collected at any earlier timestamp.
+    txnSafePoint: synced ? txnSafePoint : composeTimestamp(lostUntilMs, 0),
+    etcdRevision: revisionAt(lostUntilMs),
+    nowSeconds: Math.floor(wholeMs(now) / 1000),
+  };
+}
+
+/** The response to a heartbeat from another address than the registered one. */
+export function addressResponse(
+  context: CallContext,
+  store: Store,
+  { startTime }: StoreStats,
+  { address }: StoreEvidence,
+): Partial<StoreHeartbeatResponse> | undefined {
+  if (address === store.address || !isSurvivor(store)) return undefined;
+  // The record is older than the process, as in a restored catalog.
+  if (store.startTimestamp <= startTime) return { mustRegister: true };
+  const cause = "two processes run on copies of its directory, and the earlier one stops";
+  noteProblem(context, inconsistency(`store ${store.id}`, cause));
+  return { supersededBy: store.address };
+}
+
+/** Why `store` may not register with this directory, if so. */
+export function checkDirectory(
+  { catalog, leadership }: CallContext,
+  store: Store,
+): string | undefined {
+  const known = storeById(catalog.stores, store.id);
+  if (known === undefined || !isSurvivor(known)) return undefined;
+  const reported = idMap.get(leadership.lastContact, store.id)?.directoryMark ?? 0;
+  if (store.directoryMark >= Math.max(known.directoryMark, reported)) return undefined;
+  return `the data directory is an older copy of store ${store.id}'s, and lacks votes and writes that the store has acknowledged. Use the current directory. If that is lost, remove the store with DELETE /pd/api/v1/store/${store.id}?force and start it with an empty directory. If all stores were restored, run rutile ctl recover-pd`;
+}
+
+/** Proposes the directory marks that only this leader knows. */
+export function recordMarks(turn: Turn): void {
+  const { catalog, leadership } = turn.draft;
+  const nowMs = turn.now.monotonicMs;
+  if (leadership?.ready !== true || nowMs < leadership.origin.recordAtMs) return;
+  if (!allows(catalog.level, "directory_marks")) return;
+  amend(turn, { origin: { ...leadership.origin, recordAtMs: nowMs + RECORD_EVERY_MS } });
+  const marks = catalog.stores.flatMap(({ id, directoryMark }) => {
+    const reported = idMap.get(leadership.lastContact, id)?.directoryMark ?? 0;
+    return reported > directoryMark ? [[id, reported] as const] : [];
+  });
+  if (marks.length === 0) return;
+  const command = { type: "recovery", command: { type: "record_marks", marks } } as const;
+  turn.proposals.push({ command, purpose: { type: "marks" } });
+}

@@ -1,0 +1,186 @@
+/** Members and stores whose directories were restored from older copies, or cloned. */
+import { equal, is, match, ok } from "uvu/assert";
+import { describeProblems, INCONSISTENT } from "../../engine/base/problems.ts";
+import { composeTimestamp } from "../../engine/base/timestamp.ts";
+import { etcdOf } from "../../engine/placement/etcd/gc-keys.ts";
+import { rebuildCatalog, surveyOf } from "../../engine/placement/recovery/rebuild.ts";
+import {
+  LeaseGrantRequest,
+  PutRequest,
+  TxnRequest,
+} from "../../engine/protocol/gen/etcdserverpb.ts";
+import {
+  StoreHeartbeatRequest,
+  type StoreHeartbeatResponse,
+  StoreStats,
+  TsoRequest,
+} from "../../engine/protocol/gen/pdpb.ts";
+import {
+  RebuiltCatalog,
+  StoreEvidence,
+  StoreInventory,
+} from "../../engine/protocol/gen/recoverypb.ts";
+import type { Key } from "../../engine/base/bytes.ts";
+import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
+import type { Store } from "../../engine/protocol/gen/metapb.ts";
+import { suite } from "../harness.ts";
+import { Cluster } from "./cluster.ts";
+import { regionOf, storeOf, voter } from "./region-kit.ts";
+
+const test = suite("placement/old-copies");
+
+const STORE: Store = { ...storeOf(1), gitHash: buildTag(LATEST_LEVEL), startTimestamp: 100 };
+const REGION = regionOf({ id: 2, peers: [voter(3, 1)] });
+
+function started(size: number): Cluster {
+  const cluster = new Cluster(size, 1);
+  cluster.call("AllocID", { count: 3 });
+  cluster.call("Bootstrap", { store: STORE, region: REGION });
+  cluster.until(() => leading(cluster).catalog.level === LATEST_LEVEL);
+  return cluster;
+}
+
+const leading = (cluster: Cluster): ReturnType<Cluster["stateOf"]> =>
+  cluster.stateOf(cluster.leader());
+
+/** Copies the directories of these members. The result puts the copies back. */
+function copy(cluster: Cluster, ids: readonly number[]): () => void {
+  const copies = ids.map((id) => cluster.node(id).disk.clone());
+  return () => {
+    for (const [i, id] of ids.entries()) {
+      cluster.crash(id);
+      cluster.node(id).disk.restore(copies[i]!);
+    }
+    for (const id of ids) cluster.start(id);
+  };
+}
+
+function report(cluster: Cluster, evidence: Partial<StoreEvidence>): StoreHeartbeatResponse {
+  const request = StoreHeartbeatRequest.make({
+    stats: StoreStats.make({ storeId: 1, startTime: 100 }),
+    evidence: StoreEvidence.make({ address: STORE.address, maxId: 3, synced: true, ...evidence }),
+  });
+  return cluster.call("StoreHeartbeat", request);
+}
+
+const newId = (cluster: Cluster, count = 1): number => cluster.call("AllocID", { count }).id;
+const newLease = (cluster: Cluster): bigint =>
+  cluster.call("LeaseGrant", LeaseGrantRequest.make({ ttl: 60 })).id;
+const newRevision = (cluster: Cluster): number =>
+  cluster.call(
+    "Txn",
+    TxnRequest.make({
+      success: [{ request: { case: "requestPut", value: PutRequest.make({ key: "k" as Key }) } }],
+    }),
+  ).header!.revision;
+
+function newTimestamp(cluster: Cluster): bigint {
+  const { physical, logical } = cluster.call("Tso", TsoRequest.make({ count: 1 })).timestamp!;
+  return composeTimestamp(physical, logical);
+}
+
+const isNoticed = (cluster: Cluster): boolean =>
+  cluster.logs.some((line) => line.endsWith(INCONSISTENT));
+
+for (const ids of [[1], [1, 2, 3]]) {
+  test(`${ids.length} restored members repeat no id or lease before any store reports`, () => {
+    const cluster = started(ids.length);
+    const restore = copy(cluster, ids);
+    const issued = { id: 0, leases: new Set<bigint>() };
+    for (let round = 0; round < 3; round++) {
+      ok(newId(cluster) > issued.id);
+      issued.leases.add(newLease(cluster));
+      issued.id = newId(cluster, 20_000);
+      cluster.run(4000);
+      restore();
+    }
+    is(issued.leases.size, 3);
+  });
+}
+
+test("a store's heartbeat raises ids, timestamps, revisions and the safe point, once", () => {
+  const cluster = started(1);
+  const restore = copy(cluster, [1]);
+  cluster.run(8000);
+  const lost = {
+    id: newId(cluster, 100_000),
+    ts: newTimestamp(cluster),
+    revision: newRevision(cluster),
+  };
+  const evidence = { mark: report(cluster, {}).mark, maxId: lost.id, txnSafePoint: lost.ts };
+  // A machine's snapshot brings its clock back too.
+  cluster.node(1).wallOffsetMs = -8000;
+  restore();
+  const { mark } = report(cluster, evidence);
+  ok(isNoticed(cluster));
+  const { catalog, problems } = leading(cluster);
+  match(describeProblems(problems, cluster.clock(cluster.node(1))).join(), "older copy");
+  is(catalog.safePoints.transaction, lost.ts);
+  ok(etcdOf(catalog).compacted > lost.revision);
+  ok(newId(cluster) > lost.id);
+  ok(newTimestamp(cluster) > lost.ts);
+  const revision = newRevision(cluster);
+  is(report(cluster, { ...evidence, mark }).mustRegister, false);
+  is(newRevision(cluster), revision + 1);
+});
+
+test("a restart and a change of leader are not taken for a restore", () => {
+  const cluster = started(3);
+  for (let round = 0; round < 3; round++) {
+    const evidence = { mark: report(cluster, {}).mark, maxId: newId(cluster) };
+    const leader = cluster.leader();
+    cluster.crash(leader);
+    cluster.run(round * 3000);
+    cluster.start(leader);
+    report(cluster, evidence);
+  }
+  is(isNoticed(cluster), false);
+});
+
+test("one restored member of three catches up", () => {
+  const cluster = started(3);
+  const follower = (cluster.leader() % 3) + 1;
+  const restore = copy(cluster, [follower]);
+  const id = newId(cluster, 5000);
+  cluster.run(2000);
+  restore();
+  cluster.until(() => cluster.stateOf(follower).catalog.nextId > id);
+  ok(isNoticed(cluster));
+});
+
+test("a store on an older copy is refused, also by the next leader", () => {
+  const cluster = started(3);
+  const put = (directoryMark: number): string | undefined =>
+    cluster.call("PutStore", { store: { ...STORE, directoryMark } }).header?.error?.message;
+  report(cluster, { directoryMark: 2000 });
+  match(put(1000)!, "older copy");
+  cluster.run(6000);
+  cluster.crash(cluster.leader());
+  match(put(1000)!, "DELETE /pd/api/v1/store/1?force");
+  is(put(2000), undefined);
+});
+
+test("of two stores from one directory the earlier is told to stop", () => {
+  const cluster = started(1);
+  cluster.call("PutStore", { store: { ...STORE, address: "clone:20160", startTimestamp: 200 } });
+  is(report(cluster, {}).supersededBy, "clone:20160");
+});
+
+test("recover-pd repeats no lease id and no revision", () => {
+  const lost = started(1);
+  const [lease, revision] = [newLease(lost), newRevision(lost)];
+  const { clusterId } = lost.header();
+  const latestMs = lost.clock(lost.node(1)).wallMs;
+  const inventories = [
+    StoreInventory.make({ clusterId, store: STORE, regions: [REGION], maxId: 3, latestMs }),
+  ];
+  const encoded = RebuiltCatalog.encode(
+    rebuildCatalog(inventories, surveyOf(inventories), { id: 0, ms: 0 }),
+  );
+  const cluster = new Cluster(1, 2);
+  cluster.until(() => leading(cluster).catalog.level === LATEST_LEVEL);
+  cluster.order(1, { type: "rebuild_catalog", encoded });
+  equal([newLease(cluster) > lease, newRevision(cluster) > revision], [true, true]);
+});
+
+test.run();
