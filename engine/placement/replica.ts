@@ -17,6 +17,7 @@ import { apply, withPeers } from "./catalog/catalog.ts";
 import { encodeChunk } from "./catalog/catalog-codec.ts";
 import { decodeCommand } from "./catalog/command-codec.ts";
 import { configurationOf, generationOf, memberOf, peersAfter } from "./catalog/peers.ts";
+import { recordEvents } from "./etcd/watch-streams.ts";
 import { abdicate, onApplied, onDropped, onProposed, onStatus } from "./leader.ts";
 import { GROUP } from "./state.ts";
 import type { PendingWrite } from "./state.ts";
@@ -119,6 +120,7 @@ function applyEntries(turn: Turn, entries: readonly Entry[]): void {
     assert(command.ok, () => `entry ${index} is a command: ${command.ok ? "" : command.reason}`);
     const { catalog, outcome } = apply(draft.catalog, command.value);
     draft.catalog = catalog;
+    recordEvents(turn);
     onApplied(turn, index, term, outcome);
   }
   turn.raftInputs.push({ type: "applied", index: draft.applied.index });

@@ -1,9 +1,15 @@
 import * as assert from "uvu/assert";
 import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
-import { prefixSpan, putOp, txnOf } from "../../engine/placement/etcd/key-call.ts";
+import { deleteOp, prefixSpan, putOp, txnOf } from "../../engine/placement/etcd/key-call.ts";
+import { EVENT_LOG_BYTES } from "../../engine/placement/etcd/limits.ts";
+import { validateTxn } from "../../engine/placement/etcd/txn.ts";
 import type { WatchCall, WatchReply } from "../../engine/placement/index.ts";
-import { RangeRequest, WatchCreateRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
+import {
+  RangeRequest,
+  type RequestOp,
+  WatchCreateRequest,
+} from "../../engine/protocol/gen/etcdserverpb.ts";
 import * as meta from "../../engine/protocol/gen/meta_storagepb.ts";
 import {
   ErrorType,
@@ -57,6 +63,116 @@ test("a watch sends one bounded response of whole revisions each time it is writ
   assert.equal(revisionsOf(tell(cluster, "writable")), [[3, 3]]);
   assert.equal([...tell(cluster, "cancelled"), ...tell(cluster, "writable")], []);
   assert.is(cluster.stateOf(1).watching.watchCount, 0);
+});
+
+/** Opens stream `id` with one watch, and takes the answer to it. */
+function open(cluster: Cluster, id: number, fields: Partial<WatchCreateRequest>): void {
+  const value = WatchCreateRequest.make(fields);
+  const call = {
+    method: "EtcdWatch",
+    request: { requestUnion: { case: "createRequest", value } },
+  } as const;
+  cluster.node(1).inputs.push({ type: "stream", ticket: Ticket(id), event: "opened", call });
+  cluster.run(5);
+  cluster.streamEffects.length = 0;
+  cluster.node(1).inputs.push({ type: "stream", ticket: Ticket(id), event: "writable" });
+}
+
+/** The responses since the last call: the stream, and its number of events or `canceled`. */
+const takeResponses = (cluster: Cluster): [number, number | "canceled"][] =>
+  cluster.streamEffects.splice(0).flatMap((effect): [number, number | "canceled"][] => {
+    if (effect.action !== "send" || effect.reply.method !== "EtcdWatch") return [];
+    const { canceled, events } = effect.reply.response;
+    return [[effect.ticket, canceled ? "canceled" : events.length]];
+  });
+
+/** More than the history holds. */
+const MANY = 10_500;
+
+function withManyKeys(): Cluster {
+  const cluster = bootstrapped();
+  const batches = Array.from({ length: 105 }, (_, i) =>
+    txnOf(Array.from({ length: 100 }, (_, j) => putOp({ key: Key(`k${i}/${j}`) }))),
+  );
+  const tickets = batches.map((batch) => cluster.send(1, "Txn", batch));
+  cluster.until(() => tickets.every((one) => cluster.answers.has(one)));
+  return cluster;
+}
+
+test("a large deletion and a put in one step cancel no watch that was current", () => {
+  const cluster = withManyKeys();
+  open(cluster, 1, { key: Key("other") });
+  open(cluster, 2, span);
+  open(cluster, 3, { key: Key("k7/7") });
+  cluster.send(1, "Txn", txnOf([deleteOp(span)]));
+  cluster.call("Txn", txnOf([putOp({ key: Key("unwatched") })]));
+  cluster.run(100);
+  const { compacted, revision } = cluster.stateOf(1).catalog.etcd!;
+  assert.is(compacted, revision);
+  assert.equal(
+    takeResponses(cluster).sort(([a], [b]) => a - b),
+    [
+      [2, MANY],
+      [3, 1],
+    ],
+  );
+  for (const id of [2, 3])
+    cluster.node(1).inputs.push({ type: "stream", ticket: Ticket(id), event: "writable" });
+  cluster.run(5);
+  assert.is(cluster.stateOf(1).watching.log.bytes, 0);
+  cluster.call("Txn", txnOf([putOp({ key: Key("other") })]));
+  assert.equal(takeResponses(cluster), [[1, 1]]);
+});
+
+test("overlapping watches and watches that catch up are served over several steps", () => {
+  const cluster = withManyKeys();
+  for (const id of [1, 2, 3]) open(cluster, id, span);
+  const { revision } = cluster.call("Txn", txnOf([deleteOp(span)])).header!;
+  const inSteps = (count: number): unknown[] =>
+    Array.from({ length: count }, () => {
+      cluster.until(() => cluster.streamEffects.length > 0);
+      return takeResponses(cluster).map(([, events]) => events);
+    });
+  assert.equal(inSteps(3), [[MANY], [MANY], [MANY]]);
+  const request = meta.WatchRequest.make({ ...span, startRevision: revision });
+  for (const id of [4, 5, 6]) {
+    const call = { method: "Watch", request } as const;
+    cluster.node(1).inputs.push({ type: "stream", ticket: Ticket(id), event: "opened", call });
+  }
+  for (let sent = 1; sent <= 3; sent++) {
+    cluster.until(() => cluster.streamEffects.length >= sent);
+    assert.is(cluster.streamEffects.length, sent);
+  }
+});
+
+test("a watch whose client does not read is cancelled once the event log is full", () => {
+  const cluster = bootstrapped();
+  tell(cluster, CREATE);
+  const put = txnOf([putOp({ key: Key("k"), value: new Uint8Array(1 << 20) })]);
+  cluster.call("Txn", put);
+  const touch = txnOf([putOp({ key: Key("k"), ignoreValue: true })]);
+  for (let i = 0; i < 20; i++) cluster.call("Txn", touch);
+  assert.ok(cluster.stateOf(1).watching.log.bytes <= EVENT_LOG_BYTES);
+  const [reply] = tell(cluster, "writable");
+  assert.ok(typeof reply === "object" && reply.method === "EtcdWatch" && reply.response.canceled);
+  assert.is(reply.response.compactRevision, cluster.stateOf(1).catalog.etcd!.compacted);
+});
+
+test("a range without a key is served, with one warning", () => {
+  const cluster = bootstrapped();
+  cluster.call("Txn", txnOf([putOp({ key: Key("k") })]));
+  const range = RangeRequest.make({ rangeEnd: Key("z") });
+  assert.equal([cluster.call("Range", range).count, cluster.call("Range", range).count], [1, 1]);
+  assert.is(cluster.logs.filter((line) => line.includes("range has no key")).length, 1);
+});
+
+test("nested transactions are bounded in total", () => {
+  const nest = (count: number, inner: RequestOp): RequestOp => ({
+    request: { case: "requestTxn", value: txnOf(Array.from({ length: count }, () => inner)) },
+  });
+  const txn = txnOf([nest(30, nest(30, nest(30, deleteOp(span))))]);
+  assert.match(validateTxn(txn)?.message ?? "", "too many operations");
+  assert.is(validateTxn(txnOf([nest(60, nest(60, deleteOp(span)))])), undefined);
 });
 
 test("an isolated member ends its watches", () => {

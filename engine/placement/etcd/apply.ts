@@ -5,7 +5,7 @@ import type { TxnRequest, TxnResponse } from "../../protocol/gen/etcdserverpb.ts
 import { COMPACTED, exhausted, FUTURE, isError, LEASE_EXISTS, NO_LEASE } from "./errors.ts";
 import type { EtcdError } from "./errors.ts";
 import { MAX_LEASES } from "./limits.ts";
-import { boundHistory, compactTo, deleteKey, findLease, leaseKey, withLease } from "./store.ts";
+import { boundHistory, compactTo, deleteKeys, findLease, leaseKey, withLease } from "./store.ts";
 import type { EtcdStore, Lease } from "./store.ts";
 import { runTxn } from "./txn.ts";
 
@@ -73,9 +73,8 @@ function revoke(store: EtcdStore, id: bigint, serial: number): EtcdApplied {
   if (lease === undefined || (serial !== 0 && serial !== lease.serial)) {
     return { store, result: NO_LEASE };
   }
-  let next: EtcdStore = { ...store, leases: tree.remove(store.leases, leaseKey(id)) };
-  for (const [key] of tree.entries(lease.keys)) {
-    next = deleteKey(next, store.revision + 1, tree.get(store.keys, key)!);
-  }
+  const pairs = Array.from(tree.entries(lease.keys), ([key]) => tree.get(store.keys, key)!);
+  const leases = tree.remove(store.leases, leaseKey(id));
+  const next = deleteKeys({ ...store, leases }, store.revision + 1, pairs);
   return { store: boundHistory(next), result: { type: "revoked" } };
 }

@@ -22,12 +22,13 @@ import { FAILED_PRECONDITION } from "../../protocol/status.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
 import { type Answer, type CallContext, propose, refuse } from "../calls/answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
+import { warnRarely } from "../schedule/state.ts";
 import type { PlacementCall } from "../types.ts";
 import type { EtcdCommand } from "./apply.ts";
 import { type EtcdError, isError } from "./errors.ts";
 import { etcdOf } from "./gc-keys.ts";
 import type { KeySpan } from "./store.ts";
-import { isReadOnly, runTxn, validateTxn } from "./txn.ts";
+import { hasRangeWithoutKey, isReadOnly, runTxn, validateTxn } from "./txn.ts";
 
 export interface KeyCall<Request> {
   readonly txn: (request: Request) => TxnRequest | EtcdError;
@@ -44,6 +45,13 @@ export function startKeyCall<R>(context: CallContext, call: KeyCall<R>, request:
   if (isError(txn)) return txn;
   const problem = validateTxn(txn);
   if (problem !== undefined) return problem;
+  if (hasRangeWithoutKey(txn)) {
+    warnRarely(
+      context,
+      "an etcd range has no key, which etcd refuses; use \\0 for the first key",
+      {},
+    );
+  }
   if (!isReadOnly(txn)) return proposeEtcd(context, { type: "txn", request: txn });
   const ran = runTxn(etcdOf(context.catalog), txn);
   return isError(ran) ? ran : call.reply(context, ran.response, request);

@@ -15,6 +15,8 @@ export const MAX_LEASES = 10_000;
 
 export const MAX_REQUEST_BYTES: number = 3 << 19;
 export const MAX_TXN_OPERATIONS = 128;
+/** Of a transaction and all that are nested in it, comparisons included. */
+export const MAX_NESTED_OPERATIONS = 16_384;
 export const MIN_TTL_SECONDS = 2;
 export const MAX_TTL_SECONDS = 9_000_000_000;
 export const MAX_WATCHES_PER_STREAM = 1024;
@@ -22,3 +24,7 @@ export const MAX_WATCHES = 16_384;
 export const MAX_WATCH_KEY_BYTES = 4096;
 /** A watch response ends with the revision that reaches this size. */
 export const WATCH_RESPONSE_BYTES: number = 64 << 10;
+/** The events that all watches of a member look at in one step, besides one response. */
+export const WATCH_STEP_BYTES: number = 4 << 20;
+/** A member keeps compacted events for its pending watches up to this size. */
+export const EVENT_LOG_BYTES: number = 32 << 20;

@@ -1,5 +1,5 @@
 /** Reads of the etcd store: ranges at the current or a past revision, and comparisons. */
-import { compareBytes, EMPTY_BYTES, inRange, type Key } from "../../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, inRange, type Key, keyFromBytes } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import {
   Compare_CompareResult as Result,
@@ -51,7 +51,8 @@ export function readRange(
   const found = scan(store, request, cost, revision);
   const matching = request.countOnly ? [] : found.filter((pair) => passesFilters(request, pair));
   const sign = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
-  matching.sort((a, b) => sign * compareBy(request.sortTarget, a, b));
+  if (request.sortTarget === SortTarget.VALUE) sortByValue(matching, sign);
+  else matching.sort((a, b) => sign * compareBy(request.sortTarget, a, b));
   const kvs = request.limit > 0 ? matching.slice(0, request.limit) : matching;
   return {
     header: ResponseHeader.make({ revision: store.revision }),
@@ -84,11 +85,18 @@ function compareTo(pair: KeyValue, { target, targetUnion: given }: Compare): num
   return (target === Target.MOD ? pair.modRevision : pair.version) - number;
 }
 
+/** As strings, which compare long common prefixes many times faster than arrays. */
+function sortByValue(pairs: KeyValue[], sign: number): void {
+  const sorted = pairs
+    .map((pair) => ({ pair, value: keyFromBytes(pair.value) }))
+    .sort((a, b) => sign * (a.value < b.value ? -1 : Number(a.value > b.value)));
+  for (const [i, { pair }] of sorted.entries()) pairs[i] = pair;
+}
+
 function compareBy(target: SortTarget, a: KeyValue, b: KeyValue): number {
   if (target === SortTarget.VERSION) return a.version - b.version;
   if (target === SortTarget.CREATE) return a.createRevision - b.createRevision;
   if (target === SortTarget.MOD) return a.modRevision - b.modRevision;
-  if (target === SortTarget.VALUE) return compareBytes(a.value, b.value);
   return a.key < b.key ? -1 : 1;
 }
 

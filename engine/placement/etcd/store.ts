@@ -98,9 +98,43 @@ export function putKey(
   return withEvent(written, { type: Event_EventType.PUT, kv, prevKv });
 }
 
-export function deleteKey(store: EtcdStore, revision: number, prevKv: KeyValue): EtcdStore {
-  const kv = KeyValue.make({ key: prevKv.key, modRevision: revision });
-  return withEvent(withoutPair(store, prevKv), { type: Event_EventType.DELETE, kv, prevKv });
+/** Edits each tree once: one call may delete every key of the store. */
+export function deleteKeys(
+  store: EtcdStore,
+  revision: number,
+  pairs: readonly KeyValue[],
+): EtcdStore {
+  if (pairs.length === 0) return store;
+  const keys = tree.edit(store.keys);
+  const history = tree.edit(store.history);
+  const leased = new Map<bigint, tree.Edit<true> | undefined>();
+  let { keyBytes, historyBytes } = store;
+  for (const [i, prevKv] of pairs.entries()) {
+    const { key, lease } = prevKv;
+    const kv = KeyValue.make({ key, modRevision: revision });
+    const event = { type: Event_EventType.DELETE, kv, prevKv };
+    keys.remove(key);
+    history.set(positionOf(revision, store.history.size + i), event);
+    keyBytes -= pairBytes(prevKv);
+    historyBytes += eventBytes(event);
+    if (!leased.has(lease)) {
+      const found = findLease(store, lease);
+      leased.set(lease, found && tree.edit(found.keys));
+    }
+    leased.get(lease)?.remove(key);
+  }
+  let next = {
+    ...store,
+    revision,
+    keys: keys.done(),
+    keyBytes,
+    history: history.done(),
+    historyBytes,
+  };
+  for (const [id, rest] of leased) {
+    if (rest !== undefined) next = withLease(next, { ...findLease(next, id)!, keys: rest.done() });
+  }
+  return next;
 }
 
 /** Adds a key that is absent, without an event. */
@@ -118,10 +152,13 @@ function withoutPair(store: EtcdStore, pair: KeyValue): EtcdStore {
   return lease ? withLease(next, { ...lease, keys: tree.remove(lease.keys, pair.key) }) : next;
 }
 
-/** Appends to the history. Its size only grows within a revision, so it orders the events there. */
+/** The size of the history only grows within a revision, so it orders the events there. */
+const positionOf = (revision: number, size: number): Key => (idKey(revision) + idKey(size)) as Key;
+
+/** Appends to the history. */
 export function withEvent(store: EtcdStore, event: KeyEvent): EtcdStore {
   const { modRevision } = event.kv;
-  const position = (idKey(modRevision) + idKey(store.history.size)) as Key;
+  const position = positionOf(modRevision, store.history.size);
   return {
     ...store,
     revision: Math.max(store.revision, modRevision),

@@ -14,9 +14,15 @@ import type {
 } from "../../protocol/gen/etcdserverpb.ts";
 import { DUPLICATE_KEY, exhausted, invalid, isError, NO_KEY, NO_LEASE } from "./errors.ts";
 import type { EtcdError } from "./errors.ts";
-import { MAX_READ_BYTES, MAX_REQUEST_BYTES, MAX_TXN_OPERATIONS, QUOTA_BYTES } from "./limits.ts";
+import {
+  MAX_NESTED_OPERATIONS,
+  MAX_READ_BYTES,
+  MAX_REQUEST_BYTES,
+  MAX_TXN_OPERATIONS,
+  QUOTA_BYTES,
+} from "./limits.ts";
 import { comparisonHolds, type ReadCost, readRange, scan } from "./range.ts";
-import { deleteKey, type EtcdStore, findLease, putKey } from "./store.ts";
+import { deleteKeys, type EtcdStore, findLease, putKey } from "./store.ts";
 
 interface Execution extends ReadCost {
   readonly before: EtcdStore;
@@ -24,6 +30,7 @@ interface Execution extends ReadCost {
   store: EtcdStore;
 }
 
+const TOO_MANY_OPERATIONS = invalid("too many operations in txn request");
 const READS_TOO_MUCH = exhausted(`the transaction reads more than ${MAX_READ_BYTES} bytes`);
 
 export function runTxn(
@@ -48,14 +55,30 @@ export const isReadOnly = ({ success, failure }: TxnRequest): boolean =>
 /** The errors that do not depend on the store. */
 export function validateTxn(request: TxnRequest): EtcdError | undefined {
   const problem = validateBranches(request, MAX_TXN_OPERATIONS);
-  if (problem !== undefined || TxnRequest.encode(request).length <= MAX_REQUEST_BYTES)
-    return problem;
-  return invalid("request is too large");
+  if (problem !== undefined) return problem;
+  if (countOperations(request) > MAX_NESTED_OPERATIONS) return TOO_MANY_OPERATIONS;
+  const isTooLarge = TxnRequest.encode(request).length > MAX_REQUEST_BYTES;
+  return isTooLarge ? invalid("request is too large") : undefined;
 }
+
+/** etcd refuses such a range. Here it starts at the first key. */
+export const hasRangeWithoutKey = ({ success, failure }: TxnRequest): boolean =>
+  [...success, ...failure].some(({ request }) =>
+    request?.case === "requestTxn"
+      ? hasRangeWithoutKey(request.value)
+      : request?.case === "requestRange" && request.value.key === "",
+  );
+
+const countOperations = ({ compare, success, failure }: TxnRequest): number =>
+  [...success, ...failure].reduce(
+    (sum, { request }) =>
+      sum + 1 + (request?.case === "requestTxn" ? countOperations(request.value) : 0),
+    compare.length,
+  );
 
 function validateBranches(txn: TxnRequest, limit: number): EtcdError | undefined {
   const count = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
-  if (count > limit) return invalid("too many operations in txn request");
+  if (count > limit) return TOO_MANY_OPERATIONS;
   if (txn.compare.some(({ key }) => key === "")) return NO_KEY;
   for (const operation of [...txn.success, ...txn.failure]) {
     const problem = validateOperation(operation, limit - count);
@@ -122,8 +145,8 @@ function deleteRange(execution: Execution, request: DeleteRangeRequest): Respons
   for (const pair of pairs) {
     if (execution.written.has(pair.key)) return DUPLICATE_KEY;
     execution.written.add(pair.key);
-    execution.store = deleteKey(execution.store, execution.before.revision + 1, pair);
   }
+  execution.store = deleteKeys(execution.store, execution.before.revision + 1, pairs);
   const prevKvs = request.prevKv ? pairs : [];
   const value = { header: headerOf(execution), deleted: pairs.length, prevKvs };
   return { response: { case: "responseDeleteRange", value } };

@@ -100,7 +100,15 @@ export function acquireTokenBuckets(context: CallContext, request: TokenBucketsR
     return invalid(`a request may name ${MAX_BUCKET_REQUESTS} resource groups`);
   }
   const periodMs = Math.min(Math.max(request.targetRequestPeriodMs, MIN_PERIOD_MS), MAX_PERIOD_MS);
-  const responses = request.requests.flatMap((each) => acquireFor(context, each, periodMs) ?? []);
+  // A request may name one large group many times, so each is decoded once.
+  const { keys } = etcdOf(context.catalog);
+  const names = new Set(request.requests.map(({ resourceGroupName }) => resourceGroupName));
+  const groups = new Map(
+    [...names].map((name) => [name, groupOf(tree.get(keys, groupKey(name)), name)]),
+  );
+  const responses = request.requests.flatMap(
+    (each) => acquireFor(context, each, groups.get(each.resourceGroupName), periodMs) ?? [],
+  );
   return reply("AcquireTokenBuckets", { responses });
 }
 
@@ -108,13 +116,14 @@ export function acquireTokenBuckets(context: CallContext, request: TokenBucketsR
 function acquireFor(
   context: CallContext,
   request: TokenBucketRequest,
+  group: ResourceGroup | undefined,
   periodMs: number,
 ): TokenBucketResponse | undefined {
   const { catalog, leadership, now } = context;
   const { resourceGroupName, keyspaceId, consumptionSinceLastRequest: used } = request;
   const key = groupKey(resourceGroupName);
   const pair = tree.get(etcdOf(catalog).keys, key);
-  const settings = groupOf(pair, resourceGroupName)?.ruSettings?.ru?.settings;
+  const settings = group?.ruSettings?.ru?.settings;
   if (settings === undefined) return undefined;
   const usage = tree.get(leadership.groupUsage, key);
   const revision = pair?.modRevision ?? 0;

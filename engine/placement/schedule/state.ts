@@ -205,3 +205,16 @@ export function log(
 ): void {
   context.effects.push({ type: "log", level, message, fields });
 }
+
+const WARNING_INTERVAL_MS = 60_000;
+
+/** Logs `message` at most once a minute. It must be a constant, because it names a timer. */
+export function warnRarely(
+  context: CallContext,
+  message: string,
+  fields: LogEffect["fields"],
+): void {
+  if (!isDue(context, message)) return;
+  setTimer(context, message, WARNING_INTERVAL_MS);
+  log(context, "warn", message, fields);
+}
