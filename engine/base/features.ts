@@ -34,6 +34,7 @@ const FEATURES = {
   keyspaces: 2,
   directory_marks: 3,
   store_problems: 3,
+  keyspace_safe_point_keys: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,11 +1,12 @@
 import * as assert from "uvu/assert";
-import { type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { hex, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import {
   decodeCatalog,
   decodeChunk,
   encodeChunk,
 } from "../../engine/placement/catalog/catalog-codec.ts";
+import { prefixSpan } from "../../engine/placement/etcd/key-call.ts";
 import { collectorScopes } from "../../engine/placement/index.ts";
 import {
   type ConfigEntries,
@@ -13,11 +14,11 @@ import {
   type KeyspaceCommand,
   listKeyspaces,
 } from "../../engine/placement/keyspaces/keyspaces.ts";
-import { PutRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
+import { PutRequest, RangeRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
 import { KeyspaceState, KeyspaceStateName } from "../../engine/protocol/gen/keyspacepb.ts";
 import type { KeyspaceScope } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
-import { bootstrapped, Cluster } from "./cluster.ts";
+import { bootstrapped, Cluster, heartbeat } from "./cluster.ts";
 import { regionOf, storeOf, voter } from "./region-kit.ts";
 
 const test = suite("placement/keyspaces");
@@ -143,6 +144,29 @@ test("a TiDB holds and collects only its own scope", () => {
   assert.equal(collectorScopes(cluster.stateOf(1), { lifeTimeMs: 1, intervalMs: 1 }), [
     { keyspace: 2 },
   ]);
+});
+
+test("a keyspace's safe point moves alone and is published, with either API version", () => {
+  const published = (cluster: Cluster): string[] => {
+    assert.is(advance(cluster, 1, 90n), "90");
+    const { kvs } = cluster.call("Range", RangeRequest.make(prefixSpan("/" as Key)));
+    return kvs.map(({ key, value }) => `${key}=${keyFromBytes(value)}`);
+  };
+  const [v1, level2] = [bootstrapped(), bootstrapped(1, 1, { maxLevel: 2 })];
+  for (const cluster of [v1, level2]) create(cluster, 1, "a");
+  const own = ["/keyspaces/tidb/1/tidb/store/gcworker/saved_safe_point=90"];
+  assert.equal([v1, v2Cluster(), level2].map(published), [own, own, []]);
+  assert.is(v1.stateOf(1).catalog.safePoints.transaction, 0n);
+});
+
+test("with API version 2, regions are split at both ends of every keyspace", () => {
+  const splitKeys = (cluster: Cluster): unknown =>
+    heartbeat(cluster, { region: regionOf({ id: 2, peers: [voter(3, 1)] }) }).splitRegion?.keys.map(
+      (key) => hex(key).slice(0, 8),
+    );
+  const ends = (mode: string): string[] => [0, 1, 2, 3, 4].map((id) => `${mode}00000${id}`);
+  assert.equal(splitKeys(v2Cluster()), [...ends("72"), ...ends("78")]);
+  assert.is(splitKeys(bootstrapped()), undefined);
 });
 
 test("keyspaces and their barriers survive a restart and a checkpoint in pages", () => {

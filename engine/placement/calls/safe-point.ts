@@ -29,7 +29,7 @@ import { requestedScope, type ScopedRequest } from "./gc-scope.ts";
 import { keyspaceScopes, safePointsOf, type Scope } from "../keyspaces/gc.ts";
 import { NULL_KEYSPACE_ID } from "../../base/keyspace.ts";
 import { isApiV2 } from "../catalog/stores.ts";
-import { listKeyspaces } from "../keyspaces/keyspaces.ts";
+import { keyspaceById, listKeyspaces } from "../keyspaces/keyspaces.ts";
 
 /** "For ever" on the wire. */
 const ENDLESS = 2n ** 63n - 1n;
@@ -194,7 +194,8 @@ function globalBarriers(context: CallContext): GlobalGCBarrierInfo[] {
 
 function stateOf(context: CallContext, scope: Scope, excludeBarriers: boolean): GCState {
   const now = secondsOf(context.now);
-  const { gc, transaction, barriers } = expire(safePointsOf(context.catalog, scope), now);
+  const { keyspaces, safePoints } = context.catalog;
+  const { gc, transaction, barriers } = keyspaceById(keyspaces, scope)?.safePoints ?? safePoints;
   return GCState.make({
     keyspaceScope: KeyspaceScope.make({
       keyspace: { case: "keyspaceId", value: scope ?? NULL_KEYSPACE_ID },
@@ -204,7 +205,9 @@ function stateOf(context: CallContext, scope: Scope, excludeBarriers: boolean): 
     gcSafePoint: gc,
     gcBarriers: excludeBarriers
       ? []
-      : barriers.filter(({ global }) => !global).map((barrier) => barrierInfo(barrier, now)),
+      : barriers
+          .filter(({ global, expiresAt }) => !global && expiresAt > now)
+          .map((barrier) => barrierInfo(barrier, now)),
   });
 }
 

@@ -2,20 +2,21 @@
  * GC scopes. A keyspace with keyspace-level GC has its own safe points and barriers. All other keys
  * share the unified ones. Global barriers hold every scope.
  */
+import { allows } from "../../base/features.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { RunningTransaction, SafePointCommand, SafePoints } from "../catalog/safe-point.ts";
 import { isApiV2 } from "../catalog/stores.ts";
-import { isUsedByTidb, oldestTransaction, publishSafePoint } from "../etcd/gc-keys.ts";
+import { etcdOf, isUsedByTidb, oldestTransaction, publishSafePoint } from "../etcd/gc-keys.ts";
 import { keyspaceById, listKeyspaces, withKeyspace } from "./keyspaces.ts";
 
 /** The id of a keyspace with keyspace-level GC, or undefined for the unified GC. */
 export type Scope = number | undefined;
 
-/** The scope that collects a keyspace. Stores of API version 1 know only the unified one. */
-export const scopeOf = ({ keyspaces, stores }: Catalog, id: number | undefined): Scope =>
-  keyspaceById(keyspaces, id)?.safePoints !== undefined && isApiV2(stores) ? id : undefined;
+/** Stores of API version 1 collect by the unified safe points alone, whatever a keyspace's are. */
+export const scopeOf = ({ keyspaces }: Catalog, id: number | undefined): Scope =>
+  keyspaceById(keyspaces, id)?.safePoints === undefined ? undefined : id;
 
-/** The keyspaces with keyspace-level GC, in any state. */
+/** The keyspaces that stores collect by their own safe points, in any state. */
 export const keyspaceScopes = ({ keyspaces, stores }: Catalog): readonly number[] =>
   isApiV2(stores)
     ? listKeyspaces(keyspaces).flatMap(({ id, safePoints }) =>
@@ -39,11 +40,15 @@ export function withSafePoints(catalog: Catalog, scope: Scope, points: SafePoint
     return { ...catalog, safePoints: points, etcd: publishSafePoint(catalog, points) };
   }
   const safePoints = { ...points, barriers: points.barriers.filter(({ global }) => !global) };
-  const source = { etcd: catalog.etcd, safePoints: keyspace.safePoints };
+  const isPublished =
+    points.transaction !== keyspace.safePoints.transaction &&
+    (allows(catalog.level, "keyspace_safe_point_keys") || isUsedByTidb(catalog, scope));
   return {
     ...catalog,
     keyspaces: withKeyspace(catalog.keyspaces, { ...keyspace, safePoints }),
-    etcd: isUsedByTidb(catalog, scope) ? publishSafePoint(source, points, scope) : catalog.etcd,
+    etcd: isPublished
+      ? publishSafePoint({ etcd: etcdOf(catalog), safePoints: keyspace.safePoints }, points, scope)
+      : catalog.etcd,
   };
 }
 

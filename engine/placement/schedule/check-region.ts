@@ -3,7 +3,7 @@ import { PeerRole } from "../../protocol/gen/metapb.ts";
 import { type CallContext, noteProblem } from "../calls/answer.ts";
 import { isJoint, isVoter } from "../catalog/peer.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
-import { bordersWithin } from "../policy/range-index.ts";
+import { bordersWithin, type RangeIndex } from "../policy/range-index.ts";
 import { isValidBorder } from "../policy/validate.ts";
 import { nextStep, stays, type StoreView } from "./checker.ts";
 import { type ClusterView, rulesAt, viewOf } from "./cluster-view.ts";
@@ -94,22 +94,26 @@ export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
   return checkBorders(view, info) === undefined;
 }
 
-/** The split checker: a region must not span the border of a placement rule or a label rule. */
+/** The split checker: a region must not span the border of a rule, a label rule or a keyspace. */
 export function checkBorders(
-  { source: { policy }, settings }: ClusterView,
+  { source: { policy }, settings, keyspaceBoundaries }: ClusterView,
   { region }: RegionInfo,
 ): OperatorPlan | undefined {
-  if (region.isInFlashback || policy.rules.index.size + policy.labels.index.size <= 1)
+  const { rules, labels } = policy;
+  if (region.isInFlashback || rules.index.size + labels.index.size + keyspaceBoundaries.size <= 1)
     return undefined;
-  const ofRules = settings["enable-placement-rules"]
-    ? bordersWithin(policy.rules.index, region, MAX_SPLIT_KEYS)
-    : [];
-  const borders =
-    ofRules.length > 0 ? ofRules : bordersWithin(policy.labels.index, region, MAX_SPLIT_KEYS);
-  const keys = borders.filter((key) => isValidBorder(settings, key));
-  if (keys.length === 0) return undefined;
-  const description = ofRules.length > 0 ? "rule-split-region" : "labeler-split-region";
-  return { description, kind: "split", priority: "medium", steps: [{ type: "split", keys }] };
+  const splitAt = (index: RangeIndex<unknown>, description: string): OperatorPlan | undefined => {
+    const keys = bordersWithin(index, region, MAX_SPLIT_KEYS).filter((key) =>
+      isValidBorder(settings, key),
+    );
+    if (keys.length === 0) return undefined;
+    return { description, kind: "split", priority: "medium", steps: [{ type: "split", keys }] };
+  };
+  return (
+    (settings["enable-placement-rules"] ? splitAt(rules.index, "rule-split-region") : undefined) ??
+    splitAt(labels.index, "labeler-split-region") ??
+    splitAt(keyspaceBoundaries, "keyspace-split-region")
+  );
 }
 
 /**

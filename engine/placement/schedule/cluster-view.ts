@@ -6,12 +6,14 @@ import { idKey } from "../../base/big-endian.ts";
 import type { Key } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
+import * as tree from "../../base/tree.ts";
 import type { Store } from "../../protocol/gen/metapb.ts";
 import type { CallContext } from "../calls/answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { PlacementConfig } from "../config.ts";
+import { keyspaceBoundaries } from "../keyspaces/boundaries.ts";
 import { type SchedulerName, storePolicy, type StorePolicy } from "../policy/policy.ts";
-import { itemsAt } from "../policy/range-index.ts";
+import { itemsAt, type RangeIndex } from "../policy/range-index.ts";
 import { DEFAULT_RULE, isDefaultRule, type Rule } from "../policy/rules.ts";
 import { DEFAULT_SETTINGS, type Settings } from "../policy/settings.ts";
 import type { StoreHealth } from "./checker.ts";
@@ -32,6 +34,9 @@ export interface StoreInfo {
 export interface ClusterView {
   /** What the view was built from. */
   readonly source: Pick<Catalog, "stores" | "policy" | "maxPeerCount">;
+  readonly keyspaceRevision: number;
+  /** Empty with API version 1. */
+  readonly keyspaceBoundaries: RangeIndex<never>;
   /** The monotonic time at which the silence of a store may next change its state. */
   readonly validUntilMs: number;
   readonly settings: Settings;
@@ -80,7 +85,8 @@ export function viewOf(context: CallContext): ClusterView {
     old !== undefined &&
     old.source.stores === catalog.stores &&
     old.source.policy === catalog.policy &&
-    old.source.maxPeerCount === catalog.maxPeerCount;
+    old.source.maxPeerCount === catalog.maxPeerCount &&
+    old.keyspaceRevision === catalog.keyspaces.revision;
   if (isSameSource && now.monotonicMs < old.validUntilMs) return old;
   const view = buildView(context, old);
   updateScheduling(context, { view });
@@ -141,6 +147,8 @@ function buildView(context: CallContext, old: ClusterView | undefined): ClusterV
     : undefined;
   return {
     source: { stores: catalog.stores, policy, maxPeerCount },
+    keyspaceRevision: catalog.keyspaces.revision,
+    keyspaceBoundaries: boundariesOf(catalog, old),
     validUntilMs,
     settings,
     defaultRule: withReplication(stored ?? DEFAULT_RULE, settings),
@@ -149,6 +157,15 @@ function buildView(context: CallContext, old: ClusterView | undefined): ClusterV
       capacities.reduce((sum, bytes) => sum + bytes, 0) / Math.max(capacities.length, 1),
     pools: isUnchanged && old !== undefined ? old.pools : new Map<string, StorePool>(),
   };
+}
+
+function boundariesOf(
+  { stores, keyspaces }: Catalog,
+  old: ClusterView | undefined,
+): RangeIndex<never> {
+  if (!isApiV2(stores)) return tree.empty();
+  const isCurrent = old?.keyspaceRevision === keyspaces.revision && old.keyspaceBoundaries.size > 0;
+  return isCurrent ? old.keyspaceBoundaries : keyspaceBoundaries(keyspaces);
 }
 
 export const withReplication = (rule: Rule, settings: Settings): Rule => ({
