@@ -75,3 +75,10 @@ export function collectorScopes(
     .map((keyspace) => ({ keyspace }));
   return isUsedByTidb(catalog) ? due : [{ excluded: new Set(keyspaces) }, ...due];
 }
+
+/** Whether this member knows a leader, and has applied the log into that leader's term. */
+export const isCaughtUp = (state: PlacementState): boolean =>
+  leaderOf(state) !== undefined &&
+  !state.stopped &&
+  state.snapshots.incoming === undefined &&
+  state.applied.term === state.raft.term;

@@ -32,6 +32,7 @@ export const NOT_LEADER = "not leader";
 
 /** Regions recorded by one command. */
 const MOST_RECORDS = 256;
+const MAX_RECORD_BYTES = 1 << 20;
 
 /** These depend on the leader's own window and timers, so a slow disk need not delay them. */
 const FROM_MEMORY: ReadonlySet<Held["call"]["method"]> = new Set(["Tso", "LeaseKeepAlive"]);
@@ -335,9 +336,12 @@ function recordRegions(turn: Turn): void {
   if (recording || unrecorded.size === 0) return;
   const ids: number[] = [];
   const rest = tree.edit(unrecorded);
+  let bytes = 0;
   for (const [key, id] of tree.entries(unrecorded)) {
     rest.remove(key);
-    if (ids.push(id) === MOST_RECORDS) break;
+    const region = byId(registry, id)?.region;
+    bytes += region === undefined ? 0 : region.startKey.length + region.endKey.length;
+    if (ids.push(id) === MOST_RECORDS || bytes >= MAX_RECORD_BYTES) break;
   }
   const regions = ids
     .map((id) => byId(registry, id))

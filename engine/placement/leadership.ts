@@ -20,6 +20,7 @@ import type { Catalog } from "./catalog/catalog.ts";
 import type { StoreHealth } from "./schedule/checker.ts";
 import type { PlacementConfig } from "./config.ts";
 import { initialScheduling, type Scheduling } from "./schedule/state.ts";
+import type { Growth } from "./policy/size.ts";
 import { begin } from "./oracle.ts";
 import type { Oracle } from "./oracle.ts";
 import type { Registry, RegionInfo } from "./catalog/registry.ts";
@@ -55,7 +56,7 @@ export interface Waiter {
 
 export type Purpose =
   | { readonly type: "call"; readonly ticket: Ticket; readonly call: PlacementCall }
-  | { readonly type: "admin"; readonly ticket: Ticket }
+  | { readonly type: "admin"; readonly ticket: Ticket; readonly growth?: Growth }
   | { readonly type: "burial" }
   | { readonly type: "recovery" }
   | { readonly type: "marks" }

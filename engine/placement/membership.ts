@@ -19,6 +19,7 @@ import {
 } from "./catalog/peers.ts";
 import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
 import type { Purpose } from "./leadership.ts";
+import { MAX_MEMBER_BYTES, textBytes } from "./catalog/limits.ts";
 import type { Turn } from "./turn.ts";
 import { allows } from "../base/features.ts";
 
@@ -80,6 +81,12 @@ export function admitJoining(
       message: "refused a member: too many names; reuse that of a removed member",
       fields,
     });
+    return;
+  }
+  if (textBytes([address.name, ...address.peerUrls, ...address.clientUrls]) > MAX_MEMBER_BYTES) {
+    const message = "refused a member: its name and URLs are too long";
+    const fields = { member, limit: MAX_MEMBER_BYTES };
+    turn.effects.push({ type: "log", level: "warn", message, fields });
     return;
   }
   // Generation 0 is for founders.

@@ -5,7 +5,6 @@
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
-import { StoreState } from "../protocol/gen/metapb.ts";
 import { UNAVAILABLE } from "../protocol/status.ts";
 import { leader, term } from "../raft/query.ts";
 import { refuse } from "./calls/answer.ts";
@@ -14,10 +13,10 @@ import { getClusterInfo, getMembers } from "./calls/cluster.ts";
 import { memberList, status } from "./calls/etcd.ts";
 import { onScheduleOrder, onScheduleTick } from "./admin/commands.ts";
 import { orderRearrangement, orderTransfer } from "./admin/operators.ts";
+import { onStoreStateOrder } from "./admin/stores.ts";
 import { findPeer, presentMembers, memberOf } from "./catalog/peers.ts";
 import { announcePeers, continueJoining, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
-import { loadOf } from "./catalog/registry.ts";
 import { promoteLearner, removeMember, transferLeadership } from "./membership.ts";
 import { onRecoveryOrder } from "./recovery/orders.ts";
 import { tickUnsafeRecovery } from "./recovery/rounds.ts";
@@ -188,20 +187,8 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
   const { leadership } = turn.draft;
   if (leadership === undefined || !leadership.ready) return done(NOT_LEADER);
   switch (order.type) {
-    case "set_store_state": {
-      const load = loadOf(leadership.registry, order.store);
-      if (order.state === "tombstone" && load.peers > 0) {
-        return done(`store ${order.store} still has ${load.peers} peers`);
-      }
-      const command = {
-        type: "set_store_state",
-        store: order.store,
-        state: STATES[order.state],
-        destroyed: order.destroyed ?? false,
-      } as const;
-      turn.proposals.push({ command, purpose: { type: "admin", ticket } });
-      return undefined;
-    }
+    case "set_store_state":
+      return onStoreStateOrder(turn, ticket, order);
     case "change_policy":
     case "add_operator":
     case "cancel_operator":
@@ -231,9 +218,3 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
       return unreachable(order);
   }
 }
-
-const STATES = {
-  up: StoreState.Up,
-  offline: StoreState.Offline,
-  tombstone: StoreState.Tombstone,
-} as const;

@@ -4,6 +4,7 @@ import type { Queue } from "../base/queue.ts";
 import type { Now } from "../base/time.ts";
 import type { RaftInput } from "../raft/types.ts";
 import type { Answer, CallContext } from "./calls/answer.ts";
+import { checkQuotas } from "./calls/quotas.ts";
 import { assert, unreachable } from "../base/assert.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import type { Command } from "./catalog/command.ts";
@@ -112,9 +113,12 @@ export function deliver(turn: Turn, ticket: Ticket, call: PlacementCall, answer:
     case "refuse":
       turn.effects.push({ type: "refuse", ticket, code: answer.code, message: answer.message });
       return true;
-    case "propose":
+    case "propose": {
+      const instead = checkQuotas(turn, call, answer.command);
+      if (instead !== undefined) return deliver(turn, ticket, call, instead);
       turn.proposals.push({ command: answer.command, purpose: { type: "call", ticket, call } });
       return true;
+    }
     case "split":
       withContext(turn, (context) => startSplitJob(context, ticket, answer.request));
       return true;

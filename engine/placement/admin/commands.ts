@@ -2,10 +2,12 @@
 import { unreachable } from "../../base/assert.ts";
 import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
+import { pendingPurposes } from "../calls/quotas.ts";
 import { applyPolicy } from "../policy/apply.ts";
 import { changesTuple, readChanges } from "../policy/codec.ts";
 import type { PolicyChange } from "../policy/policy.ts";
 import { isLive } from "../policy/region-labels.ts";
+import { type Growth, growthOf, sizeProblem } from "../policy/size.ts";
 import { changeProblem } from "../policy/validate.ts";
 import { settingsOf } from "../schedule/cluster-view.ts";
 import { tickScheduling } from "../schedule/coordinator.ts";
@@ -36,11 +38,13 @@ export function onScheduleOrder(turn: Turn, ticket: Ticket, order: ScheduleOrder
         const changes = order.changes.map((change) =>
           withStartTimes(change, Math.floor(turn.now.wallMs)),
         );
-        const problem = policyProblem(turn, changes);
+        const problem =
+          policyProblem(turn, changes) ??
+          sizeProblem(context.catalog, changes, pendingGrowth(turn));
         if (problem !== undefined) return done(problem);
         turn.proposals.push({
           command: { type: "change_policy", changes },
-          purpose: { type: "admin", ticket },
+          purpose: { type: "admin", ticket, growth: growthOf(changes) },
         });
         return undefined;
       }
@@ -77,6 +81,16 @@ export function onScheduleTick(turn: Turn): void {
       purpose: { type: "label_expiry" },
     });
   });
+}
+
+function pendingGrowth(turn: Turn): Growth {
+  const total = { policy: 0, stores: 0 };
+  for (const purpose of pendingPurposes(turn)) {
+    if (purpose.type !== "admin") continue;
+    total.policy += purpose.growth?.policy ?? 0;
+    total.stores += purpose.growth?.stores ?? 0;
+  }
+  return total;
 }
 
 function withStartTimes(change: PolicyChange, wallMs: number): PolicyChange {

@@ -28,7 +28,7 @@ import {
 import { peerOn } from "../schedule/order.ts";
 import { advance } from "../schedule/progress.ts";
 import { requestScatter } from "../schedule/scatter.ts";
-import { bordersFor, NEEDS_UPGRADE } from "../schedule/split-jobs.ts";
+import { bordersFor, NEEDS_UPGRADE, splitKeysProblem } from "../schedule/split-jobs.ts";
 import type { OperatorRequest } from "./types.ts";
 import type { Leadership } from "../leadership.ts";
 import { requestMerge } from "../schedule/merge-checker.ts";
@@ -98,6 +98,8 @@ function stepsFor(
       if (request.keys.length > MAX_SPLIT_KEYS)
         return `at most ${MAX_SPLIT_KEYS} split keys are allowed`;
       if (request.keys.some((key) => key.length === 0)) return "a split key must not be empty";
+      const problem = splitKeysProblem(request.keys);
+      if (problem !== undefined) return problem;
       const keys = bordersFor(context, request.keys);
       const outside = keys.find((key) => key === startKey || !inRange(key, startKey, endKey));
       return outside === undefined

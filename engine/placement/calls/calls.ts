@@ -26,6 +26,7 @@ import { checkTimestamp } from "./timestamp-check.ts";
 import { proposeEtcd, startKeyCall } from "../etcd/key-call.ts";
 import * as leases from "../etcd/leases.ts";
 import { acquireTokenBuckets } from "../resource-groups/calls.ts";
+import { checkRequestLimits } from "./request-limits.ts";
 import { checkScope } from "./gc-scope.ts";
 import { markOf } from "../recovery/old-copies.ts";
 
@@ -164,6 +165,7 @@ export function answer(context: CallContext, call: PlacementCall): Answer {
     return failure(context.catalog, method as keyof PdMethods, "not_bootstrapped", message);
   }
   return (
+    checkRequestLimits(context, call) ??
     checkTimestamp(context, call) ??
     checkScope(context.catalog, call) ??
     handler(context, call.request)

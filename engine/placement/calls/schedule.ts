@@ -21,18 +21,12 @@ import type { Answer, CallContext } from "./answer.ts";
 import { isUnrecorded, takeIds } from "../leadership.ts";
 import { dispatch } from "../schedule/dispatch.ts";
 import { orderFields } from "../schedule/order.ts";
-import { byId, byKey, isNewerEpoch, put, versionOf } from "../catalog/registry.ts";
+import { byId, byKey, isNewerEpoch, put, size, versionOf } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 import { reportsAfter } from "../resolved.ts";
+import { MAX_REGION_PEERS, MAX_REGIONS } from "../catalog/limits.ts";
+import { MAX_SPLITS } from "./request-limits.ts";
 import { noteVersion } from "../schedule/merge-checker.ts";
-
-/**
- * A split into more regions than this is a mistake of the caller. client-go splits a region at up
- * to 2048 keys at once.
- */
-const MOST_SPLITS = 4096;
-/** A region of more peers than this is none. */
-const MOST_PEERS = 100;
 
 /** A region's leader reports, and is answered with the next order, if there is one. */
 export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRequest): Answer {
@@ -113,8 +107,8 @@ export function askSplit(context: CallContext, request: AskSplitRequest): Answer
 
 export function askBatchSplit(context: CallContext, request: AskBatchSplitRequest): Answer {
   const { region, splitCount } = request;
-  if (region === undefined || splitCount === 0 || splitCount > MOST_SPLITS) {
-    return refuse(INVALID_ARGUMENT, `a split is of a region into 1 to ${MOST_SPLITS} more`);
+  if (region === undefined || splitCount === 0 || splitCount > MAX_SPLITS) {
+    return refuse(INVALID_ARGUMENT, `a split is of a region into 1 to ${MAX_SPLITS} more`);
   }
   const problem = splitProblem(context, region);
   if (problem !== undefined) return failure(context.catalog, "AskBatchSplit", "unknown", problem);
@@ -126,7 +120,9 @@ export function askBatchSplit(context: CallContext, request: AskBatchSplitReques
 
 /** Why `region` may not be split: it is no region, or has already become another one. */
 function splitProblem(context: CallContext, region: Region): string | undefined {
-  if (region.peers.length > MOST_PEERS) return `invalid region: ${region.peers.length} peers`;
+  if (region.peers.length > MAX_REGION_PEERS) return `invalid region: ${region.peers.length} peers`;
+  if (size(context.leadership.registry) >= MAX_REGIONS)
+    return `the cluster has reached its limit of ${MAX_REGIONS} regions`;
   const known = byId(context.leadership.registry, region.id);
   if (known === undefined || !isNewerEpoch(known.region, region)) return undefined;
   return `invalid region, current epoch is newer: region ${region.id}`;

@@ -3,6 +3,7 @@ import { unreachable } from "../../base/assert.ts";
 import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";
 import { ceilMemcomparable } from "../../base/memcomparable.ts";
 import { type Store, StoreState } from "../../protocol/gen/metapb.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../catalog/limits.ts";
 import { type PolicyChange, SCHEDULER_NAMES } from "./policy.ts";
 import { isEmptySpan } from "./range-index.ts";
 import type { LabelRule } from "./region-labels.ts";
@@ -142,6 +143,10 @@ function labelRuleProblem({ id, labels, ranges }: LabelRule): string | undefined
   if (labels.some(({ key, value }) => key === "" || value === ""))
     return `label rule ${id} has an empty label key or value`;
   if (ranges.length === 0) return `label rule ${id} has no key ranges`;
+  if (
+    ranges.some((span) => Math.max(span.startKey.length, span.endKey.length) > MAX_SPLIT_KEY_BYTES)
+  )
+    return `label rule ${id} has a key of more than ${MAX_SPLIT_KEY_BYTES} bytes`;
   return ranges.some(isEmptySpan)
     ? `label rule ${id}: the end key must be greater than the start key`
     : undefined;

@@ -6,6 +6,7 @@ import { EMPTY_KEY, inRange, type Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { ceilMemcomparable } from "../../base/memcomparable.ts";
 import { type CallContext, header } from "../calls/answer.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../catalog/limits.ts";
 import { byKey } from "../catalog/registry.ts";
 import { compareText } from "../policy/range-index.ts";
 import type { PlacementEffect } from "../types.ts";
@@ -33,6 +34,7 @@ export interface SplitJob extends SplitRequest {
 
 const MAX_JOBS = 64;
 const MAX_JOB_KEYS = 16_384;
+const MAX_JOB_BYTES = 4 << 20;
 const KEYS_PER_TICK = 256;
 const TIMEOUT_MS = 60_000;
 
@@ -47,9 +49,20 @@ export function bordersFor(context: CallContext, keys: readonly Key[]): readonly
   return [...new Set(borders)].sort(compareText);
 }
 
+export function splitKeysProblem(keys: readonly Key[]): string | undefined {
+  if (keys.some(({ length }) => length > MAX_SPLIT_KEY_BYTES))
+    return `a split key may have ${MAX_SPLIT_KEY_BYTES} bytes`;
+  const bytes = keys.reduce((sum, { length }) => sum + length, 0);
+  return bytes > MAX_JOB_BYTES
+    ? `the split keys may have ${MAX_JOB_BYTES} bytes in all`
+    : undefined;
+}
+
 export function splitJobProblem(context: CallContext, keys: readonly Key[]): string | undefined {
   if (!canSchedule(context)) return `splitting is ${NEEDS_UPGRADE}`;
   if (keys.length > MAX_JOB_KEYS) return `at most ${MAX_JOB_KEYS} split keys are allowed`;
+  const problem = splitKeysProblem(keys);
+  if (problem !== undefined) return problem;
   return context.leadership.scheduling.splitJobs.length < MAX_JOBS
     ? undefined
     : "too many split requests are running";

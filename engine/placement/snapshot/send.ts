@@ -13,6 +13,10 @@ import { updateSnapshots } from "./writer.ts";
 /** Election timeouts without progress after which either side gives a transfer up. */
 export const STALLED_TIMEOUTS = 5;
 
+/** A large chunk gets this long to arrive and be stored. Copies of it would only delay it. */
+const MS_PER_MIB = 500;
+const MIB = 1 << 20;
+
 export function sendChunk(turn: Turn, transfer: Outgoing): void {
   const { to, term, metadata, sequence, chunk } = transfer;
   const last = chunk.next === undefined;
@@ -43,10 +47,12 @@ export function tickSending(turn: Turn): void {
   const { config, leadership, snapshots } = turn.draft;
   const { monotonicMs } = turn.now;
   for (const transfer of snapshots.outgoing) {
+    const transitMs = Math.floor(transfer.chunk.bytes.length / MIB) * MS_PER_MIB;
     const isStalled =
-      monotonicMs - transfer.firstSentMs > STALLED_TIMEOUTS * config.raft.electionMs;
+      monotonicMs - transfer.firstSentMs >
+      STALLED_TIMEOUTS * config.raft.electionMs + 2 * transitMs;
     if (isStalled || leadership?.term !== transfer.term) finish(turn, transfer, false);
-    else if (monotonicMs - transfer.lastSentMs > 2 * config.raft.heartbeatMs)
+    else if (monotonicMs - transfer.lastSentMs > 2 * config.raft.heartbeatMs + transitMs)
       sendChunk(turn, transfer);
   }
 }
