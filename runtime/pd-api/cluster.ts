@@ -14,7 +14,8 @@ export function clusterRoutes({ driver }: ApiContext): Resource {
   const startedAt = Math.floor(Date.now() / 1000);
   return {
     "GET /ping": () => text(""),
-    "GET /version": () => json({ version }),
+    // Tools choose what they call by PD's version.
+    "GET /version": () => json({ version: driver.state.config.version, rutile_version: version }),
     "GET /status": () => json({ version, start_timestamp: startedAt, name: "Rutile" }),
     "GET /cluster": () =>
       json({ id: driver.state.catalog.clusterId ?? 0n, max_peer_count: maxReplicas(driver.state) }),
@@ -27,6 +28,12 @@ export function clusterRoutes({ driver }: ApiContext): Resource {
 export function healthPage(state: PlacementState): Page {
   const health = engine.leaderOf(state) !== undefined && !state.stopped;
   return json({ health: String(health) }, health ? 200 : 503);
+}
+
+/** PD's readiness, which a rolling restart waits for. As in PD, its failure is a 500. */
+export function readyPage(state: PlacementState, isVerbose: boolean): Page {
+  const ready = engine.isCaughtUp(state);
+  return json(isVerbose ? { region_loaded: ready } : null, ready ? 200 : 500);
 }
 
 const maxReplicas = ({ catalog, config }: PlacementState): number =>

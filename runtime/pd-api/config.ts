@@ -34,6 +34,8 @@ import type { Fields } from "./input.ts";
 type Section = SettingSpec["section"];
 
 const NAMES = Object.keys(SETTINGS) as readonly SettingName[];
+/** TiUP asks which member runs TiDB Dashboard. */
+const NO_DASHBOARD = "none";
 const SECTIONS: readonly Section[] = ["schedule", "replication", "pd-server"];
 
 export function configRoutes(api: ApiContext): Resource {
@@ -94,7 +96,8 @@ function sectionJson(settings: Settings, section: Section): Fields {
     return SETTINGS[name].kind === "duration" ? duration(value) : value;
   };
   const names = NAMES.filter((name) => SETTINGS[name].section === section);
-  return Object.fromEntries(names.map((name) => [name, print(name)]));
+  const fields = Object.fromEntries(names.map((name) => [name, print(name)]));
+  return section === "pd-server" ? { ...fields, "dashboard-address": NO_DASHBOARD } : fields;
 }
 
 /** Takes `name`, `section.name`, and sections as objects. A fixed item may repeat its value. */
@@ -106,6 +109,11 @@ function parseSettings(fields: Fields, fixed: Fields): Partial<Settings> {
       return;
     }
     const name = path.slice(path.indexOf(".") + 1);
+    if (name === "dashboard-address") {
+      if (value !== NO_DASHBOARD)
+        badRequest(`${name} must be "none": TiDB Dashboard is not served`);
+      return;
+    }
     if (!isSettingName(name)) {
       const nearest = nearestName(name.slice(0, 100), NAMES);
       badRequest(

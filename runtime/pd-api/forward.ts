@@ -62,7 +62,9 @@ function forward(url: string, request: HttpRequest, tls: NodeTls | undefined): P
     });
     outgoing.once("response", (response) => {
       const type = response.headers["content-type"] ?? JSON_TYPE;
-      resolve({ status: response.statusCode ?? 502, type, body: "", chunks: response });
+      const { warning } = response.headers;
+      const page = { status: response.statusCode ?? 502, type, body: "", chunks: response };
+      resolve(warning === undefined ? page : { ...page, headers: { warning } });
     });
     outgoing.end(body);
   });

@@ -5,7 +5,7 @@ import type { Member } from "../../engine/placement/index.ts";
 import { readClocks } from "../clock.ts";
 import { json, type Page } from "../http/server.ts";
 import type { ApiContext, Resource } from "./context.ts";
-import { badRequest, unsigned } from "./input.ts";
+import { badRequest, bodyOf, integer, record, unsigned } from "./input.ts";
 
 type Admin = Pick<ApiContext, "driver" | "order">;
 
@@ -26,7 +26,15 @@ export function memberChangeRoutes(api: ApiContext): Resource {
         text,
       );
     },
-    "POST /members/name/*": () => badRequest("leader priorities are not supported"),
+    "POST /members/name/*": (name, _, request) => {
+      if (named(name) === undefined) return unknownMember(name);
+      const { "leader-priority": priority } = record(bodyOf(request), "the request body", [
+        "leader-priority",
+      ]);
+      if (integer(priority, "leader-priority") !== 0)
+        badRequest("leader priorities other than 0 are not supported");
+      return json("success");
+    },
     "POST /leader/resign": () => transfer(undefined, "The resign command is submitted."),
     "POST /leader/transfer/*": (name) => {
       const member = named(name);

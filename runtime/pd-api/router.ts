@@ -1,7 +1,7 @@
 /** PD's HTTP API, on the client port. Each resource has its own file and is listed here. */
-import { stringify } from "../http/server.ts";
+import { stringify, text } from "../http/server.ts";
 import type { Answer, Routes } from "../http/server.ts";
-import { clusterRoutes, healthPage } from "./cluster.ts";
+import { clusterRoutes, healthPage, readyPage } from "./cluster.ts";
 import { configRoutes } from "./config.ts";
 import type { ApiContext, Resource } from "./context.ts";
 import { CALLER, onLeader } from "./forward.ts";
@@ -50,7 +50,12 @@ const ON_LEADER: Resources = [
 const FOLLOWER_READS: Resources = [configRoutes, regionRoutes];
 
 export function pdApiRoutes(api: ApiContext): Routes {
-  const routes = new Map<string, Answer>([["/health", () => healthPage(api.driver.state)]]);
+  const routes = new Map<string, Answer>([
+    ["/health", () => healthPage(api.driver.state)],
+    ["/pd/ping", () => text("")],
+    ["/pd/api/v2/ready", (_, query) => readyPage(api.driver.state, query.has("verbose"))],
+    ["/pd/api/v2/readyz", () => readyPage(api.driver.state, false)],
+  ]);
   for (const resource of [...LOCAL, ...ON_LEADER]) {
     for (const [route, answer] of Object.entries(resource(api))) {
       const version = resource === affinityRoutes || resource === keyspaceRoutes ? "v2" : "v1";

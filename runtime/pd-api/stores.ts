@@ -1,6 +1,7 @@
 /** Lists stores and their labels, and changes a store's state. */
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { StoreStatus } from "../../engine/placement/admin/queries.ts";
+import { removalWarning } from "../../engine/placement/admin/stores.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import type { Store, StoreLabel } from "../../engine/protocol/gen/metapb.ts";
 import { json } from "../http/server.ts";
@@ -33,20 +34,18 @@ export function storeRoutes(api: ApiContext): Resource {
     },
     "GET /store/*": (id) =>
       json(storeJson(statuses().find(({ store }) => String(store.id) === id) ?? notFound(id))),
-    "DELETE /store/*": (id, query) => {
-      const store = findStore(driver.state, id).id;
-      // As in PD, the parameter counts whatever its value is.
-      const change = { store, state: "offline", destroyed: query.has("force") } as const;
-      return submit(api, { type: "set_store_state", ...change }, "The store is set as Offline.");
-    },
+    // As in PD, the parameter counts whatever its value is.
+    "DELETE /store/*": (id, query) =>
+      remove(api, id, query.has("force"), "The store is set as Offline."),
     "POST /store/*/state": (id, query) => {
       const state = query.get("state")?.toLowerCase();
       if (state !== "up" && state !== "offline") badRequest("invalid state, must be Up or Offline");
-      const store = findStore(driver.state, id).id;
+      const done = "The store's state is updated.";
+      if (state === "offline") return remove(api, id, false, done);
       return submit(
         api,
-        { type: "set_store_state", store, state },
-        "The store's state is updated.",
+        { type: "set_store_state", store: findStore(driver.state, id).id, state },
+        done,
       );
     },
     "GET /labels": () => {
@@ -59,6 +58,23 @@ export function storeRoutes(api: ApiContext): Resource {
       return listing(({ store }) => store.labels.some((label) => found.has(label)));
     },
   };
+}
+
+async function remove(
+  api: ApiContext,
+  id: string,
+  destroyed: boolean,
+  done: string,
+): Promise<Page> {
+  const store = findStore(api.driver.state, id).id;
+  const warning = removalWarning(api.driver.state, store);
+  const page = await submit(
+    api,
+    { type: "set_store_state", store, state: "offline", destroyed },
+    done,
+  );
+  if (warning === undefined || page.status !== 200) return page;
+  return { ...page, headers: { warning: `299 - "${warning}"` } };
 }
 
 export const findStore = ({ catalog }: PlacementState, id: string): Store =>

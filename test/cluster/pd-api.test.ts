@@ -56,6 +56,7 @@ const BAD_REQUESTS: readonly (readonly [route: string, body: unknown, cause: str
   ["POST /schedulers", { name: "evict-leader-scheduler", store_id: 999 }, "store 999 not found"],
   ["POST /operators", { name: "add-peer", region_id: -1, store_id: 1 }, "region_id must be"],
   ["POST /stores/limit", { rate: -1 }, "rate must be"],
+  ["POST /config", { "dashboard-address": "auto" }, "Dashboard is not served"],
   ["GET /stores?state=7", undefined, "state must be"],
   ["GET /labels/stores?name=(", undefined, "invalid pattern"],
 ];
@@ -212,6 +213,20 @@ async function checkMergeAndScatter({ send, ok, regions }: Api): Promise<void> {
   assert.equal(scattered, { "processed-percentage": 100 });
 }
 
+/** What TiUP and TiDB Operator call for a rolling restart and a scale-in. */
+async function checkDeploymentTools({ send, ok, leader, stores: [store] }: Api): Promise<void> {
+  for (const path of ["ping", "api/v2/ready", "api/v2/readyz"])
+    assert.is((await fetch(`${leader}/pd/${path}`)).status, 200, path);
+  assert.match(await send("GET /version"), '"version":"v8.5.0"');
+  assert.match(await send("GET /config/pd-server"), '"dashboard-address":"none"');
+  const { name } = await ok<{ name: string }>("GET /leader");
+  await ok(`POST /members/name/${name}`, { "leader-priority": 0 });
+  assert.match(await send(`POST /members/name/${name}`, { "leader-priority": 1 }), /^400 /);
+  await ok("POST /config", { "max-replicas": 4 });
+  const removal = await fetch(`${leader}/pd/api/v1/store/${store}`, { method: "DELETE" });
+  assert.match(`${removal.status} ${removal.headers.get("warning")}`, /^200 299 .*stays Offline/);
+}
+
 test("each resource reads and changes the cluster; a bad request changes nothing", () =>
   withApi(async (api) => {
     const { cluster, send, ok, leader } = api;
@@ -238,6 +253,7 @@ test("each resource reads and changes the cluster; a bad request changes nothing
     assert.match(metrics, 'type="store_up_count"} 3');
     assert.match(metrics, 'type="store_down_count"} 1');
     assert.match(metrics, 'type="admin-transfer-leader",event="finish"} 1');
+    await checkDeploymentTools(api);
   }));
 
 test.run();
