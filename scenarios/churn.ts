@@ -32,12 +32,14 @@ export const churn: Scenario = {
   livenessMs: 60_000,
   settings: "drawn",
   extreme: ["spaceCheckMs", "segmentBytes"],
+  deviations: { "store.region.raw.ttlEnabled": "the workload writes values that expire" },
 };
 
 export const churnTransactions: Scenario = {
   ...churn,
   name: "churn-transactions",
   summary: "transactions delete their data; GC must give the disk space back",
+  deviations: {},
   workload: {
     ...churn.workload,
     registers: 0,

@@ -9,4 +9,8 @@ export const keyspaces: Scenario = {
   network: "calm",
   safetyMs: 12_000,
   extreme: [...merges.extreme, "placementCheckpointEntries"],
+  deviations: {
+    "store.region.raw.apiV2": "keyspaces need API version 2",
+    "store.region.raw.ttlEnabled": "API version 2 needs TTL",
+  },
 };

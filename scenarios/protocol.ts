@@ -1,4 +1,5 @@
 /** Requests as other clients send them, with every reply compared with a model. */
+import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { NO_WORKLOAD } from "../sim/scenario.ts";
 import type { Fault, Scenario } from "../sim/scenario.ts";
 
@@ -43,6 +44,9 @@ const FAULTS: readonly Fault[] = [
   },
 ];
 
+/** Rounds without faults expect every request to succeed, so PD must not merge during the run. */
+const NO_MERGES = { mergeIntervalMs: DEFAULT_SETTINGS["split-merge-interval"] };
+
 const protocolTransactions: Scenario = {
   name: "protocol-transactions",
   summary:
@@ -55,6 +59,7 @@ const protocolTransactions: Scenario = {
   livenessMs: 60_000,
   settings: "drawn",
   extreme: [],
+  knobs: NO_MERGES,
 };
 
 const protocolFaults: Scenario = {
@@ -64,6 +69,7 @@ const protocolFaults: Scenario = {
   cluster: { stores: [3, 3, 4], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, protocol: "contention", thinkMs: 10, splits: 6 },
   faults: FAULTS,
+  knobs: {},
   safetyMs: 10_000,
 };
 
@@ -76,7 +82,8 @@ const protocolScheduler: Scenario = {
   workload: { ...NO_WORKLOAD, protocol: "scheduler", thinkMs: 10, splits: 5 },
   safetyMs: 15_000,
   settings: "usual",
-  knobs: { regionHeartbeatMs: 200, resolveMs: 200 },
+  knobs: { ...NO_MERGES, regionHeartbeatMs: 200, resolveMs: 200, schedulers: false },
+  deviations: { "placement.schedulers": "the rounds place the leaders, and time the replies" },
 };
 
 const protocolRaw: Scenario = {
@@ -84,8 +91,11 @@ const protocolRaw: Scenario = {
   name: "protocol-raw",
   summary: "every raw RPC and the raw client, with TTLs and range deletes, under faults",
   workload: { ...NO_WORKLOAD, protocol: "raw", thinkMs: 10, splits: 8 },
-  // Otherwise a store may remove a value that is still live by the next leader's clock.
   knobs: { spaceCheckMs: 0 },
+  deviations: {
+    "store.region.raw.ttlEnabled": "the workload writes values that expire",
+    "store.space.checkMs": "a store may remove a value that is live by the next leader's clock",
+  },
 };
 
 const protocolPlacement: Scenario = {

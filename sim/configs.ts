@@ -1,19 +1,17 @@
 /**
- * The settings of simulated servers: a real node's defaults, as far as the seed has not drawn
- * others.
+ * The settings of simulated servers: the engine's defaults, with the seed's sizes, times and
+ * switches. `test/sim/config-rules.ts` says how each field may differ from production.
  */
 import type { PeerId } from "../engine/base/ids.ts";
-import type { PlacementConfig } from "../engine/placement/config.ts";
+import { DEFAULT_CONFIG, type PlacementConfig } from "../engine/placement/config.ts";
+import type { Settings } from "../engine/placement/policy/settings.ts";
 import type { Member } from "../engine/placement/types.ts";
 import type { SharedConfig } from "../engine/raft/config.ts";
 import type { StorageConfig } from "../engine/storage/types.ts";
+import { DEFAULT_STORE, splitLimit, type StoreSettings } from "../engine/store/defaults.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
 import type { Knobs } from "./knobs.ts";
-import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
-import { allows } from "../engine/base/features.ts";
-import { DEFAULT_SCHEDULERS } from "../engine/placement/policy/policy.ts";
-import { MAX_STORE_LIMIT } from "../engine/placement/policy/settings.ts";
-import { DEFAULT_LOAD } from "../engine/store/load/state.ts";
+import { oldPlacementConfig, oldStoreConfig, replaysOldSchedule } from "./old-schedules.ts";
 
 /** Where everything is frozen eagerly: what an entry or two take. */
 const EAGER_BYTES = 300;
@@ -30,106 +28,107 @@ const rackOf = (i: number): { readonly key: string; readonly value: string } => 
 });
 
 export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig {
-  return {
+  const settings = storeSettings(knobs);
+  const config: StoreConfig = {
+    ...(knobs.productionTimers ? settings : withShortTimers(settings, knobs)),
     address: `store${i + 1}:20160`,
     statusAddress: `store${i + 1}:20180`,
-    version: "8.5.0",
     labels: [{ key: "host", value: `host${i + 1}` }, ...(knobs.spreadsReplicas ? [rackOf(i)] : [])],
     capacityBytes: 1 << 30,
     seed,
+  };
+  return replaysOldSchedule(knobs) ? oldStoreConfig(config, knobs) : config;
+}
+
+function storeSettings(knobs: Knobs): StoreSettings {
+  const { collection, space, load, pessimistic, reads, hibernation, region } = DEFAULT_STORE;
+  return {
+    ...DEFAULT_STORE,
     tickMs: knobs.tickMs,
     storeHeartbeatMs: knobs.storeHeartbeatMs,
     regionHeartbeatMs: knobs.regionHeartbeatMs,
-    resolveMs: knobs.resolveMs,
-    collection: { pollMs: knobs.pollMs, sweepRecords: knobs.sweepRecords, inCompactions: true },
-    space: {
-      checkMs: knobs.spaceCheckMs,
-      logBytes: 1 << 15,
-      gcSpeedup: knobs.spaceCheckMs === 0 ? 1 : 8,
+    resolveMs: knobs.resolvedTs ? knobs.resolveMs : 0,
+    collection: {
+      ...collection,
+      pollMs: knobs.pollMs,
+      sweepRecords: knobs.sweepRecords,
+      inCompactions: knobs.compactionFilter,
     },
+    space: { ...space, checkMs: knobs.spaceCheckMs, logBytes: 1 << 15 },
     split: splitConfig(knobs),
-    load: knobs.balances
-      ? { ...DEFAULT_LOAD, splitQps: 60, detectMs: 3000, inspectMs: 40 }
-      : DEFAULT_LOAD,
+    load: knobs.balances ? { ...load, splitQps: 60 } : load,
     maxTombstones: knobs.maxTombstones,
     memtableBytes: knobs.freezesEagerly ? EAGER_BYTES : knobs.memtableBytes,
     cacheBytes: knobs.cacheBytes,
-    throttle: {
-      softFrozenBytes: 2 * knobs.memtableBytes,
-      hardFrozenBytes: 6 * knobs.memtableBytes,
-      softTables: 3 * knobs.levelZeroTables,
-      hardTables: 8 * knobs.levelZeroTables,
-      softDebtBytes: 4 * knobs.levelBytes,
-      hardDebtBytes: 64 * knobs.levelBytes,
-      bytesPerSecond: knobs.admittedBytesPerSecond,
-      lineBytes: knobs.lineBytes,
-      lineMs: 1000,
-      memoryBytes: knobs.memoryBytes,
-      reserveBytes: knobs.reserveBytes,
-    },
+    throttle: throttleConfig(knobs),
     freezeLogBytes: knobs.freezesEagerly ? EAGER_BYTES : knobs.freezeLogBytes,
     pessimistic: {
+      ...pessimistic,
       inMemory: knobs.inMemoryLocks,
       regionBytes: 1024,
       storeBytes: 4096,
       pipelined: knobs.pipelinedLocks,
       waitMs: knobs.lockWaitMs,
-      wakeDelayMs: 20,
     },
     reads: {
+      ...reads,
       sliceWork: knobs.readSliceWork,
       stepWork: 8 * knobs.readSliceWork,
-      resumeWork: 8 * knobs.readSliceWork,
+      resumeWork: 2 * knobs.readSliceWork,
       replyBytes: 64 << 20,
     },
-    hibernation: { idleMs: knobs.hibernateMs, checkMs: 2 * knobs.electionMs },
-    maxTs: { action: "error", syncMs: 15_000, driftMs: 60_000 },
+    hibernation:
+      hibernation && knobs.hibernates ? { ...hibernation, idleMs: knobs.hibernateMs } : undefined,
     region: {
-      raft: raftConfig(knobs, knobs.checkQuorum),
+      ...region,
+      raft: { ...raftConfig(region.raft, knobs), checkQuorum: knobs.checkQuorum },
       raw: { ttlEnabled: knobs.ttlEnabled },
       maxKeyBytes: 4096,
-      maxEntryBytes: 8 << 20,
       batchBytes: knobs.batchBytes,
       chunkBytes: knobs.chunkBytes,
       chunkRetryMs: knobs.chunkRetryMs,
       snapshotGiveUpMs: knobs.snapshotGiveUpMs,
-      readTimeoutMs: 2000,
-      downAfterMs: 5000,
       retainedEntries: knobs.retainedEntries,
     },
-    storage: storageConfig(knobs),
+    storage: storageConfig(DEFAULT_STORE.storage, knobs),
   };
 }
+
+/** Shortens the timers that have no knob, so that they expire within a run. */
+function withShortTimers(settings: StoreSettings, knobs: Knobs): StoreSettings {
+  const { split, load, throttle, hibernation, region } = settings;
+  return {
+    ...settings,
+    split: { ...split, checkMs: 1000 },
+    load: knobs.balances ? { ...load, detectMs: 3000, inspectMs: 40 } : load,
+    throttle: { ...throttle, lineMs: 1000 },
+    hibernation: hibernation && { ...hibernation, checkMs: 2 * knobs.electionMs },
+    region: { ...region, downAfterMs: 5000 },
+  };
+}
+
+const throttleConfig = (knobs: Knobs): StoreConfig["throttle"] => ({
+  ...DEFAULT_STORE.throttle,
+  softFrozenBytes: 2 * knobs.memtableBytes,
+  hardFrozenBytes: 6 * knobs.memtableBytes,
+  softTables: 3 * knobs.levelZeroTables,
+  hardTables: 8 * knobs.levelZeroTables,
+  softDebtBytes: 4 * knobs.levelBytes,
+  hardDebtBytes: 64 * knobs.levelBytes,
+  bytesPerSecond: knobs.admittedBytesPerSecond,
+  lineBytes: knobs.lineBytes,
+  memoryBytes: knobs.memoryBytes,
+  reserveBytes: knobs.reserveBytes,
+});
 
 /** An entry has about so many bytes that now one limit is reached first, now the other. */
-function splitConfig({
-  regionEntries,
-  mergeIntervalMs,
-  featureLevel,
-  valueBytes,
-}: Knobs): StoreConfig["split"] {
-  const bytes = regionEntries * (valueBytes + 60);
-  return {
-    checkMs: 1000,
-    bytes: { max: 1.5 * bytes, part: bytes },
-    keys: { max: 1.5 * regionEntries, part: regionEntries },
-    atOnce: 3,
-    rawBorders: mergeIntervalMs === 0 || !allows(featureLevel, "region_merge"),
-  };
-}
-
-/** Low enough to be reached with a few empty regions. */
-const tightLimits = ({ storeLimit }: Knobs): Readonly<Record<string, number>> => ({
-  "default-add-peer-limit": storeLimit,
-  "default-remove-peer-limit": storeLimit,
-  "leader-schedule-limit": 2,
-  "region-schedule-limit": 3,
-  "replica-schedule-limit": 8,
+const splitConfig = ({ regionEntries, valueBytes, rawBorders }: Knobs): StoreConfig["split"] => ({
+  ...DEFAULT_STORE.split,
+  bytes: splitLimit(regionEntries * (valueBytes + 60)),
+  keys: splitLimit(regionEntries),
+  atOnce: 3,
+  ...(rawBorders ? { rawBorders } : {}),
 });
-const NO_LIMITS = {
-  "default-add-peer-limit": MAX_STORE_LIMIT,
-  "default-remove-peer-limit": MAX_STORE_LIMIT,
-};
 
 export function placementConfig(
   knobs: Knobs,
@@ -137,41 +136,55 @@ export function placementConfig(
   i: number,
   seed: number,
 ): PlacementConfig {
-  const { holdMs, version } = DEFAULT_CONFIG;
-  return {
+  const raft = raftConfig(DEFAULT_CONFIG.raft, knobs);
+  const config: PlacementConfig = {
+    ...DEFAULT_CONFIG,
     members,
     id: (i + 1) as PeerId,
     seed,
     clusterIdSeed: BigInt(seed) + 1n,
-    // The driver grants timestamps under its lease, which needs check-quorum.
-    raft: raftConfig(knobs, true),
-    storage: storageConfig(knobs),
-    holdMs,
-    version,
+    storage: storageConfig(DEFAULT_CONFIG.storage, knobs),
     maxReplicas: knobs.replicas,
     locationLabels: knobs.spreadsReplicas ? [RACK] : [],
     // A window is made once a tick: shorter ones would let the oracle run slower than time.
     windowMs: Math.max(knobs.windowMs, 2 * knobs.tickMs),
     idBatch: knobs.idBatch,
-    storeDisconnectedMs: 3 * knobs.storeHeartbeatMs,
-    storeDownMs: 8 * knobs.storeHeartbeatMs,
-    // A drain is taken back after a while.
-    buriesDrained: false,
-    operatorMs: 5 * knobs.storeHeartbeatMs,
-    schedulers: knobs.balances ? DEFAULT_SCHEDULERS : [],
+    ...(knobs.schedulers ? {} : { schedulers: [] }),
     schedule: {
-      ...(knobs.balances ? tightLimits(knobs) : NO_LIMITS),
-      ...(knobs.mergeIntervalMs > 0 ? { "split-merge-interval": knobs.mergeIntervalMs } : {}),
+      ...(knobs.balances ? tightLimits(knobs) : {}),
+      "split-merge-interval": knobs.mergeIntervalMs,
+      "enable-one-way-merge": knobs.oneWayMerges,
     },
     checkpointEntries: knobs.placementCheckpointEntries,
+    ...(knobs.productionTimers
+      ? { raft: { ...raft, heartbeatMs: DEFAULT_CONFIG.raft.heartbeatMs } }
+      : {
+          raft,
+          storeDisconnectedMs: 3 * knobs.storeHeartbeatMs,
+          storeDownMs: 8 * knobs.storeHeartbeatMs,
+          operatorMs: 5 * knobs.storeHeartbeatMs,
+        }),
   };
+  return replaysOldSchedule(knobs) ? oldPlacementConfig(config, knobs) : config;
 }
 
-const storageConfig = (knobs: Knobs): StorageConfig => ({
+/** Low enough to be reached with a few empty regions. */
+const tightLimits = ({ storeLimit }: Knobs): Partial<Settings> => ({
+  "default-add-peer-limit": storeLimit,
+  "default-remove-peer-limit": storeLimit,
+  "leader-schedule-limit": 2,
+  "region-schedule-limit": 3,
+  "replica-schedule-limit": 8,
+});
+
+const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => ({
+  ...defaults,
   segmentBytes: knobs.segmentBytes,
   sliceBytes: knobs.sliceBytes,
   lsm: {
+    ...defaults.lsm,
     table: {
+      ...defaults.lsm.table,
       blockBytes: knobs.blockBytes,
       restartInterval: knobs.restartInterval,
       compression: knobs.compression,
@@ -184,19 +197,17 @@ const storageConfig = (knobs: Knobs): StorageConfig => ({
     compactions: knobs.compactions,
     bytesPerSecond: knobs.compactionBytesPerSecond,
     debtBytes: knobs.debtBytes,
-    // Simulated values compress so well that leaked space would not show.
-    compressFrom: knobs.spaceCheckMs === 0 ? 2 : 7,
+    compressFrom: knobs.compressFrom,
     manifestBytes: knobs.manifestBytes,
   },
 });
 
-const raftConfig = (knobs: Knobs, checkQuorum: boolean): SharedConfig => ({
+const raftConfig = (defaults: SharedConfig, knobs: Knobs): SharedConfig => ({
+  ...defaults,
   heartbeatMs: knobs.heartbeatMs,
   electionMs: knobs.electionMs,
   leaseMs: knobs.leaseMs,
   preVote: knobs.preVote,
-  checkQuorum,
-  priority: 0,
   maxAppendBytes: knobs.maxAppendBytes,
   maxApplyBytes: knobs.maxApplyBytes,
   maxInflightMessages: knobs.maxInflightMessages,

@@ -1,7 +1,8 @@
 /**
  * What a seed draws before anything happens: the shape of the cluster and every setting whose value
  * may decide whether a bug shows. In half of the seeds everything has its usual value; in the
- * others each setting is, with an even chance, pushed to an extreme.
+ * others each setting is, with an even chance, pushed to an extreme. Independently of that, some
+ * seeds keep all timers as they are in production.
  */
 import type { Choice } from "./decisions/choices.ts";
 import type { Decisions } from "./decisions/decisions.ts";
@@ -11,6 +12,10 @@ import { seededDraws } from "./decisions/decisions.ts";
 import { CALM, type NetworkProfile } from "./network/network.ts";
 import { chance, MEDIAN, pick } from "./random.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
+import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
+import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
+import { DEFAULT_STORE } from "../engine/store/defaults.ts";
+import { isOldSchedule, OLD_USUAL, oldKnobs } from "./old-schedules.ts";
 
 export interface Knobs {
   readonly stores: number;
@@ -30,6 +35,8 @@ export interface Knobs {
   /** See `ClusterShape`; 0 if no member uses `--join`. */
   readonly founders: number;
   readonly catalogChunkBytes: number;
+  /** Whether every timer has its default, so that no shortened fallback hides a broken path. */
+  readonly productionTimers: boolean;
   readonly tickMs: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
@@ -52,6 +59,7 @@ export interface Knobs {
   readonly blockBytes: number;
   readonly restartInterval: number;
   readonly compression: "none" | "lz4";
+  readonly compressFrom: number;
   readonly filterBits: number;
   readonly tableBytes: number;
   readonly levelZeroTables: number;
@@ -88,16 +96,16 @@ export interface Knobs {
   readonly regionHeartbeatMs: number;
   /** PD's timeouts for stores and operators are multiples of it. */
   readonly storeHeartbeatMs: number;
-  /** Peers a minute that a store may gain or lose where the schedulers run. */
+  /** Peers a minute that a store may gain or lose where the run `balances`. */
   readonly storeLimit: number;
   readonly lineBytes: number;
   /** Into parts of about so many entries a region is split that has half as many again. */
   readonly regionEntries: number;
   /** Whether the placement driver is told of racks, and keeps replicas on different ones. */
   readonly spreadsReplicas: boolean;
-  /** Whether the schedulers run, and stores split by load at simulated request rates. */
+  /** Whether scheduling limits and load-based split are scaled to the simulated load. */
   readonly balances: boolean;
-  /** PD's `split-merge-interval`; 0 leaves the default, which is longer than any run. */
+  /** PD's `split-merge-interval`. */
   readonly mergeIntervalMs: number;
   readonly maxTombstones: number;
   /** Interval of space reclamation; 0: off. */
@@ -107,6 +115,49 @@ export interface Knobs {
   readonly readSliceWork: number;
   /** Idle time after which a region hibernates. */
   readonly hibernateMs: number;
+  /** Switches of the configuration files. */
+  readonly compactionFilter: boolean;
+  readonly resolvedTs: boolean;
+  readonly hibernates: boolean;
+  readonly schedulers: boolean;
+  readonly rawBorders: boolean;
+  readonly oneWayMerges: boolean;
+}
+
+const PRODUCTION_TIMERS: Partial<Knobs> = {
+  tickMs: DEFAULT_STORE.tickMs,
+  heartbeatMs: DEFAULT_STORE.region.raft.heartbeatMs,
+  electionMs: DEFAULT_STORE.region.raft.electionMs,
+  windowMs: DEFAULT_CONFIG.windowMs,
+  lockWaitMs: DEFAULT_STORE.pessimistic.waitMs,
+  snapshotGiveUpMs: DEFAULT_STORE.region.snapshotGiveUpMs,
+  chunkRetryMs: DEFAULT_STORE.region.chunkRetryMs,
+  resolveMs: DEFAULT_STORE.resolveMs,
+  pollMs: DEFAULT_STORE.collection.pollMs,
+  regionHeartbeatMs: DEFAULT_STORE.regionHeartbeatMs,
+  storeHeartbeatMs: DEFAULT_STORE.storeHeartbeatMs,
+  mergeIntervalMs: DEFAULT_SETTINGS["split-merge-interval"],
+  spaceCheckMs: DEFAULT_STORE.space.checkMs,
+  hibernateMs: DEFAULT_STORE.hibernation?.idleMs ?? 0,
+  resolvedTs: true,
+  hibernates: true,
+};
+
+/** In millionths. */
+const PRODUCTION_TIMERS_CHANCE = 150_000;
+
+/** The settings that are not drawn in this run. A scenario that fixes a timer keeps its own. */
+function fixedKnobs(decisions: Decisions, scenario: Scenario): Partial<Knobs> {
+  const { knobs = {} } = scenario;
+  if (isOldSchedule(decisions.schedule)) return { ...knobs, ...oldKnobs(scenario) };
+  const fixesTimer = (Object.keys(PRODUCTION_TIMERS) as (keyof Knobs)[]).some(
+    (name) => name in knobs && knobs[name] !== PRODUCTION_TIMERS[name],
+  );
+  const random = seededDraws(decisions, "knob/productionTimers");
+  const drawn = !fixesTimer && chance(random, PRODUCTION_TIMERS_CHANCE);
+  const productionTimers =
+    knobs.productionTimers ?? settle<boolean>(decisions, "productionTimers", drawn, false);
+  return { ...(productionTimers ? PRODUCTION_TIMERS : {}), ...knobs, productionTimers };
 }
 
 /**
@@ -130,16 +181,30 @@ function drawLevels(
   return { featureLevel, upgrades, firstLevel: settle(decisions, "firstLevel", drawn, BASE_LEVEL) };
 }
 
+/**
+ * For a user's program. Its own deadlines may rest on the short timers, and regions that it splits
+ * stay split, as they do for an hour in production.
+ */
+export const USER_KNOBS: Partial<Knobs> = {
+  productionTimers: false,
+  mergeIntervalMs: DEFAULT_SETTINGS["split-merge-interval"],
+  resolvedTs: true,
+  rawBorders: false,
+};
+
 export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference: boolean): Knobs {
   const { cluster: shape } = scenario;
   const drawn = chance(seededDraws(decisions, "knob"), 500_000);
   const odd = scenario.settings === "odd" || (drawn && scenario.settings === "drawn");
+  const given = fixedKnobs(decisions, scenario);
+  const former = isOldSchedule(decisions.schedule) ? OLD_USUAL : {};
   /**
    * The usual value; one of the extremes in odd seeds every other time, and where the scenario is
    * about it.
    */
-  const setting = <T extends Choice>(name: keyof Knobs, usual: T, extremes: readonly T[]): T => {
-    const fixed = scenario.knobs?.[name] as T | undefined;
+  const setting = <T extends Choice>(name: keyof Knobs, value: T, extremes: readonly T[]): T => {
+    const usual = (former[name] as T | undefined) ?? value;
+    const fixed = given[name] as T | undefined;
     if (fixed !== undefined) return settle(decisions, name, fixed, fixed);
     const random = seededDraws(decisions, `knob/${name}`);
     const extreme = pick(random, extremes);
@@ -148,6 +213,9 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     }
     return settle(decisions, name, odd && chance(random, 500_000) ? extreme : usual, usual);
   };
+  /** A switch is changed half as often as another setting, because it removes a feature. */
+  const flag = (name: keyof Knobs, usual: boolean): boolean =>
+    setting(name, usual, [usual, !usual]);
   const sized = (name: keyof Knobs, sizes: readonly number[]): number => {
     const drawn = pick(seededDraws(decisions, `knob/${name}`), sizes);
     return settle(decisions, name, drawn, Math.min(...sizes));
@@ -163,6 +231,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     byReference,
     ...drawLevels(decisions, scenario),
     founders: pick(seededDraws(decisions, "knob/founders"), scenario.cluster.founders ?? [0]),
+    productionTimers: given.productionTimers === true,
     tickMs: setting("tickMs", 50, [20, 100]),
     heartbeatMs: setting("heartbeatMs", 150, [50, 300]),
     electionMs,
@@ -184,6 +253,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     blockBytes: setting("blockBytes", 1 << 10, [64, 256, 1 << 14]),
     restartInterval: setting("restartInterval", 16, [1, 2]),
     compression: setting("compression", "none", ["lz4"]),
+    compressFrom: setting("compressFrom", 7, [1, 2]),
     filterBits: setting("filterBits", 10, [0, 1]),
     tableBytes: setting("tableBytes", 1 << 13, [300, 2000, 1 << 20]),
     levelZeroTables: setting("levelZeroTables", 4, [1, 2, 8]),
@@ -211,13 +281,13 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     maxUncommittedBytes: setting("maxUncommittedBytes", 16 << 20, [3000]),
     sweepRecords: setting("sweepRecords", 64, [1]),
     resolveMs: setting("resolveMs", 500, [50, 3000]),
-    pollMs: scenario.knobs?.pollMs ?? (scenario.extreme.includes("pollMs") ? 8000 : 1000),
+    pollMs: given.pollMs ?? (scenario.extreme.includes("pollMs") ? 8000 : 1000),
     regionHeartbeatMs: setting("regionHeartbeatMs", 1000, [200, 3000]),
-    storeHeartbeatMs: scenario.knobs?.storeHeartbeatMs ?? 1000,
-    storeLimit: scenario.knobs?.storeLimit ?? 4,
+    storeHeartbeatMs: given.storeHeartbeatMs ?? 1000,
+    storeLimit: given.storeLimit ?? 4,
     lineBytes: setting("lineBytes", 1 << 14, [0]),
     regionEntries: setting("regionEntries", 1_000_000, [40, 160]),
-    spaceCheckMs: setting("spaceCheckMs", 0, [200, 1000]),
+    spaceCheckMs: setting("spaceCheckMs", 2000, [200, 1000]),
     ttlEnabled:
       scenario.workload.protocol === "raw"
         ? setting("ttlEnabled", true, [false])
@@ -234,8 +304,14 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     spreadsReplicas: setting("spreadsReplicas", false, [true]),
     mergeIntervalMs: scenario.faults.some(({ type }) => type === "merge_region")
       ? setting("mergeIntervalMs", 4000, [500, 10_000])
-      : 0,
+      : setting("mergeIntervalMs", 8000, [2000]),
     maxTombstones: setting("maxTombstones", 1024, [3]),
+    compactionFilter: flag("compactionFilter", true),
+    resolvedTs: flag("resolvedTs", true),
+    hibernates: flag("hibernates", true),
+    schedulers: scenario.scheduling !== undefined || flag("schedulers", true),
+    rawBorders: flag("rawBorders", false),
+    oneWayMerges: flag("oneWayMerges", false),
   };
 }
 

@@ -34,6 +34,11 @@ export interface Scenario {
   readonly extreme: readonly (keyof Knobs)[];
   /** Settings that have this value in every seed. */
   readonly knobs?: Partial<Knobs>;
+  /**
+   * The reason for each difference from production's configuration that is not a size or a time, by
+   * field, as in `store.space.checkMs`.
+   */
+  readonly deviations?: Readonly<Record<string, string>>;
   /** Features that each seed switches on or off independently. */
   readonly features?: readonly SwarmFeature[];
   /**
@@ -54,8 +59,8 @@ export interface Scenario {
   /** Whether a placement rule gives every region a learner. It needs a store of its own. */
   readonly hasLearners?: boolean;
   /**
-   * Runs PD's schedulers under tight limits: alone, beside random commands of an administrator, or
-   * in three data centres of which one fails.
+   * Gives PD's schedulers tight limits and checks the balance: alone, beside random commands of an
+   * administrator, or in three data centres of which one fails.
    */
   readonly scheduling?: "balance" | "administrator" | "checked-administrator" | "data-centres";
   /** What is lost once in each run, and recovered by an operator. */
@@ -260,9 +265,9 @@ export type Fault = FaultTiming &
      * of two majorities.
      */
     | { readonly type: "rearrange_region" }
-    /** An operator merges two regions. In a scenario with this fault, PD merges small ones too. */
+    /** An operator merges two regions. In a scenario with this fault, PD merges sooner too. */
     | { readonly type: "merge_region" }
-    /** An operator drains a store of its peers, and takes that back. */
+    /** An operator drains a store, then takes that back or replaces it if it is a tombstone. */
     | { readonly type: "drain_store" }
     | { readonly type: "clock_drift" }
     | { readonly type: "clock_step" }

@@ -3,6 +3,7 @@
  * occurs. Each is a setting `feature/NAME`, which a schedule records and shrinking may remove.
  */
 import { BASE_LEVEL } from "../engine/base/features.ts";
+import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { type Decisions, seededDraws } from "./decisions/decisions.ts";
 import { settle } from "./knobs.ts";
 import type { World } from "./model.ts";
@@ -116,6 +117,7 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     disable: (scenario) => ({
       ...scenario,
       faults: scenario.faults.filter(({ type }) => type !== "merge_region"),
+      knobs: { ...scenario.knobs, mergeIntervalMs: DEFAULT_SETTINGS["split-merge-interval"] },
     }),
     happened: hasReached("regions merged"),
   },

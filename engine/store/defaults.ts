@@ -2,7 +2,9 @@
  * The default settings of a store. The runtime applies a configuration file to them, and the
  * simulator scales them. Those of a placement member are in `placement/config.ts`.
  */
+import { DEFAULT_MAX_SNAPSHOTS } from "../region/snapshot/limit.ts";
 import { DEFAULT_LSM } from "../storage/lsm/config.ts";
+import { DEFAULT_MAX_ELECTIONS } from "./hibernation/wake-queue.ts";
 import { DEFAULT_LOAD } from "./load/state.ts";
 import { defaultReads } from "./reads/state.ts";
 import { MAX_TOMBSTONES } from "./tombstones.ts";
@@ -102,6 +104,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     },
     reads: defaultReads(memoryBytes),
     hibernation: { idleMs: 2 * electionMs, checkMs: 30 * electionMs },
+    maxElections: DEFAULT_MAX_ELECTIONS,
     maxTs: { action: "error", syncMs: 15_000, driftMs: 60_000 },
     region: {
       raft: {
@@ -127,6 +130,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
       readTimeoutMs: Math.max(2000, 2 * electionMs),
       downAfterMs: 600_000,
       retainedEntries: 10_000,
+      maxSnapshots: DEFAULT_MAX_SNAPSHOTS,
     },
     storage: {
       segmentBytes: Math.min(32 * MIB, Math.floor(memoryBytes / 32)),

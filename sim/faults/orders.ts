@@ -12,6 +12,8 @@ import { isMostlyWell } from "./damage-budget.ts";
 import type { InjectedFault } from "./fault-event.ts";
 import { replicasOf } from "../checkers/look.ts";
 import { givePlacement } from "../machines/inbox.ts";
+import { loseDisk, startLater } from "../machines/process.ts";
+import { narrate } from "../trace/trace.ts";
 import { chance, pick } from "../random.ts";
 import { storeCalled } from "./targets.ts";
 
@@ -103,6 +105,8 @@ export function rearrange(
   return { end: undefined };
 }
 
+const REPLACEMENT_US = 200_000;
+
 export const drawDrain = (world: World, random: Random): Order => ({
   type: "drain_store",
   store: pick(random, world.stores).name,
@@ -116,27 +120,42 @@ export function drain(
   const store = storeCalled(world, faultEvent.store);
   if (leader === undefined || store === undefined || store.id === 0) return undefined;
   order(world, leader, { type: "set_store_state", store: store.id, state: "offline" });
-  const end = (): void => refill(world, store.id);
+  const end = (): void => endDrain(world, store.id);
   return { end };
 }
 
 /**
- * Takes back all drains of which the placement driver knows: to be asked again until it has heard
- * of it, for it may be without a leader when the faults end.
+ * Ends every drain that the PD leader knows of. Call it repeatedly: PD may have no leader when the
+ * faults end. With production's timers the operator also deletes the stores that lost their disks,
+ * instead of waiting half an hour for PD to replace their peers.
  */
-export function refillAll(world: World): void {
-  const known = leaderOf(world)?.state?.catalog.stores ?? [];
-  for (const { id, state } of known) {
-    const isThere = world.stores.some((store) => store.id === id);
-    if (isThere && state === StoreState.Offline) refill(world, id);
+export function endDrains(world: World): void {
+  const leader = leaderOf(world);
+  if (leader?.state === undefined) return;
+  for (const { id, state } of leader.state.catalog.stores) {
+    if (world.stores.some((store) => store.id === id)) {
+      if (state !== StoreState.Up) endDrain(world, id);
+    } else if (world.knobs.productionTimers && state === StoreState.Up && wasLost(world, id)) {
+      order(world, leader, { type: "set_store_state", store: id, state: "offline" });
+    }
   }
 }
 
-/** Takes a drain back. */
-function refill(world: World, store: number): void {
+const wasLost = ({ stores }: World, id: number): boolean =>
+  stores.some(({ losses }) => losses.some(({ store }) => store === id));
+
+/** Takes a drain back, or replaces a store that has become a tombstone by an empty one. */
+function endDrain(world: World, store: number): void {
   const leader = leaderOf(world);
   if (leader === undefined || store === 0) return;
-  order(world, leader, { type: "set_store_state", store, state: "up" });
+  const machine = world.stores.find(({ id }) => id === store);
+  const known = leader.state?.catalog.stores.find(({ id }) => id === store);
+  if (known?.state !== StoreState.Tombstone)
+    return order(world, leader, { type: "set_store_state", store, state: "up" });
+  if (machine === undefined || world.leftOut.has(machine)) return;
+  narrate(world.trace, world.timeUs, "cluster", `${machine.name} is a tombstone, and is replaced`);
+  loseDisk(world, machine, "it was drained and replaced");
+  startLater(world, machine, REPLACEMENT_US);
 }
 
 export function leaderOf(world: World): PlacementMachine | undefined {

@@ -18,6 +18,7 @@ import { type UserAction, describeUserAction, isOperation } from "./user-action.
 import { faultsAfter } from "./active-faults.ts";
 import { perform } from "./perform.ts";
 import type { Action, ClusterPlan, Play } from "./play.ts";
+import { USER_KNOBS } from "../knobs.ts";
 
 /** Mutable. */
 export interface LiveCluster {
@@ -131,4 +132,5 @@ const scenarioOf = ({ stores, members, clients }: ClusterPlan): Scenario => ({
   livenessMs: 0,
   settings: "usual",
   extreme: [],
+  knobs: USER_KNOBS,
 });

@@ -62,7 +62,7 @@ export async function awaitSpaceBound(world: World): Promise<void> {
   }
 }
 
-/** Most seeds run without space checks, which a real store always has. */
+/** For old schedules, and for a scenario that names the deviation. */
 function enableReclamation(store: StoreMachine): void {
   const { state } = store;
   if (state?.config.space.checkMs !== 0) return;

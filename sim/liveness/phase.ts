@@ -8,7 +8,7 @@ import { passed, violated } from "../checkers/verdict.ts";
 import { exemptionOf } from "../exemptions/exemption.ts";
 import { lostRanges } from "../exemptions/lost-ranges.ts";
 import { replaceLostMembers } from "../faults/lost-members.ts";
-import { refillAll } from "../faults/orders.ts";
+import { endDrains } from "../faults/orders.ts";
 import type { World } from "../model.ts";
 import { narrate } from "../trace/trace.ts";
 import type { Audit } from "../workloads/audit.ts";
@@ -82,7 +82,7 @@ export async function converge(
   let lack = missing(world);
   while (!isOver(world) && lack !== undefined && world.timeUs < deadlineUs) {
     if (excused(world)) return;
-    refillAll(world);
+    endDrains(world);
     replaceLostMembers(world);
     await untilNextLook(world);
     lack = missing(world);

@@ -5,6 +5,7 @@ import { CERTAIN } from "../random.ts";
 import { NO_WORKLOAD, type Scenario } from "../scenario.ts";
 import { FAULT_NAMES, type FaultName, faultsOf } from "./faults.ts";
 import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.ts";
+import { USER_KNOBS } from "../knobs.ts";
 
 export interface SimulationOptions {
   /** Decides everything that is left open: the same seed, code and options do the same again. */
@@ -141,4 +142,5 @@ export const scenarioOf = (options: Required<SimulationOptions>): Scenario => ({
   livenessMs: RECOVERY_MS,
   settings: options.settings,
   extreme: [],
+  knobs: USER_KNOBS,
 });

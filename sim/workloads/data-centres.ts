@@ -94,8 +94,13 @@ const commits = ({ checks }: World): number =>
     .filter(([kind]) => /^(optimistic|pessimistic) /.test(kind))
     .reduce((sum, [, { ok }]) => sum + ok, 0);
 
+/** A region that exists only in the lost centre was merged away before the loss. */
 function misledRegion(world: World, centre: number): string | undefined {
-  const region = [...placedReplicas(world).keys()].find((id) => !isLedFrom(world, id, centre));
+  const [region] =
+    [...placedReplicas(world)].find(
+      ([id, placed]) =>
+        placed.some(({ machine }) => machine.state !== undefined) && !isLedFrom(world, id, centre),
+    ) ?? [];
   return region === undefined
     ? undefined
     : `region ${region} has no leader in data centre ${centre + 1}`;

@@ -17,6 +17,7 @@ import { NO_WORKLOAD, type Scenario, type Workload } from "../../sim/scenario.ts
 import { Guard } from "../simulation/guard.ts";
 import type { Plugins } from "../../sim/machines/plugins.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
+import { USER_KNOBS } from "../../sim/knobs.ts";
 
 export const MAX_STORES = 9;
 const MAX_CLIENTS = 100;
@@ -80,6 +81,7 @@ export function compileScenario(definition: unknown): Scenario {
     livenessMs: readDuration("recovery", recovery),
     settings,
     extreme: [],
+    knobs: USER_KNOBS,
   };
 }
 

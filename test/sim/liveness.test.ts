@@ -34,7 +34,8 @@ const test = suite("sim/liveness");
 
 test("whoever is left out leaves every group a majority", async () => {
   const cluster = { stores: [5], members: [5], replicas: [3] };
-  const world = await running({ ...THREE, cluster });
+  // No replica moves, so that each one is a voter.
+  const world = await running({ ...THREE, cluster, knobs: { ...THREE.knobs, schedulers: false } });
   const kinds = { everybody: 0, store: 0, placement: 0 };
   for (let i = 0; i < 60; i++) {
     const leftOut = drawLeftOut({ ...world, decisions: decisionsOf(`any/${i}`) });

@@ -15,6 +15,7 @@ export const THREE: Scenario = {
   ...calm,
   cluster: { stores: [3], members: [3], replicas: [3] },
   settings: "usual",
+  knobs: { productionTimers: false },
 };
 
 /** Messages by reference: what is tested here does not depend on their codec. */

@@ -3,7 +3,7 @@ import type { Replica } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 
 /** As `concurrent-send-snap-limit` and `concurrent-recv-snap-limit` in TiKV. */
-const DEFAULT_MAX_SNAPSHOTS = 32;
+export const DEFAULT_MAX_SNAPSHOTS = 32;
 
 const limitOf = ({ config }: Turn): number => config.maxSnapshots ?? DEFAULT_MAX_SNAPSHOTS;
 

@@ -20,7 +20,7 @@ import type { StoreTurn } from "../turn.ts";
 import { hasBackgroundWork, mustWake } from "./idleness.ts";
 import { setHibernation, type Slot } from "./state.ts";
 
-const DEFAULT_MAX_ELECTIONS = 256;
+export const DEFAULT_MAX_ELECTIONS = 256;
 /** Replicas that leave the queue in a tick that is on time. */
 const STARTS_PER_TICK = 16;
 /** Entries of the queue that a tick looks at. */
