@@ -32,6 +32,7 @@ const FEATURES = {
   shared_locks: 2,
   disaster_recovery: 2,
   keyspaces: 2,
+  destroy_range_forwarding: 3,
   directory_marks: 3,
   store_problems: 3,
   keyspace_safe_point_keys: 3,

@@ -10,6 +10,7 @@
  *   hibernation     [6, …] and [7, …], the tuples of hibernation-messages.ts
  *   merge_ready     [10, region, from, to, version]
  *   disk_full       [16]
+ *   destroy_range   [20, …] and [21, …], the tuples of destroy-range-messages.ts
  *
  * Keys travel as one-byte strings. A Raft message is the tuple of raft/codec.ts.
  */
@@ -37,6 +38,12 @@ import {
   hibernationFromTuple,
   hibernationToTuple,
 } from "./hibernation-messages.ts";
+import {
+  DESTROY_RANGE_REQUEST,
+  DESTROY_RANGE_RESPONSE,
+  destroyRangeFromTuple,
+  destroyRangeToTuple,
+} from "./destroy-range-messages.ts";
 
 const RAFT = 0;
 const SNAPSHOT_CHUNK = 1;
@@ -70,6 +77,9 @@ function toTuple(m: StoreMessage): readonly unknown[] {
     case "hibernate_request":
     case "hibernate_response":
       return hibernationToTuple(m);
+    case "destroy_range_request":
+    case "destroy_range_response":
+      return destroyRangeToTuple(m);
     case "detector":
       return [DETECTOR, detectorToTuple(m.message)];
     case "safe_timestamps": {
@@ -105,6 +115,8 @@ function fromTuple(value: unknown): StoreMessage {
   const t = value as readonly unknown[];
   if (t[0] === DISK_FULL) return { type: "disk_full" };
   if (t[0] === HIBERNATE_REQUEST || t[0] === HIBERNATE_RESPONSE) return hibernationFromTuple(t);
+  if (t[0] === DESTROY_RANGE_REQUEST || t[0] === DESTROY_RANGE_RESPONSE)
+    return destroyRangeFromTuple(t);
   if (t[0] === DETECTOR) return { type: "detector", message: detectorFromTuple(t[1]) };
   if (t[0] === SAFE_TIMESTAMPS) {
     return { type: "safe_timestamps", regions: expectList(t[1], safeTimestamp, "regions") };
@@ -179,7 +191,7 @@ function safeTimestamp(value: unknown, what: string): SafeTimestamp {
 
 /** One line for traces. */
 export function describeStoreMessage(m: StoreMessage): string {
-  if (m.type === "disk_full") return m.type;
+  if (m.type === "disk_full" || m.type === "destroy_range_response") return m.type;
   if (m.type === "detector") return m.message.type;
   if ("regions" in m) return `${m.type} of ${m.regions.length} regions`;
   const head = `${m.type} r${m.region} ${m.from}→${m.to}`;

@@ -10,6 +10,7 @@ import type { RaftMessage } from "../raft/types.ts";
 import type { ResolvedTs } from "../concurrency/resolved-ts.ts";
 import type { DetectorMessage } from "../concurrency/messages.ts";
 import type { RawMode } from "../raw/command.ts";
+import type { DestroyRangeMessage } from "./destroy-range-messages.ts";
 import type { HibernationMessage } from "./hibernation-messages.ts";
 
 /** What stores say to each other. Encoded by `codec.ts`; may be lost, late, repeated, reordered. */
@@ -19,6 +20,7 @@ export type StoreMessage =
   | SnapshotAck
   | PeerRemoved
   | HibernationMessage
+  | DestroyRangeMessage
   /** The sender has less free space than its reserve (`store/space/disk-full.ts`). */
   | { readonly type: "disk_full" }
   | MergeReady

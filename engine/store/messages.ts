@@ -18,6 +18,7 @@ import { onAck } from "../region/snapshot/send.ts";
 import type { PeerRemoved, RaftEnvelope, StoreMessage } from "../region/types.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { answerQuestions } from "./scheduler/reads.ts";
+import { onDestroyRangeMessage } from "./scheduler/destroying.ts";
 import { onSafeTimestamps } from "./scheduler/safe-ts.ts";
 import { onDetectorMessage } from "./scheduler/deadlock-reporting.ts";
 import { applySendResult } from "./storage-events.ts";
@@ -41,6 +42,10 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
   }
   if (message.type === "hibernate_request" || message.type === "hibernate_response") {
     onHibernationMessage(turn, from, message);
+    return;
+  }
+  if (message.type === "destroy_range_request" || message.type === "destroy_range_response") {
+    onDestroyRangeMessage(turn, from, message);
     return;
   }
   if (message.type === "safe_timestamps") {

@@ -28,6 +28,7 @@ import { syncMaxTs } from "./scheduler/sync.ts";
 import { tickMemoryLocks } from "./scheduler/memory.ts";
 import { tickResolvedTs } from "./scheduler/resolver.ts";
 import { tickDetector } from "./scheduler/deadlock-reporting.ts";
+import { expireDestructions } from "./scheduler/destroying.ts";
 import { tickOracle } from "./scheduler/oracle.ts";
 import { tickWaiters } from "./scheduler/lock-manager.ts";
 import { retry } from "./scheduler/writes.ts";
@@ -59,6 +60,7 @@ export function onTick(turn: StoreTurn): void {
   tickWaiters(turn, (woken) => retry(turn, woken));
   tickMemoryLocks(turn);
   tickDetector(turn);
+  expireDestructions(turn, turn.now.monotonicMs);
   tickResolvedTs(turn);
   if (turn.pd.registration.type === "joined") {
     tickOracle(turn);

@@ -19,7 +19,9 @@ export type HoldFaultEvent = Omit<Hold, "from" | "to"> & {
 };
 
 /** What servers send each other. */
-type Message = RaftMessage["type"] | Exclude<StoreMessage["type"], "raft" | "disk_full">;
+type Message =
+  | RaftMessage["type"]
+  | Exclude<StoreMessage["type"], "raft" | "disk_full" | `destroy_range_${string}`>;
 
 /** A record rather than a list, so that no type can be forgotten. */
 const MESSAGES: { readonly [Type in Message]: true } = {

@@ -1,13 +1,14 @@
 /**
  * `UnsafeDestroyRange` deletes all versions and locks of a range. The caller sends it to every
  * store and ensures that the range is unused. TiKV bypasses Raft, so a lagging replica may restore
- * data. Here each store proposes the deletion to the regions that it leads, which keeps replicas
- * equal and survives crashes. A region without a working leader gives an error, and the caller
- * retries. A region whose leader moves between the calls may be missed.
+ * data. Here the deletion goes through the log of each region, which keeps replicas equal and
+ * survives crashes. A store proposes it where it leads and forwards it to the other leaders, so its
+ * success covers all its replicas however leaders move. After an error the caller retries.
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
-import type { RegionId, Ticket } from "../../base/ids.ts";
+import { allows } from "../../base/features.ts";
+import type { RegionId, StoreId, Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import { deleteRange } from "../../mvcc/command/delete-range.ts";
@@ -19,22 +20,41 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import { UNAVAILABLE } from "../../protocol/status.ts";
 import { isLeader, leader } from "../../raft/query.ts";
-import { regionId } from "../../region/replica.ts";
+import { epochOf } from "../../region/descriptor.ts";
+import type {
+  DestroyRangeCall,
+  DestroyRangeMessage,
+  DestroyRangeRequest,
+  RegionVersion,
+} from "../../region/destroy-range-messages.ts";
+import { regionId, type Replica, storeOf } from "../../region/replica.ts";
 import { reply, type ApplyResult } from "../../region/turn.ts";
 import type { KvOperation } from "../../storage/types.ts";
 import { refuse } from "../admission.ts";
-import type { StoreTurn } from "../turn.ts";
+import { type StoreTurn, takeTicket } from "../turn.ts";
 import { addToBatch } from "./batch.ts";
 import { onWritten } from "./memory.ts";
 import { setParts } from "./parts.ts";
 
-/** A call under way, by `idKey` of its ticket. */
+/** How long a store waits for the stores to which it has forwarded a call. */
+const FORWARD_TIMEOUT_MS = 10_000;
+/** Tickets of forwarded calls lie above those of any driver, and below those of import batches. */
+const FIRST_FORWARDED_TICKET = 2 ** 51;
+
+/** The calls under way, by `idKey` of their ticket. */
 export type Destroying = Tree<Destruction>;
 
 interface Destruction {
+  readonly ticket: Ticket;
+  readonly call: DestroyRangeCall;
+  /** The store that has forwarded the call; undefined for a client's. */
+  readonly from: StoreId | undefined;
   readonly regions: readonly RegionPart[];
-  /** Regions whose entry has not been applied yet. */
+  /** How many of `regions` have not applied their entry yet. */
   readonly left: number;
+  /** The stores that have not responded yet, and the monotonic time until which they may. */
+  readonly awaited: readonly StoreId[];
+  readonly deadlineAt: number;
   /** The first error of any region, or empty. */
   readonly problem: string;
 }
@@ -54,58 +74,118 @@ export function onUnsafeDestroyRange(
     return;
   }
   if (turn.disk.failure !== undefined) {
-    answer(turn, ticket, `the disk has failed at ${turn.disk.failure.file}`);
+    answerClient(turn, ticket, `the disk has failed at ${turn.disk.failure.file}`);
     return;
   }
-  const request = DeleteRangeRequest.make({ startKey, endKey });
-  const { start, end } = rangeOf(request);
-  const regions: RegionPart[] = [];
+  const call = { id: ticket, startKey, endKey };
+  const { start, end } = rangeOf(call);
+  const led: Replica[] = [];
+  const byLeader = new Map<StoreId, RegionVersion[]>();
   let problem = "";
   for (const replica of turn.replicas.overlapping(start, end)) {
-    const leads = isLeader(replica.raft);
-    if (!leads && leader(replica.raft) !== undefined) continue;
-    if (!leads || replica.damaged !== undefined) {
+    const peer = leader(replica.raft);
+    const store = peer === undefined ? undefined : storeOf(replica, peer);
+    if (canPropose(replica)) led.push(replica);
+    else if (store === undefined || store === turn.store) {
       problem = `region ${replica.region.id} has no leader, or its leader is quarantined`;
-      continue;
+    } else if (allows(turn.level, "destroy_range_forwarding")) {
+      const regions = byLeader.get(store) ?? [];
+      regions.push({ region: regionId(replica), version: epochOf(replica.region).version });
+      byLeader.set(store, regions);
     }
+  }
+  for (const [to, regions] of byLeader) {
+    const message = { type: "destroy_range_request", ...call, regions } as const;
+    turn.effects.push({ type: "send", to, message });
+  }
+  begin(turn, { ticket, call, from: undefined, awaited: [...byLeader.keys()], problem }, led);
+}
+
+export function onDestroyRangeMessage(
+  turn: StoreTurn,
+  from: StoreId,
+  message: DestroyRangeMessage,
+): void {
+  if (message.type === "destroy_range_request") return onForwarded(turn, from, message);
+  const under = tree.get(turn.transactions.destroying, idKey(message.id));
+  if (under?.call.startKey !== message.startKey || under.call.endKey !== message.endKey) return;
+  if (!under.awaited.includes(from)) return;
+  const awaited = under.awaited.filter((store) => store !== from);
+  update(turn, { ...under, awaited, problem: under.problem || message.error });
+}
+
+function onForwarded(turn: StoreTurn, from: StoreId, request: DestroyRangeRequest): void {
+  const { id, startKey, endKey, regions } = request;
+  const led: Replica[] = [];
+  let problem = "";
+  for (const { region, version } of regions) {
+    const replica = turn.replicas.get(region);
+    if (replica !== undefined && canPropose(replica) && epochOf(replica.region).version === version)
+      led.push(replica);
+    else problem = `region ${region} has changed its leader or range, or its leader is quarantined`;
+  }
+  const ticket = (FIRST_FORWARDED_TICKET + takeTicket(turn)) as Ticket;
+  begin(turn, { ticket, call: { id, startKey, endKey }, from, awaited: [], problem }, led);
+}
+
+const canPropose = ({ raft, damaged }: Replica): boolean => isLeader(raft) && damaged === undefined;
+
+/** Proposes the deletion in the regions of `led`. It is replicated like a `KvDeleteRange`. */
+function begin(
+  turn: StoreTurn,
+  under: Omit<Destruction, "regions" | "left" | "deadlineAt">,
+  led: readonly Replica[],
+): void {
+  const { ticket, call } = under;
+  const request = DeleteRangeRequest.make({ startKey: call.startKey, endKey: call.endKey });
+  const regions: RegionPart[] = [];
+  for (const replica of led) {
     const bounds = { start: replica.region.startKey, end: replica.region.endKey };
     const { operations } = deleteRange(request, bounds);
     if (operations.length === 0) continue;
-    // It is replicated like a `KvDeleteRange`.
     addToBatch(turn, replica, operations, { ticket, method: "KvDeleteRange", commands: 0 });
     regions.push({ region: regionId(replica), operations });
   }
-  if (regions.length === 0) answer(turn, ticket, problem);
-  else setDestruction(turn, ticket, { regions, left: regions.length, problem });
+  const deadlineAt = turn.now.monotonicMs + FORWARD_TIMEOUT_MS;
+  update(turn, { ...under, regions, left: regions.length, deadlineAt });
 }
 
-/** Handles one region's apply result. False if the ticket belongs to another method. */
-export function onDestroyed(turn: StoreTurn, { ticket, error }: ApplyResult): boolean {
+/** Handles one region's apply result, unless the ticket belongs to another method. */
+export function onDestroyed(turn: StoreTurn, { ticket, error }: ApplyResult): void {
   const under = tree.get(turn.transactions.destroying, idKey(ticket));
-  if (under === undefined) return false;
+  if (under === undefined) return;
   const left = under.left - 1;
   assert(left >= 0, "each region settles its part once");
-  const problem = under.problem === "" ? (error?.message ?? "") : under.problem;
-  if (left > 0) {
-    setDestruction(turn, ticket, { regions: under.regions, left, problem });
-    return true;
+  if (left === 0) {
+    for (const { region, operations } of under.regions) onWritten(turn, region, operations);
   }
+  update(turn, { ...under, left, problem: under.problem || (error?.message ?? "") });
+}
+
+/** Stops waiting for other stores in the calls whose deadline is at or before `nowMs`. */
+export function expireDestructions(turn: StoreTurn, nowMs: number): void {
+  for (const [, under] of tree.entries(turn.transactions.destroying)) {
+    if (under.awaited.length === 0 || nowMs < under.deadlineAt) continue;
+    const problem = under.problem || `store ${under.awaited[0]} has not confirmed the deletion`;
+    update(turn, { ...under, awaited: [], problem });
+  }
+}
+
+/** Keeps the call, or answers it if it waits for nothing more. */
+function update(turn: StoreTurn, under: Destruction): void {
   const { destroying } = turn.transactions;
-  setParts(turn, {
-    destroying: tree.remove(destroying, idKey(ticket)),
-  });
-  for (const { region, operations } of under.regions) onWritten(turn, region, operations);
-  answer(turn, ticket, problem);
-  return true;
+  const { ticket, call, from, problem } = under;
+  if (under.left + under.awaited.length > 0) {
+    setParts(turn, { destroying: tree.set(destroying, idKey(ticket), under) });
+    return;
+  }
+  setParts(turn, { destroying: tree.remove(destroying, idKey(ticket)) });
+  if (from === undefined) return answerClient(turn, ticket, problem);
+  const message = { type: "destroy_range_response", ...call, error: problem } as const;
+  turn.effects.push({ type: "send", to: from, message });
 }
 
-function setDestruction(turn: StoreTurn, ticket: Ticket, destruction: Destruction): void {
-  const { transactions } = turn;
-  const destroying = tree.set(transactions.destroying, idKey(ticket), destruction);
-  setParts(turn, { destroying });
-}
-
-function answer(turn: StoreTurn, ticket: Ticket, error: string): void {
+function answerClient(turn: StoreTurn, ticket: Ticket, error: string): void {
   const response = UnsafeDestroyRangeResponse.make({ error });
   reply(turn, ticket, { method: "UnsafeDestroyRange", response });
 }

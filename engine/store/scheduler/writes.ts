@@ -38,7 +38,7 @@ import { admit, answerError, checkContext } from "../admission.ts";
 import type { StoreTurn } from "../turn.ts";
 import { raiseMaxTs } from "./reads.ts";
 import { addToBatch } from "./batch.ts";
-import { onDestroyed } from "./destroying.ts";
+import { expireDestructions, onDestroyed } from "./destroying.ts";
 import {
   admitFlashback,
   doneReply,
@@ -365,6 +365,7 @@ function end(turn: StoreTurn, running: Running, answer: TikvReply): void {
 export function abandonWrites(turn: StoreTurn, error: RegionError): void {
   for (const result of turn.applyResults.splice(0)) onApplyResult(turn, result);
   for (const [, running] of tree.entries(turn.transactions.running)) endWith(turn, running, error);
+  expireDestructions(turn, Number.POSITIVE_INFINITY);
 }
 
 /** Releases the command's latches, if it holds any. */

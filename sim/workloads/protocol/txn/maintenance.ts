@@ -68,7 +68,12 @@ async function destroySomeRange(round: TxnRound): Promise<void> {
   await leaveLocks(round);
   const range = round.range();
   for (const store of round.world.stores) {
-    round.expectIfCalm(range, await round.callStore(store, "UnsafeDestroyRange", range), {});
+    // It fails while the store's view of a leader or a range is out of date.
+    await round.until(`UnsafeDestroyRange on ${store.name}`, 20_000, async () => {
+      const { error } = await round.callStore(store, "UnsafeDestroyRange", range);
+      requireCalm(round);
+      return error === "";
+    });
   }
   requireCalm(round);
   // For the model, these calls together are one range deletion.

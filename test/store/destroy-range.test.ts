@@ -1,0 +1,102 @@
+import * as assert from "uvu/assert";
+import type { Key } from "../../engine/base/bytes.ts";
+import type { Ticket } from "../../engine/base/ids.ts";
+import { UnsafeDestroyRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { suite } from "../harness.ts";
+import { commitCall, getCall, LATE, prewriteCall, said } from "./calls.ts";
+import { RunningCluster } from "./clients.ts";
+import type { Node } from "./harness.ts";
+
+const test = suite("store: UnsafeDestroyRange on followers");
+
+/** Three stores with the keys "a", "c" and "e". Calls destroy "b" to "f". */
+class Destroyer extends RunningCluster {
+  readonly leader: Node;
+  readonly followers: readonly [Node, Node];
+
+  constructor(level: number = 3) {
+    super(3, {}, level);
+    for (const key of ["a", "c", "e"]) {
+      this.send(prewriteCall(this.context(), key, "v", LATE));
+      assert.is(said(this.send(commitCall(this.context(), key, LATE, LATE + 1n))), "done");
+    }
+    this.leader = this.leaderAt("c").node;
+    this.followers = this.nodes.filter((node) => node !== this.leader) as [Node, Node];
+  }
+
+  begin(node: Node): Ticket {
+    const request = UnsafeDestroyRangeRequest.make({ startKey: "b" as Key, endKey: "f" as Key });
+    return this.ask(node, { method: "UnsafeDestroyRange", request });
+  }
+
+  errorOf(ticket: Ticket): string | undefined {
+    const reply = this.replies.get(ticket);
+    return reply?.method === "UnsafeDestroyRange" ? reply.response.error : undefined;
+  }
+
+  moveLeader({ state }: Node): void {
+    this.placement.leaders.set(this.leaderAt("c").replica.region.id, state!.identity!.store);
+    this.run(2000);
+  }
+
+  values(): string[] {
+    return ["a", "c", "e"].map((key) =>
+      said(this.send(getCall(this.context(key), key, LATE + 2n), key)),
+    );
+  }
+}
+
+test("the range is destroyed although no store leads when it is called", () => {
+  const cluster = new Destroyer();
+  for (const node of cluster.followers) assert.is(cluster.errorOf(cluster.begin(node)), "");
+  cluster.moveLeader(cluster.followers[0]);
+  assert.is(cluster.leaderAt("c").node, cluster.followers[0]);
+  assert.is(cluster.errorOf(cluster.begin(cluster.leader)), "");
+  assert.equal(cluster.values(), ["v", "none", "none"]);
+});
+
+test("one store's success covers the regions that it leads and those that it follows", () => {
+  const cluster = new Destroyer();
+  cluster.split(["d"]);
+  cluster.moveLeader(cluster.followers[0]);
+  assert.is.not(cluster.leaderAt("c").node, cluster.leaderAt("e").node);
+  assert.is(cluster.errorOf(cluster.begin(cluster.followers[0])), "");
+  assert.equal(cluster.values(), ["v", "none", "none"]);
+  for (const { state } of cluster.nodes) assert.is(state?.transactions.destroying.size, 0);
+});
+
+test("a store with an outdated view of the leader or the range returns an error", () => {
+  for (const change of ["leader", "range"]) {
+    const cluster = new Destroyer();
+    const [node, other] = cluster.followers;
+    node.misses = ({ type }) => type === "raft";
+    const known = node.state;
+    if (change === "leader") cluster.moveLeader(other);
+    else cluster.split(["d"]);
+    // As if it had been paused.
+    node.state = known;
+    assert.match(cluster.errorOf(cluster.begin(node)) ?? "", "has changed its leader or range");
+    assert.equal(cluster.values(), ["v", "v", "v"]);
+  }
+});
+
+test("a call ends with an error if the leader does not confirm it, or the disk fails", () => {
+  const cluster = new Destroyer();
+  const [node, failing] = cluster.followers;
+  cluster.leader.misses = ({ type }) => type === "destroy_range_request";
+  const [unconfirmed, failed] = [cluster.begin(node), cluster.begin(failing)];
+  failing.refuses = "io_error";
+  cluster.put(["k"]);
+  assert.match(cluster.errorOf(failed) ?? "", "has not confirmed");
+  assert.is(cluster.errorOf(unconfirmed), undefined);
+  cluster.run(10_100);
+  assert.match(cluster.errorOf(unconfirmed) ?? "", "has not confirmed");
+});
+
+test("nothing is forwarded below feature level 3", () => {
+  const cluster = new Destroyer(2);
+  assert.is(cluster.errorOf(cluster.begin(cluster.followers[0])), "");
+  assert.equal(cluster.values(), ["v", "v", "v"]);
+});
+
+test.run();
