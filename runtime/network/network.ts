@@ -105,7 +105,7 @@ export function createTransport(options: TransportOptions): Transport {
     accept(socket) {
       incoming.add(socket);
       socket.once("close", () => incoming.delete(socket));
-      receiveFrom(socket, options);
+      receiveFrom(socket, options, (from) => peers.get(from)?.endBackoff());
     },
     load() {
       let queuedBytes = 0;
@@ -166,6 +166,8 @@ class Peer {
   #connectedAt = 0;
   #backoffMs = 0;
   #retryAt = 0;
+  /** True if the last connection was never made. */
+  #wasDown = false;
   #saturated = false;
   /** Pulses that were due since the last one came. */
   #missing = 0;
@@ -205,6 +207,11 @@ class Peer {
     if (!this.#connected) return;
     this.#missing += 1;
     if (this.#missing > MISSING_PULSES) this.#socket?.destroy(new Error("keepalive timed out"));
+  }
+
+  /** The peer has connected to this node, so it is up again, and waits for answers. */
+  endBackoff(): void {
+    if (this.#wasDown) this.#retryAt = 0;
   }
 
   close(): void {
@@ -303,6 +310,7 @@ class Peer {
       this.#options.logger.log("warn", "a peer is unreachable", { peer: this.#id, reason });
     }
     this.#backoffMs = Math.min(MAX_BACKOFF_MS, Math.max(FIRST_BACKOFF_MS, this.#backoffMs * 2));
+    this.#wasDown = !this.#connected;
     this.#connecting = false;
     this.#connected = false;
     this.#socket = undefined;
@@ -316,7 +324,11 @@ class Peer {
 }
 
 /** Reads the preamble and then frames from a connection that another node has made. */
-function receiveFrom(socket: Socket, options: TransportOptions): void {
+function receiveFrom(
+  socket: Socket,
+  options: TransportOptions,
+  onIdentified: (from: number) => void,
+): void {
   const splitter = new FrameSplitter(MAX_FRAME_BYTES);
   let head: Buffer = Buffer.alloc(0);
   let from = 0;
@@ -343,6 +355,7 @@ function receiveFrom(socket: Socket, options: TransportOptions): void {
       const checked = checkPreamble(head, options.self());
       if (typeof checked === "string") return refuse(checked);
       from = checked;
+      onIdentified(from);
       socket.write(encodePulse(levelsOf(options.self())));
       data = head.subarray(PREAMBLE_BYTES);
     }

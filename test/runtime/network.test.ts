@@ -115,6 +115,21 @@ test("a node that comes back on its port is reached again", async () => {
   again.close();
 });
 
+test("the first answer to a node that returns is not lost to the backoff", async () => {
+  const addresses = new Map<number, Address>();
+  const a = await startNode(1, addresses);
+  await until(() => {
+    if (a.unreachable.length < 4) a.transport.send(2, bytes("lost"));
+    return a.unreachable.length >= 4;
+  }, "four attempts fail");
+  const b = await startNode(2, addresses);
+  await sendUntilReceived(b, 1, "vote?", a);
+  a.transport.send(2, bytes("granted"));
+  await until(() => b.received.includes("1:granted"), "the answer arrives");
+  a.close();
+  b.close();
+});
+
 test("a connection on which nothing comes back is given up, one without traffic is not", async () => {
   // What is left of a connection after a cut of the network: bytes go, and nobody answers.
   const mute = createServer(() => undefined);
