@@ -1,7 +1,7 @@
 /** The steps of the largest requests that the placement driver accepts. */
 import type { PolicyChange } from "../../engine/placement/policy/policy.ts";
 import { DEFAULT_RULE, MAX_RULES } from "../../engine/placement/policy/rules.ts";
-import { MAX_OPERATORS } from "../../engine/placement/schedule/controller.ts";
+import { MAX_OPERATORS } from "../../engine/placement/schedule/operators/controller.ts";
 import { ScatterRegionRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { StepTimes } from "../step-times.ts";
 import { borderAt, type Model } from "./model.ts";

@@ -25,7 +25,7 @@ import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
 import { afterRaise, afterRebuild } from "./recovery/orders.ts";
 import { amend, withContext, deliver, keepHeld } from "./turn.ts";
 import type { Proposal, Turn } from "./turn.ts";
-import { refusalOf } from "./schedule/bulk-jobs.ts";
+import { refusalOf } from "./schedule/jobs/bulk-jobs.ts";
 
 /** What clients look for to know that they should ask another member. */
 export const NOT_LEADER = "not leader";

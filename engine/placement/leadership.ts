@@ -11,18 +11,13 @@ import type { IdMap } from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
 import { type Queue, queueOf } from "../base/queue.ts";
-import { Peer, PeerRole, StoreState } from "../protocol/gen/metapb.ts";
-import type { Store } from "../protocol/gen/metapb.ts";
 import type { StoreStats } from "../protocol/gen/pdpb.ts";
 import type { RecoveryRound } from "./recovery/state.ts";
 import type { PlacementCall } from "./types.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import type { StoreHealth } from "./schedule/checker.ts";
-import type { PlacementConfig } from "./config.ts";
 import { initialScheduling, type Scheduling } from "./schedule/state.ts";
 import type { Growth } from "./policy/size.ts";
-import { begin } from "./oracle.ts";
-import type { Oracle } from "./oracle.ts";
+import { begin, type Oracle } from "./oracle.ts";
 import type { Registry, RegionInfo } from "./catalog/registry.ts";
 import type { GroupUsage } from "./resource-groups/token-bucket.ts";
 import { type Origin, originOf } from "./recovery/origin.ts";
@@ -193,6 +188,30 @@ export function withHeld(leadership: Leadership, held: Queue<Held>): Leadership 
   };
 }
 
+export function withScheduling(leadership: Leadership, scheduling: Scheduling): Leadership {
+  if (scheduling === leadership.scheduling) return leadership;
+  return {
+    term: leadership.term,
+    sinceMs: leadership.sinceMs,
+    ready: leadership.ready,
+    origin: leadership.origin,
+    oracle: leadership.oracle,
+    ids: leadership.ids,
+    registry: leadership.registry,
+    scheduling,
+    leaseTimers: leadership.leaseTimers,
+    recovery: leadership.recovery,
+    groupUsage: leadership.groupUsage,
+    lastContact: leadership.lastContact,
+    resolved: leadership.resolved,
+    drawing: leadership.drawing,
+    unrecorded: leadership.unrecorded,
+    recording: leadership.recording,
+    waiters: leadership.waiters,
+    held: leadership.held,
+  };
+}
+
 /** With the oracle gone on. */
 export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
   if (oracle === leadership.oracle) return leadership;
@@ -216,20 +235,6 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
     waiters: leadership.waiters,
     held: leadership.held,
   };
-}
-
-export function healthOf(
-  leadership: Leadership,
-  store: Store,
-  config: Pick<PlacementConfig, "storeDisconnectedMs" | "storeDownMs">,
-  nowMs: number,
-): StoreHealth {
-  if (store.state === StoreState.Tombstone) return "gone";
-  if (store.state === StoreState.Offline) return "offline";
-  const contact = idMap.get(leadership.lastContact, store.id)?.atMs ?? leadership.sinceMs;
-  const silentMs = nowMs - contact;
-  if (silentMs >= config.storeDownMs) return "down";
-  return silentMs >= config.storeDisconnectedMs ? "disconnected" : "up";
 }
 
 /** The first of `count` fresh ids, or undefined where more have to be reserved first. */
@@ -264,10 +269,6 @@ export function withIds(leadership: Leadership, first: number, count: number): L
   return { ...leadership, ids };
 }
 
-/** A new peer for `store`, as a learner. */
-export const newLearner = (id: number, store: number): Peer =>
-  Peer.make({ id, storeId: store, role: PeerRole.Learner });
-
 /** Whether the catalog lacks what `info` says of its region's range or peers. */
 export function isUnrecorded(recorded: RegionInfo | undefined, info: RegionInfo): boolean {
   const known = recorded?.region.regionEpoch;
@@ -277,4 +278,11 @@ export function isUnrecorded(recorded: RegionInfo | undefined, info: RegionInfo)
     known.version !== regionEpoch?.version ||
     known.confVer !== regionEpoch.confVer
   );
+}
+
+/** One id, for a context that scheduling works in. */
+export function takeId(context: { leadership: Leadership }): number | undefined {
+  const { leadership, first } = takeIds(context.leadership, 1);
+  context.leadership = leadership;
+  return first;
 }

@@ -21,7 +21,8 @@ import { promoteLearner, removeMember, transferLeadership } from "./membership.t
 import { onRecoveryOrder } from "./recovery/orders.ts";
 import { tickUnsafeRecovery } from "./recovery/rounds.ts";
 import { isRecovering } from "./recovery/state.ts";
-import { cancelSplitJob } from "./schedule/split-jobs.ts";
+import { cancelSplitJob } from "./schedule/jobs/split-jobs.ts";
+import { cancelBulkJob } from "./schedule/jobs/bulk-jobs.ts";
 import { pump, retryStalled, tellStorage } from "./replica.ts";
 import type { PlacementState } from "./state.ts";
 import { amend, withContext, deliver, keepHeld, turnOf } from "./turn.ts";
@@ -36,7 +37,6 @@ import { considerCheckpoint } from "./snapshot/checkpoint.ts";
 import { handleSnapshotEvents } from "./snapshot/events.ts";
 import { tickReceiving } from "./snapshot/receive.ts";
 import { tickSending } from "./snapshot/send.ts";
-import { cancelBulkJob } from "./schedule/bulk-jobs.ts";
 import { expireLeases } from "./etcd/leases.ts";
 import { notifyWatches, onStream, tickWatches } from "./etcd/watch-streams.ts";
 import { onKeyspaceOrder, preAllocate } from "./keyspaces/admin.ts";

@@ -8,13 +8,19 @@ import { checkQuotas } from "./calls/quotas.ts";
 import { assert, unreachable } from "../base/assert.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import type { Command } from "./catalog/command.ts";
-import { withHeld } from "./leadership.ts";
-import type { Held, Leadership, Purpose } from "./leadership.ts";
+import {
+  withHeld,
+  withScheduling,
+  type Held,
+  type Leadership,
+  type Purpose,
+} from "./leadership.ts";
 import type { PlacementState } from "./state.ts";
 import type { PlacementCall, PlacementEffect } from "./types.ts";
 import type { SnapshotEvent } from "./snapshot/state.ts";
-import { startSplitJob } from "./schedule/split-jobs.ts";
-import { startBulkJob } from "./schedule/bulk-jobs.ts";
+import { startSplitJob } from "./schedule/jobs/split-jobs.ts";
+import { startBulkJob } from "./schedule/jobs/bulk-jobs.ts";
+import { draftScheduling, finishScheduling } from "./schedule/state.ts";
 
 /** The state while a step is writing it. Nothing that it refers to is written. */
 export type Draft = { -readonly [K in keyof PlacementState]: PlacementState[K] };
@@ -92,11 +98,13 @@ export function withContext<T>(turn: Turn, ask: (context: CallContext) => T): T 
     now,
     catalog,
     leadership,
+    scheduling: draftScheduling(leadership.scheduling),
     problems,
     effects: turn.effects,
   };
   const result = ask(context);
-  draft.leadership = context.leadership;
+  const scheduling = finishScheduling(leadership.scheduling, context.scheduling);
+  draft.leadership = withScheduling(context.leadership, scheduling);
   draft.problems = context.problems;
   return result;
 }

@@ -11,8 +11,7 @@ import type {
 import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/calls/answer.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
-import { describeStep } from "../../engine/placement/schedule/operator.ts";
-import type { Operator } from "../../engine/placement/schedule/operator.ts";
+import { describeStep, type Operator } from "../../engine/placement/schedule/operators/operator.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { healthOf, storeProblems } from "./health.ts";
 import { problemsOf, regionBatches, regionRow } from "./regions.ts";

@@ -13,7 +13,7 @@ import type { CallContext } from "../../engine/placement/calls/answer.ts";
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import { confVerOf, scan, versionOf } from "../../engine/placement/catalog/registry.ts";
 import type { RegionInfo, Registry } from "../../engine/placement/catalog/registry.ts";
-import { runningOperator } from "../../engine/placement/schedule/controller.ts";
+import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import { isStoreLive, MIB } from "./stores.ts";
@@ -53,7 +53,7 @@ export function problemsOf(context: CallContext, info: RegionInfo): RegionProble
   if (down.length > 0) problems.push("down-peer");
   if (matchesCheck(context, info, "miss-peer")) problems.push("miss-peer");
   // Every move has an extra peer for a while, which begins as a pending learner.
-  const isMoving = runningOperator(context.leadership, region.id) !== undefined;
+  const isMoving = runningOperator(context, region.id) !== undefined;
   const lags = (peer: Peer): boolean =>
     !isDown(context, info, peer) && !(isMoving && isLearner(peer));
   if (info.pendingPeers.some(lags)) problems.push("pending-peer");

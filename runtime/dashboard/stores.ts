@@ -3,7 +3,7 @@ import * as idMap from "../../engine/base/id-map.ts";
 import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/calls/answer.ts";
-import { viewOf } from "../../engine/placement/schedule/cluster-view.ts";
+import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { describeProblems } from "../../engine/base/problems.ts";
 
 export const MIB: number = 2 ** 20;
@@ -29,7 +29,7 @@ export function storeRows(context: CallContext): StoreRow[] {
       // A new leader takes every store for `Up`, even one that has long been dead.
       "no heartbeat yet": stateName === "Up" && stats === undefined,
       "low space": isLowSpace,
-      slow: context.leadership.scheduling.slowStore === store.id,
+      slow: context.scheduling.slowStore === store.id,
       "damaged replicas": (stats?.damagedRegionsId.length ?? 0) > 0,
     }).flatMap(([warning, holds]) => (holds ? [warning] : [])),
     labels: store.labels,

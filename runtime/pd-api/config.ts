@@ -12,7 +12,7 @@ import type {
   SettingSpec,
   SettingValue,
 } from "../../engine/placement/policy/settings.ts";
-import { settingsOf } from "../../engine/placement/schedule/cluster-view.ts";
+import { settingsOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { json } from "../http/server.ts";
 import type { Answer } from "../http/server.ts";
 import { changePolicy } from "./context.ts";

@@ -2,9 +2,8 @@
 import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
 import type { OperatorRequest } from "../../engine/placement/admin/types.ts";
 import { RULE_ROLES } from "../../engine/placement/policy/rules.ts";
-import { lastOperator } from "../../engine/placement/schedule/controller.ts";
-import { describeStep } from "../../engine/placement/schedule/operator.ts";
-import type { Operator } from "../../engine/placement/schedule/operator.ts";
+import { lastOperator } from "../../engine/placement/schedule/operators/controller.ts";
+import { describeStep, type Operator } from "../../engine/placement/schedule/operators/operator.ts";
 import { json } from "../http/server.ts";
 import { leaderContext, submit } from "./context.ts";
 import type { ApiContext, Resource } from "./context.ts";

@@ -6,8 +6,8 @@ import {
   REGION_CHECKS,
 } from "../../engine/placement/admin/region-queries.ts";
 import { byKey } from "../../engine/placement/catalog/registry.ts";
-import { runningOperator } from "../../engine/placement/schedule/controller.ts";
-import { bordersFor, percentage } from "../../engine/placement/schedule/split-jobs.ts";
+import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
+import { splitBoundaries, percentage } from "../../engine/placement/schedule/jobs/split-jobs.ts";
 import { json } from "../http/server.ts";
 import type { Page } from "../http/server.ts";
 import { leaderContext, submit } from "./context.ts";
@@ -43,7 +43,7 @@ async function replicationOf(api: ApiContext, start: Key, end: Key): Promise<str
   let state = "REPLICATED";
   for await (const info of scanRegions(api.driver.state, start, end)) {
     if (isReplicated(context, info)) continue;
-    if (runningOperator(context.leadership, info.region.id) !== undefined) return "INPROGRESS";
+    if (runningOperator(context, info.region.id) !== undefined) return "INPROGRESS";
     state = "PENDING";
   }
   return state;
@@ -55,7 +55,7 @@ async function split(api: ApiContext, body: Fields): Promise<Page> {
   const outcome = await submit(api, { type: "split_regions", keys }, "");
   if (outcome.status !== 200) return outcome;
   const context = leaderContext(api);
-  const ids = bordersFor(context, keys).flatMap(
+  const ids = splitBoundaries(context, keys).flatMap(
     (key) => byKey(context.leadership.registry, key)?.region.id ?? [],
   );
   return json({ "processed-percentage": 100, "regions-id": ids });

@@ -6,7 +6,7 @@
  */
 import type { Replica } from "../../engine/region/replica.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
-import { healthOf } from "../../engine/placement/leadership.ts";
+import { healthOf } from "../../engine/placement/schedule/cluster/health.ts";
 import type { Leadership } from "../../engine/placement/leadership.ts";
 import { isRearranging } from "../../engine/placement/admin/operators.ts";
 import { byId } from "../../engine/placement/catalog/registry.ts";

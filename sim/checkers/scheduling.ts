@@ -2,9 +2,9 @@
 import * as idMap from "../../engine/base/id-map.ts";
 import { runningOperators } from "../../engine/placement/admin/queries.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
-import { settingsOf } from "../../engine/placement/schedule/cluster-view.ts";
-import { runningOperator } from "../../engine/placement/schedule/controller.ts";
-import { BURST_MS, costOf } from "../../engine/placement/schedule/store-limit.ts";
+import { settingsOf } from "../../engine/placement/schedule/cluster/view.ts";
+import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
+import { BURST_MS, costOf } from "../../engine/placement/schedule/operators/store-limit.ts";
 import { readClock } from "../clock/clock.ts";
 import type { PlacementMachine, World } from "../model.ts";
 import { passed, violated } from "./verdict.ts";
@@ -24,7 +24,7 @@ export function checkOperators(
   const report = (text: string): void =>
     violated(world, "schedule limits", text, { nodes: [machine.name] });
   const settings = settingsOf(state);
-  const running = runningOperators({ leadership });
+  const running = runningOperators(leadership);
   for (const kind of ["leader", "region", "replica", "hot-region"] as const) {
     const count = running.filter(({ plan }) => plan.kind === kind).length;
     if (count > settings[`${kind}-schedule-limit`])

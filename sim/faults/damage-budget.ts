@@ -5,7 +5,7 @@
  */
 import { quorumValue } from "../../engine/raft/quorum.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
-import type { Arrangement } from "../../engine/placement/schedule/operator.ts";
+import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import { configurationsOf } from "../liveness/configurations.ts";
 import { pendingChangesOf } from "../liveness/pending-changes.ts";
 import type { StoreMachine, World } from "../model.ts";

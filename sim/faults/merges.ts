@@ -1,6 +1,6 @@
 /** An administrator merges a region into a neighbour, whatever their sizes. */
 import { all, byId } from "../../engine/placement/catalog/registry.ts";
-import { arrangementOf } from "../../engine/placement/schedule/operator.ts";
+import { arrangementOf } from "../../engine/placement/schedule/operators/operator.ts";
 import type { World } from "../model.ts";
 import { below, chance, type Random } from "../random.ts";
 import { isMostlyWell } from "./damage-budget.ts";

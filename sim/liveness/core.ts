@@ -4,7 +4,7 @@
  * whole. Whoever is left out stays as the faults have left it, or is left worse, permanently; the
  * core has to do without it, and it is no excuse for anything.
  */
-import type { Arrangement } from "../../engine/placement/schedule/operator.ts";
+import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import { isUnconfirmed } from "../../engine/store/registration.ts";
 import { placedReplicas, type Placed } from "../checkers/look.ts";

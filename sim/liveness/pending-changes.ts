@@ -7,8 +7,8 @@ import { type Peer, PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { ChangePeer } from "../../engine/protocol/gen/pdpb.ts";
 import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
 import { byId } from "../../engine/placement/catalog/registry.ts";
-import { changeOf, type Order } from "../../engine/placement/schedule/order.ts";
-import type { Arrangement } from "../../engine/placement/schedule/operator.ts";
+import { changeOf, type Order } from "../../engine/placement/schedule/operators/order.ts";
+import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import type { PlacementMachine, World } from "../model.ts";
 
 /** Per region, the store ids of each pending configuration. */
@@ -47,7 +47,7 @@ function requestedOf({ state, inbox }: PlacementMachine, add: Add): void {
   }
   const leadership = state?.leadership;
   if (leadership === undefined) return;
-  const operators = [...finishedOperators({ leadership }), ...runningOperators({ leadership })];
+  const operators = [...finishedOperators({ leadership }), ...runningOperators(leadership)];
   const latest = new Map(operators.map((operator) => [operator.region, operator]));
   for (const { region, order, plan, current, status } of latest.values()) {
     for (const step of plan.steps.slice(order === undefined ? current : current + 1)) {

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { unreachable } from "../../engine/base/assert.ts";
-import { nextStep } from "../../engine/placement/schedule/checker.ts";
-import type {
-  CheckerStep,
-  StoreHealth,
-  StoreView,
-} from "../../engine/placement/schedule/checker.ts";
+import {
+  nextStep,
+  type CheckerStep,
+  type StoreView,
+} from "../../engine/placement/schedule/checkers/replica-checker.ts";
+import type { StoreHealth } from "../../engine/placement/schedule/cluster/health.ts";
 import { isLearner, isVoter } from "../../engine/placement/catalog/peer.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";

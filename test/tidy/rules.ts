@@ -3,6 +3,7 @@
  * proves that the rule finds what it forbids; this file is therefore not looked at.
  */
 import { posix } from "node:path";
+import { importProblem, unlistedIn } from "./module-order.ts";
 
 export interface SourceFile {
   /** From the root of the repository, with `/`. */
@@ -156,6 +157,22 @@ export const RULES: readonly Rule[] = [
       yield { line: 1, message: `"${room}" is no room of the engine` };
     },
     planted: { path: "engine/cellar/x.ts", text: "export {};" },
+  },
+  {
+    title: "a part of a module imports only from the parts before it",
+    check: (file) => imports(file, (target) => importProblem(file.path, target)),
+    planted: {
+      path: "engine/placement/schedule/cluster/x.ts",
+      text: 'import type { A } from "../operators/a.ts";',
+    },
+  },
+  {
+    title: "every file of an ordered module has its place in test/tidy/module-order.ts",
+    *check(file) {
+      const module = unlistedIn(file.path);
+      if (module !== undefined) yield { line: 1, message: `not in the order of ${module}` };
+    },
+    planted: { path: "engine/placement/schedule/x.ts", text: "export {};" },
   },
   {
     title: "no test is left out or run alone",

@@ -2,7 +2,7 @@
  * The replies under `/dashboard/api`, which the page and `rutile ctl` read. They are declared here
  * because `runtime/` and `web/` share only the engine.
  */
-import type { StateName } from "../schedule/cluster-view.ts";
+import type { StateName } from "../schedule/cluster/view.ts";
 
 export type HealthStatus = "healthy" | "degraded" | "unavailable";
 

@@ -7,16 +7,16 @@ import { isJoint, isVoter } from "../catalog/peer.ts";
 import { byId, type RegionInfo } from "../catalog/registry.ts";
 import { storeById } from "../catalog/stores.ts";
 import { MAX_REPLICAS } from "../policy/settings.ts";
-import { MAX_SPLIT_KEYS } from "../schedule/check-region.ts";
-import { isDown, isPending } from "../schedule/checker.ts";
-import { canSchedule, viewOf } from "../schedule/cluster-view.ts";
+import { MAX_SPLIT_KEYS } from "../schedule/checkers/split-checker.ts";
+import { isDown, isPending } from "../schedule/cluster/health.ts";
+import { canSchedule, viewOf, NEEDS_UPGRADE } from "../schedule/cluster/view.ts";
 import {
   addOperator,
   finishOperator,
   runningOperator,
   startOperator,
-} from "../schedule/controller.ts";
-import { planMove } from "../schedule/moves.ts";
+} from "../schedule/operators/controller.ts";
+import { planMove } from "../schedule/filters/moves.ts";
 import {
   type Arrangement,
   arrangementOf,
@@ -24,14 +24,15 @@ import {
   type OperatorStep,
   stepsTo,
   withPeerMoved,
-} from "../schedule/operator.ts";
-import { peerOn } from "../schedule/order.ts";
-import { advance } from "../schedule/progress.ts";
-import { requestScatter } from "../schedule/scatter.ts";
-import { bordersFor, NEEDS_UPGRADE, splitKeysProblem } from "../schedule/split-jobs.ts";
+} from "../schedule/operators/operator.ts";
+import { peerOn } from "../schedule/operators/order.ts";
+import { advance } from "../schedule/operators/progress.ts";
+import { requestScatter } from "../schedule/jobs/scatter.ts";
+import { splitBoundaries, splitKeysProblem } from "../schedule/jobs/split-jobs.ts";
 import type { OperatorRequest } from "./types.ts";
-import type { Leadership } from "../leadership.ts";
-import { requestMerge } from "../schedule/merge-checker.ts";
+import { type Leadership, takeId } from "../leadership.ts";
+import { requestMerge } from "../schedule/checkers/merge-checker.ts";
+import { draftScheduling } from "../schedule/state.ts";
 
 type Steps = readonly OperatorStep[] | string;
 
@@ -100,7 +101,7 @@ function stepsFor(
       if (request.keys.some((key) => key.length === 0)) return "a split key must not be empty";
       const problem = splitKeysProblem(request.keys);
       if (problem !== undefined) return problem;
-      const keys = bordersFor(context, request.keys);
+      const keys = splitBoundaries(context, request.keys);
       const outside = keys.find((key) => key === startKey || !inRange(key, startKey, endKey));
       return outside === undefined
         ? [{ type: "split", keys }]
@@ -157,7 +158,7 @@ export function orderTransfer(context: CallContext, id: number, store: number): 
   const info = byId(context.leadership.registry, id);
   if (info === undefined) return `region ${id} not found`;
   return (
-    busyProblem(runningOperator(context.leadership, id)) ??
+    busyProblem(runningOperator(context, id)) ??
     transferProblem(context, info, store) ??
     startNow(context, info, "admin-transfer-leader", [{ type: "transfer_leader", store }])
   );
@@ -179,7 +180,7 @@ export function orderRearrangement(
 ): string | undefined {
   const info = byId(context.leadership.registry, id);
   if (info === undefined) return `region ${id} not found`;
-  const running = runningOperator(context.leadership, id);
+  const running = runningOperator(context, id);
   const added = [...voters, ...learners].filter((store) => peerOn(info, store) === undefined);
   return (
     (running?.order?.type === "transfer_leader" ? undefined : busyProblem(running)) ??
@@ -204,7 +205,11 @@ function startNow(
   steps: readonly OperatorStep[],
 ): string | undefined {
   const { id } = info.region;
-  const trial: CallContext = { ...context, effects: [] };
+  const trial: CallContext = {
+    ...context,
+    scheduling: draftScheduling(context.scheduling),
+    effects: [],
+  };
   startOperator(trial, info, {
     description,
     kind: "admin",
@@ -212,21 +217,22 @@ function startNow(
     steps,
     unchecked: true,
   });
-  const order = advance(trial, info);
+  const order = advance(trial, info, () => takeId(trial));
   if (typeof order === "object") {
     context.leadership = trial.leadership;
+    Object.assign(context.scheduling, trial.scheduling);
     context.effects.push(...trial.effects);
     return undefined;
   }
   context.leadership = { ...context.leadership, ids: trial.leadership.ids };
   if (order === "later") return "peer ids are being reserved; try again";
-  return runningOperator(trial.leadership, id) === undefined
+  return runningOperator(trial, id) === undefined
     ? `region ${id} is already placed as requested`
     : `region ${id} has pending learners`;
 }
 
 export function cancelOperator(context: CallContext, region: number): string | undefined {
-  if (runningOperator(context.leadership, region) === undefined) {
+  if (runningOperator(context, region) === undefined) {
     return "operator not found";
   }
   finishOperator(context, region, "cancel");

@@ -15,21 +15,22 @@ import {
   type StateName,
   viewOf,
   withReplication,
-} from "../schedule/cluster-view.ts";
-import { leaderScore, LOW_SPACE, regionScore, spaceLevel } from "../schedule/filters.ts";
+} from "../schedule/cluster/view.ts";
+import { leaderScore, LOW_SPACE, regionScore, spaceLevel } from "../schedule/filters/scores.ts";
 import type { Flow } from "../schedule/hot-cache.ts";
-import type { Operator } from "../schedule/operator.ts";
-import { limitOf } from "../schedule/store-limit.ts";
+import type { Operator } from "../schedule/operators/operator.ts";
+import { limitOf } from "../schedule/operators/store-limit.ts";
 import type { PlacementState } from "../state.ts";
+import { draftScheduling } from "../schedule/state.ts";
 
 /** The context for queries, which leave `state` as it is. Undefined unless the member leads. */
 export function inspect(
   { config, catalog, leadership, problems }: PlacementState,
   now: Now,
 ): CallContext | undefined {
-  return leadership?.ready === true
-    ? { config, catalog, leadership, now, problems, effects: [] }
-    : undefined;
+  if (leadership?.ready !== true) return undefined;
+  const scheduling = draftScheduling(leadership.scheduling);
+  return { config, catalog, leadership, now, problems, scheduling, effects: [] };
 }
 
 export interface StoreStatus {
@@ -88,9 +89,7 @@ export function schedulerStatuses(context: CallContext): readonly SchedulerStatu
     "evict-leader-scheduler": [...policy.stores]
       .filter(([, store]) => store.evictLeader)
       .map(([id]) => id),
-    "evict-slow-store-scheduler": [context.leadership.scheduling.slowStore].filter(
-      (id) => id !== 0,
-    ),
+    "evict-slow-store-scheduler": [context.scheduling.slowStore].filter((id) => id !== 0),
   };
   return SCHEDULER_NAMES.map((name) => {
     const untilMs = policy.schedulers.get(name)?.pausedUntilMs ?? 0;
@@ -107,9 +106,8 @@ const valuesOf = <V>(source: tree.Tree<V>): V[] =>
   Array.from(tree.entries(source), ([, value]) => value);
 
 export const runningOperators = ({
-  leadership,
-}: Pick<CallContext, "leadership">): readonly Operator[] =>
-  idMap.values(leadership.scheduling.running);
+  scheduling,
+}: Pick<CallContext, "scheduling">): readonly Operator[] => idMap.values(scheduling.running);
 
 /** The last operators of recently scheduled regions, oldest first. */
 export const finishedOperators = ({

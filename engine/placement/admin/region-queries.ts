@@ -7,9 +7,9 @@ import * as tree from "../../base/tree.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { isLearner } from "../catalog/peer.ts";
 import { byId, type RegionInfo } from "../catalog/registry.ts";
-import { checkBorders } from "../schedule/check-region.ts";
-import { rulesAt, viewOf } from "../schedule/cluster-view.ts";
-import { fitRegion, isSatisfied } from "../schedule/fit.ts";
+import { checkBoundaries } from "../schedule/checkers/split-checker.ts";
+import { rulesAt, viewOf } from "../schedule/cluster/view.ts";
+import { fitRegion, isSatisfied } from "../schedule/cluster/fit.ts";
 import { exceedsThreshold, isHot, type Rates } from "../schedule/hot-cache.ts";
 
 export const REGION_CHECKS = [
@@ -58,7 +58,7 @@ export function matchesCheck(context: CallContext, info: RegionInfo, check: Regi
 /** Whether the region satisfies its rules and spans no border of one. */
 export function isReplicated(context: CallContext, info: RegionInfo): boolean {
   const view = viewOf(context);
-  return checkBorders(view, info) === undefined && isSatisfied(fitRegion(view, info));
+  return checkBoundaries(view, info) === undefined && isSatisfied(fitRegion(view, info));
 }
 
 export interface HotRegion {

@@ -4,7 +4,7 @@ import { StoreState } from "../../protocol/gen/metapb.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { loadOf } from "../catalog/registry.ts";
 import { storeById } from "../catalog/stores.ts";
-import { settingsOf } from "../schedule/cluster-view.ts";
+import { settingsOf } from "../schedule/cluster/view.ts";
 import { type Turn, withContext } from "../turn.ts";
 import type { AdminOrder } from "../types.ts";
 

@@ -1,17 +1,15 @@
 /** How a call may end, and the pieces that answers are made of. */
 import { unreachable } from "../../base/assert.ts";
-import type { Now } from "../../base/time.ts";
-import { ErrorType, PD_SERVICE, ResponseHeader } from "../../protocol/gen/pdpb.ts";
-import type { PdMethods } from "../../protocol/gen/pdpb.ts";
+import { ErrorType, PD_SERVICE, type PdMethods } from "../../protocol/gen/pdpb.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Command, Refusal } from "../catalog/command.ts";
-import type { PlacementConfig } from "../config.ts";
 import type { Leadership } from "../leadership.ts";
-import type { PlacementEffect, PlacementReply } from "../types.ts";
+import type { PlacementReply } from "../types.ts";
 import { BASE_LEVEL } from "../../base/features.ts";
-import type { SplitRequest } from "../schedule/split-jobs.ts";
-import type { BulkRequest } from "../schedule/bulk-jobs.ts";
-import { type Problem, type Problems, withProblem } from "../../base/problems.ts";
+import type { SplitRequest, BulkRequest } from "../schedule/jobs/state.ts";
+import type { ScheduleContext } from "../schedule/state.ts";
+import { header } from "../catalog/header.ts";
+import { noteProblem } from "../schedule/context.ts";
 
 export type Answer =
   | { readonly type: "reply"; readonly reply: PlacementReply }
@@ -30,26 +28,14 @@ export type Answer =
  * What the handlers of calls work with during one step. They replace `leadership`; the rest they
  * read.
  */
-export interface CallContext {
-  readonly config: PlacementConfig;
-  readonly now: Now;
-  readonly catalog: Catalog;
+export interface CallContext extends ScheduleContext {
+  /** Its `scheduling` is that from before the step: use the field of the context. */
   leadership: Leadership;
-  problems: Problems;
-  readonly effects: PlacementEffect[];
 }
+
+export { header, noteProblem };
 
 export const LATER: Answer = { type: "later" };
-
-/** Logs the problem if that is due, and keeps it for `ctl health`. */
-export function noteProblem(context: CallContext, problem: Problem): void {
-  context.problems = withProblem(context.problems, problem, context);
-}
-
-export const header = (catalog: Catalog): ResponseHeader => ({
-  clusterId: catalog.clusterId ?? 0n,
-  error: undefined,
-});
 
 /** The field `feature_level` of replies to stores. It is not sent at the base level. */
 export const levelField = ({ level }: Catalog): number => (level === BASE_LEVEL ? 0 : level);

@@ -7,8 +7,8 @@ import {
 } from "../../protocol/gen/pdpb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { byId } from "../catalog/registry.ts";
-import { lastOperator, MAX_OPERATORS } from "../schedule/controller.ts";
-import { splitJobProblem } from "../schedule/split-jobs.ts";
+import { lastOperator, MAX_OPERATORS } from "../schedule/operators/controller.ts";
+import { splitJobProblem } from "../schedule/jobs/split-jobs.ts";
 import { type Answer, type CallContext, failure, header, refuse, reply } from "./answer.ts";
 
 export function scatterRegion(context: CallContext, request: ScatterRegionRequest): Answer {
@@ -47,7 +47,7 @@ const STATUSES = {
 } as const;
 
 export function getOperator(context: CallContext, { regionId }: GetOperatorRequest): Answer {
-  const operator = lastOperator(context.leadership, regionId);
+  const operator = lastOperator(context, regionId);
   if (operator === undefined)
     return failure(
       context.catalog,

@@ -18,15 +18,15 @@ import { isRemovedAsFailed } from "../recovery/rounds.ts";
 import { isRecovering } from "../recovery/state.ts";
 import { failure, header, LATER, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
-import { isUnrecorded, takeIds } from "../leadership.ts";
+import { isUnrecorded, takeId, takeIds } from "../leadership.ts";
 import { dispatch } from "../schedule/dispatch.ts";
-import { orderFields } from "../schedule/order.ts";
+import { orderFields } from "../schedule/operators/order.ts";
+import { noteVersion } from "../schedule/checkers/merge-checker.ts";
 import { byId, byKey, isNewerEpoch, put, size, versionOf } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 import { reportsAfter } from "../resolved.ts";
 import { MAX_REGION_PEERS, MAX_REGIONS } from "../catalog/limits.ts";
 import { MAX_SPLITS } from "./request-limits.ts";
-import { noteVersion } from "../schedule/merge-checker.ts";
 
 /** A region's leader reports, and is answered with the next order, if there is one. */
 export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRequest): Answer {
@@ -59,7 +59,9 @@ export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRe
     const message = `region is stale: region ${region.id} at version ${versionOf(region)}`;
     return failure(context.catalog, "RegionHeartbeat", "unknown", message);
   }
-  const ordered = isRecovering(context.catalog) ? undefined : dispatch(context, info);
+  const ordered = isRecovering(context.catalog)
+    ? undefined
+    : dispatch(context, info, () => takeId(context));
   if (ordered === "later") return LATER;
   const fields = ordered === undefined ? {} : orderFields(ordered, info);
   return reply(

@@ -22,7 +22,7 @@ import { FAILED_PRECONDITION } from "../../protocol/status.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
 import { type Answer, type CallContext, propose, refuse } from "../calls/answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { warnRarely } from "../schedule/state.ts";
+import { warnRarely } from "../schedule/timers.ts";
 import type { PlacementCall } from "../types.ts";
 import type { EtcdCommand } from "./apply.ts";
 import { type EtcdError, isError } from "./errors.ts";

@@ -5,7 +5,7 @@ import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 
-/** Keys are region borders. An empty end is no bound. */
+/** Keys are region boundaries. An empty end is no bound. */
 export interface KeySpan {
   readonly startKey: Key;
   readonly endKey: Key;
@@ -24,12 +24,12 @@ function indexRanges<T extends KeySpan>(
   select: (overlapping: readonly T[]) => readonly T[],
 ): RangeIndex<T> | undefined {
   const sorted = items.toSorted((a, b) => compareText(a.startKey, b.startKey));
-  const borders = new Set([EMPTY_KEY]);
-  for (const { startKey, endKey } of sorted) borders.add(startKey).add(endKey);
+  const boundaries = new Set([EMPTY_KEY]);
+  for (const { startKey, endKey } of sorted) boundaries.add(startKey).add(endKey);
   const index = tree.edit(tree.empty<readonly T[]>());
   let open: T[] = [];
   let next = 0;
-  for (const key of [...borders].sort(compareText)) {
+  for (const key of [...boundaries].sort(compareText)) {
     open = open.filter(({ endKey }) => endKey === EMPTY_KEY || endKey > key);
     for (; sorted[next]?.startKey === key; next++) open.push(sorted[next]!);
     if (open.length > MAX_OVERLAP) return undefined;
@@ -57,7 +57,7 @@ export function reindexRanges<T extends KeySpan>(
   if (part === undefined) return undefined;
   const index = tree.edit(before);
   for (const { startKey, endKey } of dirty) {
-    // The border at the end may appear or disappear too.
+    // The boundary at the end may appear or disappear too.
     const after = endKey === EMPTY_KEY ? endKey : (`${endKey}\0` as Key);
     index.removeRange(startKey, after);
     for (const [key, selected] of tree.entries(part, startKey, after)) {
@@ -83,7 +83,7 @@ function union(spans: readonly KeySpan[]): readonly KeySpan[] {
   return merged;
 }
 
-/** Whether `span` overlaps or borders on one of a `union`. */
+/** Whether `span` overlaps or adjoins one of a `union`. */
 function touchesAny(spans: readonly KeySpan[], span: KeySpan): boolean {
   let low = 0;
   let high = spans.length;
@@ -99,7 +99,7 @@ export const itemsAt = <T>(index: RangeIndex<T>, key: Key): readonly T[] =>
   tree.floor(index, key) ?? [];
 
 /** At most `limit` keys strictly inside `span` at which a range starts or ends. */
-export function bordersWithin<T>(
+export function boundariesWithin<T>(
   index: RangeIndex<T>,
   span: KeySpan,
   limit: number,

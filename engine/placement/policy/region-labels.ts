@@ -1,7 +1,7 @@
 /** Labels on key ranges, such as `schedule=deny`. A label may expire. */
 import * as tree from "../../base/tree.ts";
 import {
-  bordersWithin,
+  boundariesWithin,
   compareText,
   reindexRanges,
   itemsAt,
@@ -91,7 +91,7 @@ export function labelsOf(
   wallMs: number,
 ): ReadonlyMap<string, string> {
   const labels = new Map<string, string>();
-  for (const key of [span.startKey, ...bordersWithin(index, span, MAX_OVERLAP)]) {
+  for (const key of [span.startKey, ...boundariesWithin(index, span, MAX_OVERLAP)]) {
     for (const { rule } of itemsAt(index, key)) {
       for (const label of rule.labels)
         if (isLive(label, wallMs)) labels.set(label.key, label.value);

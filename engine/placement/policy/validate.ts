@@ -74,8 +74,8 @@ export function changeProblem(
   }
 }
 
-/** Transactional clients decode region borders, so only a raw cluster may be split at any key. */
-export const isValidBorder = (settings: Settings, key: Key): boolean =>
+/** Transactional clients decode region boundaries, so only a raw cluster splits at any key. */
+export const isValidBoundary = (settings: Settings, key: Key): boolean =>
   key === EMPTY_KEY || settings["key-type"] === "raw" || ceilMemcomparable(key) === key;
 
 function editsProblem(
@@ -123,7 +123,7 @@ function ruleProblem(rule: Rule, settings: Settings): string | undefined {
   if (rule.group === "") return "group ID should not be empty";
   if (rule.id === "") return "ID should not be empty";
   if (isEmptySpan(rule)) return "the end key must be greater than the start key";
-  const key = [rule.startKey, rule.endKey].find((border) => !isValidBorder(settings, border));
+  const key = [rule.startKey, rule.endKey].find((boundary) => !isValidBoundary(settings, boundary));
   if (key !== undefined)
     return `key ${hex(key)} must be memcomparable-encoded unless key-type is raw`;
   if (!RULE_ROLES.includes(rule.role)) return `invalid role ${rule.role}`;

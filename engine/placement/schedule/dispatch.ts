@@ -1,26 +1,29 @@
 /** What scheduling does with the heartbeats of regions and stores. */
 import type { StoreHeartbeatResponse, StoreStats } from "../../protocol/gen/pdpb.ts";
-import type { CallContext } from "../calls/answer.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
-import type { LastContact } from "../leadership.ts";
-import { checkRegion } from "./check-region.ts";
-import { canSchedule, invalidateView } from "./cluster-view.ts";
-import { runningOperator } from "./controller.ts";
+import { checkRegion } from "./checkers/check-region.ts";
+import { canSchedule, invalidateView } from "./cluster/view.ts";
 import { recordFlows } from "./hot-cache.ts";
-import type { Operator } from "./operator.ts";
-import type { Order } from "./order.ts";
-import { advance } from "./progress.ts";
-import { planScatter } from "./scatter.ts";
-import { activityOf, updateActivity } from "./state.ts";
+import { planScatter } from "./jobs/scatter.ts";
+import { runningOperator } from "./operators/controller.ts";
+import type { Operator } from "./operators/operator.ts";
+import type { Order } from "./operators/order.ts";
+import { advance, type TakeId } from "./operators/progress.ts";
+import { activityOf, updateActivity } from "./operators/state.ts";
+import type { ScheduleContext } from "./state.ts";
 
 /** The order for a region that has just reported. `later`: ids have to be reserved first. */
-export function dispatch(context: CallContext, info: RegionInfo): Order | "later" | undefined {
+export function dispatch(
+  context: ScheduleContext,
+  info: RegionInfo,
+  takeId: TakeId,
+): Order | "later" | undefined {
   planScatter(context, info);
-  const order = advance(context, info);
+  const order = advance(context, info, takeId);
   if (order !== undefined) return order;
-  const running = runningOperator(context.leadership, info.region.id);
+  const running = runningOperator(context, info.region.id);
   if (running !== undefined && !awaitsLearner(running)) return undefined;
-  return checkRegion(context, info, true) ? advance(context, info) : undefined;
+  return checkRegion(context, info, true) ? advance(context, info, takeId) : undefined;
 }
 
 /** Whether a repair has nothing left to order, and only counts against the limits. */
@@ -29,14 +32,14 @@ const awaitsLearner = ({ plan, current }: Operator): boolean =>
 
 /** Takes in a store's statistics. `previous` is its last heartbeat to this leader. */
 export function onStoreHeartbeat(
-  context: CallContext,
+  context: ScheduleContext,
   stats: StoreStats,
-  previous: LastContact | undefined,
+  previous: object | undefined,
 ): Partial<StoreHeartbeatResponse> {
   const { storeId } = stats;
-  const health = context.leadership.scheduling.view?.stores.get(storeId)?.health;
+  const health = context.scheduling.view?.stores.get(storeId)?.health;
   const hasReturned = health === "down" || health === "disconnected";
-  if (hasReturned || (stats.capacity > 0 && context.leadership.scheduling.view?.meanCapacity === 0))
+  if (hasReturned || (stats.capacity > 0 && context.scheduling.view?.meanCapacity === 0))
     invalidateView(context);
   if (!canSchedule(context)) return {};
   recordFlows(context, stats);

@@ -7,11 +7,11 @@ import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { QueryStats, StoreStats } from "../../protocol/gen/pdpb.ts";
-import type { CallContext } from "../calls/answer.ts";
 import { byId, type RegionInfo } from "../catalog/registry.ts";
-import { viewOf } from "./cluster-view.ts";
-import { runningOperator } from "./controller.ts";
-import { updateScheduling } from "./state.ts";
+import { viewOf, type ViewState } from "./cluster/view.ts";
+import type { Draft } from "./context.ts";
+import { runningOperator } from "./operators/controller.ts";
+import type { OperatorContext, OperatorState } from "./operators/state.ts";
 
 /** Per second. */
 export interface Rates {
@@ -45,6 +45,14 @@ export interface HotState {
   readonly minLoad: number;
 }
 
+export interface HotCacheState {
+  readonly hot: HotState;
+}
+
+export interface HotContext extends OperatorContext {
+  readonly scheduling: ViewState & OperatorState & Draft<HotCacheState>;
+}
+
 const MAX_REGIONS = 512;
 const MAX_PEER_STATS = 128;
 /** So many bytes weigh as much as one request. */
@@ -65,22 +73,22 @@ export function exceedsThreshold(flow: Flow, kind: "read" | "write"): boolean {
   return rates.bytes >= least.bytes || rates.keys >= least.keys || rates.queries >= least.queries;
 }
 
-export const flowOf = ({ leadership }: CallContext, region: number): RegionFlow | undefined =>
-  tree.get(leadership.scheduling.hot.regions, idKey(region));
+export const flowOf = ({ scheduling }: HotContext, region: number): RegionFlow | undefined =>
+  tree.get(scheduling.hot.regions, idKey(region));
 
-export const isHot = (context: CallContext, region: number): boolean =>
+export const isHot = (context: HotContext, region: number): boolean =>
   (flowOf(context, region)?.degree ?? 0) >=
   Math.max(viewOf(context).settings["hot-region-cache-hits-threshold"], 1);
 
-export const storeLoad = ({ leadership }: CallContext, store: number, kind: LoadKind): number =>
-  leadership.scheduling.hot.loads.get(store)?.[kind] ?? 0;
+export const storeLoad = ({ scheduling }: HotContext, store: number, kind: LoadKind): number =>
+  scheduling.hot.loads.get(store)?.[kind] ?? 0;
 
 /** The hot scheduler acts only if the target stays below this part of the source's load. */
 export const HOT_TOLERANCE = 0.8;
 
 /** Whether the hot scheduler would want to take this move back. */
 export function createsHotSpot(
-  context: CallContext,
+  context: HotContext,
   region: number,
   from: number,
   to: number,
@@ -96,13 +104,11 @@ export function createsHotSpot(
 }
 
 /** A heartbeat with an empty interval carries no flow. */
-export function recordFlows(context: CallContext, stats: StoreStats): void {
+export function recordFlows(context: HotContext, stats: StoreStats): void {
   const seconds = (stats.interval?.endTimestamp ?? 0) - (stats.interval?.startTimestamp ?? 0);
   if (seconds <= 0) return;
-  const {
-    registry,
-    scheduling: { hot },
-  } = context.leadership;
+  const { registry } = context.leadership;
+  const { hot } = context.scheduling;
   const expiresMs = context.now.monotonicMs + 3000 * Math.min(seconds, 60);
   const rates = (bytes: number, keys: number, queries: number): Rates => ({
     bytes: bytes / seconds,
@@ -142,7 +148,7 @@ export function recordFlows(context: CallContext, stats: StoreStats): void {
     write: rates(stats.bytesWritten, stats.keysWritten, writeQueries(stats.queryStats)),
     expiresMs,
   });
-  updateScheduling(context, { hot: { ...hot, regions: regions.done(), stores } });
+  context.scheduling.hot = { ...hot, regions: regions.done(), stores };
 }
 
 const readQueries = (q: QueryStats | undefined): number =>
@@ -166,11 +172,9 @@ function average(old: Rates | undefined, next: Rates): Rates {
 }
 
 /** Drops old and surplus entries, and sums the stores' loads. Returns the rest, busiest first. */
-export function refreshLoads(context: CallContext): readonly RegionFlow[] {
-  const {
-    registry,
-    scheduling: { hot },
-  } = context.leadership;
+export function refreshLoads(context: HotContext): readonly RegionFlow[] {
+  const { registry } = context.leadership;
+  const { hot } = context.scheduling;
   const flows = Array.from(tree.entries(hot.regions), ([, flow]) => flow)
     .filter(({ expiresMs }) => expiresMs > context.now.monotonicMs)
     .sort((a, b) => loadOfFlow(b, "leader") - loadOfFlow(a, "leader"))
@@ -191,19 +195,17 @@ export function refreshLoads(context: CallContext): readonly RegionFlow[] {
   }
   const last = flows[MAX_REGIONS - 1];
   const minLoad = last === undefined ? 0 : loadOfFlow(last, "leader");
-  updateScheduling(context, {
-    hot: { regions: regions.done(), stores: hot.stores, loads, minLoad },
-  });
+  context.scheduling.hot = { regions: regions.done(), stores: hot.stores, loads, minLoad };
   return flows;
 }
 
 function finalPlacement(
-  context: CallContext,
+  context: HotContext,
   info: RegionInfo,
 ): { stores: ReadonlySet<number>; leader: number | undefined } {
   const stores = new Set(info.region.peers.map(({ storeId }) => storeId));
   let leader = info.leader?.storeId;
-  for (const step of runningOperator(context.leadership, info.region.id)?.plan.steps ?? []) {
+  for (const step of runningOperator(context, info.region.id)?.plan.steps ?? []) {
     if (step.type === "add_learner") stores.add(step.store);
     else if (step.type === "remove") stores.delete(step.store);
     else if (step.type === "transfer_leader") leader = step.store;

@@ -1,70 +1,31 @@
 /** The leader's scheduling state. It is soft: a new leader rebuilds it from heartbeats. */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import type { LogEffect } from "../../base/log.ts";
+import { EMPTY_KEY } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
-import type { IdMap } from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
-import type { Tree } from "../../base/tree.ts";
-import type { CallContext } from "../calls/answer.ts";
-import type { ClusterView } from "./cluster-view.ts";
-import type { HotState } from "./hot-cache.ts";
-import type { Influence, Operator, OperatorKind } from "./operator.ts";
-import type { SplitJob } from "./split-jobs.ts";
-import type { Leadership } from "../leadership.ts";
-import type { BulkJob } from "./bulk-jobs.ts";
+import type { PlacementEffect } from "../types.ts";
+import type { CheckerState } from "./checkers/state.ts";
+import type { ClusterContext, ViewState } from "./cluster/view.ts";
+import type { FilterState } from "./filters/filters.ts";
+import type { HotCacheState } from "./hot-cache.ts";
+import type { JobState } from "./jobs/state.ts";
+import type { OperatorState } from "./operators/state.ts";
+import type { TimerState } from "./timers.ts";
 
-export interface Scheduling {
-  /** Derived from the catalog and the stores' heartbeats; read it with `viewOf`. */
-  readonly view: ClusterView | undefined;
-  /** By region. */
-  readonly running: IdMap<Operator>;
-  /** Finished operators by region, in two generations. The older one is dropped whole. */
-  readonly finished: readonly [newer: Tree<Operator>, older: Tree<Operator>];
-  readonly runningCounts: Readonly<Record<OperatorKind, number>>;
-  /** Finished operators by `description/status`. */
-  readonly totals: Tree<number>;
-  /** By store. */
-  readonly activity: IdMap<StoreActivity>;
-  readonly hot: HotState;
-  /** The store whose leaders `evict-slow-store-scheduler` moves away; 0 for none. */
-  readonly slowStore: number;
-  /** By group, least recently used first: what scattering has placed on each store. */
-  readonly scattered: ReadonlyMap<string, Tree<ScatterCount>>;
-  readonly splitJobs: readonly SplitJob[];
-  readonly bulkJobs: readonly BulkJob[];
-  /** By region: the monotonic time from which `split-merge-interval` counts. */
-  readonly splits: IdMap<{ readonly region: number; readonly atMs: number }>;
-  /** Where bounded scans continue, by the name of the scan. */
-  readonly cursors: Tree<number>;
-  /** The start key at which the patrol continues. */
-  readonly patrolKey: Key;
-  /** Monotonic deadlines of periodic work, by name. */
-  readonly timers: Tree<number>;
+export interface Scheduling
+  extends
+    TimerState,
+    ViewState,
+    OperatorState,
+    FilterState,
+    HotCacheState,
+    CheckerState,
+    JobState {}
+
+export interface ScheduleContext extends ClusterContext {
+  readonly effects: PlacementEffect[];
+  /** A `draftScheduling`. Only the part that owns a field assigns it. */
+  readonly scheduling: Scheduling;
 }
-
-/** The pending influence of all running operators on a store, and its token buckets. */
-export interface StoreActivity extends Omit<Influence, "store"> {
-  /** The monotonic time from which the store limit allows the next addition or removal. */
-  readonly addAtMs: number;
-  readonly removeAtMs: number;
-  /** Regions that the store leads and is to send a heartbeat for, because an order waits. */
-  readonly toReport: readonly number[];
-}
-
-export interface ScatterCount {
-  readonly peers: number;
-  readonly leaders: number;
-}
-
-const IDLE: StoreActivity = {
-  size: 0,
-  leaders: 0,
-  leaderSize: 0,
-  snapshots: 0,
-  addAtMs: Number.NEGATIVE_INFINITY,
-  removeAtMs: Number.NEGATIVE_INFINITY,
-  toReport: [],
-};
 
 export const initialScheduling = (): Scheduling => ({
   view: undefined,
@@ -92,129 +53,41 @@ export const initialScheduling = (): Scheduling => ({
   timers: tree.empty(),
 });
 
-/** Written out in full, because it runs several times for each heartbeat with an operator. */
-export function updateScheduling(context: CallContext, changes: Partial<Scheduling>): void {
-  const old = context.leadership.scheduling;
-  const scheduling: Scheduling = {
-    view: changes.view ?? old.view,
-    running: changes.running ?? old.running,
-    finished: changes.finished ?? old.finished,
-    runningCounts: changes.runningCounts ?? old.runningCounts,
-    totals: changes.totals ?? old.totals,
-    activity: changes.activity ?? old.activity,
-    hot: changes.hot ?? old.hot,
-    slowStore: changes.slowStore ?? old.slowStore,
-    scattered: changes.scattered ?? old.scattered,
-    splitJobs: changes.splitJobs ?? old.splitJobs,
-    bulkJobs: changes.bulkJobs ?? old.bulkJobs,
-    splits: changes.splits ?? old.splits,
-    cursors: changes.cursors ?? old.cursors,
-    patrolKey: changes.patrolKey ?? old.patrolKey,
-    timers: changes.timers ?? old.timers,
-  };
-  context.leadership = withScheduling(context.leadership, scheduling);
-}
+/** A copy whose fields a step may assign. Written out in full, because every request makes one. */
+export const draftScheduling = (state: Scheduling): Scheduling => ({
+  view: state.view,
+  running: state.running,
+  finished: state.finished,
+  runningCounts: state.runningCounts,
+  totals: state.totals,
+  activity: state.activity,
+  hot: state.hot,
+  slowStore: state.slowStore,
+  scattered: state.scattered,
+  splitJobs: state.splitJobs,
+  bulkJobs: state.bulkJobs,
+  splits: state.splits,
+  cursors: state.cursors,
+  patrolKey: state.patrolKey,
+  timers: state.timers,
+});
 
-function withScheduling(leadership: Leadership, scheduling: Scheduling): Leadership {
-  return {
-    term: leadership.term,
-    sinceMs: leadership.sinceMs,
-    ready: leadership.ready,
-    origin: leadership.origin,
-    oracle: leadership.oracle,
-    ids: leadership.ids,
-    registry: leadership.registry,
-    scheduling,
-    leaseTimers: leadership.leaseTimers,
-    recovery: leadership.recovery,
-    groupUsage: leadership.groupUsage,
-    lastContact: leadership.lastContact,
-    resolved: leadership.resolved,
-    drawing: leadership.drawing,
-    unrecorded: leadership.unrecorded,
-    recording: leadership.recording,
-    waiters: leadership.waiters,
-    held: leadership.held,
-  };
-}
-
-export const activityOf = (context: CallContext, store: number): StoreActivity =>
-  idMap.get(context.leadership.scheduling.activity, store) ?? IDLE;
-
-export function updateActivity(
-  context: CallContext,
-  store: number,
-  changes: Partial<StoreActivity>,
-): void {
-  const old = activityOf(context, store);
-  const activity = idMap.set(context.leadership.scheduling.activity, store, {
-    size: changes.size ?? old.size,
-    leaders: changes.leaders ?? old.leaders,
-    leaderSize: changes.leaderSize ?? old.leaderSize,
-    snapshots: changes.snapshots ?? old.snapshots,
-    addAtMs: changes.addAtMs ?? old.addAtMs,
-    removeAtMs: changes.removeAtMs ?? old.removeAtMs,
-    toReport: changes.toReport ?? old.toReport,
-  });
-  updateScheduling(context, { activity });
-}
-
-export function isDue({ leadership, now }: CallContext, timer: string): boolean {
-  const atMs = tree.get(leadership.scheduling.timers, timer as Key);
-  return atMs === undefined || now.monotonicMs >= atMs;
-}
-
-export function setTimer(context: CallContext, timer: string, afterMs: number): void {
-  const { timers } = context.leadership.scheduling;
-  updateScheduling(context, {
-    timers: tree.set(timers, timer as Key, context.now.monotonicMs + afterMs),
-  });
-}
-
-/**
- * Visits up to `limit` values of `source` from where the scan `name` last stopped, or until `visit`
- * returns true. Returns whether the scan has reached the end; it then starts again.
- */
-export function continueScan<V>(
-  context: CallContext,
-  name: string,
-  source: IdMap<V>,
-  limit: number,
-  visit: (value: V) => boolean,
-): boolean {
-  let left = limit;
-  const from = tree.get(context.leadership.scheduling.cursors, name as Key) ?? 0;
-  const next = idMap.findId(source, from, (value) => {
-    if (left === 0) return true;
-    left = visit(value) ? 0 : left - 1;
-    return false;
-  });
-  const { cursors } = context.leadership.scheduling;
-  updateScheduling(context, {
-    cursors:
-      next === undefined ? tree.remove(cursors, name as Key) : tree.set(cursors, name as Key, next),
-  });
-  return next === undefined;
-}
-
-export function log(
-  context: CallContext,
-  level: LogEffect["level"],
-  message: string,
-  fields: LogEffect["fields"],
-): void {
-  context.effects.push({ type: "log", level, message, fields });
-}
-
-const WARNING_INTERVAL_MS = 60_000;
-
-/** Logs `message` at most once a minute. It must be a constant, because it names a timer. */
-export function warnRarely(
-  context: CallContext,
-  message: string,
-  fields: LogEffect["fields"],
-): void {
-  if (!isDue(context, message)) return;
-  setTimer(context, message, WARNING_INTERVAL_MS);
-  log(context, "warn", message, fields);
-}
+/** `before` itself if the step has assigned nothing. */
+export const finishScheduling = (before: Scheduling, draft: Scheduling): Scheduling =>
+  draft.view === before.view &&
+  draft.running === before.running &&
+  draft.finished === before.finished &&
+  draft.runningCounts === before.runningCounts &&
+  draft.totals === before.totals &&
+  draft.activity === before.activity &&
+  draft.hot === before.hot &&
+  draft.slowStore === before.slowStore &&
+  draft.scattered === before.scattered &&
+  draft.splitJobs === before.splitJobs &&
+  draft.bulkJobs === before.bulkJobs &&
+  draft.splits === before.splits &&
+  draft.cursors === before.cursors &&
+  draft.patrolKey === before.patrolKey &&
+  draft.timers === before.timers
+    ? before
+    : draft;

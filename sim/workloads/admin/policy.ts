@@ -13,7 +13,7 @@ import type { CallContext } from "../../../engine/placement/calls/answer.ts";
 import type { PolicyChange } from "../../../engine/placement/policy/policy.ts";
 import { labelsOf } from "../../../engine/placement/policy/region-labels.ts";
 import { bundleEdits, DEFAULT_RULE, type Rule } from "../../../engine/placement/policy/rules.ts";
-import { settingsOf } from "../../../engine/placement/schedule/cluster-view.ts";
+import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
 import { RACK } from "../../configs.ts";
 import type { World } from "../../model.ts";
 import { between, chance, pick, type Random } from "../../random.ts";

@@ -6,8 +6,11 @@ import { finishedOperators, inspect } from "../../../engine/placement/admin/quer
 import type { OperatorRequest } from "../../../engine/placement/admin/types.ts";
 import type { CallContext } from "../../../engine/placement/calls/answer.ts";
 import { all, byId } from "../../../engine/placement/catalog/registry.ts";
-import { lastOperator, runningOperator } from "../../../engine/placement/schedule/controller.ts";
-import type { OperatorPlan } from "../../../engine/placement/schedule/operator.ts";
+import {
+  lastOperator,
+  runningOperator,
+} from "../../../engine/placement/schedule/operators/controller.ts";
+import type { OperatorPlan } from "../../../engine/placement/schedule/operators/operator.ts";
 import type { AdminOrder, PlacementEffect } from "../../../engine/placement/types.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { readClock } from "../../clock/clock.ts";

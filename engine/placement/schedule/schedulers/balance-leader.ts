@@ -2,20 +2,27 @@
  * `balance-leader-scheduler`. A leader moves only if its store still scores at least as high as the
  * target afterwards, so no transfer is ever worth taking back.
  */
-import type { CallContext } from "../../calls/answer.ts";
 import { type RegionInfo, sizeOf } from "../../catalog/registry.ts";
-import { type StoreInfo, viewOf } from "../cluster-view.ts";
-import { addOperator, hasRoom } from "../controller.ts";
-import { acceptsLeaders, leaderScore, minBy } from "../filters.ts";
+import { minBy } from "../choice.ts";
+import { type StoreInfo, viewOf } from "../cluster/view.ts";
+import { acceptsLeaders } from "../filters/filters.ts";
+import { leaderCandidates } from "../filters/moves.ts";
+import { leaderScore } from "../filters/scores.ts";
 import { createsHotSpot } from "../hot-cache.ts";
-import { leaderCandidates } from "../moves.ts";
-import { nextRegions, rankStores, SCORE_TOLERANCE, shortlist } from "./selection.ts";
+import { addOperator, hasRoom } from "../operators/controller.ts";
+import {
+  nextRegions,
+  rankStores,
+  SCORE_TOLERANCE,
+  shortlist,
+  type SchedulerContext,
+} from "./selection.ts";
 
 const STORES = 4;
 const REGIONS_PER_STORE = 16;
 
 /** Returns whether it should run again soon. */
-export function balanceLeaders(context: CallContext): boolean {
+export function balanceLeaders(context: SchedulerContext): boolean {
   if (!hasRoom(context, "leader")) return true;
   const ranked = rankStores(context, (store) => leaderScore(context, store)).map(
     ({ store }) => store,
@@ -39,7 +46,7 @@ export function balanceLeaders(context: CallContext): boolean {
 }
 
 function isWorthwhile(
-  context: CallContext,
+  context: SchedulerContext,
   from: StoreInfo,
   to: StoreInfo,
   amount: number,
@@ -53,7 +60,7 @@ function isWorthwhile(
   );
 }
 
-function transfer(context: CallContext, info: RegionInfo): boolean {
+function transfer(context: SchedulerContext, info: RegionInfo): boolean {
   const { stores, settings } = viewOf(context);
   const from = stores.get(info.leader?.storeId ?? 0);
   if (from?.health !== "up") return false;

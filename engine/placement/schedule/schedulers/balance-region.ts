@@ -3,17 +3,24 @@
  * target afterwards, and never to a store with less free space by level. Moves across the mean go
  * first, so that no peer is moved to a store that later has to give one up.
  */
-import type { CallContext } from "../../calls/answer.ts";
 import { loadOf, sizeOf } from "../../catalog/registry.ts";
-import { type StoreInfo, viewOf } from "../cluster-view.ts";
-import { addOperator, hasRoom } from "../controller.ts";
-import { acceptsPeers, AMPLE_SPACE, LOW_SPACE, regionScore, spaceLevel } from "../filters.ts";
+import { type StoreInfo, viewOf } from "../cluster/view.ts";
+import { acceptsPeers } from "../filters/filters.ts";
+import { canMove, movableFit, planMove } from "../filters/moves.ts";
+import { AMPLE_SPACE, LOW_SPACE, regionScore, spaceLevel } from "../filters/scores.ts";
 import { createsHotSpot } from "../hot-cache.ts";
-import { canMove, movableFit, planMove } from "../moves.ts";
-import { withPeerMoved } from "../operator.ts";
-import { isDue, setTimer } from "../state.ts";
-import { canAddPeer, canRemovePeer } from "../store-limit.ts";
-import { nextRegions, type Ranked, rankStores, SCORE_TOLERANCE, shortlist } from "./selection.ts";
+import { addOperator, hasRoom } from "../operators/controller.ts";
+import { withPeerMoved } from "../operators/operator.ts";
+import { canAddPeer, canRemovePeer } from "../operators/store-limit.ts";
+import {
+  nextRegions,
+  type Ranked,
+  rankStores,
+  SCORE_TOLERANCE,
+  shortlist,
+  type SchedulerContext,
+} from "./selection.ts";
+import { isDue, setTimer } from "../timers.ts";
 
 const STORES = 16;
 const REGIONS_PER_STORE = 6;
@@ -21,7 +28,7 @@ const REGIONS_PER_STORE = 6;
 const ACROSS_MEAN_MS = 5000;
 
 /** Returns whether it should run again soon. */
-export function balanceRegions(context: CallContext): boolean {
+export function balanceRegions(context: SchedulerContext): boolean {
   if (!hasRoom(context, "region")) return true;
   const ranked = rankStores(context, (store) => regionScore(context, store));
   const weighted = ranked.filter(({ store }) => store.policy.regionWeight > 0);
@@ -41,7 +48,7 @@ export function balanceRegions(context: CallContext): boolean {
 
 /** At most one move from each source and to each target. Both lists are highest score first. */
 function moveSome(
-  context: CallContext,
+  context: SchedulerContext,
   sources: readonly Ranked[],
   targets: readonly Ranked[],
 ): boolean {
@@ -64,7 +71,7 @@ function moveSome(
 }
 
 function moveFrom(
-  context: CallContext,
+  context: SchedulerContext,
   { store: from, score }: Ranked,
   open: readonly Ranked[],
 ): Ranked | undefined {

@@ -1,12 +1,14 @@
 /** `evict-leader-scheduler` and `evict-slow-store-scheduler`: both move all leaders off a store. */
-import type { CallContext } from "../../calls/answer.ts";
 import { byId, loadOf, regionsOn } from "../../catalog/registry.ts";
-import { viewOf } from "../cluster-view.ts";
-import { addOperator, hasRoom } from "../controller.ts";
-import { leaderScore, minBy, statsOf } from "../filters.ts";
-import { leaderCandidates } from "../moves.ts";
-import { continueScan, log, updateScheduling } from "../state.ts";
-import { sample } from "../store-pool.ts";
+import { minBy, sample } from "../choice.ts";
+import { viewOf } from "../cluster/view.ts";
+import { log } from "../context.ts";
+import { setSlowStore } from "../filters/filters.ts";
+import { leaderCandidates } from "../filters/moves.ts";
+import { leaderScore, statsOf } from "../filters/scores.ts";
+import { addOperator, hasRoom } from "../operators/controller.ts";
+import type { SchedulerContext } from "./selection.ts";
+import { continueScan } from "../timers.ts";
 
 const STORES = 4;
 const REGIONS_PER_STORE = 128;
@@ -15,7 +17,7 @@ const STRAINED_SCORE = 10;
 const RECOVERED_SCORE = 1;
 
 /** Returns whether it should run again soon. */
-export function evictLeaders(context: CallContext): boolean {
+export function evictLeaders(context: SchedulerContext): boolean {
   const stores = [...context.catalog.policy.stores].filter(
     ([id, { evictLeader }]) => evictLeader && hasLeaders(context, id),
   );
@@ -27,15 +29,15 @@ export function evictLeaders(context: CallContext): boolean {
 /**
  * Evicts a store only while it is the one slow store: several point to overload, not to a fault.
  */
-export function evictSlowStore(context: CallContext): boolean {
+export function evictSlowStore(context: SchedulerContext): boolean {
   const { stores } = viewOf(context);
-  const evicted = stores.get(context.leadership.scheduling.slowStore);
+  const evicted = stores.get(context.scheduling.slowStore);
   if (evicted === undefined) {
     const [slow, another] = [...stores.values()].filter(
       (store) => store.health === "up" && (statsOf(context, store)?.slowScore ?? 0) >= SLOW_SCORE,
     );
     if (slow === undefined || another !== undefined || isOverloaded(context, slow.id)) return false;
-    updateScheduling(context, { slowStore: slow.id });
+    setSlowStore(context, slow.id);
     log(context, "warn", "evicting leaders from a slow store", { store: slow.id });
     return true;
   }
@@ -53,7 +55,7 @@ export function evictSlowStore(context: CallContext): boolean {
 }
 
 /** Whether half of the other stores are getting slow too. More leaders would make that worse. */
-function isOverloaded(context: CallContext, slow: number): boolean {
+function isOverloaded(context: SchedulerContext, slow: number): boolean {
   const others = [...viewOf(context).stores.values()].filter(
     ({ id, health }) => id !== slow && health === "up",
   );
@@ -65,18 +67,18 @@ function isOverloaded(context: CallContext, slow: number): boolean {
   );
 }
 
-export function releaseSlowStore(context: CallContext): void {
-  const store = context.leadership.scheduling.slowStore;
+export function releaseSlowStore(context: SchedulerContext): void {
+  const store = context.scheduling.slowStore;
   if (store === 0) return;
-  updateScheduling(context, { slowStore: 0 });
+  setSlowStore(context, 0);
   log(context, "info", "stopped evicting leaders from a slow store", { store });
 }
 
-const hasLeaders = ({ leadership }: CallContext, store: number): boolean =>
+const hasLeaders = ({ leadership }: SchedulerContext, store: number): boolean =>
   loadOf(leadership.registry, store).leaders > 0;
 
 /** Ignores `schedule=deny`: the store is about to stop, or is failing. */
-function evict(context: CallContext, store: number, description: string): void {
+function evict(context: SchedulerContext, store: number, description: string): void {
   const { registry } = context.leadership;
   const health = viewOf(context).stores.get(store)?.health;
   if (!hasRoom(context, "leader") || (health !== "up" && health !== "offline")) return;

@@ -3,12 +3,14 @@
  * clearly less load than the source has now. A single hot region therefore stays where it is; the
  * store splits it by load.
  */
-import type { CallContext } from "../../calls/answer.ts";
 import { byId, type RegionInfo } from "../../catalog/registry.ts";
-import type { StoreInfo } from "../cluster-view.ts";
-import { addOperator, hasRoom } from "../controller.ts";
-import { acceptsLeaders, acceptsPeers, minBy, statsOf } from "../filters.ts";
-import { ruleFitOn } from "../fit.ts";
+import { minBy } from "../choice.ts";
+import { ruleFitOn } from "../cluster/fit.ts";
+import { candidatesOf } from "../cluster/store-pool.ts";
+import type { StoreInfo } from "../cluster/view.ts";
+import { acceptsLeaders, acceptsPeers } from "../filters/filters.ts";
+import { canMove, isSchedulable, leaderCandidates, movableFit } from "../filters/moves.ts";
+import { statsOf } from "../filters/scores.ts";
 import {
   exceedsThreshold,
   HOT_TOLERANCE,
@@ -19,18 +21,22 @@ import {
   type RegionFlow,
   storeLoad,
 } from "../hot-cache.ts";
-import { canMove, isSchedulable, leaderCandidates, movableFit } from "../moves.ts";
-import { type OperatorPlan, type OperatorStep, stepsTo, withPeerMoved } from "../operator.ts";
-import { canAddPeer } from "../store-limit.ts";
-import { candidatesOf } from "../store-pool.ts";
-import { shortlist } from "./selection.ts";
+import { addOperator, hasRoom } from "../operators/controller.ts";
+import {
+  type OperatorPlan,
+  type OperatorStep,
+  stepsTo,
+  withPeerMoved,
+} from "../operators/operator.ts";
+import { canAddPeer } from "../operators/store-limit.ts";
+import { shortlist, type SchedulerContext } from "./selection.ts";
 
 const REGIONS = 16;
 /** A region with less than this part of its store's load is not worth a move. */
 const MIN_LOAD_SHARE = 0.02;
 
 /** Starts at most one operator, and prefers a leader transfer. Returns whether it did. */
-export function balanceHotRegions(context: CallContext): boolean {
+export function balanceHotRegions(context: SchedulerContext): boolean {
   if (!hasRoom(context, "hot-region")) return false;
   const flows = shortlist(
     context,
@@ -57,7 +63,7 @@ const planOf = (description: string, steps: readonly OperatorStep[]): OperatorPl
 
 /** The least loaded of `stores` that is allowed and to which the move is an improvement. */
 function bestTarget(
-  context: CallContext,
+  context: SchedulerContext,
   flow: RegionFlow,
   kind: LoadKind,
   from: number,
@@ -74,7 +80,7 @@ function bestTarget(
 }
 
 function transferLeader(
-  context: CallContext,
+  context: SchedulerContext,
   info: RegionInfo,
   flow: RegionFlow,
 ): OperatorPlan | undefined {
@@ -90,7 +96,7 @@ function transferLeader(
 }
 
 function movePeer(
-  context: CallContext,
+  context: SchedulerContext,
   info: RegionInfo,
   flow: RegionFlow,
 ): OperatorPlan | undefined {

@@ -1,11 +1,18 @@
 /** The bounded choice of stores and regions that a scheduler looks at in one round. */
 import * as idMap from "../../../base/id-map.ts";
-import type { CallContext } from "../../calls/answer.ts";
 import { byId, type RegionInfo, regionsOn } from "../../catalog/registry.ts";
-import { type StoreInfo, viewOf } from "../cluster-view.ts";
-import { isSchedulable } from "../moves.ts";
-import { continueScan } from "../state.ts";
-import { sample } from "../store-pool.ts";
+import { sample } from "../choice.ts";
+import { type StoreInfo, viewOf, type ClusterContext, type ViewState } from "../cluster/view.ts";
+import type { FilterState } from "../filters/filters.ts";
+import { isSchedulable } from "../filters/moves.ts";
+import type { HotCacheState } from "../hot-cache.ts";
+import type { OperatorState } from "../operators/state.ts";
+import { continueScan, type TimerState } from "../timers.ts";
+
+/** Schedulers keep no state of their own: they start operators. */
+export interface SchedulerContext extends ClusterContext {
+  readonly scheduling: TimerState & ViewState & OperatorState & FilterState & HotCacheState;
+}
 
 export interface Ranked {
   readonly store: StoreInfo;
@@ -17,7 +24,7 @@ export const SCORE_TOLERANCE = 0.02;
 
 /** The stores that are up and have reported to this leader, highest score first. */
 export function rankStores(
-  context: CallContext,
+  context: SchedulerContext,
   scoreOf: (store: StoreInfo) => number,
 ): readonly Ranked[] {
   const ranked: Ranked[] = [];
@@ -30,7 +37,7 @@ export function rankStores(
 
 /** The first `count` items and a sample of the rest, so that stuck stores do not starve others. */
 export const shortlist = <T>(
-  context: CallContext,
+  context: SchedulerContext,
   items: readonly T[],
   count: number,
 ): readonly T[] => [
@@ -40,7 +47,7 @@ export const shortlist = <T>(
 
 /** The schedulable ones among the next `count` regions of a store, round robin for each `scan`. */
 export function nextRegions(
-  context: CallContext,
+  context: SchedulerContext,
   scan: string,
   store: number,
   count: number,

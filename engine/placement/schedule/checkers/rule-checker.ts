@@ -2,22 +2,24 @@
  * The rule checker, for regions under several rules. In this order it corrects roles, adds missing
  * peers, moves the leader, removes orphans and improves isolation. Each operator raises the fit.
  */
-import type { Peer } from "../../protocol/gen/metapb.ts";
-import type { CallContext } from "../calls/answer.ts";
-import { isLearner, isVoter } from "../catalog/peer.ts";
-import type { RegionInfo } from "../catalog/registry.ts";
-import { isDown, isPending } from "./checker.ts";
-import { type ClusterView, viewOf } from "./cluster-view.ts";
-import { betterLocation, isHealthy, leaderScore, minBy, selectStore } from "./filters.ts";
-import { hasWrongRole, type RegionFit, ruleFitOn } from "./fit.ts";
-import { leaderCandidates, planMove } from "./moves.ts";
+import type { Peer } from "../../../protocol/gen/metapb.ts";
+import { isLearner, isVoter } from "../../catalog/peer.ts";
+import type { RegionInfo } from "../../catalog/registry.ts";
+import type { CheckerContext } from "./state.ts";
+import { minBy } from "../choice.ts";
+import { hasWrongRole, type RegionFit, ruleFitOn } from "../cluster/fit.ts";
+import { isDown, isPending } from "../cluster/health.ts";
+import { type ClusterView, viewOf } from "../cluster/view.ts";
+import { betterLocation, isHealthy, selectStore } from "../filters/filters.ts";
+import { leaderCandidates, planMove } from "../filters/moves.ts";
+import { leaderScore } from "../filters/scores.ts";
 import {
   type Arrangement,
   arrangementOf,
   type OperatorPlan,
   type OperatorStep,
   withPeerMoved,
-} from "./operator.ts";
+} from "../operators/operator.ts";
 
 /** The causes that a setting can switch off. */
 const SWITCHES = {
@@ -54,7 +56,7 @@ export function replacementCause(view: ClusterView, old: Peer | undefined): Repa
 }
 
 export function checkRules(
-  context: CallContext,
+  context: CheckerContext,
   info: RegionInfo,
   fit: RegionFit,
 ): OperatorPlan | undefined {
@@ -101,10 +103,10 @@ const fixRoles: Check = (context, info, fit) => {
 
 const addPeer: Check = (context, info, fit) => {
   const view = viewOf(context);
-  const lacking = fit.rules
+  const incomplete = fit.rules
     .filter(({ rule, peers }) => peers.length < rule.count)
     .sort((a, b) => Number(a.rule.role === "learner") - Number(b.rule.role === "learner"));
-  for (const { rule, pool, peers } of lacking) {
+  for (const { rule, pool, peers } of incomplete) {
     const store = selectStore(context, info, rule, peers);
     if (store === undefined) continue;
     const old = fit.orphans.find(

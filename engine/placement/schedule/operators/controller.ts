@@ -2,14 +2,14 @@
  * The operator controller: admits operators under the schedule and store limits, and keeps their
  * counts and pending influence. A region has at most one running operator.
  */
-import { idKey } from "../../base/big-endian.ts";
-import type { Key } from "../../base/bytes.ts";
-import * as idMap from "../../base/id-map.ts";
-import * as tree from "../../base/tree.ts";
-import { type CallContext, noteProblem } from "../calls/answer.ts";
-import { confVerOf, type RegionInfo, versionOf } from "../catalog/registry.ts";
-import type { Leadership } from "../leadership.ts";
-import { viewOf } from "./cluster-view.ts";
+import { assert } from "../../../base/assert.ts";
+import { idKey } from "../../../base/big-endian.ts";
+import type { Key } from "../../../base/bytes.ts";
+import * as idMap from "../../../base/id-map.ts";
+import * as tree from "../../../base/tree.ts";
+import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
+import { viewOf } from "../cluster/view.ts";
+import { noteProblem, log } from "../context.ts";
 import {
   describeStep,
   type Influence,
@@ -20,7 +20,7 @@ import {
   type OperatorStatus,
   PRIORITY,
 } from "./operator.ts";
-import { activityOf, log, updateActivity, updateScheduling } from "./state.ts";
+import { activityOf, updateActivity, type OperatorContext, type OperatorState } from "./state.ts";
 import { takeTokens } from "./store-limit.ts";
 
 /** Of each kind. */
@@ -38,12 +38,16 @@ const LIMITS = {
   merge: "merge-schedule-limit",
 } as const;
 
-export const runningOperator = ({ scheduling }: Leadership, region: number): Operator | undefined =>
-  idMap.get(scheduling.running, region);
+type HasOperators = { readonly scheduling: OperatorState };
+
+export const runningOperator = (
+  { scheduling }: HasOperators,
+  region: number,
+): Operator | undefined => idMap.get(scheduling.running, region);
 
 /** The running operator of a region, or else the last one that is remembered. */
 export function lastOperator(
-  { scheduling: { running, finished } }: Leadership,
+  { scheduling: { running, finished } }: HasOperators,
   region: number,
 ): Operator | undefined {
   const key = idKey(region);
@@ -51,20 +55,20 @@ export function lastOperator(
 }
 
 /** Whether the schedule limit of `kind` allows another operator. */
-export function hasRoom(context: CallContext, kind: OperatorKind): boolean {
-  const count = context.leadership.scheduling.runningCounts[kind];
+export function hasRoom(context: OperatorContext, kind: OperatorKind): boolean {
+  const count = context.scheduling.runningCounts[kind];
   if (count >= MAX_OPERATORS) return false;
   return kind === "admin" || kind === "split" || count < viewOf(context).settings[LIMITS[kind]];
 }
 
 /** Starts an operator if its priority and all limits allow it. Otherwise returns the reason. */
 export function addOperator(
-  context: CallContext,
+  context: OperatorContext,
   info: RegionInfo,
   plan: OperatorPlan,
 ): string | undefined {
   const { id } = info.region;
-  const running = runningOperator(context.leadership, id);
+  const running = runningOperator(context, id);
   if (running !== undefined && PRIORITY[running.plan.priority] >= PRIORITY[plan.priority]) {
     return `region ${id} already has the operator ${running.plan.description}`;
   }
@@ -77,8 +81,13 @@ export function addOperator(
 }
 
 /** Starts an operator without any check, in place of the running one. */
-export function startOperator(context: CallContext, info: RegionInfo, plan: OperatorPlan): void {
+export function startOperator(
+  context: OperatorContext,
+  info: RegionInfo,
+  plan: OperatorPlan,
+): void {
   const { region } = info;
+  assert(plan.steps.length > 0, "an operator has a step");
   finishOperator(context, region.id, "replace");
   const nowMs = context.now.monotonicMs;
   count(context, plan.kind, 1);
@@ -98,35 +107,36 @@ export function startOperator(context: CallContext, info: RegionInfo, plan: Oper
 }
 
 /** Records the progress of a running operator. */
-export function putOperator(context: CallContext, operator: Operator): void {
-  const before = runningOperator(context.leadership, operator.region)?.influence ?? [];
+export function putOperator(context: OperatorContext, operator: Operator): void {
+  assert(operator.status === "running", "only a running operator progresses");
+  assert(operator.current < operator.plan.steps.length, "a running operator has a step left");
+  const before = runningOperator(context, operator.region)?.influence ?? [];
   replaceInfluence(context, before, operator.influence);
-  const running = idMap.set(context.leadership.scheduling.running, operator.region, operator);
-  updateScheduling(context, { running });
+  const running = idMap.set(context.scheduling.running, operator.region, operator);
+  context.scheduling.running = running;
 }
 
 /** Ends the running operator of a region, if there is one, and that of its partner. */
 export function finishOperator(
-  context: CallContext,
+  context: OperatorContext,
   region: number,
   status: Exclude<OperatorStatus, "running">,
 ): void {
-  const operator = runningOperator(context.leadership, region);
+  const operator = runningOperator(context, region);
   if (operator === undefined) return;
   const { plan, createdMs } = operator;
   replaceInfluence(context, operator.influence, []);
   count(context, plan.kind, -1);
-  const { running, finished, totals } = context.leadership.scheduling;
+  const { running, finished, totals } = context.scheduling;
   const key = idKey(region);
   const sinceMs = context.now.monotonicMs;
   const current = status === "success" ? plan.steps.length : operator.current;
   const newer = tree.set(finished[0], key, { ...operator, status, current, sinceMs });
   const total = `${plan.description}/${status}` as Key;
-  updateScheduling(context, {
-    running: idMap.remove(running, region),
-    finished: newer.size < MAX_FINISHED ? [newer, finished[1]] : [tree.empty(), newer],
-    totals: tree.set(totals, total, (tree.get(totals, total) ?? 0) + 1),
-  });
+  context.scheduling.running = idMap.remove(running, region);
+  context.scheduling.finished =
+    newer.size < MAX_FINISHED ? [newer, finished[1]] : [tree.empty(), newer];
+  context.scheduling.totals = tree.set(totals, total, (tree.get(totals, total) ?? 0) + 1);
   if (status === "timeout") {
     const step = plan.steps[current];
     const cause = `${plan.description} did not get past ${step === undefined ? "its end" : describeStep(step)}`;
@@ -146,7 +156,7 @@ export function finishOperator(
   });
   if (
     plan.partner !== undefined &&
-    runningOperator(context.leadership, plan.partner)?.plan.partner === region
+    runningOperator(context, plan.partner)?.plan.partner === region
   ) {
     finishOperator(context, plan.partner, status);
   }
@@ -156,21 +166,22 @@ export function finishOperator(
  * Orders travel in responses to region heartbeats, which a hibernating region rarely sends. So the
  * response to the next store heartbeat asks for one.
  */
-export function requestHeartbeat(context: CallContext, { region, leader }: RegionInfo): void {
+export function requestHeartbeat(context: OperatorContext, { region, leader }: RegionInfo): void {
   if (leader === undefined) return;
   const { toReport } = activityOf(context, leader.storeId);
   if (toReport.length >= MAX_REPORT_REQUESTS || toReport.includes(region.id)) return;
   updateActivity(context, leader.storeId, { toReport: [...toReport, region.id] });
 }
 
-function count(context: CallContext, kind: OperatorKind, by: number): void {
-  const runningCounts = { ...context.leadership.scheduling.runningCounts };
+function count(context: OperatorContext, kind: OperatorKind, by: number): void {
+  const runningCounts = { ...context.scheduling.runningCounts };
   runningCounts[kind] += by;
-  updateScheduling(context, { runningCounts });
+  assert(runningCounts[kind] >= 0, "an operator is counted before it finishes");
+  context.scheduling.runningCounts = runningCounts;
 }
 
 function replaceInfluence(
-  context: CallContext,
+  context: OperatorContext,
   before: readonly Influence[],
   after: readonly Influence[],
 ): void {
@@ -189,7 +200,7 @@ function replaceInfluence(
   for (const one of added) addInfluence(context, one, 1);
 }
 
-function addInfluence(context: CallContext, influence: Influence, sign: number): void {
+function addInfluence(context: OperatorContext, influence: Influence, sign: number): void {
   const { size, leaders, leaderSize, snapshots } = activityOf(context, influence.store);
   updateActivity(context, influence.store, {
     size: size + sign * influence.size,

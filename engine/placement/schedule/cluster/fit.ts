@@ -2,13 +2,14 @@
  * Assigns a region's peers to its placement rules. The best fit fills the most voting places, then
  * the most places, then needs the fewest role changes, then is the healthiest and best isolated.
  */
-import type { Peer } from "../../protocol/gen/metapb.ts";
-import { isLearner } from "../catalog/peer.ts";
-import type { RegionInfo } from "../catalog/registry.ts";
-import type { Rule } from "../policy/rules.ts";
-import { isDown, isPending, stays } from "./checker.ts";
-import { type ClusterView, rulesAt } from "./cluster-view.ts";
-import { isolationOf, poolOf, type StorePool } from "./store-pool.ts";
+import { assert } from "../../../base/assert.ts";
+import type { Peer } from "../../../protocol/gen/metapb.ts";
+import { isLearner } from "../../catalog/peer.ts";
+import type { RegionInfo } from "../../catalog/registry.ts";
+import type { Rule } from "../../policy/rules.ts";
+import { isDown, isPending, stays } from "./health.ts";
+import { isolationOf, poolOf } from "./store-pool.ts";
+import { type ClusterView, rulesAt, type StorePool } from "./view.ts";
 
 export interface RuleFit {
   readonly rule: Rule;
@@ -37,6 +38,7 @@ export function fitRegion(
     pool: poolOf(view, rule),
     peers: [] as Peer[],
   }));
+  assert(slots.length > 0, "every key has a placement rule");
   const [only] = slots;
   if (
     slots.length === 1 &&

@@ -2,28 +2,16 @@
  * The stores that match a rule. Choosing among them looks at a bounded number: a few that are sure
  * to include a best isolated one, and a sample of the others.
  */
-import type { Peer } from "../../protocol/gen/metapb.ts";
-import { matchesConstraints, type Rule } from "../policy/rules.ts";
-import type { ClusterView, StoreInfo } from "./cluster-view.ts";
-import { distance, type Location, locationOf } from "./location.ts";
-import { stays } from "./checker.ts";
-
-export interface StorePool {
-  /** Of all matching stores, whatever their state. */
-  readonly locations: ReadonlyMap<number, Location>;
-  /** The outermost location of those that keep their peers, if they have one, as a number. */
-  readonly zones: ReadonlyMap<number, number>;
-  /** Those that are up, in ascending order of id. */
-  readonly up: readonly StoreInfo[];
-  /** For any placement of the rule's peers, one of these is as far from them as any store is. */
-  readonly representatives: readonly StoreInfo[];
-}
+import type { Peer } from "../../../protocol/gen/metapb.ts";
+import { matchesConstraints, type Rule } from "../../policy/rules.ts";
+import { sample } from "../choice.ts";
+import { stays } from "./health.ts";
+import { distance, locationOf } from "./location.ts";
+import type { ClusterView, StoreInfo, StorePool } from "./view.ts";
 
 const SAMPLE_SIZE = 24;
 /** Peers that a region may have besides those of the rule, without hiding a representative. */
 const SPARE_PEERS = 3;
-/** A prime, so that a sample repeats no store. */
-const STRIDE = 104_729;
 
 export function poolOf(view: ClusterView, rule: Rule): StorePool {
   const shape =
@@ -83,14 +71,6 @@ export function candidatesOf(
   salt: number,
 ): readonly StoreInfo[] {
   return up.length <= SAMPLE_SIZE ? up : [...sample(up, SAMPLE_SIZE, salt), ...representatives];
-}
-
-export function sample<T>(items: readonly T[], count: number, salt: number): readonly T[] {
-  if (items.length <= count) return items;
-  const start = Math.imul(salt, 0x9e3779b1) >>> 8;
-  const picked: T[] = [];
-  for (let i = 0; i < count; i++) picked.push(items[(start + i * STRIDE) % items.length]!);
-  return picked;
 }
 
 type Placed = Pick<Peer, "storeId">;

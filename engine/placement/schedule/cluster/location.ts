@@ -1,12 +1,12 @@
 /**
- * How far apart stores stand, by the labels that say where they are, as in "zone" and "host".
+ * The distance between stores, by their location labels such as "zone" and "host".
  * Counted as PD does: two stores in different zones are a hundred times further apart than two on
  * different hosts of one zone.
  */
-import type { Store } from "../../protocol/gen/metapb.ts";
-import { labelValue } from "../policy/rules.ts";
+import type { Store } from "../../../protocol/gen/metapb.ts";
+import { labelValue } from "../../policy/rules.ts";
 
-/** What a store says of each location label, outermost first; empty where it says nothing. */
+/** A store's value of each location label, outermost first; empty if it has none. */
 export type Location = readonly string[];
 
 const STEP = 100;
@@ -22,7 +22,7 @@ export function locationOf({ labels, address }: Store, names: readonly string[])
   );
 }
 
-/** 0 where nothing tells them apart. A label that one of the two lacks tells nothing. */
+/** 0 if no label differs. A label that one of the two lacks is ignored. */
 export function distance(a: Location, b: Location): number {
   let apart = 0;
   for (let i = a.length - 1, unit = 1; i >= 0; i--, unit *= STEP) {

@@ -1,20 +1,21 @@
 /** Which leader transfers and peer moves the placement rules allow, and the steps for them. */
-import type { CallContext } from "../calls/answer.ts";
-import { isVoter } from "../catalog/peer.ts";
-import type { RegionInfo } from "../catalog/registry.ts";
-import { isDown, isPending } from "./checker.ts";
-import { rulesAt, type StoreInfo, viewOf } from "./cluster-view.ts";
-import { runningOperator } from "./controller.ts";
-import { acceptsLeaders, isDenied, isHealthy, leaderScore, minBy } from "./filters.ts";
-import { fitRegion, isSatisfied, type RegionFit, ruleFitOn } from "./fit.ts";
-import { type Arrangement, type OperatorStep, stepsTo } from "./operator.ts";
-import { keepsIsolation, poolOf } from "./store-pool.ts";
+import { isVoter } from "../../catalog/peer.ts";
+import type { RegionInfo } from "../../catalog/registry.ts";
+import { minBy } from "../choice.ts";
+import { fitRegion, isSatisfied, type RegionFit, ruleFitOn } from "../cluster/fit.ts";
+import { isDown, isPending } from "../cluster/health.ts";
+import { keepsIsolation, poolOf } from "../cluster/store-pool.ts";
+import { rulesAt, type StoreInfo, viewOf } from "../cluster/view.ts";
+import { acceptsLeaders, isDenied, isHealthy, type FilterContext } from "./filters.ts";
+import { leaderScore } from "./scores.ts";
+import { runningOperator } from "../operators/controller.ts";
+import { type Arrangement, type OperatorStep, stepsTo } from "../operators/operator.ts";
 
 /**
  * The stores that may lead the region, the present one included: those of a leader rule if one of
  * them can, and else those of voter rules.
  */
-export function leaderCandidates(context: CallContext, info: RegionInfo): readonly StoreInfo[] {
+export function leaderCandidates(context: FilterContext, info: RegionInfo): readonly StoreInfo[] {
   const view = viewOf(context);
   const able: StoreInfo[] = [];
   for (const peer of info.region.peers) {
@@ -31,14 +32,14 @@ export function leaderCandidates(context: CallContext, info: RegionInfo): readon
 }
 
 /** Whether a scheduler may start an operator for the region. */
-export const isSchedulable = (context: CallContext, info: RegionInfo): boolean =>
+export const isSchedulable = (context: FilterContext, info: RegionInfo): boolean =>
   info.leader !== undefined &&
   !info.region.isInFlashback &&
-  runningOperator(context.leadership, info.region.id) === undefined &&
+  runningOperator(context, info.region.id) === undefined &&
   !isDenied(context, info, "schedule");
 
 /** The fit of a healthy region that satisfies its rules on stores that are up. */
-export function movableFit(context: CallContext, info: RegionInfo): RegionFit | undefined {
+export function movableFit(context: FilterContext, info: RegionInfo): RegionFit | undefined {
   const view = viewOf(context);
   if (
     !isHealthy(info) ||
@@ -64,7 +65,7 @@ export function canMove(fit: RegionFit, from: number, to: number): boolean {
 
 /** The steps to `goal`. The leader stays if it can. Undefined if no store of `goal` can lead. */
 export function planMove(
-  context: CallContext,
+  context: FilterContext,
   info: RegionInfo,
   goal: Arrangement,
 ): readonly OperatorStep[] | undefined {

@@ -2,35 +2,20 @@
  * Requests to split at many keys. A job starts split operators until a region begins at each of its
  * keys or its time is up, and only then answers.
  */
-import { EMPTY_KEY, inRange, type Key } from "../../base/bytes.ts";
-import type { Ticket } from "../../base/ids.ts";
-import { ceilMemcomparable } from "../../base/memcomparable.ts";
-import { type CallContext, header } from "../calls/answer.ts";
-import { MAX_SPLIT_KEY_BYTES } from "../catalog/limits.ts";
-import { byKey } from "../catalog/registry.ts";
-import { compareText } from "../policy/range-index.ts";
-import type { PlacementEffect } from "../types.ts";
-import { MAX_SPLIT_KEYS } from "./check-region.ts";
-import { canSchedule, viewOf } from "./cluster-view.ts";
-import { addOperator } from "./controller.ts";
+import { assert } from "../../../base/assert.ts";
+import { EMPTY_KEY, inRange, type Key } from "../../../base/bytes.ts";
+import type { Ticket } from "../../../base/ids.ts";
+import { ceilMemcomparable } from "../../../base/memcomparable.ts";
+import { header } from "../../catalog/header.ts";
+import { MAX_SPLIT_KEY_BYTES } from "../../catalog/limits.ts";
+import { byKey } from "../../catalog/registry.ts";
+import { compareText } from "../../policy/range-index.ts";
+import type { PlacementEffect } from "../../types.ts";
+import { MAX_SPLIT_KEYS } from "../checkers/split-checker.ts";
+import { canSchedule, viewOf, NEEDS_UPGRADE } from "../cluster/view.ts";
 import { requestScatter } from "./scatter.ts";
-import { updateScheduling } from "./state.ts";
-
-export interface SplitRequest {
-  readonly caller: "SplitRegions" | "SplitAndScatterRegions" | "admin";
-  readonly keys: readonly Key[];
-  /** For scattering. */
-  readonly group: string;
-}
-
-/** `keys` are those that remain, in ascending order. */
-export interface SplitJob extends SplitRequest {
-  readonly ticket: Ticket;
-  readonly deadlineMs: number;
-  /** The regions that start at the finished keys. */
-  readonly regions: readonly number[];
-  readonly scattered: number;
-}
+import type { JobContext, SplitRequest, SplitJob } from "./state.ts";
+import { addOperator } from "../operators/controller.ts";
 
 const MAX_JOBS = 64;
 const MAX_JOB_KEYS = 16_384;
@@ -38,15 +23,13 @@ const MAX_JOB_BYTES = 4 << 20;
 const KEYS_PER_TICK = 256;
 const TIMEOUT_MS = 60_000;
 
-export const NEEDS_UPGRADE = "not available until every node of the cluster is upgraded";
-
 /** Sorted, without duplicates, and moved to the next encoded key unless `key-type` is raw. */
-export function bordersFor(context: CallContext, keys: readonly Key[]): readonly Key[] {
+export function splitBoundaries(context: JobContext, keys: readonly Key[]): readonly Key[] {
   const isRaw = viewOf(context).settings["key-type"] === "raw";
-  const borders = keys
+  const boundaries = keys
     .filter((key) => key !== EMPTY_KEY)
     .map((key) => (isRaw ? key : ceilMemcomparable(key)));
-  return [...new Set(borders)].sort(compareText);
+  return [...new Set(boundaries)].sort(compareText);
 }
 
 export function splitKeysProblem(keys: readonly Key[]): string | undefined {
@@ -58,45 +41,49 @@ export function splitKeysProblem(keys: readonly Key[]): string | undefined {
     : undefined;
 }
 
-export function splitJobProblem(context: CallContext, keys: readonly Key[]): string | undefined {
+export function splitJobProblem(context: JobContext, keys: readonly Key[]): string | undefined {
   if (!canSchedule(context)) return `splitting is ${NEEDS_UPGRADE}`;
   if (keys.length > MAX_JOB_KEYS) return `at most ${MAX_JOB_KEYS} split keys are allowed`;
   const problem = splitKeysProblem(keys);
   if (problem !== undefined) return problem;
-  return context.leadership.scheduling.splitJobs.length < MAX_JOBS
+  return context.scheduling.splitJobs.length < MAX_JOBS
     ? undefined
     : "too many split requests are running";
 }
 
-export function startSplitJob(context: CallContext, ticket: Ticket, request: SplitRequest): void {
+export function startSplitJob(context: JobContext, ticket: Ticket, request: SplitRequest): void {
   const deadlineMs = context.now.monotonicMs + TIMEOUT_MS;
   const job = {
     ...request,
-    keys: bordersFor(context, request.keys),
+    keys: splitBoundaries(context, request.keys),
     ticket,
     deadlineMs,
     regions: [],
     scattered: 0,
   };
-  updateScheduling(context, { splitJobs: [...context.leadership.scheduling.splitJobs, job] });
+  context.scheduling.splitJobs = [...context.scheduling.splitJobs, job];
 }
 
-export function cancelSplitJob(context: CallContext, ticket: Ticket): void {
-  const { splitJobs } = context.leadership.scheduling;
-  updateScheduling(context, { splitJobs: splitJobs.filter((job) => job.ticket !== ticket) });
+export function cancelSplitJob(context: JobContext, ticket: Ticket): void {
+  const { splitJobs } = context.scheduling;
+  context.scheduling.splitJobs = splitJobs.filter((job) => job.ticket !== ticket);
 }
 
 /** Works on one job, each in turn. */
-export function continueSplitJobs(context: CallContext): void {
-  const [first, ...others] = context.leadership.scheduling.splitJobs;
+export function continueSplitJobs(context: JobContext): void {
+  const [first, ...others] = context.scheduling.splitJobs;
   if (first === undefined) return;
   const job = continueJob(context, first);
+  assert(
+    job.keys.length + job.regions.length === first.keys.length + first.regions.length,
+    "a split key remains or starts a region",
+  );
   const isOver = job.keys.length === 0 || context.now.monotonicMs >= job.deadlineMs;
   if (isOver) context.effects.push(resultOf(context, job));
-  updateScheduling(context, { splitJobs: isOver ? others : [...others, job] });
+  context.scheduling.splitJobs = isOver ? others : [...others, job];
 }
 
-function continueJob(context: CallContext, job: SplitJob): SplitJob {
+function continueJob(context: JobContext, job: SplitJob): SplitJob {
   const regions = [...job.regions];
   const remaining: Key[] = [];
   let { scattered } = job;
@@ -136,7 +123,7 @@ export const percentage = (part: number, whole: number): number =>
   whole === 0 ? 100 : Math.floor((100 * part) / whole);
 
 function resultOf(
-  { catalog }: CallContext,
+  { catalog }: JobContext,
   { caller, ticket, keys, regions, scattered }: SplitJob,
 ): PlacementEffect {
   if (caller === "admin") {

@@ -2,11 +2,11 @@
  * An operator is a list of steps for one region. Operators are soft state: every step leaves a
  * region that the checkers can repair, so a new leader may forget them.
  */
-import { unreachable } from "../../base/assert.ts";
-import type { Key } from "../../base/bytes.ts";
-import type { Region } from "../../protocol/gen/metapb.ts";
-import { isLearner } from "../catalog/peer.ts";
-import { type RegionInfo, sizeOf } from "../catalog/registry.ts";
+import { unreachable } from "../../../base/assert.ts";
+import type { Key } from "../../../base/bytes.ts";
+import type { Region } from "../../../protocol/gen/metapb.ts";
+import { isLearner } from "../../catalog/peer.ts";
+import { type RegionInfo, sizeOf } from "../../catalog/registry.ts";
 import { type Order, peerOn } from "./order.ts";
 
 /** The stores of a region's voters and learners. */

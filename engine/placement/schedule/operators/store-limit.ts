@@ -2,14 +2,13 @@
  * Store limits: how many regions a minute a store may gain and lose. Each limit is a token bucket,
  * kept as the time at which it is next not empty.
  */
-import type { CallContext } from "../calls/answer.ts";
-import { isLearner } from "../catalog/peer.ts";
-import { type RegionInfo, sizeOf } from "../catalog/registry.ts";
-import { type LimitType, storePolicy } from "../policy/policy.ts";
-import { viewOf } from "./cluster-view.ts";
+import { isLearner } from "../../catalog/peer.ts";
+import { type RegionInfo, sizeOf } from "../../catalog/registry.ts";
+import { type LimitType, storePolicy } from "../../policy/policy.ts";
+import { viewOf } from "../cluster/view.ts";
 import type { OperatorStep } from "./operator.ts";
 import { peerOn } from "./order.ts";
-import { activityOf, updateActivity } from "./state.ts";
+import { activityOf, updateActivity, type OperatorContext } from "./state.ts";
 
 /** A bucket holds the tokens of this much time. */
 export const BURST_MS = 3000;
@@ -17,7 +16,7 @@ export const BURST_MS = 3000;
 /** The part of a token that a region of this many MiB costs. */
 export const costOf = (size: number): number => (size > 20 ? 1 : size > 1 ? 1 / 5 : 1 / 20);
 
-export function limitOf(context: CallContext, store: number, type: LimitType): number {
+export function limitOf(context: OperatorContext, store: number, type: LimitType): number {
   const { addPeerLimit, removePeerLimit } = storePolicy(context.catalog.policy, store);
   const { settings } = viewOf(context);
   return type === "add-peer"
@@ -26,12 +25,12 @@ export function limitOf(context: CallContext, store: number, type: LimitType): n
 }
 
 /** A debt from a lower limit ends when the limit is raised. */
-function hasToken(context: CallContext, store: number, type: LimitType, atMs: number): boolean {
+function hasToken(context: OperatorContext, store: number, type: LimitType, atMs: number): boolean {
   const waitMs = atMs - context.now.monotonicMs;
   return waitMs <= 0 || waitMs > 1 + 60_000 / limitOf(context, store, type);
 }
 
-export function canAddPeer(context: CallContext, store: number): boolean {
+export function canAddPeer(context: OperatorContext, store: number): boolean {
   const { addAtMs, snapshots } = activityOf(context, store);
   return (
     hasToken(context, store, "add-peer", addAtMs) &&
@@ -39,7 +38,7 @@ export function canAddPeer(context: CallContext, store: number): boolean {
   );
 }
 
-export const canRemovePeer = (context: CallContext, store: number): boolean =>
+export const canRemovePeer = (context: OperatorContext, store: number): boolean =>
   hasToken(context, store, "remove-peer", activityOf(context, store).removeAtMs);
 
 /**
@@ -47,7 +46,7 @@ export const canRemovePeer = (context: CallContext, store: number): boolean =>
  * are free, as are those of a learner that never got its data.
  */
 export function takeTokens(
-  context: CallContext,
+  context: OperatorContext,
   info: RegionInfo,
   steps: readonly OperatorStep[],
 ): boolean {

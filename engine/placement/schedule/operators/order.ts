@@ -1,19 +1,18 @@
 /**
  * The order that a heartbeat response carries for a step, and whether a region has carried it out.
  */
-import { unreachable } from "../../base/assert.ts";
-import { ConfChangeType } from "../../protocol/gen/eraftpb.ts";
-import type { Peer, Region } from "../../protocol/gen/metapb.ts";
+import { unreachable } from "../../../base/assert.ts";
+import type { Key } from "../../../base/bytes.ts";
+import { ConfChangeType } from "../../../protocol/gen/eraftpb.ts";
+import type { Peer, Region } from "../../../protocol/gen/metapb.ts";
 import {
   type ChangePeer,
   ChangePeerV2,
   CheckPolicy,
   type RegionHeartbeatResponse,
-} from "../../protocol/gen/pdpb.ts";
-import { isJoint, isLearner, isVoter } from "../catalog/peer.ts";
-import type { Key } from "../../base/bytes.ts";
-import { versionOf } from "../catalog/registry.ts";
-import type { RegionInfo } from "../catalog/registry.ts";
+} from "../../../protocol/gen/pdpb.ts";
+import { isJoint, isLearner, isVoter } from "../../catalog/peer.ts";
+import { versionOf, type RegionInfo } from "../../catalog/registry.ts";
 
 /** What a region is to do. */
 export type Order =

@@ -2,19 +2,25 @@
  * Scattering spreads the peers and leaders of a group of regions evenly, whatever else the stores
  * hold. A request only queues an operator; its moves are chosen at the region's next heartbeat.
  */
-import { idKey } from "../../base/big-endian.ts";
-import * as tree from "../../base/tree.ts";
-import type { CallContext } from "../calls/answer.ts";
-import { byId, confVerOf, type RegionInfo, versionOf } from "../catalog/registry.ts";
-import type { RuleRole } from "../policy/rules.ts";
-import { type StoreInfo, viewOf } from "./cluster-view.ts";
-import { addOperator, finishOperator, putOperator, runningOperator } from "./controller.ts";
-import { acceptsLeaders, acceptsPeers, isHealthy, leaderScore, minBy } from "./filters.ts";
-import { fitRegion, isSatisfied, type RegionFit } from "./fit.ts";
-import { stepsTo } from "./operator.ts";
-import { type ScatterCount, updateScheduling } from "./state.ts";
-import { takeTokens } from "./store-limit.ts";
-import { candidatesOf, keepsIsolation } from "./store-pool.ts";
+import { idKey } from "../../../base/big-endian.ts";
+import * as tree from "../../../base/tree.ts";
+import { byId, confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
+import type { RuleRole } from "../../policy/rules.ts";
+import { minBy } from "../choice.ts";
+import { fitRegion, isSatisfied, type RegionFit } from "../cluster/fit.ts";
+import { candidatesOf, keepsIsolation } from "../cluster/store-pool.ts";
+import { type StoreInfo, viewOf } from "../cluster/view.ts";
+import { acceptsLeaders, acceptsPeers, isHealthy } from "../filters/filters.ts";
+import { leaderScore } from "../filters/scores.ts";
+import type { ScatterCount, JobContext } from "./state.ts";
+import {
+  addOperator,
+  finishOperator,
+  putOperator,
+  runningOperator,
+} from "../operators/controller.ts";
+import { stepsTo } from "../operators/operator.ts";
+import { takeTokens } from "../operators/store-limit.ts";
 
 /** Clients that wait for a scatter look for this name. */
 const SCATTER = "scatter-region";
@@ -23,14 +29,14 @@ const MAX_GROUP_LENGTH = 256;
 
 /** Returns why the region cannot be scattered, if it cannot. */
 export function requestScatter(
-  context: CallContext,
+  context: JobContext,
   region: number,
   group: string,
   skipStoreLimit = false,
 ): string | undefined {
   const info = byId(context.leadership.registry, region);
   if (info === undefined) return `region ${region} not found`;
-  if (runningOperator(context.leadership, region)?.plan.description === SCATTER) return undefined;
+  if (runningOperator(context, region)?.plan.description === SCATTER) return undefined;
   return addOperator(context, info, {
     description: SCATTER,
     kind: "admin",
@@ -40,9 +46,9 @@ export function requestScatter(
 }
 
 /** Replaces the region's `scatter` step, if it has one, by moves. */
-export function planScatter(context: CallContext, info: RegionInfo): void {
+export function planScatter(context: JobContext, info: RegionInfo): void {
   const { region } = info;
-  const operator = runningOperator(context.leadership, region.id);
+  const operator = runningOperator(context, region.id);
   const step = operator?.plan.steps[0];
   if (operator === undefined || step?.type !== "scatter") return;
   const view = viewOf(context);
@@ -56,7 +62,7 @@ export function planScatter(context: CallContext, info: RegionInfo): void {
   }
   if (!isHealthy(info)) return;
   const counts = tree.edit(
-    context.leadership.scheduling.scattered.get(step.group) ?? tree.empty<ScatterCount>(),
+    context.scheduling.scattered.get(step.group) ?? tree.empty<ScatterCount>(),
   );
   const countOf = (store: number): ScatterCount =>
     counts.get(idKey(store)) ?? { peers: 0, leaders: 0 };
@@ -83,12 +89,11 @@ export function planScatter(context: CallContext, info: RegionInfo): void {
       leaders: leaders + Number(storeId === leader.id),
     });
   }
-  const others = [...context.leadership.scheduling.scattered].filter(
-    ([group]) => group !== step.group,
+  const others = [...context.scheduling.scattered].filter(([group]) => group !== step.group);
+  context.scheduling.scattered = new Map(others.slice(1 - MAX_GROUPS)).set(
+    step.group,
+    counts.done(),
   );
-  updateScheduling(context, {
-    scattered: new Map(others.slice(1 - MAX_GROUPS)).set(step.group, counts.done()),
-  });
   if (steps.length === 0) return finishOperator(context, region.id, "success");
   putOperator(context, {
     ...operator,
@@ -106,7 +111,7 @@ interface Place {
 
 /** Moves each peer to the allowed store with the fewest peers of the group; on a tie it stays. */
 function choosePlaces(
-  context: CallContext,
+  context: JobContext,
   info: RegionInfo,
   fit: RegionFit,
   peersOn: (store: number) => number,

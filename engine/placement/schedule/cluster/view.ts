@@ -2,25 +2,23 @@
  * The settings, rules and store states in force. The view is rebuilt when the catalog changes or a
  * store changes its state, so a region heartbeat costs nothing per store.
  */
-import { idKey } from "../../base/big-endian.ts";
-import type { Key } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
-import * as idMap from "../../base/id-map.ts";
-import * as tree from "../../base/tree.ts";
-import type { Store } from "../../protocol/gen/metapb.ts";
-import type { CallContext } from "../calls/answer.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import type { PlacementConfig } from "../config.ts";
-import { keyspaceBoundaries } from "../keyspaces/boundaries.ts";
-import { type SchedulerName, storePolicy, type StorePolicy } from "../policy/policy.ts";
-import { itemsAt, type RangeIndex } from "../policy/range-index.ts";
-import { DEFAULT_RULE, isDefaultRule, type Rule } from "../policy/rules.ts";
-import { DEFAULT_SETTINGS, type Settings } from "../policy/settings.ts";
-import type { StoreHealth } from "./checker.ts";
-import { log, updateScheduling } from "./state.ts";
-import type { StorePool } from "./store-pool.ts";
-import { healthOf } from "../leadership.ts";
-import { isApiV2 } from "../catalog/stores.ts";
+import { idKey } from "../../../base/big-endian.ts";
+import type { Key } from "../../../base/bytes.ts";
+import { allows } from "../../../base/features.ts";
+import * as idMap from "../../../base/id-map.ts";
+import * as tree from "../../../base/tree.ts";
+import type { Store } from "../../../protocol/gen/metapb.ts";
+import type { Catalog } from "../../catalog/catalog.ts";
+import { isApiV2 } from "../../catalog/stores.ts";
+import type { PlacementConfig } from "../../config.ts";
+import { keyspaceBoundaries } from "../../keyspaces/boundaries.ts";
+import { type SchedulerName, storePolicy, type StorePolicy } from "../../policy/policy.ts";
+import { itemsAt, type RangeIndex } from "../../policy/range-index.ts";
+import { DEFAULT_RULE, isDefaultRule, type Rule } from "../../policy/rules.ts";
+import { DEFAULT_SETTINGS, type Settings } from "../../policy/settings.ts";
+import { type StoreHealth, healthOf, type Reports } from "./health.ts";
+import type { Location } from "./location.ts";
+import { log, type BaseContext, type Draft } from "../context.ts";
 
 export interface StoreInfo {
   readonly id: number;
@@ -29,6 +27,18 @@ export interface StoreInfo {
   readonly meta: Store;
   readonly health: StoreHealth;
   readonly policy: StorePolicy;
+}
+
+/** The stores that match a rule. */
+export interface StorePool {
+  /** Of all matching stores, whatever their state. */
+  readonly locations: ReadonlyMap<number, Location>;
+  /** The outermost location of those that keep their peers, if they have one, as a number. */
+  readonly zones: ReadonlyMap<number, number>;
+  /** Those that are up, in ascending order of id. */
+  readonly up: readonly StoreInfo[];
+  /** For any placement of the rule's peers, one of these is as far from them as any store is. */
+  readonly representatives: readonly StoreInfo[];
 }
 
 export interface ClusterView {
@@ -48,6 +58,20 @@ export interface ClusterView {
   /** A memo of `poolOf`: filled on demand from the fields above. */
   readonly pools: Map<string, StorePool>;
 }
+
+export interface ViewState {
+  /** Read it with `viewOf`. */
+  readonly view: ClusterView | undefined;
+}
+
+export interface ClusterContext extends BaseContext {
+  readonly config: PlacementConfig;
+  readonly catalog: Catalog;
+  readonly leadership: Reports;
+  readonly scheduling: Draft<ViewState>;
+}
+
+export const NEEDS_UPGRADE = "not available until every node of the cluster is upgraded";
 
 export type StateName = "Up" | "Disconnected" | "Down" | "Offline" | "Tombstone";
 export const STATE_NAMES: Readonly<Record<StoreHealth, StateName>> = {
@@ -73,14 +97,14 @@ export function settingsOf({
     ...catalog.policy.settings,
     "max-replicas": catalog.maxPeerCount > 0 ? catalog.maxPeerCount : config.maxReplicas,
   };
-  // With API version 2 the borders of raw regions are encoded too.
+  // With API version 2 the boundaries of raw regions are encoded too.
   const isEncoded = settings["key-type"] === "raw" && isApiV2(catalog.stores);
   return isEncoded ? { ...settings, "key-type": "txn" } : settings;
 }
 
-export function viewOf(context: CallContext): ClusterView {
+export function viewOf(context: ClusterContext): ClusterView {
   const { catalog, now } = context;
-  const old = context.leadership.scheduling.view;
+  const old = context.scheduling.view;
   const isSameSource =
     old !== undefined &&
     old.source.stores === catalog.stores &&
@@ -89,18 +113,18 @@ export function viewOf(context: CallContext): ClusterView {
     old.keyspaceRevision === catalog.keyspaces.revision;
   if (isSameSource && now.monotonicMs < old.validUntilMs) return old;
   const view = buildView(context, old);
-  updateScheduling(context, { view });
+  context.scheduling.view = view;
   return view;
 }
 
 /** Makes the next `viewOf` look at the stores' heartbeats again. */
-export function invalidateView(context: CallContext): void {
-  const { view } = context.leadership.scheduling;
+export function invalidateView(context: ClusterContext): void {
+  const { view } = context.scheduling;
   if (view === undefined) return;
-  updateScheduling(context, { view: { ...view, validUntilMs: Number.NEGATIVE_INFINITY } });
+  context.scheduling.view = { ...view, validUntilMs: Number.NEGATIVE_INFINITY };
 }
 
-function buildView(context: CallContext, old: ClusterView | undefined): ClusterView {
+function buildView(context: ClusterContext, old: ClusterView | undefined): ClusterView {
   const { catalog, config, leadership, now } = context;
   const { policy, maxPeerCount } = catalog;
   const settings = settingsOf(context);
@@ -185,10 +209,13 @@ export function rulesAt({ settings, source, defaultRule }: ClusterView, key: Key
 }
 
 /** False until every node is upgraded: older stores report no load and take no split orders. */
-export const canSchedule = ({ catalog }: CallContext): boolean =>
+export const canSchedule = ({ catalog }: ClusterContext): boolean =>
   allows(catalog.level, "scheduling");
 
-export function isSchedulerEnabled({ catalog, config }: CallContext, name: SchedulerName): boolean {
+export function isSchedulerEnabled(
+  { catalog, config }: ClusterContext,
+  name: SchedulerName,
+): boolean {
   if (name === "evict-leader-scheduler")
     return [...catalog.policy.stores.values()].some(({ evictLeader }) => evictLeader);
   return catalog.policy.schedulers.get(name)?.enabled ?? config.schedulers?.includes(name) ?? false;

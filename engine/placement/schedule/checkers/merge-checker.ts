@@ -2,23 +2,25 @@
  * The merge checker: merges a small region into its smaller neighbour, by a pair of operators.
  * It starts no merge that a split checker or a store would undo. The stores judge what is safe.
  */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
-import * as idMap from "../../base/id-map.ts";
-import { isDecodable } from "../../region/borders.ts";
-import { overlaps } from "../../region/descriptor.ts";
-import { endsAtStartOf } from "../../region/merge/state.ts";
-import type { CallContext } from "../calls/answer.ts";
-import { beforeKey, byId, byKey, type RegionInfo, versionOf } from "../catalog/registry.ts";
-import { checkBorders } from "./check-region.ts";
-import { viewOf } from "./cluster-view.ts";
-import { addOperator, hasRoom, runningOperator, startOperator } from "./controller.ts";
-import { isDenied, isHealthy, minBy, statsOf } from "./filters.ts";
-import { isHot } from "./hot-cache.ts";
-import { isSchedulable, movableFit, planMove } from "./moves.ts";
-import { arrangementOf, type OperatorPlan } from "./operator.ts";
-import { NEEDS_UPGRADE } from "./split-jobs.ts";
-import { continueScan, updateScheduling } from "./state.ts";
+import { assert } from "../../../base/assert.ts";
+import { EMPTY_KEY, type Key } from "../../../base/bytes.ts";
+import { allows } from "../../../base/features.ts";
+import * as idMap from "../../../base/id-map.ts";
+import { isDecodable } from "../../../region/borders.ts";
+import { overlaps } from "../../../region/descriptor.ts";
+import { endsAtStartOf } from "../../../region/merge/state.ts";
+import { beforeKey, byId, byKey, type RegionInfo, versionOf } from "../../catalog/registry.ts";
+import { checkBoundaries } from "./split-checker.ts";
+import type { CheckerContext } from "./state.ts";
+import { minBy } from "../choice.ts";
+import { viewOf, NEEDS_UPGRADE } from "../cluster/view.ts";
+import { isDenied, isHealthy } from "../filters/filters.ts";
+import { isSchedulable, movableFit, planMove } from "../filters/moves.ts";
+import { statsOf } from "../filters/scores.ts";
+import { isHot } from "../hot-cache.ts";
+import { addOperator, hasRoom, runningOperator, startOperator } from "../operators/controller.ts";
+import { arrangementOf, type OperatorPlan } from "../operators/operator.ts";
+import { continueScan } from "../timers.ts";
 
 const MIB = 2 ** 20;
 const PRUNED_PER_PATROL = 128;
@@ -26,7 +28,7 @@ const PRUNED_PER_PATROL = 128;
 const TABLE_PREFIX_BYTES = 10;
 
 /** Starts a merge of `source` if it is due, and returns whether it did. */
-export function checkMerge(context: CallContext, source: RegionInfo): boolean {
+export function checkMerge(context: CheckerContext, source: RegionInfo): boolean {
   const { settings } = viewOf(context);
   if (source.approximateSize > settings["max-merge-region-size"]) return false;
   if (source.approximateKeys > settings["max-merge-region-keys"]) return false;
@@ -47,7 +49,7 @@ export function checkMerge(context: CallContext, source: RegionInfo): boolean {
 
 /** `operator add merge-region`: ignores size, age and load. Returns why it refuses, if it does. */
 export function requestMerge(
-  context: CallContext,
+  context: CheckerContext,
   sourceId: number,
   targetId: number,
 ): string | undefined {
@@ -68,14 +70,14 @@ export function requestMerge(
     if (!isHealthy(info))
       return `region ${id} has no leader, or peers that are pending, down or changing roles`;
     if (isInFlashback) return `region ${id} is in a flashback`;
-    const plan = runningOperator(leadership, id)?.plan;
+    const plan = runningOperator(context, id)?.plan;
     if (plan?.priority === "urgent")
       return `region ${id} already has the operator ${plan.description}`;
   }
   if (movableFit(context, target) === undefined && !haveSameStores(source, target)) {
     return `region ${targetId} is not fully replicated on stores that are up`;
   }
-  if (spreadsRawBorder(context, source, target)) {
+  if (spreadsRawBoundary(context, source, target)) {
     return "the merged region would have a border that transactional clients cannot decode";
   }
   return startMerge(context, source, target, {
@@ -86,11 +88,12 @@ export function requestMerge(
 }
 
 function startMerge(
-  context: CallContext,
+  context: CheckerContext,
   source: RegionInfo,
   target: RegionInfo,
   cause: Omit<OperatorPlan, "steps">,
 ): string | undefined {
+  assert(source.region.id !== target.region.id, "a region does not merge into itself");
   const moves = haveSameStores(source, target)
     ? []
     : planMove(context, source, arrangementOf(target));
@@ -114,11 +117,11 @@ const haveSameStores = ({ region: a }: RegionInfo, { region: b }: RegionInfo): b
   a.peers.length === b.peers.length &&
   a.peers.every(({ storeId }) => b.peers.some((peer) => peer.storeId === storeId));
 
-function isCandidate(context: CallContext, info: RegionInfo): boolean {
+function isCandidate(context: CheckerContext, info: RegionInfo): boolean {
   const { leadership, now } = context;
   const { id } = info.region;
   // A new leader of PD does not know when regions were split, so it waits a whole interval.
-  const splitMs = idMap.get(leadership.scheduling.splits, id)?.atMs ?? leadership.sinceMs;
+  const splitMs = idMap.get(context.scheduling.splits, id)?.atMs ?? leadership.sinceMs;
   return (
     info.approximateSize > 0 &&
     now.monotonicMs - splitMs >= viewOf(context).settings["split-merge-interval"] &&
@@ -132,7 +135,7 @@ function isCandidate(context: CallContext, info: RegionInfo): boolean {
 const inOrder = (a: RegionInfo, b: RegionInfo): readonly [RegionInfo, RegionInfo] =>
   a.region.startKey < b.region.startKey ? [a, b] : [b, a];
 
-function fitTogether(context: CallContext, source: RegionInfo, target: RegionInfo): boolean {
+function fitTogether(context: CheckerContext, source: RegionInfo, target: RegionInfo): boolean {
   const view = viewOf(context);
   const [{ region: left }, { region: right }] = inOrder(source, target);
   const keepsTables =
@@ -140,16 +143,16 @@ function fitTogether(context: CallContext, source: RegionInfo, target: RegionInf
   if (keepsTables && tableOf(left.startKey) !== tableOf(right.startKey)) return false;
   const merged = { ...target, region: { ...left, endKey: right.endKey } };
   return (
-    checkBorders(view, merged) === undefined &&
-    !spreadsRawBorder(context, source, target) &&
+    checkBoundaries(view, merged) === undefined &&
+    !spreadsRawBoundary(context, source, target) &&
     !wouldBeSplit(context, source, target)
   );
 }
 
 const tableOf = (key: Key): string => (key.startsWith("t") ? key.slice(0, TABLE_PREFIX_BYTES) : "");
 
-/** True if the border between the two encloses a raw one (`region/borders.ts`). */
-function spreadsRawBorder(context: CallContext, a: RegionInfo, b: RegionInfo): boolean {
+/** True if the boundary between the two encloses a raw one (`region/borders.ts`). */
+function spreadsRawBoundary(context: CheckerContext, a: RegionInfo, b: RegionInfo): boolean {
   if (viewOf(context).settings["key-type"] === "raw") return false;
   const [{ region: left }, { region: right }] = inOrder(a, b);
   return isDecodable(left.endKey) && !(isDecodable(left.startKey) && isDecodable(right.endKey));
@@ -158,7 +161,7 @@ function spreadsRawBorder(context: CallContext, a: RegionInfo, b: RegionInfo): b
 const isEmpty = (info: RegionInfo): boolean =>
   info.approximateKeys === 0 && info.approximateSize === 1;
 
-function wouldBeSplit(context: CallContext, source: RegionInfo, target: RegionInfo): boolean {
+function wouldBeSplit(context: CheckerContext, source: RegionInfo, target: RegionInfo): boolean {
   // One empty region is not enough: the target's store may estimate the same range differently.
   if (isEmpty(source) && isEmpty(target)) return false;
   const store = viewOf(context).stores.get(target.leader?.storeId ?? 0);
@@ -174,7 +177,7 @@ function wouldBeSplit(context: CallContext, source: RegionInfo, target: RegionIn
  * grown. That includes a rollback, so a merge that has failed is not repeated at once.
  */
 export function noteVersion(
-  context: CallContext,
+  context: CheckerContext,
   before: RegionInfo | undefined,
   { region }: RegionInfo,
 ): void {
@@ -186,18 +189,17 @@ export function noteVersion(
     if (region.startKey < old.startKey || (region.startKey === old.startKey && grewRight)) return;
   }
   const split = { region: region.id, atMs: context.now.monotonicMs };
-  updateScheduling(context, {
-    splits: idMap.set(context.leadership.scheduling.splits, region.id, split),
-  });
+  context.scheduling.splits = idMap.set(context.scheduling.splits, region.id, split);
 }
 
 /** Forgets the split times of some regions that no longer exist. */
-export function pruneSplits(context: CallContext): void {
-  const { registry, scheduling } = context.leadership;
+export function pruneSplits(context: CheckerContext): void {
+  const { registry } = context.leadership;
+  const { scheduling } = context;
   let { splits } = scheduling;
   continueScan(context, "splits", splits, PRUNED_PER_PATROL, ({ region }) => {
     if (byId(registry, region) === undefined) splits = idMap.remove(splits, region);
     return false;
   });
-  updateScheduling(context, { splits });
+  context.scheduling.splits = splits;
 }

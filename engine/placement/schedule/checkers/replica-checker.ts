@@ -1,23 +1,17 @@
 /**
  * The replica checker: the one next step that brings a region closer to having `maxReplicas` voters
- * on stores that will stay, as far apart as stores can be had. A pure function of what the region's
+ * on stores that will stay, as well isolated as possible. A pure function of what the region's
  * leader just reported.
  *
  * A voter is always a learner first, is never removed while it leads, and is removed only where the
  * voters that remain have a live majority. A missing voter is added before a bad one is removed.
  * Where all voters have lost their data, a learner that has it comes before everything else.
  */
-import type { Peer } from "../../protocol/gen/metapb.ts";
-import { isJoint, isLearner, isVoter } from "../catalog/peer.ts";
-import type { RegionInfo } from "../catalog/registry.ts";
-import { isolation, type Location } from "./location.ts";
-
-/**
- * How a store looks to the checker. `up`: takes new peers. `disconnected`: silent for a moment,
- * keeps what it has. `down`: silent for longer than the configured time. `offline`: being drained.
- * `gone`: a tombstone.
- */
-export type StoreHealth = "up" | "disconnected" | "down" | "offline" | "gone";
+import type { Peer } from "../../../protocol/gen/metapb.ts";
+import { isJoint, isLearner, isVoter } from "../../catalog/peer.ts";
+import type { RegionInfo } from "../../catalog/registry.ts";
+import { stays, isPending, isDown, type StoreHealth } from "../cluster/health.ts";
+import { isolation, type Location } from "../cluster/location.ts";
 
 export interface StoreView {
   readonly id: number;
@@ -33,7 +27,7 @@ export type CheckerStep =
   | { readonly type: "remove"; readonly peer: Peer }
   | { readonly type: "transfer_leader"; readonly peer: Peer };
 
-/** What `info`'s leader should do next, or undefined where the region is well or must wait. */
+/** What `info`'s leader should do next, or undefined if the region needs nothing or must wait. */
 export function nextStep(
   info: RegionInfo,
   stores: readonly StoreView[],
@@ -45,17 +39,17 @@ export function nextStep(
   const staying = (peer: Peer): boolean => stays(healths.get(peer.storeId));
   const voters = peers.filter(isVoter);
   const lasting = voters.filter(staying).length;
-  const isLacking = (peer: Peer): boolean => isPending(info, peer);
-  const saviour = voters.every(isLacking)
-    ? peers.find((peer) => isLearner(peer) && !isLacking(peer) && !isDown(info, peer))
+  const hasNoData = (peer: Peer): boolean => isPending(info, peer);
+  const learnerWithData = voters.every(hasNoData)
+    ? peers.find((peer) => isLearner(peer) && !hasNoData(peer) && !isDown(info, peer))
     : undefined;
-  if (saviour !== undefined) return { type: "promote", peer: saviour };
+  if (learnerWithData !== undefined) return { type: "promote", peer: learnerWithData };
   const learner = peers.find(isLearner);
   if (learner !== undefined) {
     const up = healths.get(learner.storeId) === "up";
     const isWanted = lasting < maxReplicas || isBetter(info, voters, stores, learner.storeId);
     if (!up || isDown(info, learner) || !isWanted) return { type: "remove", peer: learner };
-    return isLacking(learner) ? undefined : { type: "promote", peer: learner };
+    return hasNoData(learner) ? undefined : { type: "promote", peer: learner };
   }
   if (lasting < maxReplicas && voters.length <= maxReplicas) {
     const store = mostIsolated(stores, peers, voters.filter(staying));
@@ -65,7 +59,7 @@ export function nextStep(
   return spread(info, voters, stores);
 }
 
-/** A replica more, where one that there is can go for it: that one is removed afterwards. */
+/** Adds a better isolated replica. The one that it replaces is removed afterwards. */
 function spread(
   info: RegionInfo,
   voters: readonly Peer[],
@@ -77,8 +71,8 @@ function spread(
 }
 
 /**
- * Whether a replica on `store` would be further from the others than one of the followers is: to
- * replace that one brings all of them further apart, so such steps come to an end.
+ * Whether a replica on `store` would be further from the others than one of the followers is.
+ * Each such replacement raises the total isolation, so they end.
  */
 function isBetter(
   info: RegionInfo,
@@ -107,7 +101,7 @@ function isolationIn(
     );
 }
 
-/** The voter that another leader's work would best go to, or undefined where none is fit for it. */
+/** The healthy follower with the lowest score, if there is one. */
 function transferTarget(
   info: RegionInfo,
   stores: readonly StoreView[],
@@ -179,14 +173,3 @@ function mostIsolated(
   );
   return best?.id;
 }
-
-/** Whether a peer on a store of this health counts as a lasting replica. */
-export function stays(health: StoreHealth | undefined): boolean {
-  return health === "up" || health === "disconnected";
-}
-
-export const isPending = (info: RegionInfo, peer: Peer): boolean =>
-  info.pendingPeers.some((other) => other.id === peer.id);
-
-export const isDown = (info: RegionInfo, peer: Peer): boolean =>
-  info.downPeers.some((stats) => stats.peer?.id === peer.id);

@@ -2,16 +2,14 @@
  * Advances an operator by a region's heartbeat. Each step is checked against that heartbeat before
  * it is ordered, because the plan may have been made from an older one.
  */
-import { unreachable } from "../../base/assert.ts";
-import { ConfChangeType } from "../../protocol/gen/eraftpb.ts";
-import { type Peer, PeerRole } from "../../protocol/gen/metapb.ts";
-import type { ChangePeer } from "../../protocol/gen/pdpb.ts";
-import type { CallContext } from "../calls/answer.ts";
-import { isJoint, isVoter } from "../catalog/peer.ts";
-import { confVerOf, type RegionInfo, versionOf } from "../catalog/registry.ts";
-import { newLearner, takeIds } from "../leadership.ts";
-import { isDown, isPending } from "./checker.ts";
-import { viewOf } from "./cluster-view.ts";
+import { unreachable } from "../../../base/assert.ts";
+import { ConfChangeType } from "../../../protocol/gen/eraftpb.ts";
+import { Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
+import type { ChangePeer } from "../../../protocol/gen/pdpb.ts";
+import { isJoint, isVoter } from "../../catalog/peer.ts";
+import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
+import { isDown, isPending } from "../cluster/health.ts";
+import { viewOf } from "../cluster/view.ts";
 import { finishOperator, putOperator, runningOperator } from "./controller.ts";
 import {
   type Arrangement,
@@ -21,6 +19,10 @@ import {
   type OperatorStep,
 } from "./operator.ts";
 import { changeOf, isDone, type Order, peerOn } from "./order.ts";
+import type { OperatorContext } from "./state.ts";
+
+/** Returns an id for a new peer, or undefined if more have to be reserved first. */
+export type TakeId = () => number | undefined;
 
 /** Steps that wait for no snapshot time out sooner than `operatorMs`. */
 const STEP_TIMEOUTS_MS: Partial<Record<OperatorStep["type"], number>> = {
@@ -31,7 +33,7 @@ const STEP_TIMEOUTS_MS: Partial<Record<OperatorStep["type"], number>> = {
 };
 
 export function isTimedOut(
-  { config, now }: CallContext,
+  { config, now }: OperatorContext,
   { plan, current, sinceMs }: Operator,
 ): boolean {
   const stepMs = STEP_TIMEOUTS_MS[plan.steps[current]!.type] ?? Infinity;
@@ -39,8 +41,12 @@ export function isTimedOut(
 }
 
 /** The order to send, if any. `later`: ids for a new peer have to be reserved first. */
-export function advance(context: CallContext, info: RegionInfo): Order | "later" | undefined {
-  const operator = runningOperator(context.leadership, info.region.id);
+export function advance(
+  context: OperatorContext,
+  info: RegionInfo,
+  takeId: TakeId,
+): Order | "later" | undefined {
+  const operator = runningOperator(context, info.region.id);
   if (operator === undefined) return undefined;
   const { region, plan, order: sent } = operator;
   const end = (status: "success" | "cancel" | "timeout"): undefined => {
@@ -56,7 +62,7 @@ export function advance(context: CallContext, info: RegionInfo): Order | "later"
     const step = plan.steps[current]!;
     const next =
       (plan.unchecked === true ? undefined : obstacle(context, info, step)) ??
-      orderOf(context, info, step);
+      orderOf(info, step, takeId);
     if (next === "done") continue;
     if (next === "cancel") return end("cancel");
     const order = typeof next === "string" ? undefined : next;
@@ -95,7 +101,7 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
 
 /** An election has made a leader of the peer that `step` demotes or removes. */
 function transferAway(
-  context: CallContext,
+  context: OperatorContext,
   info: RegionInfo,
   step: OperatorStep,
 ): Order | undefined {
@@ -115,7 +121,7 @@ function transferAway(
 type Obstacle = "wait" | "cancel" | "move_leader" | undefined;
 
 /** Why a step is not safe now. */
-function obstacle(context: CallContext, info: RegionInfo, step: OperatorStep): Obstacle {
+function obstacle(context: OperatorContext, info: RegionInfo, step: OperatorStep): Obstacle {
   const { stores } = viewOf(context);
   const isLost = (store: number): boolean => {
     const peer = peerOn(info, store);
@@ -151,16 +157,17 @@ function obstacle(context: CallContext, info: RegionInfo, step: OperatorStep): O
 
 type Next = Order | "done" | "wait" | "later" | "cancel";
 
-function orderOf(context: CallContext, info: RegionInfo, step: OperatorStep): Next {
+function orderOf(info: RegionInfo, step: OperatorStep, takeId: TakeId): Next {
   const peer = "store" in step ? peerOn(info, step.store) : undefined;
   switch (step.type) {
     case "add_learner": {
       if (peer !== undefined) return "done";
-      const { leadership, first } = takeIds(context.leadership, 1);
-      context.leadership = leadership;
-      return first === undefined
-        ? "later"
-        : { type: step.type, peer: newLearner(first, step.store) };
+      const id = takeId();
+      if (id === undefined) return "later";
+      return {
+        type: step.type,
+        peer: Peer.make({ id, storeId: step.store, role: PeerRole.Learner }),
+      };
     }
     case "catch_up":
       if (peer === undefined) return "cancel";

@@ -1,28 +1,27 @@
 /** Runs the checkers on one region, for its heartbeat or for the patrol. */
-import { PeerRole } from "../../protocol/gen/metapb.ts";
-import { type CallContext, noteProblem } from "../calls/answer.ts";
-import { isJoint, isVoter } from "../catalog/peer.ts";
-import type { RegionInfo } from "../catalog/registry.ts";
-import { bordersWithin, type RangeIndex } from "../policy/range-index.ts";
-import { isValidBorder } from "../policy/validate.ts";
-import { nextStep, stays, type StoreView } from "./checker.ts";
-import { type ClusterView, rulesAt, viewOf } from "./cluster-view.ts";
-import { addOperator, hasRoom, runningOperator, startOperator } from "./controller.ts";
-import { betterLocation, checkerScore, selectStore } from "./filters.ts";
-import { fitRegion, isSatisfied, type RegionFit } from "./fit.ts";
-import type { OperatorPlan } from "./operator.ts";
+import { PeerRole } from "../../../protocol/gen/metapb.ts";
+import { isJoint, isVoter } from "../../catalog/peer.ts";
+import type { RegionInfo } from "../../catalog/registry.ts";
+import { nextStep, type StoreView } from "./replica-checker.ts";
 import { checkRules, repairPlan, replacementCause } from "./rule-checker.ts";
-import { takeTokens } from "./store-limit.ts";
-import { poolOf } from "./store-pool.ts";
-
-/** Of one split operator. */
-export const MAX_SPLIT_KEYS = 128;
+import { checkBoundaries } from "./split-checker.ts";
+import type { CheckerContext } from "./state.ts";
+import { fitRegion, isSatisfied, type RegionFit } from "../cluster/fit.ts";
+import { stays } from "../cluster/health.ts";
+import { poolOf } from "../cluster/store-pool.ts";
+import { type ClusterView, rulesAt, viewOf } from "../cluster/view.ts";
+import { noteProblem } from "../context.ts";
+import { betterLocation, selectStore } from "../filters/filters.ts";
+import { checkerScore } from "../filters/scores.ts";
+import { addOperator, hasRoom, runningOperator, startOperator } from "../operators/controller.ts";
+import type { OperatorPlan } from "../operators/operator.ts";
+import { takeTokens } from "../operators/store-limit.ts";
 
 /**
  * Starts the operator that the region needs, if the limits allow it, and returns whether it did.
  * `isFresh` says that `info` is the heartbeat which is being answered.
  */
-export function checkRegion(context: CallContext, info: RegionInfo, isFresh: boolean): boolean {
+export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: boolean): boolean {
   const view = viewOf(context);
   if (
     view.settings["halt-scheduling"] ||
@@ -31,8 +30,8 @@ export function checkRegion(context: CallContext, info: RegionInfo, isFresh: boo
     info.region.peers.some(isJoint)
   )
     return false;
-  const isIdle = runningOperator(context.leadership, info.region.id) === undefined;
-  const split = isIdle ? checkBorders(view, info) : undefined;
+  const isIdle = runningOperator(context, info.region.id) === undefined;
+  const split = isIdle ? checkBoundaries(view, info) : undefined;
   if (split !== undefined) return addOperator(context, info, split) === undefined;
   const fit = fitRegion(view, info);
   if (fit.rules.length > 1) {
@@ -51,7 +50,7 @@ export function checkRegion(context: CallContext, info: RegionInfo, isFresh: boo
 }
 
 /** A cluster with fewer stores than replicas is not reported, unless a store is leaving. */
-function noteUnrepaired(context: CallContext, info: RegionInfo, fit: RegionFit): void {
+function noteUnrepaired(context: CheckerContext, info: RegionInfo, fit: RegionFit): void {
   if (isSatisfied(fit)) return;
   const { stores } = viewOf(context);
   const { id, peers } = info.region;
@@ -76,7 +75,7 @@ function noteUnrepaired(context: CallContext, info: RegionInfo, fit: RegionFit):
 }
 
 /**
- * A quick test that most regions pass: one rule, no border inside, and all voters in different
+ * A quick test that most regions pass: one rule, no boundary inside, and all voters in different
  * outermost locations. The checkers would find nothing to do.
  */
 export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
@@ -91,36 +90,14 @@ export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
     if (zone === undefined || role !== PeerRole.Voter || (taken & (1 << zone)) !== 0) return false;
     taken |= 1 << zone;
   }
-  return checkBorders(view, info) === undefined;
-}
-
-/** The split checker: a region must not span the border of a rule, a label rule or a keyspace. */
-export function checkBorders(
-  { source: { policy }, settings, keyspaceBoundaries }: ClusterView,
-  { region }: RegionInfo,
-): OperatorPlan | undefined {
-  const { rules, labels } = policy;
-  if (region.isInFlashback || rules.index.size + labels.index.size + keyspaceBoundaries.size <= 1)
-    return undefined;
-  const splitAt = (index: RangeIndex<unknown>, description: string): OperatorPlan | undefined => {
-    const keys = bordersWithin(index, region, MAX_SPLIT_KEYS).filter((key) =>
-      isValidBorder(settings, key),
-    );
-    if (keys.length === 0) return undefined;
-    return { description, kind: "split", priority: "medium", steps: [{ type: "split", keys }] };
-  };
-  return (
-    (settings["enable-placement-rules"] ? splitAt(rules.index, "rule-split-region") : undefined) ??
-    splitAt(labels.index, "labeler-split-region") ??
-    splitAt(keyspaceBoundaries, "keyspace-split-region")
-  );
+  return checkBoundaries(view, info) === undefined;
 }
 
 /**
  * Asks the replica checker about a region under one rule, with its own stores and one candidate.
  */
 function checkReplicas(
-  context: CallContext,
+  context: CheckerContext,
   info: RegionInfo,
   fit: RegionFit,
 ): OperatorPlan | undefined {

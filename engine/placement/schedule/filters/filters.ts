@@ -1,0 +1,110 @@
+/** Which stores and regions may take part in a move. */
+import { assert } from "../../../base/assert.ts";
+import type { Peer } from "../../../protocol/gen/metapb.ts";
+import { isJoint } from "../../catalog/peer.ts";
+import { loadOf, type RegionInfo } from "../../catalog/registry.ts";
+import { labelsOf } from "../../policy/region-labels.ts";
+import type { Rule } from "../../policy/rules.ts";
+import { candidatesOf, isolationOf, meetsIsolationLevel, poolOf } from "../cluster/store-pool.ts";
+import { canSchedule, type StoreInfo, viewOf, type ViewState } from "../cluster/view.ts";
+import type { Draft } from "../context.ts";
+import { statsOf, spaceLevel, LOW_SPACE, checkerScore } from "./scores.ts";
+import { peerOn } from "../operators/order.ts";
+import type { OperatorContext, OperatorState } from "../operators/state.ts";
+import { canAddPeer } from "../operators/store-limit.ts";
+
+export interface FilterState {
+  /** The store whose leaders `evict-slow-store-scheduler` moves away; 0 for none. */
+  readonly slowStore: number;
+}
+
+export interface FilterContext extends OperatorContext {
+  readonly scheduling: ViewState & OperatorState & Draft<FilterState>;
+}
+
+export function setSlowStore(context: FilterContext, store: number): void {
+  assert(store === 0 || context.scheduling.slowStore === 0, "one slow store is evicted at a time");
+  context.scheduling.slowStore = store;
+}
+
+function isAvailable(context: FilterContext, store: StoreInfo): boolean {
+  if (store.health !== "up" || store.id === context.scheduling.slowStore) return false;
+  const stats = statsOf(context, store);
+  return stats?.isBusy !== true && stats?.isStopping !== true;
+}
+
+export const acceptsLeaders = (context: FilterContext, store: StoreInfo): boolean =>
+  isAvailable(context, store) && !store.policy.evictLeader;
+
+/** Whether a scheduler may move a peer to the store, its limit aside. */
+export const acceptsPeers = (context: FilterContext, store: StoreInfo): boolean =>
+  isAvailable(context, store) &&
+  spaceLevel(context, store) !== LOW_SPACE &&
+  loadOf(context.leadership.registry, store.id).pendingPeers <=
+    (viewOf(context).settings["max-pending-peer-count"] || Infinity);
+
+export const isHealthy = ({ leader, pendingPeers, downPeers, region }: RegionInfo): boolean =>
+  leader !== undefined &&
+  pendingPeers.length === 0 &&
+  downPeers.length === 0 &&
+  !region.peers.some(isJoint);
+
+/** Whether the region has the label `key=deny`, as in `schedule` and `merge_option`. */
+export function isDenied({ catalog, now }: FilterContext, info: RegionInfo, key: string): boolean {
+  const { labels } = catalog.policy;
+  return labels.rules.length > 0 && labelsOf(labels, info.region, now.wallMs).get(key) === "deny";
+}
+
+const LIMITED_PENALTY = 2 ** 46;
+const UNFIT_PENALTY = 2 ** 47;
+
+/**
+ * The store for a new peer of `rule` beside `others`: the best isolated, then the emptiest. Full
+ * and slow stores come last but are not excluded, because a missing replica is worse.
+ */
+export function selectStore(
+  context: FilterContext,
+  info: RegionInfo,
+  rule: Rule,
+  others: readonly Peer[],
+): StoreInfo | undefined {
+  const pool = poolOf(viewOf(context), rule);
+  let best: { store: StoreInfo; isolation: number; score: number } | undefined;
+  for (const store of candidatesOf(pool, info.region.id + context.now.monotonicMs)) {
+    const isolation = isolationOf(pool, store.id, others);
+    if (isolation < (best?.isolation ?? 0) || peerOn(info, store.id) !== undefined) continue;
+    if (!meetsIsolationLevel(pool, rule, store.id, others)) continue;
+    const toBeat = isolation === best?.isolation ? best.score : Infinity;
+    let score = checkerScore(context, store);
+    if (score >= toBeat) continue;
+    if (!canAddPeer(context, store.id)) score += LIMITED_PENALTY;
+    if (canSchedule(context) && !acceptsPeers(context, store)) score += UNFIT_PENALTY;
+    if (score < toBeat) best = { store, isolation, score };
+  }
+  return best?.store;
+}
+
+/** A peer of `rule` and a store that is further from the rule's other peers, if there is one. */
+export function betterLocation(
+  context: FilterContext,
+  info: RegionInfo,
+  rule: Rule,
+  peers: readonly Peer[],
+): { readonly from: Peer; readonly to: StoreInfo } | undefined {
+  const pool = poolOf(viewOf(context), rule);
+  const outermost = peers.map(({ storeId }) => pool.locations.get(storeId)?.[0]);
+  if (outermost.every((value, i) => value !== "" && outermost.indexOf(value) === i))
+    return undefined;
+  for (const from of peers) {
+    if (from.id === info.leader?.id) continue;
+    const others = peers.filter((peer) => peer !== from);
+    const present = isolationOf(pool, from.storeId, others);
+    const isBetter = ({ id }: StoreInfo): boolean =>
+      peerOn(info, id) === undefined && isolationOf(pool, id, others) > present;
+    const to = pool.representatives.some(isBetter)
+      ? selectStore(context, info, rule, others)
+      : undefined;
+    if (to !== undefined && isBetter(to)) return { from, to };
+  }
+  return undefined;
+}

@@ -1,0 +1,58 @@
+/** The order of the folders and files inside a module. Imports of types count too. */
+import { posix } from "node:path";
+
+export interface ModuleOrder {
+  /** From the root of the repository, ending with `/`. */
+  readonly module: string;
+  /** Its folders (ending with `/`) and files. Each imports only from itself and those before it. */
+  readonly parts: readonly string[];
+  /** If given, all that it may import from the folder around it. The rest may import the module. */
+  readonly siblings?: readonly string[];
+}
+
+const MODULE_ORDERS: readonly ModuleOrder[] = [
+  {
+    module: "engine/placement/schedule/",
+    parts: [
+      "context.ts",
+      "choice.ts",
+      "timers.ts",
+      "cluster/",
+      "operators/",
+      "filters/",
+      "hot-cache.ts",
+      "checkers/",
+      "schedulers/",
+      "jobs/",
+      "state.ts",
+      "coordinator.ts",
+      "dispatch.ts",
+    ],
+    siblings: ["catalog/", "policy/", "keyspaces/boundaries.ts", "config.ts", "types.ts"],
+  },
+];
+
+/** Why `file` may not import `target`, if it may not. */
+export function importProblem(file: string, target: string): string | undefined {
+  for (const { module, parts, siblings } of ordersOf(file)) {
+    const parent = `${posix.dirname(module)}/`;
+    if (target.startsWith(module)) {
+      const [from, to] = [indexIn(module, parts, file), indexIn(module, parts, target)];
+      if (from >= 0 && to > from)
+        return `${parts[from]} imports ${parts[to]}, which comes after it`;
+    } else if (siblings && target.startsWith(parent) && indexIn(parent, siblings, target) < 0) {
+      return `${module} imports ${target}`;
+    }
+  }
+  return undefined;
+}
+
+/** The module whose order should list `file` and does not. */
+export const unlistedIn = (file: string): string | undefined =>
+  ordersOf(file).find(({ module, parts }) => indexIn(module, parts, file) < 0)?.module;
+
+const ordersOf = (file: string): readonly ModuleOrder[] =>
+  MODULE_ORDERS.filter(({ module }) => file.startsWith(module));
+
+const indexIn = (folder: string, parts: readonly string[], path: string): number =>
+  parts.findIndex((part) => path.startsWith(folder + part));
