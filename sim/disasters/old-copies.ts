@@ -16,6 +16,10 @@ import { between, pick, type Random } from "../random.ts";
 import { narrate } from "../trace/trace.ts";
 import { type Script, leaderCatalog, orderLeader, waitForCluster, waitMs } from "./disaster.ts";
 import { forgetPlacementGroup } from "./lost-placement.ts";
+import { Ticket } from "../../engine/base/ids.ts";
+import { AllocIDRequest, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
+import { leaderOf } from "../faults/orders.ts";
+import { givePlacement } from "../machines/inbox.ts";
 
 export function* restoreOldCopies(world: World, random: Random): Script {
   yield* waitForCluster(world);
@@ -31,13 +35,31 @@ function* restorePlacement(world: World, random: Random): Script {
     crash(world, machine, "process");
     startLater(world, machine, between(random, 1, 200_000));
   }
-  yield* waitMs(between(random, 5000, 7000));
+  yield* allocateIds(world, between(random, 5000, 7000));
   for (const [i, machine] of world.members.entries()) restore(world, machine, copies[i]!, random);
   forgetPlacementGroup(world);
-  yield* waitMs(3000);
+  yield* allocateIds(world, 3000);
   while ((leaderCatalog(world)?.safePoints.transaction ?? -1n) < world.checks.replicas.safePoint)
     yield "PD's safe point to reach the one at which a store has collected";
   passed(world, "disaster recovery");
+}
+
+/** Asks for an id at every step, so also before the first store has reported to a new leader. */
+function* allocateIds(world: World, ms: number): Script {
+  for (const awaited of waitMs(ms)) {
+    const leader = leaderOf(world);
+    const clusterId = leaderCatalog(world)?.clusterId;
+    if (leader !== undefined && clusterId !== undefined) {
+      const request = AllocIDRequest.make({ header: RequestHeader.make({ clusterId }), count: 1 });
+      const ticket = Ticket(leader.nextTicket++);
+      givePlacement(world, leader, {
+        type: "request",
+        ticket,
+        call: { method: "AllocID", request },
+      });
+    }
+    yield awaited;
+  }
 }
 
 function* restoreStore(world: World, random: Random): Script {
