@@ -138,9 +138,10 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
       return { result, leftOut: [...outsideBackup(request), ...leftOutOf(file)], ...placement };
     },
   );
-  for (const what of leftOut) warn(`not in the backup: ${what}`);
-  for (const what of problems) warn(`not restored: ${what}`);
-  if (flags.placement === true && problems.length > 0) {
+  if (!flags.json) for (const what of leftOut) warn(`not in the backup: ${what}`);
+  const fails = flags.placement === true && problems.length > 0;
+  if (fails || !flags.json) for (const what of problems) warn(`not restored: ${what}`);
+  if (fails) {
     throw new CommandError(
       EXIT.refused,
       "the keys were restored, but not all placement state: remove the causes and repeat the command with --resume",
@@ -209,7 +210,7 @@ function printBackup(chain: Chain, file: ClusterFile | undefined, flags: BackupF
   if (isFull && mode !== "raw" && summary.keys === 0) {
     warn("the backup holds no keys; raw data needs --raw");
   }
-  for (const what of summary.leftOut) warn(`not in the backup: ${what}`);
+  if (!flags.json) for (const what of summary.leftOut) warn(`not in the backup: ${what}`);
   if (flags.json) return console.log(printableJson(summary));
   const deletes = isFull ? "" : ` and ${plural(summary.deletes, "delete")}`;
   const lines = [
