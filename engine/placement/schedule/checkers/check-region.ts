@@ -6,11 +6,11 @@ import { nextStep, type StoreView } from "./replica-checker.ts";
 import { checkRules, repairPlan, replacementCause } from "./rule-checker.ts";
 import { checkBoundaries } from "./split-checker.ts";
 import type { CheckerContext } from "./state.ts";
+import { noteUnrepaired } from "./unrepaired.ts";
 import { fitRegion, isSatisfied, type RegionFit } from "../cluster/fit.ts";
 import { stays } from "../cluster/health.ts";
 import { poolOf } from "../cluster/store-pool.ts";
 import { type ClusterView, rulesAt, viewOf } from "../cluster/view.ts";
-import { noteProblem } from "../context.ts";
 import { betterLocation, selectStore } from "../filters/filters.ts";
 import { checkerScore } from "../filters/scores.ts";
 import { addOperator, hasRoom, runningOperator, startOperator } from "../operators/controller.ts";
@@ -47,31 +47,6 @@ export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: 
   if (plan === undefined || !takeTokens(context, info, plan.steps)) return false;
   startOperator(context, info, { ...plan, unchecked: isFresh });
   return true;
-}
-
-/** A cluster with fewer stores than replicas is not reported, unless a store is leaving. */
-function noteUnrepaired(context: CheckerContext, info: RegionInfo, fit: RegionFit): void {
-  if (isSatisfied(fit)) return;
-  const { stores } = viewOf(context);
-  const { id, peers } = info.region;
-  const leaving = peers.find(({ storeId }) => !stays(stores.get(storeId)?.health));
-  if (leaving === undefined && stores.size <= peers.length) return;
-  const [pending] = info.pendingPeers;
-  const need =
-    leaving === undefined
-      ? "its replicas do not fit the rules"
-      : `its replica must leave store ${leaving.storeId}`;
-  const obstacle =
-    pending === undefined
-      ? "no other store is up, has space and matches the rules"
-      : `its replica on store ${pending.storeId} is pending`;
-  const cause = `${need}, but ${obstacle}`;
-  noteProblem(context, {
-    message: "no operator can be made",
-    subject: `region ${id}`,
-    cause,
-    graceMs: 60_000,
-  });
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Which stores and regions may take part in a move. */
+/** Which stores and regions may take part in a move. A filter of stores says why it rejects one. */
 import { assert } from "../../../base/assert.ts";
 import type { Peer } from "../../../protocol/gen/metapb.ts";
 import { isJoint } from "../../catalog/peer.ts";
@@ -6,7 +6,13 @@ import { loadOf, type RegionInfo } from "../../catalog/registry.ts";
 import { labelsOf } from "../../policy/region-labels.ts";
 import type { Rule } from "../../policy/rules.ts";
 import { candidatesOf, isolationOf, meetsIsolationLevel, poolOf } from "../cluster/store-pool.ts";
-import { canSchedule, type StoreInfo, viewOf, type ViewState } from "../cluster/view.ts";
+import {
+  canSchedule,
+  type StoreInfo,
+  type StorePool,
+  viewOf,
+  type ViewState,
+} from "../cluster/view.ts";
 import type { Draft } from "../context.ts";
 import { statsOf, spaceLevel, LOW_SPACE, checkerScore } from "./scores.ts";
 import { peerOn } from "../operators/order.ts";
@@ -27,21 +33,66 @@ export function setSlowStore(context: FilterContext, store: number): void {
   context.scheduling.slowStore = store;
 }
 
-function isAvailable(context: FilterContext, store: StoreInfo): boolean {
-  if (store.health !== "up" || store.id === context.scheduling.slowStore) return false;
+/** Continues the sentence "store 4 ...". */
+export type Rejection =
+  | (typeof UNHEALTHY)[keyof typeof UNHEALTHY]
+  | "is slow"
+  | "is busy"
+  | "is stopping"
+  | "has its leaders evicted"
+  | "is low on space"
+  | "has too many pending peers"
+  | "does not match the label constraints"
+  | "is not isolated from the other replicas";
+
+const UNHEALTHY = {
+  disconnected: "is disconnected",
+  down: "is down",
+  offline: "is being removed",
+  gone: "is a tombstone",
+} as const;
+
+function stateRejection(context: FilterContext, store: StoreInfo): Rejection | undefined {
+  if (store.health !== "up") return UNHEALTHY[store.health];
+  if (store.id === context.scheduling.slowStore) return "is slow";
   const stats = statsOf(context, store);
-  return stats?.isBusy !== true && stats?.isStopping !== true;
+  if (stats?.isBusy === true) return "is busy";
+  return stats?.isStopping === true ? "is stopping" : undefined;
+}
+
+export const leaderRejection = (context: FilterContext, store: StoreInfo): Rejection | undefined =>
+  stateRejection(context, store) ??
+  (store.policy.evictLeader ? "has its leaders evicted" : undefined);
+
+/** Why a scheduler may not move a peer to the store, its limit aside. */
+export function peerRejection(context: FilterContext, store: StoreInfo): Rejection | undefined {
+  const rejection = stateRejection(context, store);
+  if (rejection !== undefined) return rejection;
+  if (spaceLevel(context, store) === LOW_SPACE) return "is low on space";
+  const limit = viewOf(context).settings["max-pending-peer-count"] || Infinity;
+  const { pendingPeers } = loadOf(context.leadership.registry, store.id);
+  return pendingPeers > limit ? "has too many pending peers" : undefined;
+}
+
+/** Why even a repair may not put a peer of `rule` on the store, beside `others`. */
+export function ruleRejection(
+  pool: StorePool,
+  rule: Rule,
+  store: StoreInfo,
+  others: readonly Peer[],
+): Rejection | undefined {
+  if (store.health !== "up") return UNHEALTHY[store.health];
+  if (!pool.locations.has(store.id)) return "does not match the label constraints";
+  return meetsIsolationLevel(pool, rule, store.id, others)
+    ? undefined
+    : "is not isolated from the other replicas";
 }
 
 export const acceptsLeaders = (context: FilterContext, store: StoreInfo): boolean =>
-  isAvailable(context, store) && !store.policy.evictLeader;
+  leaderRejection(context, store) === undefined;
 
-/** Whether a scheduler may move a peer to the store, its limit aside. */
 export const acceptsPeers = (context: FilterContext, store: StoreInfo): boolean =>
-  isAvailable(context, store) &&
-  spaceLevel(context, store) !== LOW_SPACE &&
-  loadOf(context.leadership.registry, store.id).pendingPeers <=
-    (viewOf(context).settings["max-pending-peer-count"] || Infinity);
+  peerRejection(context, store) === undefined;
 
 export const isHealthy = ({ leader, pendingPeers, downPeers, region }: RegionInfo): boolean =>
   leader !== undefined &&
@@ -73,7 +124,7 @@ export function selectStore(
   for (const store of candidatesOf(pool, info.region.id + context.now.monotonicMs)) {
     const isolation = isolationOf(pool, store.id, others);
     if (isolation < (best?.isolation ?? 0) || peerOn(info, store.id) !== undefined) continue;
-    if (!meetsIsolationLevel(pool, rule, store.id, others)) continue;
+    if (ruleRejection(pool, rule, store, others) !== undefined) continue;
     const toBeat = isolation === best?.isolation ? best.score : Infinity;
     let score = checkerScore(context, store);
     if (score >= toBeat) continue;
