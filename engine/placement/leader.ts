@@ -26,6 +26,7 @@ import { afterRaise, afterRebuild } from "./recovery/orders.ts";
 import { amend, withContext, deliver, keepHeld } from "./turn.ts";
 import type { Proposal, Turn } from "./turn.ts";
 import { refusalOf } from "./schedule/jobs/bulk-jobs.ts";
+import { awaitRemoval } from "./admin/removals.ts";
 
 /** What clients look for to know that they should ask another member. */
 export const NOT_LEADER = "not leader";
@@ -60,7 +61,11 @@ export function abdicate(turn: Turn): void {
 /** Refuses everyone who waits, and forgets the leadership whole. */
 function lose(turn: Turn, leadership: Leadership): void {
   turn.draft.leadership = undefined;
-  for (const { purpose } of leadership.waiters) turnAway(turn, purpose, NOT_LEADER);
+  for (const { purpose } of leadership.waiters) {
+    if (purpose.type === "admin" && purpose.removes !== undefined)
+      awaitRemoval(turn, purpose.ticket, purpose.removes);
+    else turnAway(turn, purpose, NOT_LEADER);
+  }
   for (const { purpose } of turn.proposals) turnAway(turn, purpose, NOT_LEADER);
   turn.proposals = [];
   for (const { ticket, caller } of leadership.scheduling.splitJobs) {
@@ -137,7 +142,7 @@ function withdraw(turn: Turn, leadership: Leadership, purpose: Purpose): void {
     case "burial":
     case "recovery":
     case "marks":
-    case "label_expiry":
+    case "expiry":
     case "lease_expiry":
     case "pre_alloc":
     case "membership":
@@ -197,7 +202,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
     }
     case "burial":
     case "marks":
-    case "label_expiry":
+    case "expiry":
     case "lease_expiry":
     case "pre_alloc":
     case "membership":

@@ -4,7 +4,7 @@
  * won and dropped whole when it is lost, so that nothing of an old leadership can outlive it.
  */
 import { assert } from "../base/assert.ts";
-import type { LogIndex, Term, Ticket } from "../base/ids.ts";
+import type { LogIndex, PeerId, Term, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import * as idMap from "../base/id-map.ts";
 import type { IdMap } from "../base/id-map.ts";
@@ -51,11 +51,19 @@ export interface Waiter {
 
 export type Purpose =
   | { readonly type: "call"; readonly ticket: Ticket; readonly call: PlacementCall }
-  | { readonly type: "admin"; readonly ticket: Ticket; readonly growth?: Growth }
+  | {
+      readonly type: "admin";
+      readonly ticket: Ticket;
+      /** Of a policy change. */
+      readonly growth?: Growth;
+      /** The member that the command removes. */
+      readonly removes?: PeerId;
+    }
   | { readonly type: "burial" }
   | { readonly type: "recovery" }
   | { readonly type: "marks" }
-  | { readonly type: "label_expiry" }
+  /** Of region labels or GC barriers. */
+  | { readonly type: "expiry" }
   | { readonly type: "lease_expiry" }
   | { readonly type: "pre_alloc" }
   /** A directory takes the place of a lost one. */

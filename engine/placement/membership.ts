@@ -48,7 +48,7 @@ export function removeMember(
     return `member ${member} is still reachable: only a lost member can be removed`;
   }
   const changes = [{ type: "remove", peer: peer.id }] as const;
-  propose(turn, { changes, context: EMPTY_BYTES }, { type: "admin", ticket });
+  propose(turn, { changes, context: EMPTY_BYTES }, { type: "admin", ticket, removes: member });
   return undefined;
 }
 

@@ -115,6 +115,12 @@ export interface PlacementState {
   readonly watching: Watching;
   readonly snapshots: Snapshots;
   readonly discovery: Discovery;
+  /** See `admin/removals.ts`. Deadlines are on the monotonic clock. */
+  readonly awaitedRemovals: readonly {
+    readonly ticket: Ticket;
+    readonly member: PeerId;
+    readonly deadlineMs: number;
+  }[];
   /** Undefined while this member does not lead. */
   readonly leadership: Leadership | undefined;
 }
@@ -217,6 +223,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     problems: NO_PROBLEMS,
     snapshots: recoverSnapshots(reader, applied.index),
     discovery: { peers: hasAddresses(peers) ? peers : [], announceAtMs: 0, removed: false },
+    awaitedRemovals: [],
     memberLevels: new Map(),
     watching: initialWatching(),
     leadership: undefined,

@@ -1,6 +1,6 @@
 /**
- * The core of the room: `step(state, now, inputs)`. All that has arrived goes in together, so that
- * one proposal and one write serve it all.
+ * The placement driver's state machine: `step(state, now, inputs)`. A step takes all inputs that
+ * have arrived, so that they share one Raft proposal and one disk write.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
@@ -41,13 +41,14 @@ import { expireLeases } from "./etcd/leases.ts";
 import { notifyWatches, onStream, tickWatches } from "./etcd/watch-streams.ts";
 import { onKeyspaceOrder, preAllocate } from "./keyspaces/admin.ts";
 import { recordMarks } from "./recovery/old-copies.ts";
+import { answerRemovals } from "./admin/removals.ts";
 
 export interface Step {
   readonly state: PlacementState;
   readonly effects: readonly PlacementEffect[];
 }
 
-/** What `inputs`, in their order, make of `state`. */
+/** Handles `inputs` in order. `state` is not changed. */
 export function step(state: PlacementState, now: Now, inputs: readonly PlacementInput[]): Step {
   const turn = turnOf(state, now);
   for (const input of inputs) {
@@ -57,6 +58,7 @@ export function step(state: PlacementState, now: Now, inputs: readonly Placement
   }
   settle(turn);
   notifyWatches(turn);
+  answerRemovals(turn, NOT_LEADER);
   recordLevel(turn, turn.draft.catalog.level);
   considerCheckpoint(turn);
   tellStorage(turn, { type: "turn_ended" });
@@ -108,7 +110,7 @@ function handle(turn: Turn, input: PlacementInput): void {
   }
 }
 
-/** Lets everything that has become possible happen. */
+/** Runs Raft, answers calls and proposes commands until no proposal is left. */
 function settle(turn: Turn): void {
   for (;;) {
     pump(turn);
@@ -143,7 +145,7 @@ function onRequest(turn: Turn, ticket: Ticket, call: PlacementCall): void {
   keepHeld(turn, enqueue(leadership.held, { ticket, call, sinceMs: turn.now.monotonicMs }));
 }
 
-/** The answer of any member, whoever leads. */
+/** The calls that followers answer too. */
 function answerAnywhere(
   { catalog, config, raft }: PlacementState,
   method: "GetMembers" | "GetClusterInfo" | "MemberList" | "Status",
@@ -192,6 +194,7 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
     case "change_policy":
     case "add_operator":
     case "cancel_operator":
+    case "scatter_regions":
     case "split_regions":
       return onScheduleOrder(turn, ticket, order);
     case "keyspace":

@@ -82,6 +82,7 @@ function draftOf(state: PlacementState): Draft {
     problems: state.problems,
     snapshots: state.snapshots,
     discovery: state.discovery,
+    awaitedRemovals: state.awaitedRemovals,
     memberLevels: state.memberLevels,
     watching: state.watching,
     leadership: state.leadership,

@@ -16,7 +16,7 @@ import type { RaftMessage, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskInput, WriteEffect } from "../storage/disk.ts";
 import type { MemberAddress, MemberPeer } from "./catalog/peers.ts";
 import type { PeerLevels } from "../base/features.ts";
-import type { ScheduleOrder } from "./admin/types.ts";
+import type { Scattered, ScheduleOrder } from "./admin/types.ts";
 import type { ResourceManagerMethods } from "../protocol/gen/resource_manager.ts";
 import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
 import type { KeyspaceCommand } from "./keyspaces/keyspaces.ts";
@@ -172,6 +172,7 @@ export type PlacementEffect =
       readonly ok: boolean;
       /** Why not; empty where `ok`. */
       readonly message: string;
+      readonly scattered?: Scattered;
     }
   | StreamEffect<WatchReply>
   | LogEffect

@@ -60,6 +60,7 @@ import { methodOfPath } from "../../engine/placement/methods.ts";
 import { SELF } from "../service/leader-route.ts";
 import { Streams } from "../service/streams.ts";
 import { placementServices } from "./pd-services.ts";
+import type { Scattered } from "../../engine/placement/admin/types.ts";
 
 const MAX_MESSAGE_BYTES = 16 << 20;
 const RESIGN_MS = 2000;
@@ -232,6 +233,13 @@ class Member {
         heat: this.#heat,
         logger: this.#logger,
         order: (order) => this.#orders.outcome(order.type, order),
+        scatter: (order) =>
+          new Promise((resolve) => {
+            this.#orders.ask(order.type, order, {
+              answered: (scattered) => resolve(scattered as Scattered),
+              refused: (_, cause) => resolve(cause),
+            });
+          }),
         call: ({ method, request }) => this.#requests.outcome(method, request),
       }),
     );
@@ -366,7 +374,7 @@ class Member {
         this.#watches.perform(effect);
         return;
       case "admin_done":
-        if (effect.ok) this.#orders.answer(effect.ticket, undefined);
+        if (effect.ok) this.#orders.answer(effect.ticket, effect.scattered);
         else this.#orders.refuse(effect.ticket, status.UNKNOWN, effect.message);
         return;
       case "log":

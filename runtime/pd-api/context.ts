@@ -8,6 +8,7 @@ import type {
   PlacementState,
 } from "../../engine/placement/index.ts";
 import { inspect } from "../../engine/placement/admin/queries.ts";
+import type { Scattered } from "../../engine/placement/admin/types.ts";
 import type { CallContext } from "../../engine/placement/calls/answer.ts";
 import type { PolicyChange } from "../../engine/placement/policy/policy.ts";
 import { readClocks } from "../clock.ts";
@@ -23,6 +24,8 @@ export interface ApiContext {
   readonly tls: NodeTls | undefined;
   /** Submits an admin command. Resolves to the cause if it is refused. */
   readonly order: (order: AdminOrder) => Promise<string | undefined>;
+  /** The same for `scatter_regions`, which has a result. */
+  readonly scatter: (order: AdminOrder) => Promise<Scattered | string>;
   /** The same for a gRPC method whose reply does not matter. */
   readonly call: (call: PlacementCall) => Promise<string | undefined>;
 }

@@ -72,13 +72,7 @@ export async function transferLeader(api: Admin, to?: Member): Promise<string | 
 async function remove(api: Admin, member: Member | undefined, label: string): Promise<Page> {
   if (member === undefined) return unknownMember(label);
   const problem = await api.order({ type: "remove_member", member: member.id, running: true });
-  const isGone = (): boolean =>
-    engine.membersOf(api.driver.state).every(({ id }) => id !== member.id);
-  // A leader that removes itself steps down before it applies the change.
-  if (problem === undefined || (problem === engine.NOT_LEADER && (await waitFor(api, isGone)))) {
-    return json(`removed, pd: ${label}`);
-  }
-  return refusal(problem);
+  return problem === undefined ? json(`removed, pd: ${label}`) : refusal(problem);
 }
 
 async function waitFor({ driver }: Admin, condition: () => boolean): Promise<boolean> {

@@ -7,16 +7,14 @@ import {
 } from "../../engine/placement/admin/region-queries.ts";
 import { byKey } from "../../engine/placement/catalog/registry.ts";
 import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
-import { splitBoundaries, percentage } from "../../engine/placement/schedule/jobs/split-jobs.ts";
+import { splitBoundaries } from "../../engine/placement/schedule/jobs/split-jobs.ts";
 import { json } from "../http/server.ts";
 import type { Page } from "../http/server.ts";
-import { leaderContext, submit } from "./context.ts";
+import { leaderContext, outcomePage, submit } from "./context.ts";
 import type { ApiContext, Resource } from "./context.ts";
 import { badRequest, fieldsOf, hexKey, list, oneOf, string, unsigned } from "./input.ts";
 import type { Fields } from "./input.ts";
 import { matchingRegions, scanRegions } from "./region-json.ts";
-
-const MAX_SCATTERED = 16_384;
 
 export function regionSchedulingRoutes(api: ApiContext): Resource {
   return {
@@ -62,25 +60,12 @@ async function split(api: ApiContext, body: Fields): Promise<Page> {
 }
 
 async function scatter(api: ApiContext, body: Fields): Promise<Page> {
-  const request = { type: "scatter-region", group: string(body["group"] ?? "", "group") } as const;
-  const ids = list(body["regions_id"], "regions_id", unsigned);
-  if (body["regions_id"] === undefined) {
-    const [start, end] = [
-      hexKey(body["start_key"], "start_key"),
-      hexKey(body["end_key"], "end_key"),
-    ];
-    for await (const { region } of scanRegions(api.driver.state, start, end)) {
-      if (ids.push(region.id) > MAX_SCATTERED) break;
-    }
-  }
-  if (ids.length > MAX_SCATTERED)
-    badRequest(`at most ${MAX_SCATTERED} regions can be scattered at once`);
-  let accepted = 0;
-  let error: string | undefined;
-  for (const region of ids) {
-    const problem = await api.order({ type: "add_operator", region, request });
-    if (problem === undefined) accepted += 1;
-    error ??= problem;
-  }
-  return json({ "processed-percentage": percentage(accepted, ids.length), error });
+  const group = string(body["group"] ?? "", "group");
+  const regions =
+    body["regions_id"] === undefined
+      ? { start: hexKey(body["start_key"], "start_key"), end: hexKey(body["end_key"], "end_key") }
+      : list(body["regions_id"], "regions_id", unsigned);
+  const outcome = await api.scatter({ type: "scatter_regions", regions, group });
+  if (typeof outcome === "string") return outcomePage(outcome, "");
+  return json({ "processed-percentage": outcome.percentage, error: outcome.problem });
 }

@@ -1,8 +1,5 @@
-/**
- * Passes calls to the leader of the placement driver. etcd clients spread their calls over all
- * members and do not repeat a refused write, so a follower forwards, and waits out an election.
- */
-import { NO_LEADER } from "../../engine/placement/etcd/errors.ts";
+/** Passes etcd calls to the leader of the placement driver, as `routeCall` decides. */
+import { MESSAGE_OVERHEAD_BYTES, routeCall } from "../../engine/placement/etcd/routing.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
 import type { Forwarder } from "./forwarder.ts";
@@ -14,9 +11,6 @@ export type FindLeader = () => string | undefined;
 export const SELF = "self";
 
 const CHECK_INTERVAL_MS = 50;
-const ELECTION_WAIT_MS = 5000;
-const MAX_WAITING_BYTES = 32 << 20;
-const MESSAGE_OVERHEAD_BYTES = 4096;
 
 interface Route {
   target: { readonly leader: string; readonly handler: Handler } | undefined;
@@ -78,20 +72,18 @@ export class LeaderRoute implements Handler {
     if (call.ended) {
       this.#takeWaiting(route);
       this.#routes.delete(call);
-    } else if (route.target !== undefined) {
-      // The old leader may be unreachable and never answer.
-      if (route.target.leader !== leader)
-        call.abort(status.UNAVAILABLE, "etcdserver: leader changed");
-    } else if (leader !== undefined) {
-      const handler = leader === SELF ? this.#own : this.#forwarder.to(leader);
-      route.target = { leader, handler };
+      return;
+    }
+    const routed = { target: route.target?.leader, ageMs: performance.now() - call.startedAt };
+    const routing = routeCall(routed, leader, this.#waitingBytes);
+    if (routing.type === "pass") {
+      const handler = routing.to === SELF ? this.#own : this.#forwarder.to(routing.to);
+      route.target = { leader: routing.to, handler };
       for (const event of this.#takeWaiting(route)) event(handler);
-    } else if (
-      performance.now() - call.startedAt > ELECTION_WAIT_MS ||
-      this.#waitingBytes > MAX_WAITING_BYTES
-    ) {
+    } else if (routing.type === "refuse") {
       this.#takeWaiting(route);
-      call.end(NO_LEADER.code, NO_LEADER.message);
+      if (route.target === undefined) call.end(routing.code, routing.message);
+      else call.abort(routing.code, routing.message);
     }
   }
 

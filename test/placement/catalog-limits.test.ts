@@ -1,5 +1,6 @@
 /** What PD stores is bounded, each item and in total, and a catalog above a limit can shrink. */
 import * as assert from "uvu/assert";
+import type { Key } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { encodeChunk } from "../../engine/placement/catalog/catalog-codec.ts";
@@ -221,6 +222,20 @@ test("removing a store that has no replacement is accepted with a warning", () =
       ["", 0],
       ["", 1],
     ],
+  );
+});
+
+test("an administrator's scatter is bounded, and reports its share and first failure", () => {
+  const cluster = bootstrapped();
+  const scatter = (regions: number[] | { start: Key; end: Key }): unknown => {
+    const answer = cluster.order(1, { type: "scatter_regions", regions, group: "" });
+    return (answer.type === "admin_done" && answer.scattered) || errorOf(answer);
+  };
+  assert.equal(scatter({ start: key("a"), end: key("") }), { percentage: 100, problem: undefined });
+  assert.equal(scatter([2, 8, 9, 2]), { percentage: 50, problem: "region 8 not found" });
+  assert.is(
+    scatter(Array.from({ length: 16_385 }, () => 2)),
+    "at most 16384 regions can be scattered at once",
   );
 });
 

@@ -341,4 +341,30 @@ test("directories that are older than their numbers go on, and are known by havi
   cluster.until(() => isWhole(cluster, lost));
 });
 
+test("a leader that removes itself reports success, although it steps down first", () => {
+  const cluster = bootstrapped(3);
+  cluster.run(1_000);
+  const leader = cluster.leader();
+  const answer = cluster.order(leader, {
+    type: "remove_member",
+    member: PeerId(leader),
+    running: true,
+  });
+  assert.equal(answer.type === "admin_done" && [answer.ok, answer.message], [true, ""]);
+  assert.equal(cluster.stateOf(leader).awaitedRemovals, []);
+});
+
+test("a removal that does not commit is refused once the wait has ended", () => {
+  const cluster = bootstrapped(3);
+  cluster.run(1_000);
+  const leader = cluster.leader();
+  cluster.isolated.add(leader);
+  const answer = cluster.order(leader, {
+    type: "remove_member",
+    member: PeerId(leader),
+    running: true,
+  });
+  assert.equal(answer.type === "admin_done" && [answer.ok, answer.message], [false, "not leader"]);
+});
+
 test.run();

@@ -18,6 +18,8 @@ import { type Turn, withContext } from "../turn.ts";
 import { addAdminOperator, cancelOperator } from "./operators.ts";
 import type { ScheduleOrder } from "./types.ts";
 import { runningOperators } from "./queries.ts";
+import { scan } from "../catalog/registry.ts";
+import { MAX_OPERATORS } from "../schedule/operators/controller.ts";
 
 const MAX_CHANGES = 1024;
 const MAX_COMMAND_BYTES = 4 << 20;
@@ -53,7 +55,20 @@ export function onScheduleOrder(turn: Turn, ticket: Ticket, order: ScheduleOrder
       case "cancel_operator": {
         if (order.region !== 0) return done(cancelOperator(context, order.region));
         const regions = runningOperators(context).map(({ region }) => region);
-        return startBulkJob(context, ticket, { type: "cancel", regions });
+        return startBulkJob(context, ticket, { type: "cancel", caller: "admin", regions });
+      }
+      case "scatter_regions": {
+        const { regions: given, group } = order;
+        const regions =
+          "start" in given
+            ? scan(context.leadership.registry, given.start, given.end, MAX_OPERATORS + 1).map(
+                ({ region }) => region.id,
+              )
+            : given;
+        if (regions.length > MAX_OPERATORS)
+          return done(`at most ${MAX_OPERATORS} regions can be scattered at once`);
+        const request = { type: "scatter", regions, group, skipStoreLimit: false } as const;
+        return startBulkJob(context, ticket, { ...request, caller: "admin" });
       }
       case "split_regions": {
         const problem = splitJobProblem(context, order.keys);
@@ -78,7 +93,7 @@ export function onScheduleTick(turn: Turn): void {
     if (rules.every(({ labels }) => labels.every((label) => isLive(label, wallMs)))) return;
     turn.proposals.push({
       command: { type: "change_policy", changes: [{ type: "expire_labels", wallMs }] },
-      purpose: { type: "label_expiry" },
+      purpose: { type: "expiry" },
     });
   });
 }

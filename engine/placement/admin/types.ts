@@ -1,5 +1,6 @@
 /** The scheduling commands of an administrator. Each is answered by one `admin_done`. */
 import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { PolicyChange } from "../policy/policy.ts";
 
 export type ScheduleOrder =
@@ -9,8 +10,21 @@ export type ScheduleOrder =
   | { readonly type: "add_operator"; readonly region: number; readonly request: OperatorRequest }
   /** Region 0 stands for all regions. */
   | { readonly type: "cancel_operator"; readonly region: number }
+  /** Answered with `scattered` when every region has been tried. */
+  | {
+      readonly type: "scatter_regions";
+      readonly regions: readonly number[] | KeyRange;
+      readonly group: string;
+    }
   /** Answered when a region starts at each key, or refused after a minute. */
   | { readonly type: "split_regions"; readonly keys: readonly Key[] };
+
+export interface Scattered {
+  /** Of the regions, those that have got an operator. */
+  readonly percentage: number;
+  /** Why the first of the others has not. */
+  readonly problem: string | undefined;
+}
 
 /** Named as in `pd-ctl operator add`. */
 export type OperatorRequest =

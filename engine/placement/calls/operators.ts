@@ -24,7 +24,10 @@ export function scatterRegion(context: CallContext, request: ScatterRegionReques
     );
   }
   const regions = regionsId.length > 0 ? regionsId : [regionId];
-  return { type: "bulk", request: { type: "scatter", regions, group, skipStoreLimit } };
+  return {
+    type: "bulk",
+    request: { type: "scatter", caller: "ScatterRegion", regions, group, skipStoreLimit },
+  };
 }
 
 export function splitRegions(

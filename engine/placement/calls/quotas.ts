@@ -119,13 +119,12 @@ function removeExpiredBarriers(turn: Turn): boolean {
     barriers.some(({ expiresAt }) => expiresAt <= now),
   );
   if (due.length === 0) return false;
-  if (turn.dropped || pendingPurposes(turn).some(({ type }) => type === "label_expiry"))
-    return true;
+  if (turn.dropped || pendingPurposes(turn).some(({ type }) => type === "expiry")) return true;
   const command = { type: "advance_transaction", target: 0n, lenient: true, now } as const;
   for (const [keyspace] of due.slice(0, MAX_EXPIRY_COMMANDS)) {
     turn.proposals.push({
       command: { type: "safe_point", command, ...(keyspace === undefined ? {} : { keyspace }) },
-      purpose: { type: "label_expiry" },
+      purpose: { type: "expiry" },
     });
   }
   return true;

@@ -24,5 +24,6 @@ export const NO_KEY: EtcdError = invalid("key is not provided");
 export const NO_LEASE: EtcdError = error(status.NOT_FOUND, "requested lease not found");
 export const LEASE_EXISTS: EtcdError = error(status.FAILED_PRECONDITION, "lease already exists");
 export const NO_LEADER: EtcdError = error(status.UNAVAILABLE, "no leader");
+export const LEADER_CHANGED: EtcdError = error(status.UNAVAILABLE, "leader changed");
 
 export const isError = (value: object): value is EtcdError => "code" in value;

@@ -17,7 +17,7 @@ const MAX_JOBS = 64;
 const BATCH = 512;
 
 export function startBulkJob(context: JobContext, ticket: Ticket, request: BulkRequest): void {
-  const job = { ticket, request, done: 0, failed: [] };
+  const job = { ticket, request, done: 0, failed: [], problem: undefined };
   const { bulkJobs } = context.scheduling;
   if (request.regions.length <= BATCH || bulkJobs.length === 0) runBatch(context, job, bulkJobs);
   else if (bulkJobs.length < MAX_JOBS) context.scheduling.bulkJobs = [...bulkJobs, job];
@@ -41,7 +41,7 @@ export const refusalOf = (
   code: number,
   message: string,
 ): PlacementEffect =>
-  request.type === "cancel"
+  request.caller === "admin"
     ? { type: "admin_done", ticket, ok: false, message }
     : { type: "refuse", ticket, code, message };
 
@@ -49,12 +49,17 @@ function runBatch(context: JobContext, job: BulkJob, others: readonly BulkJob[])
   const { ticket, request, done } = job;
   const failed = [...job.failed];
   const batch = request.regions.slice(done, done + BATCH);
+  let { problem } = job;
   for (const id of batch) {
-    if (request.type === "cancel") finishOperator(context, id, "cancel");
-    else if (requestScatter(context, id, request.group, request.skipStoreLimit) !== undefined)
-      failed.push(id);
+    if (request.type === "cancel") {
+      finishOperator(context, id, "cancel");
+      continue;
+    }
+    const refusal = requestScatter(context, id, request.group, request.skipStoreLimit);
+    if (refusal !== undefined) failed.push(id);
+    problem ??= refusal;
   }
-  const next = { ticket, request, done: done + batch.length, failed };
+  const next = { ticket, request, done: done + batch.length, failed, problem };
   assert(next.done <= request.regions.length, "a job handles each region once");
   const isOver = next.done === request.regions.length;
   if (isOver) context.effects.push(resultOf(context, next));
@@ -63,12 +68,17 @@ function runBatch(context: JobContext, job: BulkJob, others: readonly BulkJob[])
 
 function resultOf(
   { catalog }: JobContext,
-  { ticket, request, done, failed }: BulkJob,
+  { ticket, request, done, failed, problem }: BulkJob,
 ): PlacementEffect {
   if (request.type === "cancel") return { type: "admin_done", ticket, ok: true, message: "" };
+  const finishedPercentage = percentage(done - failed.length, done);
+  if (request.caller === "admin") {
+    const scattered = { percentage: finishedPercentage, problem };
+    return { type: "admin_done", ticket, ok: true, message: "", scattered };
+  }
   const response = {
     header: header(catalog),
-    finishedPercentage: percentage(done - failed.length, done),
+    finishedPercentage,
     failedRegionsId: failed,
   };
   return { type: "reply", ticket, reply: { method: "ScatterRegion", response } };

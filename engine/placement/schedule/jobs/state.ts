@@ -42,7 +42,10 @@ export interface SplitJob extends SplitRequest {
   readonly scattered: number;
 }
 
-export type BulkRequest = { readonly regions: readonly number[] } & (
+export type BulkRequest = {
+  readonly caller: "ScatterRegion" | "admin";
+  readonly regions: readonly number[];
+} & (
   | { readonly type: "scatter"; readonly group: string; readonly skipStoreLimit: boolean }
   | { readonly type: "cancel" }
 );
@@ -53,4 +56,6 @@ export interface BulkJob {
   /** How many of the regions are done. */
   readonly done: number;
   readonly failed: readonly number[];
+  /** Of the first region that has failed. */
+  readonly problem: string | undefined;
 }
