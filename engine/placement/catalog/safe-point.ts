@@ -6,7 +6,6 @@
  * The older protocol has one list of services, where `gc_worker` stands for the collector itself:
  * its entry is the transaction safe point, every other service is a barrier.
  */
-import { produce } from "immer";
 import { unreachable } from "../../base/assert.ts";
 
 /** The service that older clients run the collection under. */
@@ -109,11 +108,10 @@ export function lowestService(points: SafePoints, now: number): Barrier {
 }
 
 /** `points` without the barriers whose time is over at `now` (seconds). */
-export const expire = (points: SafePoints, now: number): SafePoints =>
-  produce(points, (draft) => {
-    const live = points.barriers.filter(({ expiresAt }) => expiresAt > now);
-    if (live.length < points.barriers.length) draft.barriers = live;
-  });
+export function expire(points: SafePoints, now: number): SafePoints {
+  const barriers = points.barriers.filter(({ expiresAt }) => expiresAt > now);
+  return barriers.length < points.barriers.length ? { ...points, barriers } : points;
+}
 
 function advanceGc(points: SafePoints, target: bigint): SafePointResult {
   const before = points.gc;
@@ -129,7 +127,7 @@ function advanceGc(points: SafePoints, target: bigint): SafePointResult {
       message: `[PD:gc:ErrGCSafePointExceedsTxnSafePoint]trying to update GC safe point to a too large value that exceeds the txn safe point, current value: ${before}, given: ${target}, current txn safe point: ${points.transaction}`,
     };
   }
-  const moved = produce(points, (draft) => void (draft.gc = target));
+  const moved = target === before ? points : { ...points, gc: target };
   return { ok: true, points: moved, before, after: target, blocker: "" };
 }
 
@@ -186,11 +184,9 @@ function heldBy(
 
 /** `points` with the transaction safe point at `target`, unless it is there or beyond. */
 const withTransaction = (points: SafePoints, target: bigint): SafePoints =>
-  produce(points, (draft) => {
-    if (target <= draft.transaction) return;
-    draft.transaction = target;
-    draft.moves += 1;
-  });
+  target <= points.transaction
+    ? points
+    : { ...points, transaction: target, moves: points.moves + 1 };
 
 function setBarrier(points: SafePoints, barrier: Barrier, lenient: boolean): SafePointResult {
   if (barrier.timestamp < points.transaction) {
@@ -201,11 +197,8 @@ function setBarrier(points: SafePoints, barrier: Barrier, lenient: boolean): Saf
           message: `[PD:gc:${barrier.global ? "ErrGlobalGCBarrierTSBehindTxnSafePoint" : "ErrGCBarrierTSBehindTxnSafePoint"}]trying to set a GC barrier on ts ${barrier.timestamp} which is already behind the txn safe point ${points.transaction}`,
         };
   }
-  const changed = produce(points, (draft) => {
-    const others = points.barriers.filter((other) => !isNamed(other, barrier));
-    draft.barriers = [...others, barrier].sort(byName);
-  });
-  return unmoved(changed);
+  const others = points.barriers.filter((other) => !isNamed(other, barrier));
+  return unmoved({ ...points, barriers: [...others, barrier].sort(byName) });
 }
 
 function deleteBarrier(
@@ -213,9 +206,7 @@ function deleteBarrier(
   named: { readonly id: string; readonly global: boolean },
 ): SafePointResult {
   const removed = points.barriers.find((other) => isNamed(other, named));
-  const left = produce(points, (draft) => {
-    draft.barriers = points.barriers.filter((other) => other !== removed);
-  });
+  const left = { ...points, barriers: points.barriers.filter((other) => other !== removed) };
   return unmoved(left, points.transaction, removed);
 }
 

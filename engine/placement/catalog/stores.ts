@@ -2,8 +2,8 @@
  * The list of stores in the catalog: who may join, what a store may change of itself, the version
  * of the whole.
  */
-import { produce } from "immer";
 import { assert } from "../../base/assert.ts";
+import { produce } from "../../base/immer.ts";
 import { NodeState, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Store } from "../../protocol/gen/metapb.ts";
 import type { Refusal } from "./command.ts";
@@ -38,19 +38,21 @@ export function withStore(stores: readonly Store[], store: Store): readonly Stor
 }
 
 /** `stores` with one of them in another state. */
-export const withStoreState = (
+export function withStoreState(
   stores: readonly Store[],
   id: number,
   state: StoreState,
   destroyed: boolean,
-): readonly Store[] =>
-  produce(stores, (draft) => {
-    const store = draft.find((other) => other.id === id);
-    assert(store !== undefined, "only a store that is known changes its state");
+): readonly Store[] {
+  const before = storeById(stores, id);
+  assert(before !== undefined, "only a store that is known changes its state");
+  const after = produce(before, (store) => {
     store.state = state;
     store.nodeState = nodeStateOf(state);
     store.physicallyDestroyed ||= destroyed;
   });
+  return after === before ? stores : stores.with(stores.indexOf(before), after);
+}
 
 /** Why `store` may not be put beside `stores`, or undefined where it may. */
 export function checkNewStore(

@@ -2,6 +2,7 @@
 import { idKey } from "../../base/big-endian.ts";
 import { type Key, keyToBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
+import { produce } from "../../base/immer.ts";
 import {
   DEFAULT_KEYSPACE,
   isKeyspaceName,
@@ -168,9 +169,12 @@ function setState(
 ): KeyspaceMeta | string {
   if (meta.name === DEFAULT_KEYSPACE) return "cannot modify default keyspace's state";
   if (state === meta.state) return meta;
-  if (NEXT_STATES.get(meta.state)?.includes(state) === true)
-    return { ...meta, state, stateChangedAt: now };
-  return `cannot change keyspace state from ${KeyspaceStateName(meta.state)} to ${KeyspaceStateName(state)}`;
+  if (NEXT_STATES.get(meta.state)?.includes(state) !== true)
+    return `cannot change keyspace state from ${KeyspaceStateName(meta.state)} to ${KeyspaceStateName(state)}`;
+  return produce(meta, (draft) => {
+    draft.state = state;
+    draft.stateChangedAt = now;
+  });
 }
 
 function editConfig(meta: KeyspaceMeta, command: CommandOf<"edit_config">): KeyspaceMeta | string {

@@ -3,6 +3,7 @@
  * result, never a member's configuration. The leader has checked the values (`validate.ts`).
  */
 import { unreachable } from "../../base/assert.ts";
+import { type Draft, produce } from "../../base/immer.ts";
 import { type Store, type StoreLabel, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { storeById } from "../catalog/stores.ts";
@@ -43,13 +44,14 @@ function applyChange(catalog: Catalog, change: PolicyChange): Catalog | string {
     case "set_settings":
       return withSettings(catalog, change.settings);
     case "set_store_weight":
-      return withStore(catalog, change.store, {
-        leaderWeight: change.leader,
-        regionWeight: change.region,
+      return editStore(catalog, change.store, (store) => {
+        store.leaderWeight = change.leader;
+        store.regionWeight = change.region;
       });
     case "set_store_limit": {
       const field = change.limit === "add-peer" ? "addPeerLimit" : "removePeerLimit";
-      if (change.store !== 0) return withStore(catalog, change.store, { [field]: change.rate });
+      if (change.store !== 0)
+        return editStore(catalog, change.store, (store) => void (store[field] = change.rate));
       return withSettings(withAllStores(catalog, { [field]: 0 }), {
         [`default-${change.limit}-limit`]: change.rate,
       });
@@ -64,14 +66,19 @@ function applyChange(catalog: Catalog, change: PolicyChange): Catalog | string {
     case "set_scheduler": {
       const isEviction = change.name === "evict-leader-scheduler";
       const next = isEviction ? withAllStores(catalog, { evictLeader: false }) : catalog;
-      return withScheduler(next, change.name, { enabled: change.enabled, pausedUntilMs: 0 });
+      return editScheduler(next, change.name, (scheduler) => {
+        scheduler.enabled = change.enabled;
+        scheduler.pausedUntilMs = 0;
+      });
     }
-    case "pause_scheduler": {
-      const enabled = policy.schedulers.get(change.name)?.enabled;
-      return withScheduler(catalog, change.name, { enabled, pausedUntilMs: change.untilMs });
-    }
+    case "pause_scheduler":
+      return editScheduler(
+        catalog,
+        change.name,
+        (scheduler) => void (scheduler.pausedUntilMs = change.untilMs),
+      );
     case "evict_leader":
-      return withStore(catalog, change.store, { evictLeader: change.evict });
+      return editStore(catalog, change.store, (store) => void (store.evictLeader = change.evict));
     case "edit_rules":
       return withRules(catalog, change.edits);
     case "edit_label_rules": {
@@ -100,11 +107,16 @@ function withSettings(catalog: Catalog, changes: Partial<Settings>): Catalog {
   );
 }
 
-function withStore(catalog: Catalog, id: number, changes: Partial<StorePolicy>): Catalog | string {
+/** Only the one store is drafted: there may be thousands. */
+function editStore(
+  catalog: Catalog,
+  id: number,
+  edit: (store: Draft<StorePolicy>) => void,
+): Catalog | string {
   if (storeById(catalog.stores, id) === undefined) return `store ${id} not found`;
   const { policy } = catalog;
   return withPolicy(catalog, {
-    stores: new Map(policy.stores).set(id, { ...storePolicy(policy, id), ...changes }),
+    stores: new Map(policy.stores).set(id, produce(storePolicy(policy, id), edit)),
   });
 }
 
@@ -125,7 +137,7 @@ function withStoreLabels(
   const stores = catalog.stores.map((store) =>
     store.id === id ? { ...store, labels: merged(store.labels) } : store,
   );
-  return withStore({ ...catalog, stores }, id, { labels: online });
+  return editStore({ ...catalog, stores }, id, (store) => void (store.labels = [...online]));
 }
 
 function mergeLabels(
@@ -136,12 +148,17 @@ function mergeLabels(
   return [...byKey.values()].filter(({ value }) => value !== "");
 }
 
-const withScheduler = (
+function editScheduler(
   catalog: Catalog,
   name: SchedulerName,
-  scheduler: SchedulerPolicy,
-): Catalog =>
-  withPolicy(catalog, { schedulers: new Map(catalog.policy.schedulers).set(name, scheduler) });
+  edit: (scheduler: Draft<SchedulerPolicy>) => void,
+): Catalog {
+  const schedulers = produce(catalog.policy.schedulers, (draft) => {
+    if (!draft.has(name)) draft.set(name, { enabled: undefined, pausedUntilMs: 0 });
+    edit(draft.get(name)!);
+  });
+  return withPolicy(catalog, { schedulers });
+}
 
 function withRules(catalog: Catalog, edits: readonly RuleEdit[]): Catalog | string {
   const rules = editRules(catalog.policy.rules, edits);
