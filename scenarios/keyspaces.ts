@@ -4,7 +4,7 @@ import { merges } from "./merges.ts";
 export const keyspaces: Scenario = {
   ...merges,
   name: "keyspaces",
-  summary: "keyspaces share regions that split, merge and move, and are collected separately",
+  summary: "keyspaces in regions that split, merge and move are collected separately",
   workload: { ...NO_WORKLOAD, keyspaces: true, thinkMs: 150 },
   network: "calm",
   safetyMs: 12_000,

@@ -27,6 +27,12 @@ export const KEYSPACE_BUGS: readonly PlantedBug[] = [
         find: "wordKey(prefix + 1)",
         replace: "wordKey(prefix + 2)",
       },
+      // A region boundary between the keyspaces would hide the bug.
+      {
+        file: "engine/placement/keyspaces/boundaries.ts",
+        find: "for (const { id } of live)",
+        replace: "for (const { id } of live.slice(0, 0))",
+      },
     ],
     scenarios: ["keyspaces"],
   },
