@@ -12,7 +12,7 @@ import { applyFlashback } from "./flashback.ts";
 import { applyMembers } from "./members.ts";
 import { type Outcome, settle } from "./propose.ts";
 import { quarantine } from "./quarantine.ts";
-import { type Replica, withApplied } from "./replica.ts";
+import { type Replica, withApplied, regionId } from "./replica.ts";
 import { applySplit } from "./split.ts";
 import type { Turn } from "./turn.ts";
 import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
@@ -44,6 +44,7 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
   const { index, term } = entry;
   let next = withApplied(replica, index, term, replica.pending);
   let outcome: Outcome | undefined;
+  let operations: WriteEntry["operations"] | undefined;
   if (entry.type === "configuration") {
     return applyMembers(turn, next, entry);
   }
@@ -64,6 +65,7 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
       }
     } else if (command.type === "write") {
       outcome = applyWrite(turn, next, command);
+      if (outcome.type === "write") ({ operations } = command);
     } else if (command.type === "flashback") {
       const result = applyFlashback(turn, next, command);
       next = result.replica;
@@ -74,7 +76,12 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
       outcome = result.outcome;
     }
   }
+  const results = turn.applyResults.length;
   const pending = settle(turn, next.pending, entry, outcome);
+  if (operations !== undefined) {
+    const hasRequests = turn.applyResults.slice(results).some(({ error }) => error === undefined);
+    turn.events.push({ type: "written", region: regionId(next), index, operations, hasRequests });
+  }
   return pending === next.pending ? next : withApplied(next, index, term, pending);
 }
 

@@ -10,7 +10,7 @@ import { refuseReads } from "./reads.ts";
 import { fail } from "./propose.ts";
 import { withoutIncoming } from "./snapshot/receive.ts";
 import { type Replica, regionId } from "./replica.ts";
-import { markChanged, type Turn } from "./turn.ts";
+import type { Turn } from "./turn.ts";
 import type { RegionId } from "../base/ids.ts";
 
 /**
@@ -51,7 +51,7 @@ export function destroy(
   withoutIncoming(turn, withoutExtraction(turn, replica).replica);
   abandon(turn, replica, "the replica was removed", regionNotFound(region));
   turn.replicas.remove(replica, tombstone);
-  markChanged(turn, region);
+  turn.events.push({ type: "removed", region });
   turn.effects.push({
     type: "log",
     level: "info",

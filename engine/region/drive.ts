@@ -14,7 +14,7 @@ import { dropReads, noteReadIndex, serveReads } from "./reads.ts";
 import { type Replica, regionId, withRaft } from "./replica.ts";
 import { install } from "./snapshot/restore.ts";
 import { startSending } from "./snapshot/send.ts";
-import { markChanged, noteProblem, type Turn } from "./turn.ts";
+import { noteProblem, type Turn } from "./turn.ts";
 import { slice } from "../raft/log.ts";
 import { wake, wakesReplica } from "./wake.ts";
 import { inconsistency } from "../base/problems.ts";
@@ -150,7 +150,7 @@ function persist(
 }
 
 function noteStatus(turn: Turn, replica: Replica, role: string, term: Term): void {
-  markChanged(turn, regionId(replica));
+  turn.events.push({ type: "role_changed", region: regionId(replica) });
   turn.effects.push({
     type: "log",
     level: "info",

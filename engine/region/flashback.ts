@@ -14,7 +14,7 @@ import { epochOf } from "./descriptor.ts";
 import { flashbackInProgress, type RegionError } from "./errors.ts";
 import type { Outcome } from "./propose.ts";
 import { type Replica, regionId, withReplica } from "./replica.ts";
-import { markChanged, type Turn } from "./turn.ts";
+import type { Turn } from "./turn.ts";
 
 export function applyFlashback(
   turn: Turn,
@@ -37,7 +37,7 @@ export function applyFlashback(
   });
   turn.replicas.put(changed);
   turn.inheritSafeTs(changed, [replica]);
-  markChanged(turn, regionId(changed));
+  turn.events.push({ type: "epoch_changed", region: regionId(changed), cause: "flashback" });
   return { replica: changed, outcome: { type: "write" } };
 }
 

@@ -24,7 +24,7 @@ import type { Outcome } from "./propose.ts";
 import { raftConfig } from "./raft-config.ts";
 import { logCommit } from "./records.ts";
 import { newReplica, type Replica, regionId, withReplica } from "./replica.ts";
-import { markChanged, noteProblem, type Turn } from "./turn.ts";
+import { noteProblem, type Turn } from "./turn.ts";
 import { withoutIncoming } from "./snapshot/receive.ts";
 import { inconsistency } from "../base/problems.ts";
 
@@ -78,7 +78,7 @@ export function applySplit(
   }
   // Last, because it replaces what is known of the old version.
   turn.inheritSafeTs(changed, [replica]);
-  markChanged(turn, regionId(changed));
+  turn.events.push({ type: "epoch_changed", region: regionId(changed), cause: "split" });
   return { replica: changed, outcome: { type: "split", regions: [...regions, derived] } };
 }
 
@@ -152,8 +152,7 @@ function grow(turn: Turn, parent: Replica, region: Region): Replica | undefined 
   });
   turn.replicas.put(grown);
   turn.replicas.awake(id);
-  markChanged(turn, id);
-  turn.started.push({ region: id, campaign: isLeader(parent.raft) });
+  turn.events.push({ type: "created", region: id, campaign: isLeader(parent.raft) });
   return grown;
 }
 

@@ -20,6 +20,7 @@ import type { MvccRead } from "../mvcc/calls.ts";
 import type { RawRead } from "../raw/request.ts";
 import type { KeyspaceSafePoints } from "../base/keyspace.ts";
 import { type Problem, type Problems, withProblem } from "../base/problems.ts";
+import type { RegionEvent } from "./events.ts";
 
 export interface Turn {
   readonly now: Now;
@@ -55,8 +56,8 @@ export interface Turn {
   readonly inheritSafeTs: (heir: Replica, from: readonly Replica[]) => void;
   readonly tree: TreePort;
   readonly replicas: Registry;
-  /** Out: regions that need a heartbeat at once. */
-  changedRegions: Set<RegionId> | undefined;
+  /** Out: for the subsystems of the store. */
+  readonly events: RegionEvent[];
   problems: Problems;
   /** Out: requests a flush. */
   wantsFreeze: boolean;
@@ -66,8 +67,6 @@ export interface Turn {
   readonly readyWrites: Ticket[];
   /** Out: the results of transactional writes. */
   readonly applyResults: ApplyResult[];
-  /** Out: replicas that a split has made, to be started at the end of the step. */
-  readonly started: { readonly region: RegionId; readonly campaign: boolean }[];
 }
 
 /** A transactional write was applied, or has failed with `error`. */
@@ -102,12 +101,6 @@ export interface Persisting {
   readonly region: RegionId;
   readonly peer: PeerId;
   readonly ticket: Ticket;
-}
-
-/** Schedules a region heartbeat at the end of the step. */
-export function markChanged(turn: Turn, region: RegionId): void {
-  turn.changedRegions ??= new Set();
-  turn.changedRegions.add(region);
 }
 
 /** Logs the problem if that is due, and keeps it for the store's heartbeat. */

@@ -21,7 +21,7 @@ export type StoreMessage =
   | PeerRemoved
   | HibernationMessage
   | DestroyRangeMessage
-  /** The sender has less free space than its reserve (`store/space/disk-full.ts`). */
+  /** The sender has less free space than its reserve (`store/flow/disk-full.ts`). */
   | { readonly type: "disk_full" }
   | MergeReady
   /** From a leader: what is settled in these regions (`concurrency/resolved.ts`). */

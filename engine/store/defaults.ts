@@ -4,14 +4,29 @@
  */
 import { DEFAULT_MAX_SNAPSHOTS } from "../region/snapshot/limit.ts";
 import { DEFAULT_LSM } from "../storage/lsm/config.ts";
-import { DEFAULT_MAX_ELECTIONS } from "./hibernation/wake-queue.ts";
-import { DEFAULT_LOAD } from "./load/state.ts";
-import { defaultReads } from "./reads/state.ts";
-import { MAX_TOMBSTONES } from "./tombstones.ts";
-import type { SizeLimit, StoreConfig } from "./types.ts";
+import type { SizeLimit, StoreConfig, ReadConfig, LoadConfig } from "./types.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
+
+export const MAX_TOMBSTONES = 1024;
+export const DEFAULT_MAX_ELECTIONS = 256;
+
+export const defaultReads = (memoryBytes: number): ReadConfig => ({
+  sliceWork: 256 << 10,
+  stepWork: 2 << 20,
+  resumeWork: 512 << 10,
+  replyBytes: Math.min(Math.max(Math.floor(memoryBytes / 8), 64 << 20), 1 << 30),
+});
+
+/** TiKV's defaults. */
+export const DEFAULT_LOAD: LoadConfig = {
+  splitQps: 3000,
+  splitBytesPerSecond: 30 << 20,
+  detectMs: 10_000,
+  splitBalance: 0.25,
+  inspectMs: 100,
+};
 
 type Optional = "load" | "maxTombstones" | "reads";
 

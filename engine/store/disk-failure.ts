@@ -6,15 +6,15 @@ import { abandon } from "../region/destroy.ts";
 import { regionErrorReply } from "../region/errors.ts";
 import { Registry } from "../region/registry.ts";
 import { reply } from "../region/turn.ts";
-import { answerError, diskFailureError } from "./admission.ts";
-import { rejectWrite } from "./flow-control.ts";
+import { answerError, diskFailureError } from "./admission/errors.ts";
+import { rejectWrite } from "./flow/control.ts";
 import type { StoreState } from "./state.ts";
 import { abandonWrites } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { entries } from "../base/tree.ts";
 import { itemsOf, queueOf } from "../base/queue.ts";
-import { noPdCalls } from "./pd-calls.ts";
+import { noPdCalls } from "./pd/state.ts";
 import { failImports } from "./import/service.ts";
 import { NO_IMPORTS } from "./import/state.ts";
 
@@ -24,7 +24,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   if (before.disk.failure !== undefined) return before;
   const error = diskFailureError(turn);
   for (const { write } of itemsOf(turn.flow.queue)) rejectWrite(turn, write, error);
-  for (const { ticket, call } of [...turn.readPool.tasks, ...turn.staged.work.suspendedReads]) {
+  for (const { ticket, call } of [...turn.readPool.tasks, ...turn.work.suspendedReads]) {
     answerError(turn, ticket, call, error);
   }
   for (const [, { purpose }] of entries(turn.pd.calls.byTicket)) {
@@ -46,6 +46,8 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,
     replicas: replicas.done(),
-    transactions: turn.transactions,
+    timestamps: turn.timestamps,
+    locks: turn.locks,
+    scheduler: turn.scheduler,
   };
 }

@@ -1,9 +1,17 @@
 export { decodeStoreMessage, describeStoreMessage, encodeStoreMessage } from "../region/codec.ts";
 export type { Replica } from "../region/replica.ts";
-export { levelsOf } from "./feature-level.ts";
 export { open, type OpenStore } from "./open.ts";
-export { damage, identity, isJoined, replicas, storeId, diskFailure, view } from "./query.ts";
+export {
+  damage,
+  identity,
+  isDrained,
+  isJoined,
+  levelsOf,
+  replicas,
+  storeId,
+  diskFailure,
+  view,
+} from "./query.ts";
 export type { StoreState } from "./state.ts";
 export { step, type StoreStep } from "./step.ts";
 export type * from "./types.ts";
-export { isDrained } from "./drain.ts";

@@ -1,6 +1,6 @@
 /**
- * A store comes up on its directory: apply states and tables give the applied state, the log gives
- * each group what it had beyond it, and the entries known committed are applied again.
+ * Opens a store: the tables give the flushed state, the log gives each Raft group its later
+ * entries, and the committed ones are applied again.
  */
 import { assert } from "../base/assert.ts";
 import { idKey } from "../base/big-endian.ts";
@@ -28,27 +28,30 @@ import { open as openStorage } from "../storage/open.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import type { OpenResult, Recovered, RecoveredGroup, Restored } from "../storage/types.ts";
 import { clearUnowned } from "./recovery/create.ts";
-import { emptyBucket } from "./throttle.ts";
-import { quarantineDamaged } from "./damage.ts";
+import { quarantineDamaged } from "./disk/damage.ts";
 import { initialGcState } from "./gc/state.ts";
-import { noSizes } from "./sizes.ts";
-import { NO_MARKS, type StoreState } from "./state.ts";
-import { noTransactions } from "./scheduler/state.ts";
+import { noSizes } from "./split/state.ts";
+import type { StoreState } from "./state.ts";
 import type { StoreEffect, StoreConfig } from "./types.ts";
-import { closeTurn, openTurn } from "./turn-ends.ts";
+import { closeTurn, openTurn } from "./working-copy.ts";
 import type { StoreTurn } from "./turn.ts";
 import { type MergeState, type Merging, mergingFrom } from "../region/merge/state.ts";
 import { initialSpaceState } from "./space/state.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
 import { initialHibernation } from "./hibernation/state.ts";
 import { queueRecovered } from "./hibernation/wake-queue.ts";
-import { noPdCalls } from "./pd-calls.ts";
 import { noLoad } from "./load/state.ts";
 import { NO_IMPORTS } from "./import/state.ts";
 import { NO_KEYSPACE_SAFE_POINTS } from "../base/keyspace.ts";
-import { queueOf } from "../base/queue.ts";
 import { NO_PROBLEMS } from "../base/problems.ts";
-import { recoverMark } from "./directory-marks.ts";
+import { recoverMark } from "./pd/directory-marks.ts";
+import { initialFlow } from "./flow/state.ts";
+import { initialPd } from "./pd/state.ts";
+import { noTimestamps } from "./timestamps/state.ts";
+import { newResolver } from "./resolved-ts/state.ts";
+import { noLocks } from "./locks/state.ts";
+import { emptyScheduler } from "./scheduler/state.ts";
+import { noDeadlocks } from "./deadlock/state.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -80,16 +83,13 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
       warnedAt: Number.NEGATIVE_INFINITY,
       idle: { loggedBytes: 0, since: now.monotonicMs, notified: false },
     },
-    flow: { queue: queueOf(), queuedBytes: 0, bucket: emptyBucket(now.monotonicMs), raftBytes: 0 },
-    pd: {
-      registration: { type: "find_cluster" },
-      calls: noPdCalls(),
-      heartbeatAt: Number.NEGATIVE_INFINITY,
-      drain: undefined,
-      recovery: undefined,
-      marks: NO_MARKS,
-    },
-    transactions: noTransactions(),
+    flow: initialFlow(now.monotonicMs),
+    pd: initialPd(now),
+    timestamps: noTimestamps(),
+    resolver: newResolver(),
+    locks: noLocks(),
+    scheduler: emptyScheduler(),
+    deadlock: noDeadlocks(),
     safePoint: undefined,
     keyspaceSafePoints: NO_KEYSPACE_SAFE_POINTS,
     space: initialSpaceState(now.monotonicMs),
@@ -99,9 +99,10 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     hibernation: initialHibernation(),
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,
+    drain: undefined,
+    recovery: undefined,
     problems: NO_PROBLEMS,
     nextTicket: Ticket(1),
-    startedSeconds: Math.floor(now.wallMs / 1000),
   };
   const repairs = opened.effects.filter((effect) => effect.type === "write");
   const known = readApplyStates(fresh, recovered.applyStates);

@@ -3,26 +3,28 @@ import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import { onSafePoints, onAllSafePoints } from "./gc/safe-points.ts";
 import { onRecoveryNotice, onRecoveryPlan } from "./recovery/rounds.ts";
-import { onRegistrationAnswer } from "./registration.ts";
-import { onMembership, onRegionOrders, reportRequested } from "./reports.ts";
-import { onSplitIds } from "./splits.ts";
-import { recordTso } from "./scheduler/oracle.ts";
-import { onDetectorLocated } from "./scheduler/deadlock-reporting.ts";
-import { onResolvedTimestamp } from "./scheduler/resolver.ts";
-import { onMaxTs } from "./scheduler/sync.ts";
+import { onRegistrationAnswer } from "./pd/registration.ts";
+import { onMembership } from "./replicas/membership.ts";
+import { onRegionOrders } from "./heartbeats/operators.ts";
+import { reportRequested } from "./heartbeats/send.ts";
+import { onSplitIds } from "./split/propose.ts";
+import { recordTso } from "./timestamps/oracle.ts";
+import { onDetectorLocated } from "./deadlock/reporting.ts";
+import { onResolvedTimestamp } from "./resolved-ts/rounds.ts";
+import { onMaxTs } from "./timestamps/max-ts.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { PlacementAnswer } from "./types.ts";
-import { adoptLevel } from "./feature-level.ts";
-import { onStaleCheck } from "./stale-replicas.ts";
-import { onTombstoneCheck } from "./tombstones.ts";
-import { onPeerCheck } from "./messages.ts";
-import { takePdCall } from "./pd-calls.ts";
-import { setHibernation } from "./hibernation/state.ts";
-import { reportSoon } from "./hibernation/report-soon.ts";
+import { adoptLevel } from "./disk/feature-level.ts";
+import { onStaleCheck } from "./replicas/stale.ts";
+import { onTombstoneCheck } from "./replicas/tombstones.ts";
+import { onPeerCheck } from "./replicas/raft-messages.ts";
+import { takePdCall } from "./pd/calls.ts";
+import { reportSoon } from "./pd/report-soon.ts";
 import { withoutProblems } from "../base/problems.ts";
 import { noteProblem } from "../region/turn.ts";
-import { onMark } from "./directory-marks.ts";
-import { checkedAnswer } from "./pd-checks.ts";
+import { onMark } from "./pd/directory-marks.ts";
+import { checkedAnswer } from "./pd/response-checks.ts";
+import { requestFullReport } from "./hibernation/tick.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: PlacementAnswer): void {
   const pending = takePdCall(turn, ticket);
@@ -48,7 +50,7 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
       if (reply?.method === "StoreHeartbeat") reportRequested(turn, reply.response.reportRegions);
       // A lost response may have carried the request.
       if (reply?.method !== "StoreHeartbeat" || reply.response.requireDetailedReport) {
-        setHibernation(turn, { fullReportAt: turn.now.monotonicMs });
+        requestFullReport(turn);
       }
       return;
     case "safe_points":

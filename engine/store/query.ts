@@ -9,6 +9,8 @@ import type { Identity } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
 import type { StoreState } from "./state.ts";
 import type { StoreDiskFailure } from "./types.ts";
+import type { PeerLevels } from "../base/features.ts";
+import { supportedLevel } from "./disk/feature-level.ts";
 
 /** All replicas, in ascending order of region. */
 export const replicas = (state: StoreState): readonly Replica[] =>
@@ -32,3 +34,13 @@ export const isJoined = (state: StoreState): boolean => state.pd.registration.ty
 
 /** The write error that has stopped the store, if any. */
 export const diskFailure = (state: StoreState): StoreDiskFailure | undefined => state.disk.failure;
+
+/** True once the store has handed over all that it can. */
+export const isDrained = ({ drain, disk }: StoreState): boolean =>
+  drain?.isDone === true || !disk.opened || disk.failure !== undefined;
+
+/** What this store announces to the others. */
+export const levelsOf = ({ storage, config }: StoreState): PeerLevels => ({
+  active: storage.log.level,
+  supported: supportedLevel(config),
+});

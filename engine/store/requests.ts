@@ -1,9 +1,5 @@
-/**
- * Dispatches client requests. Reads start at once under the leader's lease; otherwise, and on
- * followers, they wait for a read index. The raw writes of one step share log entries per region.
- */
-import { EMPTY_BYTES } from "../base/bytes.ts";
-import type { RegionId, Ticket } from "../base/ids.ts";
+/** Routes client requests to subsystems. */
+import type { Ticket } from "../base/ids.ts";
 import {
   BroadcastTxnStatusResponse,
   GetHealthFeedbackResponse,
@@ -11,42 +7,25 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../protocol/services.ts";
 import { UNIMPLEMENTED } from "../protocol/status.ts";
-import { canReadLocally, isLeader, leaseReadIndex } from "../raft/query.ts";
-import { commandsOf, type RawRead, type RawWrite, strayKey, writeReply } from "../raw/request.ts";
-import { epochOf } from "../region/descriptor.ts";
-import { drive, propose } from "../region/drive.ts";
-import {
-  epochNotMatch,
-  keyNotInRegion,
-  type RegionError,
-  regionErrorReply,
-  regionNotFound,
-} from "../region/errors.ts";
-import { isMvccRead, isMvccWrite, type MvccRead, refuseCall } from "../mvcc/calls.ts";
-import { pack, type RawProposal } from "../region/propose.ts";
-import { answerNow, awaitIndex, noteReadIndex, serveReads } from "../region/reads.ts";
-import { type ReadCall, type Replica, regionId } from "../region/replica.ts";
+import { isMvccRead, isMvccWrite, refuseCall } from "../mvcc/calls.ts";
 import { reply } from "../region/turn.ts";
-import { admit, answerError, refuse, deadlineOf } from "./admission.ts";
-import { admitWrite } from "./flow-control.ts";
-import { onSplitCall } from "./splits.ts";
+import { admit, deadlineOf } from "./admission/checks.ts";
+import { refuse } from "./admission/errors.ts";
+import { submitWrite } from "./scheduler/intake.ts";
+import { onSplitCall } from "./split/propose.ts";
 import { onUnsafeDestroyRange } from "./scheduler/destroying.ts";
-import {
-  admitRead,
-  fallBackToLeaderRead,
-  isStaleRead,
-  passesLocks,
-  questionsOf,
-} from "./scheduler/reads.ts";
-import { onCheckLeader, onGetStoreSafeTs } from "./scheduler/stale.ts";
+import { fallBackToLeaderRead } from "./reads/admit.ts";
+import { onCheckLeader, onGetStoreSafeTs } from "./resolved-ts/stale-reads.ts";
 import { onGetLockWaitInfo } from "./scheduler/lock-manager.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
-import { type StoreTurn, takeTicket } from "./turn.ts";
+import type { StoreTurn } from "./turn.ts";
 import { healthFeedback } from "./load/health.ts";
 import { onImportCall } from "./import/direct.ts";
-import { onRawCoprocessor } from "./plugins.ts";
-import { admitKeys, apiVersionOf, refuseVersion } from "./api-version.ts";
-import { isRawOnly, wireKey } from "../raw/keys.ts";
+import { onRawCoprocessor } from "./admission/plugins.ts";
+import { admitKeys, apiVersionOf, refuseVersion } from "./admission/api-version.ts";
+import { isRawOnly } from "../raw/keys.ts";
+import { onRawRead, onMvccRead } from "./reads/requests.ts";
+import { onRawWrite } from "./scheduler/raw.ts";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): void {
   const call = turn.config.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
@@ -70,7 +49,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "RawBatchScan":
     case "RawGetKeyTTL":
     case "RawChecksum":
-      onRead(turn, ticket, call);
+      onRawRead(turn, ticket, call);
       return;
     case "RawPut":
     case "RawBatchPut":
@@ -78,7 +57,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "RawBatchDelete":
     case "RawDeleteRange":
     case "RawCompareAndSwap":
-      onWrite(turn, ticket, call);
+      onRawWrite(turn, ticket, call);
       return;
     case "KvGet":
     case "KvBatchGet":
@@ -93,7 +72,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "KvPrewrite":
     case "KvPessimisticLock":
     case "KvFlush":
-      admitWrite(
+      submitWrite(
         turn,
         { type: "transactional", ticket, call },
         deadlineOf(turn, call.request.context),
@@ -151,143 +130,5 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
       return;
     default:
       refuse(turn, ticket, UNIMPLEMENTED, `${call.method} is not implemented`);
-  }
-}
-
-function onMvccRead(turn: StoreTurn, ticket: Ticket, call: MvccRead): void {
-  const replica = admitRead(turn, ticket, call);
-  if (replica === undefined) return;
-  if (isStaleRead(call)) answerNow(turn, replica, { ticket, call });
-  else read(turn, replica, { ticket, call });
-}
-
-function onRead(turn: StoreTurn, ticket: Ticket, call: RawRead): void {
-  const context = call.request.context;
-  const replica = admit(turn, ticket, call, context, context?.replicaRead !== true);
-  if (replica === undefined) return;
-  const { startKey: start, endKey: end } = replica.region;
-  const stray = strayKey(call, { start, end });
-  if (stray !== undefined) {
-    answerError(
-      turn,
-      ticket,
-      call,
-      keyNotInRegion(wireKey(turn.config.raw, stray), replica.region),
-    );
-  } else {
-    read(turn, replica, { ticket, call });
-  }
-}
-
-/** Reads under the lease if possible, otherwise after a read index. */
-function read(turn: StoreTurn, replica: Replica, call: ReadCall): void {
-  if (canReadLocally(replica.raft, turn.now.monotonicMs)) {
-    answerNow(turn, replica, call);
-    return;
-  }
-  turn.staged.reads ??= new Map();
-  add(turn.staged.reads, regionId(replica), call);
-}
-
-function onWrite(turn: StoreTurn, ticket: Ticket, call: RawWrite): void {
-  const replica = admit(turn, ticket, call, call.request.context, true);
-  if (replica === undefined) return;
-  const { startKey: start, endKey: end } = replica.region;
-  const stray = strayKey(call, { start, end });
-  if (stray !== undefined) {
-    answerError(
-      turn,
-      ticket,
-      call,
-      keyNotInRegion(wireKey(turn.config.raw, stray), replica.region),
-    );
-    return;
-  }
-  const translated = commandsOf(call, turn.config.raw, Math.floor(turn.now.wallMs / 1000));
-  if (!translated.ok) {
-    reply(turn, ticket, translated.reply);
-    return;
-  }
-  const { maxKeyBytes } = turn.config;
-  for (const command of translated.commands) {
-    if (command.type !== "delete_range" && command.key.length > maxKeyBytes) {
-      const { length } = wireKey(turn.config.raw, command.key);
-      if (length <= maxKeyBytes) continue;
-      const text = `max key size exceeded, size: ${length}, limit: ${maxKeyBytes}`;
-      reply(turn, ticket, writeReply(call.method, text));
-      return;
-    }
-  }
-  const part = { ticket, method: call.method, commands: translated.commands.length };
-  const { version } = epochOf(replica.region);
-  const proposal = { part, version, commands: translated.commands };
-  admitWrite(
-    turn,
-    { type: "raw", region: regionId(replica), proposal },
-    deadlineOf(turn, call.request.context),
-  );
-}
-
-function add<T>(lists: Map<RegionId, T[]>, region: RegionId, item: T): void {
-  const list = lists.get(region);
-  if (list === undefined) lists.set(region, [item]);
-  else list.push(item);
-}
-
-/** Proposes the staged raw writes and requests read indexes, once per region. */
-export function submitStaged(turn: StoreTurn): void {
-  const { writes, reads } = turn.staged;
-  turn.staged.writes = undefined;
-  turn.staged.reads = undefined;
-  if (writes !== undefined) {
-    for (const [region, proposals] of writes) submitWrites(turn, region, proposals);
-  }
-  if (reads !== undefined) {
-    for (const [region, calls] of reads) submitReads(turn, region, calls);
-  }
-}
-
-function submitWrites(turn: StoreTurn, region: RegionId, writes: readonly RawProposal[]): void {
-  const replica = turn.replicas.get(region);
-  if (replica === undefined || replica.damaged !== undefined) {
-    for (const { part } of writes) {
-      reply(turn, part.ticket, regionErrorReply(part.method, regionNotFound(region)));
-    }
-    return;
-  }
-  const proposals = pack(turn, replica, writes);
-  if (proposals.length > 0) propose(turn, replica, proposals);
-}
-
-function refuseRead(turn: StoreTurn, { ticket, call }: ReadCall, error: RegionError): void {
-  if (isMvccWrite(call.method)) turn.applyResults.push({ ticket, error });
-  else answerError(turn, ticket, call, error);
-}
-
-function submitReads(turn: StoreTurn, region: RegionId, calls: readonly ReadCall[]): void {
-  const replica = turn.replicas.get(region);
-  if (replica === undefined || replica.damaged !== undefined) {
-    for (const call of calls) refuseRead(turn, call, regionNotFound(region));
-    return;
-  }
-  const { version } = epochOf(replica.region);
-  const current: ReadCall[] = [];
-  for (const read of calls) {
-    // A split may have been applied since the call was checked, earlier in this step.
-    if (read.call.request.context?.regionEpoch?.version === version) {
-      // A follower that accepted the read may have become leader since.
-      if (!isLeader(replica.raft) || passesLocks(turn, read)) current.push(read);
-    } else refuseRead(turn, read, epochNotMatch([replica.region]));
-  }
-  if (current.length === 0) return;
-  const ticket = takeTicket(turn);
-  const waiting = awaitIndex(turn, replica, ticket, current);
-  const index = leaseReadIndex(replica.raft, turn.now.monotonicMs);
-  if (index !== undefined) {
-    const confirmed = noteReadIndex(turn, waiting, { ticket, index, note: EMPTY_BYTES });
-    turn.replicas.put(serveReads(turn, confirmed));
-  } else {
-    const note = questionsOf(turn, replica, current);
-    drive(turn, waiting, { type: "read", ticket, note });
   }
 }

@@ -3,40 +3,42 @@
  * `step` lists, and writes one log batch.
  */
 import { unreachable } from "../base/assert.ts";
-import type { RegionId, StoreId } from "../base/ids.ts";
+import type { StoreId } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
-import { isLeader } from "../raft/query.ts";
 import { storeIdOf } from "../region/descriptor.ts";
 import { drive } from "../region/drive.ts";
 import { regionId, type Replica } from "../region/replica.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import { onPlacementAnswer } from "./pd-responses.ts";
-import { quarantineDamaged } from "./damage.ts";
-import { isCompletion, reopenData, stepDisk } from "./disk.ts";
+import { quarantineDamaged } from "./disk/damage.ts";
+import { isCompletion, reopenData, stepDisk } from "./disk/io.ts";
 import { onStorageEvent } from "./storage-events.ts";
-import { admitQueuedWrites } from "./flow-control.ts";
 import { onMessage } from "./messages.ts";
-import { reportChangedRegions } from "./reports.ts";
-import { onRequest, submitStaged } from "./requests.ts";
+import { onRequest } from "./requests.ts";
+import { submitStaged } from "./scheduler/proposals.ts";
 import type { StoreState } from "./state.ts";
-import { syncMaxTs, forgetSync } from "./scheduler/sync.ts";
-import { resolveChangedRegions } from "./scheduler/resolver.ts";
-import { splitMemoryLocks } from "./scheduler/memory.ts";
-import { reportLockWaits } from "./scheduler/deadlock-reporting.ts";
-import { dismissWaiters } from "./scheduler/lock-manager.ts";
-import { advance, retry, resumeWrites } from "./scheduler/writes.ts";
+import { splitMemoryLocks } from "./locks/memory.ts";
+import { reportLockWaits } from "./deadlock/reporting.ts";
+import { runScheduler, resumeWrites } from "./scheduler/writes.ts";
 import { failAllRequests } from "./disk-failure.ts";
-import { closeTurn, openTurn } from "./turn-ends.ts";
+import { closeTurn, openTurn } from "./working-copy.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { StoreEffect, StoreInput } from "./types.ts";
 import { onTick } from "./tick.ts";
-import { adoptLevel } from "./feature-level.ts";
+import { adoptLevel } from "./disk/feature-level.ts";
 import { resumeReads, yieldIfSuspended } from "./reads/pool.ts";
 import { cancelScan } from "./scheduler/budget.ts";
-import { beginDrain } from "./drain.ts";
+import { beginDrain } from "./drain/transfers.ts";
 import { recordFlow } from "./load/events.ts";
 import type { EvalPorts } from "../coprocessor/expression/ports.ts";
 import { collectBatchReplies, onImportStream, runImportJob } from "./import/service.ts";
+import { changedRegions } from "../region/events.ts";
+import { startQueuedWrites } from "./scheduler/intake.ts";
+import {
+  startCreatedReplicas,
+  failWaitersOfFormerLeaders,
+  reportChangesToPd,
+} from "./region-events.ts";
 
 export interface StoreStep {
   readonly state: StoreState;
@@ -61,22 +63,23 @@ export function step(
   handleInputs(turn, inputs);
   if (turn.disk.failure !== undefined) return failedStep(turn);
   runImportJob(turn);
-  admitQueuedWrites(turn);
+  startQueuedWrites(turn);
   submitStaged(turn);
-  const splitOff = startSplitRegions(turn);
+  const splitOff = startCreatedReplicas(turn);
   runScheduler(turn);
   splitMemoryLocks(turn, splitOff);
   if (resumeWrites(turn)) runScheduler(turn);
   resumeReads(turn);
   while (quarantineDamaged(turn)) runScheduler(turn);
-  failWaitersOfFormerLeaders(turn);
+  const changed = changedRegions(turn.events);
+  if (changed !== undefined) failWaitersOfFormerLeaders(turn, changed);
   reportLockWaits(turn);
-  reportChangesToPd(turn);
+  if (changed !== undefined) reportChangesToPd(turn, changed);
   yieldIfSuspended(turn);
   collectBatchReplies(turn);
   recordFlow(turn, inputs);
   const { state: next, effects } = closeTurn(turn);
-  const { newReads, resumedReads, writes } = turn.staged.work;
+  const { newReads, resumedReads, writes } = turn.work;
   return { state: next, effects, readWork: newReads + resumedReads + writes };
 }
 
@@ -100,31 +103,6 @@ function handleInputs(turn: StoreTurn, inputs: readonly StoreInput[]): void {
   }
 }
 
-/** Evaluates and proposes the transactional writes that are ready, and answers applied ones. */
-function runScheduler(turn: StoreTurn): void {
-  advance(turn, () => submitStaged(turn));
-}
-
-function failWaitersOfFormerLeaders(turn: StoreTurn): void {
-  for (const region of turn.changedRegions ?? []) {
-    const replica = turn.replicas.get(region);
-    if (replica !== undefined && isLeader(replica.raft)) continue;
-    dismissWaiters(turn, region, (woken) => retry(turn, woken));
-  }
-}
-
-/** A new leader must sync `max_ts` from PD, and a changed region sends a heartbeat at once. */
-function reportChangesToPd(turn: StoreTurn): void {
-  if (turn.pd.registration.type !== "joined") return;
-  for (const region of turn.changedRegions ?? []) {
-    const replica = turn.replicas.get(region);
-    if (replica !== undefined) syncMaxTs(turn, replica);
-    else forgetSync(turn, region);
-  }
-  resolveChangedRegions(turn);
-  reportChangedRegions(turn);
-}
-
 /**
  * Before recovery is durable and after a disk failure, only requests are handled, to reject them.
  */
@@ -146,17 +124,18 @@ function failedStep(turn: StoreTurn): StoreStep {
 function handle(turn: StoreTurn, input: StoreInput): void {
   switch (input.type) {
     case "tick":
-      turn.staged.work.resumes = true;
+      turn.work.resumes = true;
       onTick(turn);
       return;
     case "resume":
-      turn.staged.work.resumes = true;
+      turn.work.resumes = true;
       return;
     case "drain":
       beginDrain(turn);
       return;
     case "received":
-      if (input.levels !== undefined) adoptLevel(turn, input.levels.active);
+      if (input.levels !== undefined && turn.identity !== undefined)
+        adoptLevel(turn, input.levels.active);
       onMessage(turn, input.from, input.message);
       return;
     case "request":
@@ -166,7 +145,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
       onImportStream(turn, input);
       return;
     case "cancelled":
-      (turn.staged.work.cancelled ??= new Set()).add(input.ticket);
+      (turn.work.cancelled ??= new Set()).add(input.ticket);
       cancelScan(turn, input.ticket);
       return;
     case "unreachable":
@@ -196,17 +175,3 @@ function onUnreachable(turn: StoreTurn, store: StoreId): void {
     }
   }
 }
-
-/** Starts the replicas that splits have created in this step, and returns their regions. */
-function startSplitRegions(turn: StoreTurn): readonly RegionId[] {
-  if (turn.started.length === 0) return NO_REGIONS;
-  const grown = turn.started.map(({ region }) => region);
-  for (const { region, campaign } of turn.started.splice(0)) {
-    const replica = turn.replicas.get(region);
-    if (replica === undefined) continue;
-    drive(turn, replica, campaign ? { type: "campaign" } : { type: "tick" });
-  }
-  return grown;
-}
-
-const NO_REGIONS: readonly RegionId[] = [];

@@ -3,17 +3,18 @@ import type { Ticket } from "../base/ids.ts";
 import { exposed, ownerless } from "../region/damage.ts";
 import { clearRange } from "../region/destroy.ts";
 import { drive } from "../region/drive.ts";
-import { onExtracted, onExtractFailed, type Sent } from "../region/snapshot/extraction.ts";
+import { onExtracted, onExtractFailed } from "../region/snapshot/extraction.ts";
 import { onFilesFailed, onFilesWritten } from "../region/snapshot/receive.ts";
 import type { Replica } from "../region/replica.ts";
 import { pursueSending } from "../region/snapshot/send.ts";
 import { complain } from "../storage/complaint.ts";
 import type { StorageEffect } from "../storage/types.ts";
-import { onFlushed } from "./flush.ts";
-import { onRegistrationDurable } from "./registration.ts";
+import { onFlushed } from "./space/flush.ts";
+import { onRegistrationDurable } from "./pd/registration.ts";
 import type { StoreTurn } from "./turn.ts";
-import { trimTombstones } from "./tombstones.ts";
+import { trimTombstones } from "./replicas/tombstones.ts";
 import { onStaged } from "./import/write.ts";
+import { applySendResult } from "./replicas/snapshots.ts";
 
 /** The delay before a failed table write is retried. */
 const RETRY_MS = 1000;
@@ -49,7 +50,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
     case "files_failed": {
       const { ticket } = effect;
       onStaged(turn, ticket, effect.type === "files_failed" ? effect.reason : undefined);
-      const replica = replicaBehind(turn, ticket);
+      const replica = takeFileWriter(turn, ticket);
       if (replica === undefined) return;
       const handle = effect.type === "files_written" ? onFilesWritten : onFilesFailed;
       turn.replicas.put(handle(turn, replica, ticket));
@@ -80,17 +81,8 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
   }
 }
 
-/** Stores the replica and reports the results of its snapshot transfers to Raft. */
-export function applySendResult(turn: StoreTurn, { replica, inputs }: Sent): void {
-  turn.replicas.put(replica);
-  let current: Replica | undefined = replica;
-  for (const input of inputs) {
-    if (current !== undefined) current = drive(turn, current, input);
-  }
-}
-
 /** The replica that waits for this write of its tables; it may be gone. */
-function replicaBehind(turn: StoreTurn, ticket: Ticket): Replica | undefined {
+function takeFileWriter(turn: StoreTurn, ticket: Ticket): Replica | undefined {
   const write = turn.disk.fileWrites.find((other) => other.ticket === ticket);
   if (write === undefined) return undefined;
   turn.disk.fileWrites = turn.disk.fileWrites.filter((other) => other !== write);

@@ -1,5 +1,4 @@
 /** The periodic work of a store: Raft timers, timeouts, heartbeats and garbage collection. */
-import { isLeader } from "../raft/query.ts";
 import { epochOf } from "../region/descriptor.ts";
 import { canLeave, destroy } from "../region/destroy.ts";
 import { isDetached } from "../region/detached.ts";
@@ -10,39 +9,38 @@ import { logCommit } from "../region/records.ts";
 import { regionId, type Replica } from "../region/replica.ts";
 import { tickReceiving } from "../region/snapshot/receive.ts";
 import { canRestore } from "../region/snapshot/restore.ts";
-import { freeSendSlots } from "../region/snapshot/limit.ts";
-import { dropSilentFollowers, pursueSending, tickSending } from "../region/snapshot/send.ts";
+import { tickSending } from "../region/snapshot/send.ts";
 import { awaitsRetry } from "../storage/lsm/pressure.ts";
 import { tickRecovery } from "./recovery/rounds.ts";
 import { tickSpace } from "./space/reclaim.ts";
 import { pollSafePoints } from "./gc/safe-points.ts";
 import { tickGc } from "./gc/worker.ts";
-import { stepDisk } from "./disk.ts";
+import { stepDisk } from "./disk/io.ts";
 import { truncateFlushedLogs } from "./space/log-retention.ts";
-import { isMemoryLow, measureUsage } from "./flow-control.ts";
-import { isUnconfirmed, pursueRegistration } from "./registration.ts";
-import { report } from "./reports.ts";
-import { tickIdle } from "./idle.ts";
-import { measureRegions } from "./sizes.ts";
-import { syncMaxTs } from "./scheduler/sync.ts";
-import { tickMemoryLocks } from "./scheduler/memory.ts";
-import { tickResolvedTs } from "./scheduler/resolver.ts";
-import { tickDetector } from "./scheduler/deadlock-reporting.ts";
+import { isMemoryLow, measureUsage } from "./flow/control.ts";
+import { isUnconfirmed, continueRegistration } from "./pd/registration.ts";
+import { report } from "./heartbeats/send.ts";
+import { tickIdle } from "./disk/idle.ts";
+import { measureRegions } from "./split/checker.ts";
+import { syncMaxTs } from "./timestamps/max-ts.ts";
+import { tickMemoryLocks } from "./locks/memory.ts";
+import { tickResolvedTs } from "./resolved-ts/rounds.ts";
+import { tickDetector } from "./deadlock/reporting.ts";
 import { expireDestructions } from "./scheduler/destroying.ts";
-import { tickOracle } from "./scheduler/oracle.ts";
+import { tickOracle } from "./timestamps/oracle.ts";
 import { tickWaiters } from "./scheduler/lock-manager.ts";
 import { retry } from "./scheduler/writes.ts";
-import { applySendResult } from "./storage-events.ts";
 import type { StoreTurn } from "./turn.ts";
-import { tickMerge } from "./merges.ts";
+import { tickMerge } from "./replicas/merges.ts";
 import { limitSnapshots } from "./reads/pool.ts";
-import { tickDrain } from "./drain.ts";
+import { tickDrain } from "./drain/transfers.ts";
 import { tickHibernation } from "./hibernation/tick.ts";
 import { discountStall } from "./hibernation/stall.ts";
 import { deferElection, tickWakeQueue } from "./hibernation/wake-queue.ts";
 import { sumFlow } from "./load/flow.ts";
 import { inspectDisk } from "./load/health.ts";
 import { expireImports } from "./import/service.ts";
+import { startWaitingSnapshots } from "./replicas/snapshots.ts";
 
 export function onTick(turn: StoreTurn): void {
   const sinceTickMs = discountStall(turn);
@@ -69,7 +67,7 @@ export function onTick(turn: StoreTurn): void {
     pollSafePoints(turn);
     tickRecovery(turn);
   } else {
-    pursueRegistration(turn);
+    continueRegistration(turn);
   }
   tickHibernation(turn);
   tickGc(turn);
@@ -80,24 +78,6 @@ export function onTick(turn: StoreTurn): void {
 function retryWrites(turn: StoreTurn): void {
   if (awaitsRetry(turn.storage) && turn.now.monotonicMs >= turn.disk.retryAt)
     stepDisk(turn, { type: "retry" });
-}
-
-/** When more snapshots wait than may be sent, the oldest go first. */
-function startWaitingSnapshots(turn: StoreTurn, awake: readonly Replica[]): void {
-  const waiting = awake.filter(
-    ({ outgoing, extraction }) => outgoing.length > 0 && extraction === undefined,
-  );
-  if (waiting.length <= freeSendSlots(turn)) return;
-  const sinceOf = ({ outgoing }: Replica): number =>
-    Math.min(...outgoing.map(({ since }) => since));
-  for (const region of waiting.sort((a, b) => sinceOf(a) - sinceOf(b)).map(regionId)) {
-    if (freeSendSlots(turn) <= 0) return;
-    const replica = turn.replicas.get(region);
-    if (replica === undefined || !isLeader(replica.raft)) continue;
-    const left = dropSilentFollowers(turn, replica);
-    const begun = pursueSending(turn, left.replica);
-    applySendResult(turn, { replica: begun.replica, inputs: [...left.inputs, ...begun.inputs] });
-  }
 }
 
 function tickReplicas(turn: StoreTurn): void {

@@ -4,17 +4,12 @@ import type { ImportCall, ImportReply, PdCall, PdReply, TikvCall } from "../prot
 import type { RegionConfig, RegionEffect, StoreMessage } from "../region/types.ts";
 import type { DiskFailure, DiskInput, FileName, WriteEffect } from "../storage/disk.ts";
 import type { TreeEffect, TreeInput } from "../storage/lsm/types.ts";
-import type { ThrottleConfig } from "./throttle.ts";
 import type { StorageConfig } from "../storage/types.ts";
 import type { FeatureLevel, PeerLevels } from "../base/features.ts";
-import type { SpaceConfig } from "./space/state.ts";
-
-export type { StoreMessage } from "../region/types.ts";
-import type { ReadConfig } from "./reads/state.ts";
-import type { HibernationConfig } from "./hibernation/state.ts";
-import type { LoadConfig } from "./load/state.ts";
 import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
 import type { RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts";
+
+export type { StoreMessage } from "../region/types.ts";
 
 export type StoreInput =
   /** Time has passed; comes at least every `tickMs`. */
@@ -102,7 +97,7 @@ export interface CollectionConfig {
 }
 
 /**
- * Settings of one store, validated by whoever makes them. Times in milliseconds of the monotonic
+ * Validated settings of one store. Times in milliseconds of the monotonic
  * clock.
  */
 export interface StoreConfig {
@@ -175,4 +170,63 @@ export interface PessimisticConfig {
   readonly waitMs: number;
   /** The delay between waking the first waiter and the others. */
   readonly wakeDelayMs: number;
+}
+
+export interface ThrottleConfig {
+  /** Limits on the bytes of immutable memtables. */
+  readonly softFrozenBytes: number;
+  readonly hardFrozenBytes: number;
+  /** Limits on the overlapping tables in level 0. */
+  readonly softTables: number;
+  readonly hardTables: number;
+  /** Limits on pending compaction bytes. */
+  readonly softDebtBytes: number;
+  readonly hardDebtBytes: number;
+  /** The write rate at a soft limit. */
+  readonly bytesPerSecond: number;
+  /** Limits on the size of the write queue and on the time in it. */
+  readonly lineBytes: number;
+  readonly lineMs: number;
+  /** Writes are rejected at this memory usage. */
+  readonly memoryBytes: number;
+  /** Disk space reserved for the log, flushes, compactions and deletes. */
+  readonly reserveBytes: number;
+}
+
+export interface SpaceConfig {
+  /** Milliseconds between checks for space to reclaim; 0: never. */
+  readonly checkMs: number;
+  /** Flushed entries are kept for followers only within this many bytes of the log's end. */
+  readonly logBytes: number;
+  /** GC batches are this many times larger when the store is idle, full or behind with GC. */
+  readonly gcSpeedup: number;
+}
+
+export interface LoadConfig {
+  /** A region is split when its reads exceed either rate for `detectMs`. 0 switches a rate off. */
+  readonly splitQps: number;
+  readonly splitBytesPerSecond: number;
+  readonly detectMs: number;
+  /** The most that the two sides of a split may differ, as a part of all sampled reads. */
+  readonly splitBalance: number;
+  /** A log write that takes longer counts towards the slow score. */
+  readonly inspectMs: number;
+}
+
+export interface ReadConfig {
+  /** Work after which a request lets others run. */
+  readonly sliceWork: number;
+  /** Work per step, each for new reads, new writes and suspended writes. */
+  readonly stepWork: number;
+  /** Work per step for suspended reads. A point read waits this long during a scan. */
+  readonly resumeWork: number;
+  /** Largest reply. Also bounds the partial replies, and the flushed memtables, that reads hold. */
+  readonly replyBytes: number;
+}
+
+export interface HibernationConfig {
+  /** A region hibernates after this long without requests or log entries. */
+  readonly idleMs: number;
+  /** Hibernating leaders check their followers at least this often. */
+  readonly checkMs: number;
 }

@@ -11,7 +11,7 @@ import {
   surveyOf,
 } from "../../engine/placement/recovery/rebuild.ts";
 import { RebuiltCatalog, type StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
-import { RECORDS_START, REPLICAS_START } from "../../engine/store/recovery/inventory.ts";
+import { RECORDS_START, REPLICAS_START } from "../../engine/store/inventory.ts";
 import { pdRequest, reachCluster } from "./pd-http.ts";
 import { type ConnectionFlags, addConnectionFlags, connectionOf } from "./connection.ts";
 import { CommandError, EXIT, runCommand } from "./failure.ts";

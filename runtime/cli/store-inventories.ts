@@ -10,7 +10,7 @@ import type { StoreState } from "../../engine/store/state.ts";
 import { StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import { open } from "../../engine/store/open.ts";
-import { inventoryPage } from "../../engine/store/recovery/inventory.ts";
+import { inventoryPage } from "../../engine/store/inventory.ts";
 import { readClocks } from "../clock.ts";
 import { tikvSettings } from "../config/tikv.ts";
 import { lockDirectory } from "../files/lock.ts";

@@ -1,5 +1,6 @@
 /** Load-based split and the slow score, under TiKV's names. */
-import { DEFAULT_LOAD, type LoadConfig } from "../../engine/store/load/state.ts";
+import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
+import type { LoadConfig } from "../../engine/store/types.ts";
 import { boundsProblem } from "./bounds.ts";
 import type { Values } from "./file.ts";
 

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { StoreId, Ticket } from "../../engine/base/ids.ts";
 import { createWire, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
-import { runStoreJob } from "../../engine/store/jobs.ts";
+import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import {
   HEALTH_SERVICE,

@@ -2,7 +2,7 @@
 import type { StoreState } from "../../engine/store/state.ts";
 import { StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
-import { inventoryPage } from "../../engine/store/recovery/inventory.ts";
+import { inventoryPage } from "../../engine/store/inventory.ts";
 import { readClocks } from "../clock.ts";
 import type { Page } from "../http/server.ts";
 import { json } from "../http/server.ts";

@@ -19,7 +19,7 @@ import { passed, violated } from "./verdict.ts";
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import { maxTsOf } from "../../engine/mvcc/calls.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
-import { isSynced } from "../../engine/store/scheduler/sync.ts";
+import { isSynced } from "../../engine/store/timestamps/max-ts.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import { isMergeFlushed, isMergeSource } from "../../engine/region/merge/state.ts";
 
@@ -145,7 +145,7 @@ function checkSource(world: World, replica: Replica): void {
 function checkMaxTs(world: World, { state, name }: StoreMachine, replica: Replica): void {
   if (state === undefined || !isSynced(state, replica)) return;
   const { merged, reads } = world.checks.merges;
-  const { maxTs } = state.transactions.concurrency;
+  const { maxTs } = state.timestamps.concurrency;
   for (const [source, { target }] of merged) {
     const readTs = reads.get(source);
     if (readTs === undefined || target !== replica.region.id) continue;

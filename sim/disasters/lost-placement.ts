@@ -7,11 +7,7 @@ import type { Catalog } from "../../engine/placement/index.ts";
 import { joinPages, rebuildCatalog, surveyOf } from "../../engine/placement/recovery/rebuild.ts";
 import { RebuiltCatalog, type StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
 import { view } from "../../engine/store/query.ts";
-import {
-  RECORDS_START,
-  REPLICAS_START,
-  inventoryPage,
-} from "../../engine/store/recovery/inventory.ts";
+import { RECORDS_START, REPLICAS_START, inventoryPage } from "../../engine/store/inventory.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { readClock, stepWall } from "../clock/clock.ts";
 import { crash, startLater } from "../machines/process.ts";

@@ -5,7 +5,7 @@
  */
 import { allows } from "../../engine/base/features.ts";
 import { storeById } from "../../engine/placement/catalog/stores.ts";
-import { isJoined } from "../../engine/store/state.ts";
+import { isJoined } from "../../engine/store/query.ts";
 import { forgetStates } from "../checkers/replicas.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { SimulatedDisk } from "../disk/disk.ts";

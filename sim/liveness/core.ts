@@ -6,7 +6,7 @@
  */
 import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
-import { isUnconfirmed } from "../../engine/store/registration.ts";
+import { isUnconfirmed } from "../../engine/store/pd/registration.ts";
 import { placedReplicas, type Placed } from "../checkers/look.ts";
 import { drawsOf, isDrawn } from "../decisions/decisions.ts";
 import { isSick } from "../faults/damage-budget.ts";

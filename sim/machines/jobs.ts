@@ -7,7 +7,7 @@
 import { assert } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskOperation } from "../../engine/storage/disk.ts";
-import { runStoreJob } from "../../engine/store/jobs.ts";
+import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import type { Job, JobOutcome } from "../../engine/storage/lsm/types.ts";
 import { onBeginning, onEnding } from "../disk/randomness.ts";
 import { readerOf } from "../disk/reader.ts";

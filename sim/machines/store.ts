@@ -90,7 +90,7 @@ export function turn(world: World, machine: StoreMachine): void {
 function stopCleanly(world: World, machine: StoreMachine, before: engine.StoreState): void {
   const pd = machine.state?.pd;
   if (pd === undefined) return;
-  if (pd.drain?.isDone === true) stopped(world, machine, "clean stop");
+  if (machine.state?.drain?.isDone === true) stopped(world, machine, "clean stop");
   else if (pd.heartbeatAt > before.pd.heartbeatAt && buggify(world, machine, "clean_stop")) {
     giveStore(world, machine, { type: "drain" });
   }

@@ -87,7 +87,9 @@ function stageOf({ region }: Group, machine: Machine): number {
 function regionStage(region: number, { seen, state }: StoreMachine): number {
   const replica = seen.get(region);
   if (replica === undefined || state === undefined) return 0;
-  const { waitQueues, held, running, resolver } = state.transactions;
+  const { waitQueues, running } = state.scheduler;
+  const { held } = state.locks;
+  const { resolver } = state;
   const locks =
     Math.min(2, waitQueues.size) |
     (held.bytes > 0 ? 4 : 0) |

@@ -27,7 +27,7 @@ export function coverStore(
   if (state.replicas.activity.hibernating.size > before.replicas.activity.hibernating.size) {
     reached(world, "region hibernated");
   }
-  if (state.transactions !== before.transactions) coverWaiting(world, before, state, effects);
+  coverWaiting(world, before, state, effects);
 }
 
 function coverTree(world: World, before: StoreState, state: StoreState): void {
@@ -45,16 +45,17 @@ function coverWaiting(
   state: StoreState,
   effects: readonly StoreEffect[],
 ): void {
-  const old = before.transactions;
-  const { waitQueues, held } = state.transactions;
-  if (held.bytes > 0 && old.held.bytes === 0) reached(world, "locks held in memory");
+  const old = before.scheduler;
+  const { waitQueues } = state.scheduler;
+  const { held } = state.locks;
+  if (held.bytes > 0 && before.locks.held.bytes === 0) reached(world, "locks held in memory");
   if (waitQueues === old.waitQueues) return;
   const waited = new Set([...waiters(old.waitQueues)].map(({ ticket }) => ticket));
   for (const { ticket } of waiters(waitQueues)) {
     if (!waited.delete(ticket)) reached(world, "pessimistic lock waited");
   }
   for (const ticket of waited) {
-    const triesAgain = runningOf(state.transactions, ticket) !== undefined;
+    const triesAgain = runningOf(state.scheduler, ticket) !== undefined;
     if (triesAgain || isGiven(effects, ticket)) reached(world, "pessimistic lock woken");
   }
 }

@@ -31,7 +31,7 @@ export const BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/requests.ts",
+        file: "engine/store/reads/requests.ts",
         find: "if (canReadLocally(replica.raft, turn.now.monotonicMs)) {",
         replace: "if (canReadLocally(replica.raft, turn.now.wallMs)) {",
       },

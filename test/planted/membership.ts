@@ -151,7 +151,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/store/reports.ts",
+        file: "engine/store/replicas/membership.ts",
         find: "  turn.replicas.put(withReplica(replica, { reportedAt: now }));\n  askMembership(turn, region);\n",
         replace:
           "  turn.replicas.put(withReplica(replica, { reportedAt: now }));\n  if (isLeader(replica.raft)) askMembership(turn, region);\n",

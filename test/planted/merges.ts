@@ -9,7 +9,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/store/merges.ts",
+        file: "engine/store/replicas/merges.ts",
         find: '  if (merge.phase === "sealed") return;\n',
         replace: "",
       },
@@ -77,12 +77,12 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/merges.ts",
+        file: "engine/store/replicas/merges.ts",
         find: "const peers = region.peers.map(peerIdOf);",
         replace: "const peers = source.configuration.voters;",
       },
       {
-        file: "engine/store/merges.ts",
+        file: "engine/store/replicas/merges.ts",
         find: "  return progress(raft).every(",
         replace: `  const { voters } = raft.history.at(-1)!.configuration;
   return progress(raft).filter(({ peer }) => voters.includes(peer)).every(`,
@@ -97,7 +97,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/store/stale-replicas.ts",
+        file: "engine/store/replicas/stale.ts",
         find: "} else if (canLeave(turn, replica)) {",
         replace: "} else if (canLeave(turn, replica) && region.id < 0) {",
       },
@@ -111,7 +111,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     tier: 3,
     edits: [
       {
-        file: "engine/store/scheduler/sync.ts",
+        file: "engine/store/timestamps/max-ts.ts",
         find: " && point.mergedAt === replica.mergedAt;",
         replace: ";",
       },

@@ -9,9 +9,9 @@ export const PROTOCOL_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/store/scheduler/memory.ts",
-        find: "applyResults.slice(handled + 1)",
-        replace: "applyResults.slice(handled + 1, 0)",
+        file: "engine/store/locks/memory.ts",
+        find: "  dropReplacedLocks(turn);\n  return heldBy(",
+        replace: "  return heldBy(",
       },
     ],
     scenarios: ["protocol-transactions"],

@@ -104,8 +104,8 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/region/destroy.ts",
-        find: "  markChanged(turn, region);",
-        replace: "  if (mergedInto !== undefined) markChanged(turn, region);",
+        find: '  turn.events.push({ type: "removed", region });',
+        replace: '  if (mergedInto !== undefined) turn.events.push({ type: "removed", region });',
       },
     ],
     scenarios: ["late-removals"],

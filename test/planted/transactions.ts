@@ -25,10 +25,9 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/store/scheduler/sync.ts",
-        find: "concurrency: raise(concurrency, composeTimestamp(physical, logical)),",
-        replace:
-          "concurrency: raise(concurrency, composeTimestamp(Math.min(physical, 0), logical)),",
+        file: "engine/store/timestamps/max-ts.ts",
+        find: "raiseMaxTs(turn, composeTimestamp(physical, logical));",
+        replace: "raiseMaxTs(turn, composeTimestamp(Math.min(physical, 0), logical));",
       },
       {
         file: "engine/store/scheduler/writes.ts",
@@ -45,10 +44,10 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/store/scheduler/reads.ts",
-        find: "return encodeQuestions(calls.map(questionOf), turn.wire);",
+        file: "engine/store/timestamps/lock-checks.ts",
+        find: "return encodeQuestions(calls.map(lockCheckOf), turn.wire);",
         replace:
-          "return encodeQuestions(calls.map((one) => (one.ticket < 0 ? questionOf(one) : undefined)), turn.wire);",
+          "return encodeQuestions(calls.map((one) => (one.ticket < 0 ? lockCheckOf(one) : undefined)), turn.wire);",
       },
     ],
     scenarios: ["late-calls"],
@@ -221,10 +220,10 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/scheduler/memory.ts",
-        find: "  if (held !== undefined) setHeld(turn, region, supersede(held, operations));\n",
+        file: "engine/store/locks/memory.ts",
+        find: "  if (held !== undefined) setHeld(turn, event.region, supersede(held, event.operations));\n",
         replace:
-          "  if (held !== undefined && operations.length > 1) {\n    setHeld(turn, region, supersede(held, operations));\n  }\n",
+          "  if (held !== undefined && event.operations.length > 1) {\n    setHeld(turn, event.region, supersede(held, event.operations));\n  }\n",
       },
     ],
     scenarios: ["bank"],
@@ -289,7 +288,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/scheduler/oracle.ts",
+        file: "engine/store/timestamps/oracle.ts",
         find: "  return physicalOf(ts) <= limitMs(turn);\n",
         replace: "  return physicalOf(ts) <= limitMs(turn) || ts < IMPOSSIBLE_TS;\n",
       },

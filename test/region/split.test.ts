@@ -6,7 +6,7 @@ import { epochOf } from "../../engine/region/descriptor.ts";
 import { type IncomingSnapshot, type Replica, withReplica } from "../../engine/region/replica.ts";
 import { applySplit } from "../../engine/region/split.ts";
 import { onMessage } from "../../engine/store/messages.ts";
-import { openTurn } from "../../engine/store/turn-ends.ts";
+import { openTurn } from "../../engine/store/working-copy.ts";
 import type { StoreTurn } from "../../engine/store/turn.ts";
 import { suite } from "../harness.ts";
 import { MergeCluster } from "../store/merge-cluster.ts";

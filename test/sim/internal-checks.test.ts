@@ -30,7 +30,7 @@ const machine = world.stores.find((store) => replicasOf(store)[0]?.raft.role ===
 const healthy = machine.state!;
 const replica = replicasOf(machine)[0]!;
 const { raft } = replica;
-const { transactions } = healthy;
+const { timestamps, locks } = healthy;
 const region = RegionId(replica.region.id);
 
 interface Forgery {
@@ -106,9 +106,9 @@ const FORGERIES: readonly (readonly [InternalCheck, string, Forgery])[] = [
     "a decrease",
     {
       state: {
-        transactions: {
-          ...transactions,
-          concurrency: { ...transactions.concurrency, maxTs: Timestamp(1n) },
+        timestamps: {
+          ...timestamps,
+          concurrency: { ...timestamps.concurrency, maxTs: Timestamp(1n) },
         },
       },
     },
@@ -140,9 +140,9 @@ const FORGERIES: readonly (readonly [InternalCheck, string, Forgery])[] = [
     "a latch without a command",
     {
       state: {
-        transactions: {
-          ...transactions,
-          latches: acquire(transactions.latches, Ticket(1), ["k" as Key]).latches,
+        locks: {
+          ...locks,
+          latches: acquire(locks.latches, Ticket(1), ["k" as Key]).latches,
         },
       },
     },

@@ -3,7 +3,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
 import { splitKeys } from "../../engine/region/split.ts";
 import type { SizeEstimate } from "../../engine/storage/lsm/size-estimates.ts";
-import { bordersOf } from "../../engine/store/borders.ts";
+import { chooseSplitKeys } from "../../engine/store/split/split-keys.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("borders of parts");
@@ -26,7 +26,9 @@ const borders = (estimates: readonly SizeEstimate[], most: number = 10): string 
     REGION,
     estimates.map(({ start }) => start),
   );
-  return bordersOf(starts, estimates, ({ bytes }) => bytes, { max: 6, part: 4 }, most).join("");
+  return chooseSplitKeys(starts, estimates, ({ bytes }) => bytes, { max: 6, part: 4 }, most).join(
+    "",
+  );
 };
 
 test("parts have their size, and the last one what is left, but not too little", () => {

@@ -62,7 +62,7 @@ test("one store's success covers the regions that it leads and those that it fol
   assert.is.not(cluster.leaderAt("c").node, cluster.leaderAt("e").node);
   assert.is(cluster.errorOf(cluster.begin(cluster.followers[0])), "");
   assert.equal(cluster.values(), ["v", "none", "none"]);
-  for (const { state } of cluster.nodes) assert.is(state?.transactions.destroying.size, 0);
+  for (const { state } of cluster.nodes) assert.is(state?.scheduler.destroying.size, 0);
 });
 
 test("a store with an outdated view of the leader or the range returns an error", () => {

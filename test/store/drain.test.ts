@@ -20,7 +20,7 @@ function withLock(stores: number): RunningCluster {
   const cluster = new RunningCluster(stores, { hibernation: { idleMs: 500, checkMs: 5000 } });
   assert.is(said(cluster.send(lockCall(cluster.context(), "k", LATE))), "done");
   cluster.run(3000);
-  assert.ok(cluster.leaderAt("").node.state!.transactions.held.bytes > 0);
+  assert.ok(cluster.leaderAt("").node.state!.locks.held.bytes > 0);
   return cluster;
 }
 

@@ -21,7 +21,7 @@ import {
 } from "../../engine/store/index.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import type { Random } from "../../sim/disk/content.ts";
-import { runStoreJob as jobCode } from "../../engine/store/jobs.ts";
+import { runStoreJob as jobCode } from "../../engine/store/disk/jobs.ts";
 import type { Job } from "../../engine/storage/lsm/types.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import { SimulatedDisk } from "../../sim/disk/disk.ts";

@@ -2,7 +2,7 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { RawGetRequest, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
-import { DEFAULT_LOAD } from "../../engine/store/load/state.ts";
+import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import { suite } from "../harness.ts";
 import { bytes, contextOf } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";

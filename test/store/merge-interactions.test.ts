@@ -59,7 +59,7 @@ for (const phase of ["prepared", "reserved", "sealed"]) {
       });
     assert.equal(lock(LATE), ["done", "done"]);
     const { node } = cluster.leaderAt("a");
-    assert.is(node.state?.transactions.held.tables.size, 2);
+    assert.is(node.state?.locks.held.tables.size, 2);
     cluster.orderMerge("a", "z");
     cluster.until(phase, () => replicas(node.state!).some(({ merge }) => merge?.phase === phase));
     node.inbox.push({ type: "drain" });

@@ -166,7 +166,7 @@ test("the target commits above every read of the source, and has its in-memory l
     "none",
   );
   assert.is(said(cluster.call(source.node, lockCall(contextOf(source.replica), "c", 10n))), "done");
-  assert.ok(source.node.state!.transactions.held.bytes > 0);
+  assert.ok(source.node.state!.locks.held.bytes > 0);
   cluster.placement.oracleMs = undefined;
   cluster.orderMerge("a", "z");
   cluster.untilMerged();

@@ -116,7 +116,7 @@ test("what a region cannot destroy is told, and nothing is remembered of the cal
   const reply = story.cluster.replies.get(ticket);
   assert.ok(reply?.method === "UnsafeDestroyRange");
   assert.is.not(reply.method === "UnsafeDestroyRange" ? reply.response.error : "", "");
-  assert.ok(node.state !== undefined && node.state.transactions.destroying.size === 0);
+  assert.ok(node.state !== undefined && node.state.scheduler.destroying.size === 0);
   assert.is(story.read("c"), "v");
 });
 

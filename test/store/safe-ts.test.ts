@@ -40,7 +40,7 @@ function lock(cluster: Cluster, key: string): bigint {
 
 /** Runs until `beforeMs` before the next round of `node`. */
 function untilRound(cluster: Cluster, { state }: Node, beforeMs: number): void {
-  cluster.run(state!.transactions.resolver.askedAt + RESOLVE_MS - beforeMs - cluster.nowMs);
+  cluster.run(state!.resolver.askedAt + RESOLVE_MS - beforeMs - cluster.nowMs);
 }
 
 const isSafeTimestamps = ({ type }: StoreMessage): boolean => type === "safe_timestamps";

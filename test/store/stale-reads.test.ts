@@ -105,7 +105,7 @@ test("above its safe ts, a leader with a lease serves a normal read", () => {
   assert.is(story.read(leader, "k", story.put("k", "v")), "v");
   const [startTs, readTs] = [story.now(), story.now()];
   assert.is(story.read(leader, "j", readTs), "none");
-  assert.is(leader.state?.transactions.concurrency.maxTs, readTs);
+  assert.is(leader.state?.timestamps.concurrency.maxTs, readTs);
   for (const node of cluster.nodes) if (node !== leader) node.misses = isAppend;
   const context = contextOf(cluster.replicaAt(leader, "j"));
   cluster.ask(leader, prewriteCall(context, "j", "v", startTs, { useAsyncCommit: true }));

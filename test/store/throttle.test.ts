@@ -13,7 +13,13 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import { emptyBucket, filled, judge, mayPass, taken } from "../../engine/store/throttle.ts";
+import {
+  emptyBucket,
+  filled,
+  decideThrottling,
+  mayPass,
+  taken,
+} from "../../engine/store/flow/throttle.ts";
 import { step, type StoreConfig } from "../../engine/store/index.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
@@ -32,7 +38,7 @@ const idle = {
 };
 
 const rateAt = (levelZero: number): number => {
-  const verdict = judge({ ...idle, levelZero }, throttle);
+  const verdict = decideThrottling({ ...idle, levelZero }, throttle);
   if (verdict.type === "open") return Number.POSITIVE_INFINITY;
   return verdict.type === "slow" ? verdict.bytesPerSecond : 0;
 };
@@ -57,7 +63,7 @@ test("each kind of debt, and memory, is named when it is too much", () => {
     [{ memoryBytes: 1 << 26 }, /memory-usage-limit/],
   ] as const;
   for (const [load, reason] of cases) {
-    const verdict = judge({ ...idle, ...load }, throttle);
+    const verdict = decideThrottling({ ...idle, ...load }, throttle);
     if (verdict.type !== "refuse") throw new Error(verdict.type);
     assert.match(verdict.reason, reason);
     assert.ok(verdict.backoffMs > 0);
@@ -66,7 +72,10 @@ test("each kind of debt, and memory, is named when it is too much", () => {
 
 test("the reserve is open to what makes room, unless memory is short or flushes are behind", () => {
   const isOpen = (load: object): boolean => {
-    const verdict = judge({ ...idle, freeBytes: 0, ...load }, { ...throttle, reserveBytes: 1 });
+    const verdict = decideThrottling(
+      { ...idle, freeBytes: 0, ...load },
+      { ...throttle, reserveBytes: 1 },
+    );
     return verdict.type === "full" && verdict.isReserveOpen;
   };
   assert.ok(isOpen({}));

@@ -13,7 +13,7 @@ import { epochOf } from "../../engine/region/descriptor.ts";
 import { propose } from "../../engine/region/drive.ts";
 import { replicas, type StoreMessage } from "../../engine/store/index.ts";
 import { view } from "../../engine/store/query.ts";
-import { closeTurn, openTurn } from "../../engine/store/turn-ends.ts";
+import { closeTurn, openTurn } from "../../engine/store/working-copy.ts";
 import { suite } from "../harness.ts";
 import { wrongMessages } from "../raft/wrong-messages.ts";
 import { contextOf } from "./calls.ts";

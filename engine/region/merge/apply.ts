@@ -10,9 +10,15 @@ import { destroy } from "../destroy.ts";
 import { quarantine } from "../quarantine.ts";
 import { logCommit } from "../records.ts";
 import { regionId, type Replica, withReplica } from "../replica.ts";
-import { markChanged, type Turn } from "../turn.ts";
-import { areMergeable, endsAtStartOf, isMergeFlushed, isReservedFor } from "./state.ts";
-import { type MergeState, mergingFrom } from "./state.ts";
+import type { Turn } from "../turn.ts";
+import {
+  areMergeable,
+  endsAtStartOf,
+  isMergeFlushed,
+  isReservedFor,
+  type MergeState,
+  mergingFrom,
+} from "./state.ts";
 
 /** Returns `replica` unchanged if the entry is void. */
 export function applyMerge(turn: Turn, replica: Replica, entry: MergeEntry): Replica {
@@ -67,7 +73,7 @@ export function localSource(turn: Turn, target: Replica): Replica | undefined {
 function withNextVersion(turn: Turn, replica: Replica, merge: Replica["merge"]): Replica {
   const epoch = epochOf(replica.region);
   const regionEpoch = RegionEpoch.make({ ...epoch, version: epoch.version + 1 });
-  markChanged(turn, regionId(replica));
+  turn.events.push({ type: "epoch_changed", region: regionId(replica), cause: "merge" });
   const region = Region.make({ ...replica.region, regionEpoch });
   const changed = withReplica(replica, { region, merge });
   turn.inheritSafeTs(changed, [replica]);
@@ -88,8 +94,8 @@ function commit(turn: Turn, target: Replica, other: Region): Replica {
   if (source !== undefined) turn.inheritSafeTs(merged, [target, source]);
   if (source !== undefined) destroy(turn, source, epochOf(source.region), regionId(target));
   turn.replicas.put(merged);
-  markChanged(turn, idOf(other));
-  markChanged(turn, regionId(merged));
+  turn.events.push({ type: "removed", region: idOf(other) });
+  turn.events.push({ type: "epoch_changed", region: regionId(merged), cause: "merge" });
   log(turn, "regions merged", other, merged.region);
   return source?.damaged === undefined ? merged : quarantine(turn, merged, source.damaged);
 }

@@ -15,7 +15,7 @@ import { logCommit } from "../records.ts";
 import { type Replica, regionId, withReplica } from "../replica.ts";
 import { encodeHead } from "./head.ts";
 import { learnSafePoint } from "../safe-point.ts";
-import { markChanged, type Turn } from "../turn.ts";
+import type { Turn } from "../turn.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
 import { mergingFrom } from "../merge/state.ts";
 import { mergeSafePoints } from "../../base/keyspace.ts";
@@ -82,7 +82,7 @@ export function install(
     incoming.head.keyspaceSafePoints ?? [],
   );
   inputs.push({ type: "applied", index: metadata.index });
-  markChanged(turn, region);
+  turn.events.push({ type: "epoch_changed", region, cause: "snapshot" });
   return restored;
 }
 

@@ -6,16 +6,16 @@ import {
   type GCState,
   type GetAllKeyspacesGCStatesResponse,
 } from "../../protocol/gen/pdpb.ts";
-import { header } from "../header.ts";
-import { stepDisk } from "../disk.ts";
-import { callPd, isPdCallPending } from "../pd-calls.ts";
-import type { StoreTurn } from "../turn.ts";
+import { header } from "../pd/header.ts";
+import { stepDisk } from "../disk/io.ts";
+import { callPd, isPdCallPending } from "../pd/calls.ts";
 import { startGcRound } from "./worker.ts";
 import { type KeyspaceSafePoints, mergeSafePoints } from "../../base/keyspace.ts";
+import type { GcTurn } from "./turn.ts";
 
 /** Polls every `pollMs`, and at every tick until the first response. */
-export function pollSafePoints(turn: StoreTurn): void {
-  const { pollMs } = turn.before.config.collection;
+export function pollSafePoints(turn: GcTurn): void {
+  const { pollMs } = turn.settings.collection;
   const now = turn.now.monotonicMs;
   if (turn.safePoint !== undefined && now - turn.gc.polledAt < pollMs) return;
   if (isPdCallPending(turn, { type: "safe_points" })) return;
@@ -33,14 +33,11 @@ export function pollSafePoints(turn: StoreTurn): void {
   callPd(turn, { type: "safe_points" }, { method: "GetGCState", request });
 }
 
-export function onSafePoints(turn: StoreTurn, { header: head, gcState }: GetGCStateResponse): void {
+export function onSafePoints(turn: GcTurn, { header: head, gcState }: GetGCStateResponse): void {
   if (head?.error === undefined && gcState !== undefined) advance(turn, gcState, turn.gc.keyspaces);
 }
 
-export function onAllSafePoints(
-  turn: StoreTurn,
-  { gcStates }: GetAllKeyspacesGCStatesResponse,
-): void {
+export function onAllSafePoints(turn: GcTurn, { gcStates }: GetAllKeyspacesGCStatesResponse): void {
   const [unified, ...keyspaces] = gcStates;
   if (unified === undefined) return;
   const pointsOf = (field: "txnSafePoint" | "gcSafePoint"): (readonly [number, Timestamp])[] =>
@@ -53,7 +50,7 @@ export function onAllSafePoints(
   advance(turn, unified, mergeSafePoints(turn.gc.keyspaces, pointsOf("gcSafePoint")));
 }
 
-function advance(turn: StoreTurn, gcState: GCState, keyspaces: KeyspaceSafePoints): void {
+function advance(turn: GcTurn, gcState: GCState, keyspaces: KeyspaceSafePoints): void {
   const known = turn.safePoint ?? (0n as Timestamp);
   turn.safePoint = maxTimestamp(known, Timestamp(gcState.txnSafePoint));
   const gcSafePoint = maxTimestamp(turn.gc.safePoint, Timestamp(gcState.gcSafePoint));
@@ -61,7 +58,7 @@ function advance(turn: StoreTurn, gcState: GCState, keyspaces: KeyspaceSafePoint
   // PD keeps it at or below the transaction safe point; the store checks that again.
   if (gcSafePoint > turn.safePoint) return;
   turn.gc = { ...turn.gc, safePoint: gcSafePoint, keyspaces };
-  if (turn.before.config.collection.inCompactions) {
+  if (turn.settings.collection.inCompactions) {
     const filter = { type: "garbage", safePoint: gcSafePoint, keyspaces } as const;
     stepDisk(turn, { type: "filter", cf: "write", filter });
   }

@@ -12,23 +12,25 @@ import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
-import { admitsDeletes, verdictOf } from "../flow-control.ts";
-import type { StoreTurn } from "../turn.ts";
+import { admitsDeletes, throttlingOf } from "../flow/control.ts";
 import type { GcRound } from "./state.ts";
+import type { GcTurn } from "./turn.ts";
+import { assert } from "../../base/assert.ts";
 
 /** A batch skips about this many tombstones, besides the records that it scans. */
 const TOMBSTONES_PER_BATCH = 8192;
 
-export function startGcRound(turn: StoreTurn): void {
+export function startGcRound(turn: GcTurn): void {
   const { safePoint, keyspaces } = turn.gc;
   turn.gc = { ...turn.gc, round: { safePoint, keyspaces, done: 0, current: undefined } };
 }
 
 /** Continues the round, unless flow control is slowing writes down. */
-export function tickGc(turn: StoreTurn): void {
+export function tickGc(turn: GcTurn): void {
   const { round } = turn.gc;
   if (round === undefined || turn.disk.failure !== undefined) return;
-  if (!admitsDeletes(turn) || verdictOf(turn).type === "slow") return;
+  if (!admitsDeletes(turn) || throttlingOf(turn).type === "slow") return;
+  assert(round.safePoint <= turn.gc.safePoint, "the GC safe point never falls");
   let left = batchRecords(turn, round);
   for (const replica of turn.replicas.after(round.done)) {
     if (left <= 0) return;
@@ -38,14 +40,14 @@ export function tickGc(turn: StoreTurn): void {
 }
 
 /** Batches are larger on an idle store, on a full disk, and when the next round is overdue. */
-function batchRecords(turn: StoreTurn, round: GcRound): number {
-  const { collection, space } = turn.before.config;
-  const isUrgent = verdictOf(turn).type === "full" || turn.gc.safePoint > round.safePoint;
+function batchRecords(turn: GcTurn, round: GcRound): number {
+  const { collection, space } = turn.settings;
+  const isUrgent = throttlingOf(turn).type === "full" || turn.gc.safePoint > round.safePoint;
   return collection.sweepRecords * (isUrgent || turn.disk.idle.notified ? space.gcSpeedup : 1);
 }
 
 /** Scans about `limit` records of the region, and returns how many it scanned. */
-function scanRegion(turn: StoreTurn, round: GcRound, replica: Replica, limit: number): number {
+function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: number): number {
   const region = regionId(replica);
   const { startKey, endKey } = replica.region;
   const { safePoint, keyspaces, current } = round;
@@ -79,13 +81,13 @@ function scanRegion(turn: StoreTurn, round: GcRound, replica: Replica, limit: nu
 }
 
 /** True if nothing was applied since the last scan, and nothing can have become garbage. */
-function hasNoGarbage({ gc }: StoreTurn, replica: Replica): boolean {
+function hasNoGarbage({ gc }: GcTurn, replica: Replica): boolean {
   const scan = tree.get(gc.scanned, idKey(regionId(replica)));
   return scan !== undefined && !scan.hasNewer && scan.applied === replica.applied;
 }
 
 /** Starts the next round at once if the safe point has advanced. */
-function endRound(turn: StoreTurn, round: GcRound): void {
+function endRound(turn: GcTurn, round: GcRound): void {
   const present = new Set(turn.replicas.all().map((replica) => idKey(regionId(replica))));
   let { scanned } = turn.gc;
   for (const [key] of tree.entries(scanned)) {

@@ -7,8 +7,8 @@ import { isInitialized } from "../../region/descriptor.ts";
 import { isStranger } from "../../region/members.ts";
 import type { Replica } from "../../region/replica.ts";
 import { isLeaderSilent, raftWithContact } from "../../region/wake.ts";
-import { isSynced } from "../scheduler/sync.ts";
-import type { StoreTurn } from "../turn.ts";
+import { isSynced } from "../timestamps/max-ts.ts";
+import type { HibernationTurn } from "./turn.ts";
 
 /** True if ticks drive a snapshot, a repair, a merge or the removal of the replica. */
 export const hasBackgroundWork = (replica: Replica): boolean =>
@@ -29,7 +29,7 @@ export const isIdle = (replica: Replica): boolean =>
  * must be awake.
  */
 export function requiredFollowers(
-  turn: StoreTurn,
+  turn: HibernationTurn,
   replica: Replica,
 ): readonly PeerId[] | undefined {
   if (!isLeader(replica.raft) || !isIdle(replica) || !isSynced(turn, replica)) return undefined;
@@ -42,7 +42,7 @@ export function requiredFollowers(
 }
 
 /** True if a hibernating replica has lost its leader or its quorum, or a live follower lags. */
-export const mustWake = (turn: StoreTurn, replica: Replica): boolean =>
+export const mustWake = (turn: HibernationTurn, replica: Replica): boolean =>
   isLeader(replica.raft)
     ? requiredFollowers(turn, replica) === undefined
     : isLeaderSilent(turn, replica);

@@ -3,24 +3,24 @@ import type { StoreId } from "../../base/ids.ts";
 import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { NEVER_MS } from "../../raft/progress.ts";
 import type { Contact } from "../../region/activity.ts";
-import type { StoreTurn } from "../turn.ts";
 import { setHibernation } from "./state.ts";
+import type { HibernationTurn } from "./turn.ts";
 
 const KEEPALIVE = { type: "hibernate_request", ts: ZERO_TIMESTAMP, regions: [] } as const;
 
 /** Starts or continues the exchange of keepalives with `store`. */
-export function watchStore(turn: StoreTurn, store: StoreId): void {
+export function watchStore(turn: HibernationTurn, store: StoreId): void {
   const seenAt = turn.replicas.activity.contacts.get(store)?.seenAt ?? NEVER_MS;
   setContact(turn, store, { seenAt, neededAt: turn.now.monotonicMs });
 }
 
-export function recordContact(turn: StoreTurn, store: StoreId): void {
+export function recordContact(turn: HibernationTurn, store: StoreId): void {
   const neededAt = turn.replicas.activity.contacts.get(store)?.neededAt;
   if (neededAt !== undefined) setContact(turn, store, { seenAt: turn.now.monotonicMs, neededAt });
 }
 
 /** Sends keepalives, and notices stores that have failed or returned. */
-export function tickLiveness(turn: StoreTurn, expiryMs: number): void {
+export function tickLiveness(turn: HibernationTurn, expiryMs: number): void {
   const now = turn.now.monotonicMs;
   const { heartbeatMs, electionMs } = turn.config.raft;
   const { keepaliveAt, silent: before } = turn.hibernation;
@@ -37,7 +37,11 @@ export function tickLiveness(turn: StoreTurn, expiryMs: number): void {
   }
 }
 
-function setContact({ replicas }: StoreTurn, store: StoreId, contact: Contact | undefined): void {
+function setContact(
+  { replicas }: HibernationTurn,
+  store: StoreId,
+  contact: Contact | undefined,
+): void {
   const { awake, hibernating, queued } = replicas.activity;
   const contacts = new Map(replicas.activity.contacts);
   if (contact === undefined) contacts.delete(store);

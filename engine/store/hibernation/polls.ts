@@ -18,25 +18,31 @@ import type {
 } from "../../region/hibernation-messages.ts";
 import { regionId, type Replica, storeOf } from "../../region/replica.ts";
 import { isHibernating } from "../../region/wake.ts";
-import { queueLockScans } from "../scheduler/resolver.ts";
-import { refreshSize } from "../sizes.ts";
-import type { StoreTurn } from "../turn.ts";
+import { queueLockScans } from "../resolved-ts/rounds.ts";
+import { refreshSize } from "../split/checker.ts";
 import { isIdle, requiredFollowers } from "./idleness.ts";
 import { recordContact, watchStore } from "./liveness.ts";
-import { reportSoon } from "./report-soon.ts";
+import { reportSoon } from "../pd/report-soon.ts";
 import { type Poll, setHibernation } from "./state.ts";
 import { wakeInTurn } from "./wake-queue.ts";
+import type { HibernationTurn } from "./turn.ts";
+import { assert } from "../../base/assert.ts";
 
-export const isPolled = (turn: StoreTurn, replica: Replica): boolean =>
+export const isPolled = (turn: HibernationTurn, replica: Replica): boolean =>
   tree.has(turn.hibernation.polls, idKey(regionId(replica)));
 
 /** Sends one request to each store with a follower of these leaders. */
-export function pollFollowers(turn: StoreTurn, leaders: readonly Replica[], ts: Timestamp): void {
+export function pollFollowers(
+  turn: HibernationTurn,
+  leaders: readonly Replica[],
+  ts: Timestamp,
+): void {
   if (leaders.length === 0) return;
   const byStore = new Map<StoreId, IdleRegion[]>();
   const polls = tree.edit(turn.hibernation.polls);
   const sentAt = turn.now.monotonicMs;
   for (const replica of leaders) {
+    assert(isLeader(replica.raft), "only a leader polls its followers");
     const [region, term, index] = [regionId(replica), replica.raft.term, replica.raft.log.last];
     polls.set(idKey(region), { region, term, index, ts, sentAt, accepted: [] });
     for (const store of replica.region.peers.map(storeIdOf)) {
@@ -57,7 +63,7 @@ export function pollFollowers(turn: StoreTurn, leaders: readonly Replica[], ts: 
 }
 
 /** Forgets requests without enough responses, so that they are sent again. */
-export function expirePolls(turn: StoreTurn): void {
+export function expirePolls(turn: HibernationTurn): void {
   const { polls } = turn.hibernation;
   if (polls.size === 0) return;
   const left = tree.edit(polls);
@@ -68,12 +74,12 @@ export function expirePolls(turn: StoreTurn): void {
 }
 
 export function onHibernationMessage(
-  turn: StoreTurn,
+  turn: HibernationTurn,
   from: StoreId,
   message: HibernationMessage,
 ): void {
   // A store with hibernation switched off does not respond, which keeps its regions awake.
-  if (turn.before.config.hibernation === undefined) return;
+  if (turn.settings.hibernation === undefined) return;
   if (message.regions.length > 0) watchStore(turn, from);
   recordContact(turn, from);
   if (message.type === "hibernate_response") onResponse(turn, from, message);
@@ -81,7 +87,7 @@ export function onHibernationMessage(
 }
 
 function onRequest(
-  turn: StoreTurn,
+  turn: HibernationTurn,
   from: StoreId,
   { ts, regions: requested }: HibernateRequest,
 ): void {
@@ -108,7 +114,7 @@ function onRequest(
 }
 
 function onResponse(
-  turn: StoreTurn,
+  turn: HibernationTurn,
   from: StoreId,
   { ts, regions, rejected }: HibernateResponse,
 ): void {
@@ -146,14 +152,14 @@ function onResponse(
 }
 
 /** Resolving a timestamp takes a quorum; going to sleep takes every live follower. */
-function isComplete(turn: StoreTurn, replica: Replica, { ts, accepted }: Poll): boolean {
+function isComplete(turn: HibernationTurn, replica: Replica, { ts, accepted }: Poll): boolean {
   const hasAccepted = (peer: PeerId): boolean =>
     accepted.some((store) => store === storeOf(replica, peer));
   if (ts === ZERO_TIMESTAMP) return requiredFollowers(turn, replica)?.every(hasAccepted) === true;
   return quorumValue(configuration(replica.raft), (voter) => (hasAccepted(voter) ? 1 : 0)) === 1;
 }
 
-function hibernateLeader(turn: StoreTurn, replica: Replica, { region, sentAt }: Poll): void {
+function hibernateLeader(turn: HibernationTurn, replica: Replica, { region, sentAt }: Poll): void {
   const awake = tree.get(turn.replicas.activity.awake, idKey(region));
   if (awake !== undefined && awake.busyAt > sentAt) return;
   refreshSize(turn, replica);
@@ -161,11 +167,11 @@ function hibernateLeader(turn: StoreTurn, replica: Replica, { region, sentAt }: 
   reportSoon(turn, region);
 }
 
-function hibernate({ replicas, now }: StoreTurn, region: RegionId): void {
+function hibernate({ replicas, now }: HibernationTurn, region: RegionId): void {
   replicas.activity = withHibernating(replicas.activity, region, now.monotonicMs);
 }
 
-function matching(turn: StoreTurn, { region, term, index }: IdleRegion): Replica | undefined {
+function matching(turn: HibernationTurn, { region, term, index }: IdleRegion): Replica | undefined {
   const replica = turn.replicas.get(region);
   return replica?.raft.term === term && replica.raft.log.last === index ? replica : undefined;
 }

@@ -4,16 +4,16 @@
  */
 import { withStall } from "../../raft/quiescence.ts";
 import { withRaft } from "../../region/replica.ts";
-import type { StoreTurn } from "../turn.ts";
 import { setHibernation } from "./state.ts";
 import { isPaced } from "./wake-queue.ts";
+import type { HibernationTurn } from "./turn.ts";
 
 /** Call first in a tick. Returns the time since the previous one. */
-export function discountStall(turn: StoreTurn): number {
+export function discountStall(turn: HibernationTurn): number {
   const now = turn.now.monotonicMs;
   const sinceTickMs = now - (turn.hibernation.tickedAt ?? now);
   setHibernation(turn, { tickedAt: now });
-  const stallMs = sinceTickMs - turn.before.config.tickMs;
+  const stallMs = sinceTickMs - turn.settings.tickMs;
   if (stallMs < turn.config.raft.heartbeatMs || !isPaced(turn)) return sinceTickMs;
   const { replicas } = turn;
   for (const replica of replicas.active()) {

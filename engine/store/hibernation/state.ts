@@ -4,13 +4,6 @@ import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import type { IdleRegion } from "../../region/hibernation-messages.ts";
 
-export interface HibernationConfig {
-  /** A region hibernates after this long without requests or log entries. */
-  readonly idleMs: number;
-  /** Hibernating leaders check their followers at least this often. */
-  readonly checkMs: number;
-}
-
 export interface HibernationState {
   /** Requests that wait for responses, by `idKey` of the region. */
   readonly polls: tree.Tree<Poll>;
@@ -21,10 +14,9 @@ export interface HibernationState {
   readonly failover: Pass;
   /** True if `silent` has changed since that pass began. */
   readonly isFailoverDue: boolean;
-  /** Confirms leaderships, and resolves `ts`. */
+  /** Confirms leaderships, and resolves the resolver's timestamp. */
   readonly check: Pass;
-  /** The latest timestamp that the resolver has drawn, and the one when `check` began. */
-  readonly ts: Timestamp;
+  /** The resolver's timestamp when `check` began. */
   readonly checkedTs: Timestamp;
   /** Sends region heartbeats. */
   readonly report: Pass;
@@ -66,7 +58,6 @@ export const initialHibernation = (): HibernationState => ({
   failover: NO_PASS,
   isFailoverDue: false,
   check: NO_PASS,
-  ts: ZERO_TIMESTAMP,
   checkedTs: ZERO_TIMESTAMP,
   report: NO_PASS,
   fullReportAt: Number.NEGATIVE_INFINITY,
@@ -88,7 +79,6 @@ export function setHibernation(
     failover: change.failover ?? old.failover,
     isFailoverDue: change.isFailoverDue ?? old.isFailoverDue,
     check: change.check ?? old.check,
-    ts: change.ts ?? old.ts,
     checkedTs: change.checkedTs ?? old.checkedTs,
     report: change.report ?? old.report,
     fullReportAt: change.fullReportAt ?? old.fullReportAt,

@@ -9,13 +9,14 @@ import * as tree from "../../base/tree.ts";
 import { isLeader } from "../../raft/query.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { isHibernating, isRequested, markBusy } from "../../region/wake.ts";
-import { reportRegion } from "../reports.ts";
-import type { StoreTurn } from "../turn.ts";
+import { reportRegion } from "../heartbeats/send.ts";
 import { mustWake, requiredFollowers } from "./idleness.ts";
 import { tickLiveness } from "./liveness.ts";
 import { expirePolls, isPolled, pollFollowers } from "./polls.ts";
-import { type HibernationConfig, type Pass, setHibernation } from "./state.ts";
+import type { HibernationConfig } from "../types.ts";
+import { type Pass, setHibernation } from "./state.ts";
 import { isPaced, wakeInTurn } from "./wake-queue.ts";
+import type { HibernationTurn } from "./turn.ts";
 
 /** Limits per tick. Waking is slow enough that elections do not delay the keepalives. */
 const MAX_VISITS = 1024;
@@ -29,21 +30,21 @@ const HEARTBEAT_INTERVALS = 20;
 /** A follower wakes when it has missed this many checks: it may have been removed. */
 const MISSED_CHECKS = 3;
 
-export function tickHibernation(turn: StoreTurn): void {
-  const { hibernation: config, tickMs } = turn.before.config;
+export function tickHibernation(turn: HibernationTurn): void {
+  const { hibernation: config, tickMs } = turn.settings;
   if (config === undefined || !allows(turn.level, "hibernation")) return;
   const { size } = turn.replicas.activity.hibernating;
   const expiryMs = MISSED_CHECKS * Math.max(config.checkMs, (size / MAX_POLLS) * tickMs);
   tickLiveness(turn, 2 * expiryMs);
   expirePolls(turn);
-  if (turn.pd.drain === undefined) pollIdleLeaders(turn, config);
+  if (turn.pd.stoppingSince === undefined) pollIdleLeaders(turn, config);
   if (size === 0) return;
   failOver(turn);
   checkRegions(turn, config, expiryMs);
   sendHeartbeats(turn);
 }
 
-function pollIdleLeaders(turn: StoreTurn, { idleMs }: HibernationConfig): void {
+function pollIdleLeaders(turn: HibernationTurn, { idleMs }: HibernationConfig): void {
   const idle: Replica[] = [];
   const paced = isPaced(turn);
   for (const [, { region, busyAt, lastIndex }] of tree.entries(turn.replicas.activity.awake)) {
@@ -61,9 +62,9 @@ function pollIdleLeaders(turn: StoreTurn, { idleMs }: HibernationConfig): void {
 }
 
 /** Queueing a replica is much cheaper than waking it. */
-const maxWakes = (turn: StoreTurn): number => (isPaced(turn) ? MAX_VISITS : MAX_WAKES);
+const maxWakes = (turn: HibernationTurn): number => (isPaced(turn) ? MAX_VISITS : MAX_WAKES);
 
-function failOver(turn: StoreTurn): void {
+function failOver(turn: HibernationTurn): void {
   const { failover: pass, isFailoverDue } = turn.hibernation;
   let woken = 0;
   const failover = advance(turn, pass, isFailoverDue, (replica) => {
@@ -74,9 +75,14 @@ function failOver(turn: StoreTurn): void {
   setHibernation(turn, { failover, isFailoverDue: isFailoverDue && pass.after !== undefined });
 }
 
-function checkRegions(turn: StoreTurn, { checkMs }: HibernationConfig, expiryMs: number): void {
+function checkRegions(
+  turn: HibernationTurn,
+  { checkMs }: HibernationConfig,
+  expiryMs: number,
+): void {
   const now = turn.now.monotonicMs;
-  const { check: pass, ts, checkedTs } = turn.hibernation;
+  const { check: pass, checkedTs } = turn.hibernation;
+  const { ts } = turn.resolver;
   const leaders: Replica[] = [];
   let woken = 0;
   const check = advance(
@@ -101,10 +107,10 @@ function checkRegions(turn: StoreTurn, { checkMs }: HibernationConfig, expiryMs:
   pollFollowers(turn, leaders, ts);
 }
 
-function sendHeartbeats(turn: StoreTurn): void {
+function sendHeartbeats(turn: HibernationTurn): void {
   if (turn.pd.calls.byTicket.size >= MAX_PD_CALLS) return;
   const now = turn.now.monotonicMs;
-  const { regionHeartbeatMs } = turn.before.config;
+  const { regionHeartbeatMs } = turn.settings;
   const { report: pass, fullReportAt } = turn.hibernation;
   const staleBefore = Math.max(now - HEARTBEAT_INTERVALS * regionHeartbeatMs, fullReportAt);
   const isDue = now - pass.startedAt >= regionHeartbeatMs || pass.startedAt < fullReportAt;
@@ -119,7 +125,7 @@ function sendHeartbeats(turn: StoreTurn): void {
 
 /** Continues a pass, or starts one if it is due. `visit` returns false to end this tick's part. */
 function advance(
-  turn: StoreTurn,
+  turn: HibernationTurn,
   pass: Pass,
   isDue: boolean,
   visit: (replica: Replica) => boolean,
@@ -131,4 +137,9 @@ function advance(
     if (!visit(replica) || ++visits === MAX_VISITS) return { startedAt, after: replica.region.id };
   }
   return { startedAt, after: undefined };
+}
+
+/** Makes every hibernating leader send a region heartbeat. */
+export function requestFullReport(turn: HibernationTurn): void {
+  setHibernation(turn, { fullReportAt: turn.now.monotonicMs });
 }

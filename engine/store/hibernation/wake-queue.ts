@@ -15,12 +15,12 @@ import { isDetached } from "../../region/detached.ts";
 import { drive } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { isRequested, wake } from "../../region/wake.ts";
-import { isSynced } from "../scheduler/sync.ts";
-import type { StoreTurn } from "../turn.ts";
+import { isSynced } from "../timestamps/max-ts.ts";
 import { hasBackgroundWork, mustWake } from "./idleness.ts";
 import { setHibernation, type Slot } from "./state.ts";
+import type { HibernationTurn } from "./turn.ts";
+import { DEFAULT_MAX_ELECTIONS } from "../defaults.ts";
 
-export const DEFAULT_MAX_ELECTIONS = 256;
 /** Replicas that leave the queue in a tick that is on time. */
 const STARTS_PER_TICK = 16;
 /** Entries of the queue that a tick looks at. */
@@ -28,17 +28,17 @@ const MAX_VISITS = 1024;
 /** A region that does not hibernate gives up its slot after this many election timeouts. */
 const SLOT_TIMEOUTS = 10;
 
-const limitOf = ({ before }: StoreTurn): number =>
-  before.config.maxElections ?? DEFAULT_MAX_ELECTIONS;
+const limitOf = ({ settings }: HibernationTurn): number =>
+  settings.maxElections ?? DEFAULT_MAX_ELECTIONS;
 
 /** True if the store has more replicas than slots, or had when those in the queue entered it. */
-export function isPaced(turn: StoreTurn): boolean {
+export function isPaced(turn: HibernationTurn): boolean {
   const { awake, hibernating, queued } = turn.replicas.activity;
   return queued.size > 0 || awake.size + hibernating.size > limitOf(turn);
 }
 
 /** After a start, no replica has a leader. */
-export function queueRecovered(turn: StoreTurn): void {
+export function queueRecovered(turn: HibernationTurn): void {
   if (!isPaced(turn)) return;
   for (const replica of turn.replicas.active()) {
     if (canWait(replica)) enqueue(turn, replica, "election");
@@ -46,13 +46,17 @@ export function queueRecovered(turn: StoreTurn): void {
 }
 
 /** Wakes a hibernating replica that no request waits for: at once, or when it has a slot. */
-export function wakeInTurn(turn: StoreTurn, replica: Replica, reason: "failover" | "check"): void {
+export function wakeInTurn(
+  turn: HibernationTurn,
+  replica: Replica,
+  reason: "failover" | "check",
+): void {
   if (isPaced(turn)) enqueue(turn, replica, reason);
   else wake(turn, replica);
 }
 
 /** Queues a replica whose election is due, unless it gets a slot. True if it was queued. */
-export function deferElection(turn: StoreTurn, replica: Replica): boolean {
+export function deferElection(turn: HibernationTurn, replica: Replica): boolean {
   const { raft } = replica;
   if (isLeader(raft) || turn.now.monotonicMs < raft.electionAtMs) return false;
   if (!isPaced(turn) || !canWait(replica)) return false;
@@ -75,14 +79,14 @@ export function deferElection(turn: StoreTurn, replica: Replica): boolean {
 }
 
 /** Hands free slots to queued replicas: fewer, the longer ago the previous tick was. */
-export function tickWakeQueue(turn: StoreTurn, sinceTickMs: number): void {
+export function tickWakeQueue(turn: HibernationTurn, sinceTickMs: number): void {
   releaseSlots(turn);
   const { size } = turn.replicas.activity.queued;
   if (size === 0) {
     if (turn.hibernation.round.length > 0) setHibernation(turn, { round: [], roundAt: 0 });
     return;
   }
-  const { tickMs } = turn.before.config;
+  const { tickMs } = turn.settings;
   const starts = isRequestWaiting(turn) ? STARTS_PER_TICK / 4 : STARTS_PER_TICK;
   const share = Math.ceil((starts * tickMs) / Math.max(tickMs, sinceTickMs));
   let free = Math.min(share, limitOf(turn) - turn.hibernation.slots.size);
@@ -97,7 +101,7 @@ export function tickWakeQueue(turn: StoreTurn, sinceTickMs: number): void {
 }
 
 /** True if a region with a request is electing its leader. Other elections would delay it. */
-function isRequestWaiting(turn: StoreTurn): boolean {
+function isRequestWaiting(turn: HibernationTurn): boolean {
   for (const [, { region }] of tree.entries(turn.hibernation.slots)) {
     const replica = turn.replicas.get(region);
     if (replica === undefined || leader(replica.raft) !== undefined) continue;
@@ -112,12 +116,12 @@ const canWait = (replica: Replica): boolean =>
   !isApplyDue(replica.raft) &&
   !isDetached(replica);
 
-function enqueue({ replicas }: StoreTurn, replica: Replica, reason: Queued["reason"]): void {
+function enqueue({ replicas }: HibernationTurn, replica: Replica, reason: Queued["reason"]): void {
   replicas.activity = withQueued(replicas.activity, { region: regionId(replica), reason });
 }
 
 /** False if the replica has left the queue or no longer needs to wake. */
-function dequeue(turn: StoreTurn, region: RegionId): boolean {
+function dequeue(turn: HibernationTurn, region: RegionId): boolean {
   const { replicas } = turn;
   const queued = tree.get(replicas.activity.queued, idKey(region));
   const replica = replicas.get(region);
@@ -134,7 +138,7 @@ function dequeue(turn: StoreTurn, region: RegionId): boolean {
 }
 
 /** Each store has its own order, so that two peers seldom campaign at the same time. */
-function shuffledQueue({ replicas, seed, store, now }: StoreTurn): readonly RegionId[] {
+function shuffledQueue({ replicas, seed, store, now }: HibernationTurn): readonly RegionId[] {
   const regions = Array.from(tree.entries(replicas.activity.queued), ([, { region }]) => region);
   let prng = seeded((seed ^ Math.imul(store, 0x9e3779b1) ^ Math.floor(now.monotonicMs)) >>> 0);
   for (let i = regions.length - 1; i > 0; i--) {
@@ -145,12 +149,12 @@ function shuffledQueue({ replicas, seed, store, now }: StoreTurn): readonly Regi
   return regions;
 }
 
-function takeSlot(turn: StoreTurn, replica: Replica, hasCampaigned: boolean): void {
+function takeSlot(turn: HibernationTurn, replica: Replica, hasCampaigned: boolean): void {
   const slot = { region: regionId(replica), since: turn.now.monotonicMs, hasCampaigned };
   setHibernation(turn, { slots: tree.set(turn.hibernation.slots, idKey(slot.region), slot) });
 }
 
-function releaseSlots(turn: StoreTurn): void {
+function releaseSlots(turn: HibernationTurn): void {
   const { slots } = turn.hibernation;
   if (slots.size === 0) return;
   const left = tree.edit(slots);
@@ -161,7 +165,7 @@ function releaseSlots(turn: StoreTurn): void {
 }
 
 /** True if the replica is awake for another reason than the one it got its slot for. */
-function isDone(turn: StoreTurn, { region, since }: Slot): boolean {
+function isDone(turn: HibernationTurn, { region, since }: Slot): boolean {
   const replica = turn.replicas.get(region);
   if (replica === undefined) return true;
   const { raft, outgoing } = replica;
@@ -169,8 +173,7 @@ function isDone(turn: StoreTurn, { region, since }: Slot): boolean {
   if (hasLeader && isRequested(turn, replica)) return true;
   // While PD is down or snapshots are behind, more such leaders would only stay awake as well.
   if (isLeader(raft) && (outgoing.length > 0 || !isSynced(turn, replica))) return false;
-  const hibernates =
-    turn.before.config.hibernation !== undefined && allows(turn.level, "hibernation");
+  const hibernates = turn.settings.hibernation !== undefined && allows(turn.level, "hibernation");
   if (hasLeader && !hibernates) return true;
   return turn.now.monotonicMs - since >= SLOT_TIMEOUTS * raft.config.electionMs;
 }

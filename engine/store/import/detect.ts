@@ -19,14 +19,15 @@ import { sendStream } from "../../protocol/stream.ts";
 import { isSound } from "../../region/damage.ts";
 import { regionNotFound } from "../../region/errors.ts";
 import { ReadBudget } from "../../storage/read-budget.ts";
-import { checkContext } from "../admission.ts";
+import { checkContext } from "../admission/checks.ts";
 import { budgetedView, takeSnapshot } from "../reads/snapshot.ts";
-import type { StoreTurn } from "../turn.ts";
 import { end, finish, setJob, submitBatch } from "./jobs.ts";
 import type { DetectJob } from "./state.ts";
+import type { ImportTurn } from "./turn.ts";
+import { chargeWork } from "../reads/work.ts";
 
 export function beginDetect(
-  turn: StoreTurn,
+  turn: ImportTurn,
   stream: Ticket,
   request: DuplicateDetectRequest,
 ): void {
@@ -47,7 +48,7 @@ export function beginDetect(
 }
 
 export function onLeadershipChecked(
-  turn: StoreTurn,
+  turn: ImportTurn,
   job: DetectJob,
   { regionError }: ImportResponse,
 ): void {
@@ -55,7 +56,7 @@ export function onLeadershipChecked(
   else finish(turn, job.stream, replyOf({ regionError }));
 }
 
-export function detectNextSlice(turn: StoreTurn, job: DetectJob): void {
+export function detectNextSlice(turn: ImportTurn, job: DetectJob): void {
   const { stream, context, request } = job;
   const replica = turn.replicas.get(context.regionId as RegionId);
   const regionError = checkContext(turn, replica, context, false);
@@ -65,11 +66,11 @@ export function detectNextSlice(turn: StoreTurn, job: DetectJob): void {
   const snapshot = takeSnapshot(turn, replica, false);
   const range = within(rangeOf(request), snapshot.bounds);
   if (isEmptyRange(range)) return end(turn, stream);
-  const budget = new ReadBudget(turn.staged.work.config.sliceWork, "write");
+  const budget = new ReadBudget(turn.work.config.sliceWork, "write");
   const reader = new MvccReader(budgetedView(snapshot, turn.tables, budget));
   const scan = job.scan ?? duplicateScanFrom(range.start);
   const { pairs, rest } = scanDuplicates(reader, request, scan, range.end);
-  turn.staged.work.resumedReads += budget.used;
+  chargeWork(turn, "resumedReads", budget.used);
   if (!isSound(turn)) {
     return finish(turn, stream, replyOf({ regionError: regionNotFound(context.regionId) }));
   }

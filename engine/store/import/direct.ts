@@ -6,14 +6,15 @@ import { type ImportRequest, Op } from "../../protocol/gen/kvrpcpb.ts";
 import { readIndexNotReady } from "../../region/errors.ts";
 import { reply } from "../../region/turn.ts";
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
-import { admit, answerError, deadlineOf } from "../admission.ts";
-import { admitWrite } from "../flow-control.ts";
-import type { StoreTurn } from "../turn.ts";
+import { admit, deadlineOf } from "../admission/checks.ts";
+import { answerError } from "../admission/errors.ts";
+import { submitWrite } from "../scheduler/intake.ts";
 import { safePointFor } from "../../region/safe-point.ts";
+import type { ImportTurn } from "./turn.ts";
 
 const MAX_MUTATIONS = 4096;
 
-export function onImportCall(turn: StoreTurn, ticket: Ticket, request: ImportRequest): void {
+export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRequest): void {
   const call = { method: "KvImport", request } as const;
   const replica = admit(turn, ticket, call, request.context, true);
   if (replica === undefined) return;
@@ -26,7 +27,7 @@ export function onImportCall(turn: StoreTurn, ticket: Ticket, request: ImportReq
     ? problemOf(request, safePoint)
     : "ingestion needs feature level 2: upgrade all nodes";
   if (detail === undefined) {
-    admitWrite(turn, { type: "transactional", ticket, call }, deadlineOf(turn, request.context));
+    submitWrite(turn, { type: "transactional", ticket, call }, deadlineOf(turn, request.context));
   } else reply(turn, ticket, refuseCall(call.method, { type: "invalid_request", detail }));
 }
 

@@ -9,12 +9,12 @@ import type { Region } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { containsKey, epochOf } from "../../region/descriptor.ts";
 import { epochNotMatch, keyNotInRegion, serverIsBusy } from "../../region/errors.ts";
-import { checkContext } from "../admission.ts";
-import { verdictOf } from "../flow-control.ts";
-import type { StoreTurn } from "../turn.ts";
+import { checkContext } from "../admission/checks.ts";
+import { throttlingOf } from "../flow/control.ts";
 import { discard, end, finish, keepUpload, setJob, submitBatch, takeUploads } from "./jobs.ts";
 import { readFrame } from "./staging-file.ts";
 import type { IngestJob, Upload } from "./state.ts";
+import type { ImportTurn } from "./turn.ts";
 
 /** A batch that meets a busy store is repeated at this interval, for `MAX_STALL_MS`. */
 const RETRY_MS = 100;
@@ -23,7 +23,7 @@ const MAX_STALL_MS = 10_000;
 type IngestCall = Pick<IngestJob, "stream" | "method">;
 
 export function beginIngest(
-  turn: StoreTurn,
+  turn: ImportTurn,
   stream: Ticket,
   method: IngestJob["method"],
   context: Context | undefined,
@@ -50,9 +50,11 @@ export function beginIngest(
 }
 
 /** TiDB probes for write stalls with a request that names no uploads. */
-function writeStall(turn: StoreTurn): RegionError | undefined {
-  const verdict = verdictOf(turn);
-  return verdict.type === "refuse" ? serverIsBusy(verdict.reason, verdict.backoffMs) : undefined;
+function writeStall(turn: ImportTurn): RegionError | undefined {
+  const throttling = throttlingOf(turn);
+  return throttling.type === "refuse"
+    ? serverIsBusy(throttling.reason, throttling.backoffMs)
+    : undefined;
 }
 
 function checkUpload({ meta, keys }: Upload, region: Region): RegionError | undefined {
@@ -63,7 +65,7 @@ function checkUpload({ meta, keys }: Upload, region: Region): RegionError | unde
   return outside === undefined ? undefined : keyNotInRegion(outside, region);
 }
 
-export function ingestNextBatch(turn: StoreTurn, job: IngestJob): void {
+export function ingestNextBatch(turn: ImportTurn, job: IngestJob): void {
   const frame = readFrame(turn.tables.disk, job.uploads[0]!);
   if (frame === undefined) {
     return fail(turn, job, failure("the staging file is corrupt: write the upload again"));
@@ -75,7 +77,7 @@ export function ingestNextBatch(turn: StoreTurn, job: IngestJob): void {
   submitBatch(turn, { ...job, batchEnd: frame.end }, request);
 }
 
-export function onBatchIngested(turn: StoreTurn, job: IngestJob, response: ImportResponse): void {
+export function onBatchIngested(turn: ImportTurn, job: IngestJob, response: ImportResponse): void {
   const now = turn.now.monotonicMs;
   const error = response.error === "" ? response.regionError : failure(response.error);
   if (error !== undefined) {
@@ -93,7 +95,7 @@ export function onBatchIngested(turn: StoreTurn, job: IngestJob, response: Impor
 
 /** After `ServerIsBusy` a client repeats the call. After any other error it uploads again. */
 function fail(
-  turn: StoreTurn,
+  turn: ImportTurn,
   job: IngestCall & Pick<IngestJob, "uploads">,
   error: RegionError,
 ): void {
@@ -102,7 +104,7 @@ function fail(
   answer(turn, job, error);
 }
 
-function answer(turn: StoreTurn, call: IngestCall, error: RegionError | undefined): void {
+function answer(turn: ImportTurn, call: IngestCall, error: RegionError | undefined): void {
   finish(turn, call.stream, { method: call.method, response: IngestResponse.make({ error }) });
 }
 

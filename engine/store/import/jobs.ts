@@ -3,49 +3,51 @@ import type { Ticket } from "../../base/ids.ts";
 import type { ImportRequest } from "../../protocol/gen/kvrpcpb.ts";
 import type { ImportReply } from "../../protocol/services.ts";
 import { endStream, sendStream } from "../../protocol/stream.ts";
-import { admitWrite } from "../flow-control.ts";
+import { submitWrite } from "../scheduler/intake.ts";
 import { onMvccWrite } from "../scheduler/writes.ts";
-import { type StoreTurn, takeTicket } from "../turn.ts";
-import type { Job, Upload } from "./state.ts";
-import { admitKeys } from "../api-version.ts";
+import { takeTicket } from "../context.ts";
+import type { ImportJob, Upload } from "./state.ts";
+import { admitKeys } from "../admission/api-version.ts";
+import type { ImportTurn } from "./turn.ts";
+import { assert } from "../../base/assert.ts";
 
 /** Batches are requests of the store to itself. Their tickets lie above those of any driver. */
 export const FIRST_BATCH_TICKET: number = 2 ** 52;
 
 /** Stores the job at the end of the queue. */
-export function setJob(turn: StoreTurn, job: Job): void {
+export function setJob(turn: ImportTurn, job: ImportJob): void {
   const others = turn.imports.jobs.filter(({ stream }) => stream !== job.stream);
   turn.imports = { ...turn.imports, jobs: [...others, job] };
 }
 
 /** Ends a call with its last reply. */
-export function finish(turn: StoreTurn, stream: Ticket, reply: ImportReply): void {
+export function finish(turn: ImportTurn, stream: Ticket, reply: ImportReply): void {
   turn.effects.push(sendStream(stream, reply));
   end(turn, stream);
 }
 
 /** Ends a call with a gRPC status. The caller keeps or discards its uploads. */
-export function end(turn: StoreTurn, stream: Ticket, code?: number, message?: string): void {
+export function end(turn: ImportTurn, stream: Ticket, code?: number, message?: string): void {
   turn.effects.push(endStream(stream, code, message));
   const jobs = turn.imports.jobs.filter((job) => job.stream !== stream);
   turn.imports = { ...turn.imports, jobs };
 }
 
 /** Ends a call with an error, and deletes its staging files. */
-export function abort(turn: StoreTurn, job: Job, code: number, message: string): void {
+export function abort(turn: ImportTurn, job: ImportJob, code: number, message: string): void {
   discard(turn, uploadsOf(job));
   end(turn, job.stream, code, message);
 }
 
-export const uploadsOf = (job: Job): readonly Upload[] =>
+export const uploadsOf = (job: ImportJob): readonly Upload[] =>
   job.type === "write" ? [job.upload] : job.type === "ingest" ? job.uploads : [];
 
-export function discard(turn: StoreTurn, uploads: readonly Upload[]): void {
+export function discard(turn: ImportTurn, uploads: readonly Upload[]): void {
   turn.tree.discard(uploads.flatMap(({ file }) => file ?? []));
 }
 
 /** Removes and returns the waiting uploads that `selects` accepts. */
-export function takeUploads(turn: StoreTurn, selects: (upload: Upload) => boolean): Upload[] {
+export function takeUploads(turn: ImportTurn, selects: (upload: Upload) => boolean): Upload[] {
   const { jobs, uploads } = turn.imports;
   const taken = uploads.filter(selects);
   if (taken.length > 0) turn.imports = { jobs, uploads: uploads.filter((one) => !selects(one)) };
@@ -53,7 +55,7 @@ export function takeUploads(turn: StoreTurn, selects: (upload: Upload) => boolea
 }
 
 /** Lets an upload wait for its ingestion. It replaces one with the same uuid. */
-export function keepUpload(turn: StoreTurn, upload: Upload): void {
+export function keepUpload(turn: ImportTurn, upload: Upload): void {
   const replaced = takeUploads(turn, ({ meta }) => meta.uuid === upload.meta.uuid);
   discard(turn, replaced);
   const kept: Upload = { ...upload, activeAt: turn.now.monotonicMs };
@@ -64,12 +66,13 @@ export function keepUpload(turn: StoreTurn, upload: Upload): void {
  * Passes a batch to the transaction scheduler, and lets `job` wait for the reply. An empty batch
  * writes nothing: it confirms that this store leads and has applied all that is committed.
  */
-export function submitBatch(turn: StoreTurn, job: Job, request: ImportRequest): void {
+export function submitBatch(turn: ImportTurn, job: ImportJob, request: ImportRequest): void {
+  assert(job.awaits === undefined, "an import job has one batch in flight");
   const ticket = (FIRST_BATCH_TICKET + takeTicket(turn)) as Ticket;
   setJob(turn, { ...job, awaits: ticket });
   const given = { method: "KvImport", request } as const;
   const call = turn.config.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
   if (call === undefined) return;
   if (request.mutations.length === 0) onMvccWrite(turn, ticket, call, Infinity);
-  else admitWrite(turn, { type: "transactional", ticket, call }, Infinity);
+  else submitWrite(turn, { type: "transactional", ticket, call }, Infinity);
 }

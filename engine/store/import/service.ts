@@ -8,19 +8,19 @@ import { SSTMeta } from "../../protocol/gen/import_sstpb.ts";
 import type { ImportCall } from "../../protocol/services.ts";
 import * as status from "../../protocol/status.ts";
 import type { StreamInput } from "../../protocol/stream.ts";
-import type { StoreTurn } from "../turn.ts";
 import { beginDetect, detectNextSlice, onLeadershipChecked } from "./detect.ts";
 import { beginIngest, ingestNextBatch, onBatchIngested } from "./ingest.ts";
 import { abort, discard, end, finish, FIRST_BATCH_TICKET, setJob, takeUploads } from "./jobs.ts";
-import type { Job } from "./state.ts";
+import type { ImportJob } from "./state.ts";
 import { beginWrite, finishWrite, onWriteMessage } from "./write.ts";
 import { isRawOnly } from "../../raw/keys.ts";
+import type { ImportTurn } from "./turn.ts";
 
 const MAX_JOBS = 256;
 /** Calls without progress, and uploads that are not ingested, are dropped after this time. */
 const IDLE_MS = 600_000;
 
-export function onImportStream(turn: StoreTurn, input: StreamInput<ImportCall>): void {
+export function onImportStream(turn: ImportTurn, input: StreamInput<ImportCall>): void {
   if (input.event === "opened") return onOpened(turn, input.ticket, input.call);
   const job = turn.imports.jobs.find(({ stream }) => stream === input.ticket);
   if (job === undefined || turn.disk.failure !== undefined) return;
@@ -33,7 +33,7 @@ export function onImportStream(turn: StoreTurn, input: StreamInput<ImportCall>):
   }
 }
 
-function onOpened(turn: StoreTurn, stream: Ticket, { method, request }: ImportCall): void {
+function onOpened(turn: ImportTurn, stream: Ticket, { method, request }: ImportCall): void {
   const rejection = rejectionOf(turn);
   if (rejection !== undefined) return end(turn, stream, ...rejection);
   switch (method) {
@@ -55,7 +55,7 @@ function onOpened(turn: StoreTurn, stream: Ticket, { method, request }: ImportCa
   }
 }
 
-function rejectionOf(turn: StoreTurn): [code: number, message: string] | undefined {
+function rejectionOf(turn: ImportTurn): [code: number, message: string] | undefined {
   if (turn.disk.failure !== undefined) return [status.UNAVAILABLE, "the disk has failed"];
   if (turn.identity === undefined || !turn.disk.opened) {
     return [status.UNAVAILABLE, "the store is starting"];
@@ -74,14 +74,14 @@ function rejectionOf(turn: StoreTurn): [code: number, message: string] | undefin
 }
 
 /** Runs one batch or slice per step, so that other requests are served in between. */
-export function runImportJob(turn: StoreTurn): void {
+export function runImportJob(turn: ImportTurn): void {
   if (turn.imports.jobs.length === 0) return;
   const job = turn.imports.jobs.find((one) => isRunnable(turn, one));
   if (job?.type === "ingest") ingestNextBatch(turn, job);
   else if (job?.type === "detect") detectNextSlice(turn, job);
 }
 
-function isRunnable({ now }: StoreTurn, job: Job): boolean {
+function isRunnable({ now }: ImportTurn, job: ImportJob): boolean {
   if (job.awaits !== undefined || job.type === "write") return false;
   return job.type === "ingest" ? job.retryAt <= now.monotonicMs : job.isWritable;
 }
@@ -90,7 +90,7 @@ function isRunnable({ now }: StoreTurn, job: Job): boolean {
  * Passes the step's replies to batches to their jobs, and asks for another step if one can run.
  * Drivers ignore these replies, as they do not know the tickets.
  */
-export function collectBatchReplies(turn: StoreTurn): void {
+export function collectBatchReplies(turn: ImportTurn): void {
   if (turn.imports.jobs.length === 0) return;
   for (const effect of turn.effects) {
     if (effect.type !== "reply" && effect.type !== "refuse") continue;
@@ -106,7 +106,7 @@ export function collectBatchReplies(turn: StoreTurn): void {
   if (turn.imports.jobs.some((job) => isRunnable(turn, job))) turn.effects.push({ type: "yield" });
 }
 
-export function expireImports(turn: StoreTurn): void {
+export function expireImports(turn: ImportTurn): void {
   const { jobs, uploads } = turn.imports;
   if (jobs.length + uploads.length === 0) return;
   const isIdle = ({ activeAt }: { readonly activeAt: number }): boolean =>
@@ -118,7 +118,7 @@ export function expireImports(turn: StoreTurn): void {
 }
 
 /** After a fatal disk error. */
-export function failImports(turn: StoreTurn): void {
+export function failImports(turn: ImportTurn): void {
   for (const job of turn.imports.jobs)
     end(turn, job.stream, status.UNAVAILABLE, "the disk has failed");
 }

@@ -7,14 +7,14 @@ import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 
 export interface Imports {
   /** Calls in progress, next to run first. */
-  readonly jobs: readonly Job[];
+  readonly jobs: readonly ImportJob[];
   /** Complete uploads that no job is ingesting. */
   readonly uploads: readonly Upload[];
 }
 
 export const NO_IMPORTS: Imports = { jobs: [], uploads: [] };
 
-export type Job = WriteJob | IngestJob | DetectJob;
+export type ImportJob = WriteJob | IngestJob | DetectJob;
 
 /** The pairs of one `Write` stream. Times here are monotonic. */
 export interface Upload {

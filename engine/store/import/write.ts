@@ -14,20 +14,21 @@ import { readStream } from "../../protocol/stream.ts";
 import { isLeader, leader } from "../../raft/query.ts";
 import type { DiskFailure, DiskOperation } from "../../storage/disk.ts";
 import { tableFile } from "../../storage/table/file.ts";
-import { stepDisk } from "../disk.ts";
-import { isDiskFull } from "../space/disk-full.ts";
-import { type StoreTurn, takeTicket } from "../turn.ts";
+import { stepDisk } from "../disk/io.ts";
+import { isDiskFull } from "../flow/disk-full.ts";
+import { takeTicket } from "../context.ts";
 import { abort, end, finish, keepUpload, setJob, uploadsOf } from "./jobs.ts";
 import { encodeFrames } from "./staging-file.ts";
 import type { Upload, WriteJob } from "./state.ts";
-import { apiVersionOf } from "../api-version.ts";
+import { apiVersionOf } from "../admission/api-version.ts";
+import type { ImportTurn } from "./turn.ts";
 
 const MAX_UPLOADS = 1024;
 const UUID_BYTES = 16;
 /** What a log entry needs for one pair, besides the value and two copies of the key. */
 const PAIR_OVERHEAD_BYTES = 128;
 
-export function beginWrite(turn: StoreTurn, stream: Ticket, { chunk }: WriteRequest): void {
+export function beginWrite(turn: ImportTurn, stream: Ticket, { chunk }: WriteRequest): void {
   const meta = chunk?.case === "meta" ? chunk.value : undefined;
   if (meta?.uuid.length !== UUID_BYTES || ![0, apiVersionOf(turn)].includes(meta.apiVersion)) {
     const text = `the first message must be a meta with the store's API version and a ${UUID_BYTES}-byte uuid`;
@@ -51,7 +52,7 @@ export function beginWrite(turn: StoreTurn, stream: Ticket, { chunk }: WriteRequ
   readNext(turn, { type: "write", stream, awaits: undefined, activeAt, upload, stages });
 }
 
-export function onWriteMessage(turn: StoreTurn, job: WriteJob, { chunk }: WriteRequest): void {
+export function onWriteMessage(turn: ImportTurn, job: WriteJob, { chunk }: WriteRequest): void {
   if (chunk?.case !== "batch") return abort(turn, job, INVALID_ARGUMENT, "a batch is expected");
   const { pairs } = chunk.value;
   if (pairs.length === 0) return readNext(turn, job);
@@ -73,26 +74,26 @@ export function onWriteMessage(turn: StoreTurn, job: WriteJob, { chunk }: WriteR
 }
 
 /** Handles the result of a file write, if it belongs to an upload. */
-export function onStaged(turn: StoreTurn, ticket: Ticket, failure: DiskFailure | undefined): void {
+export function onStaged(turn: ImportTurn, ticket: Ticket, failure: DiskFailure | undefined): void {
   const job = turn.imports.jobs.find(({ awaits }) => awaits === ticket);
   if (job?.type !== "write") return;
   if (failure === undefined) readNext(turn, job);
   else abort(turn, job, UNAVAILABLE, `the staging file cannot be written: ${failure}`);
 }
 
-export function finishWrite(turn: StoreTurn, { stream, upload }: WriteJob): void {
+export function finishWrite(turn: ImportTurn, { stream, upload }: WriteJob): void {
   if (upload.file !== undefined) keepUpload(turn, upload);
   const meta = { ...upload.meta, cfName: "write", length: upload.bytes };
   const response = WriteResponse.make({ metas: upload.keys === undefined ? [] : [meta] });
   finish(turn, stream, { method: "Write", response });
 }
 
-function readNext(turn: StoreTurn, job: WriteJob): void {
+function readNext(turn: ImportTurn, job: WriteJob): void {
   setJob(turn, { ...job, awaits: undefined, activeAt: turn.now.monotonicMs });
   turn.effects.push(readStream(job.stream));
 }
 
-function problemOf(turn: StoreTurn, upload: Upload, batch: WriteBatch): string | undefined {
+function problemOf(turn: ImportTurn, upload: Upload, batch: WriteBatch): string | undefined {
   const { maxKeyBytes, maxEntryBytes } = turn.config;
   const { commitTs, pairs } = batch;
   if (commitTs === 0n || commitTs === MAX_TIMESTAMP) return `commit_ts ${commitTs} is invalid`;

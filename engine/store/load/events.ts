@@ -3,13 +3,13 @@ import type { Key } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
-import type { StoreTurn } from "../turn.ts";
 import type { StoreInput } from "../types.ts";
 import type { FlowEvent } from "./state.ts";
+import type { LoadTurn } from "./turn.ts";
 
 type Events = FlowEvent | undefined;
 
-export function recordFlow(turn: StoreTurn, inputs: readonly StoreInput[]): void {
+export function recordFlow(turn: LoadTurn, inputs: readonly StoreInput[]): void {
   if (!allows(turn.level, "scheduling") || !turn.disk.opened) return;
   let { events } = turn.load;
   // With API version 2, raw keys are stored encoded like transactional ones.
@@ -55,11 +55,11 @@ function withRequest(
     case "RawDelete":
       return event("write", undefined, 1, request.key.length);
     case "RawBatchPut":
-      return event("write", undefined, request.pairs.length, bytesOf(request.pairs));
+      return event("write", undefined, request.pairs.length, pairBytes(request.pairs));
     case "KvPrewrite":
     case "KvPessimisticLock":
     case "KvFlush":
-      return event("write", undefined, request.mutations.length, bytesOf(request.mutations));
+      return event("write", undefined, request.mutations.length, pairBytes(request.mutations));
     case "RawBatchDelete":
     case "KvCommit":
     case "KvBatchRollback":
@@ -90,11 +90,11 @@ function withReply(previous: Events, ticket: Ticket, { method, response }: TikvR
       return result(1, response.value.length);
     case "RawScan":
     case "RawBatchScan":
-      return result(response.kvs.length, bytesOf(response.kvs));
+      return result(response.kvs.length, pairBytes(response.kvs));
     case "RawBatchGet":
     case "KvBatchGet":
     case "KvScan":
-      return result(response.pairs.length, bytesOf(response.pairs));
+      return result(response.pairs.length, pairBytes(response.pairs));
     case "Coprocessor": {
       const scanned = response.execDetailsV2?.scanDetailV2;
       return result(scanned?.processedVersions ?? 0, scanned?.processedVersionsSize ?? 0);
@@ -104,7 +104,7 @@ function withReply(previous: Events, ticket: Ticket, { method, response }: TikvR
   }
 }
 
-function bytesOf(pairs: readonly { readonly key: Key; readonly value: Uint8Array }[]): number {
+function pairBytes(pairs: readonly { readonly key: Key; readonly value: Uint8Array }[]): number {
   let bytes = 0;
   for (const { key, value } of pairs) bytes += key.length + value.length;
   return bytes;

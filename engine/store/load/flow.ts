@@ -4,14 +4,14 @@ import { allows } from "../../base/features.ts";
 import type { RegionId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.ts";
-import type { StoreTurn } from "../turn.ts";
 import { splitByLoad, withSamples } from "./split.ts";
 import type { Counters, FlowEvent } from "./state.ts";
+import type { LoadTurn } from "./turn.ts";
 
 const MAX_OPEN_READS = 1024;
 const MAX_REPORTED_REGIONS = 128;
 
-export function sumFlow(turn: StoreTurn): void {
+export function sumFlow(turn: LoadTurn): void {
   const { events: newest, window, health } = turn.load;
   if (newest === undefined) return;
   const events: FlowEvent[] = [];
@@ -65,12 +65,12 @@ export function sumFlow(turn: StoreTurn): void {
  * The load fields of a store heartbeat. Once a heartbeat interval has passed, they include the
  * flow, a new window begins, and regions that were read too much are split.
  */
-export function takeLoadStats(turn: StoreTurn): Partial<StoreStats> {
+export function takeLoadStats(turn: LoadTurn): Partial<StoreStats> {
   if (!allows(turn.level, "scheduling")) return {};
   const { events, window, health } = turn.load;
   const slowScore = Math.round(health.slowScore);
   const nowMs = turn.now.monotonicMs;
-  const intervalMs = Math.max(turn.before.config.storeHeartbeatMs, 1000);
+  const intervalMs = Math.max(turn.settings.storeHeartbeatMs, 1000);
   const elapsedMs = window.sinceMs === undefined ? intervalMs : nowMs - window.sinceMs;
   if (elapsedMs < intervalMs) return { slowScore };
   const all = Array.from(tree.entries(window.regions), ([, counters]) => counters).sort(

@@ -4,19 +4,19 @@
  * lowers it by one.
  */
 import type { HealthFeedback } from "../../protocol/gen/kvrpcpb.ts";
-import type { StoreState } from "../state.ts";
-import type { StoreTurn } from "../turn.ts";
-import { DEFAULT_LOAD } from "./state.ts";
+import { DEFAULT_LOAD } from "../defaults.ts";
+import type { LoadTurn } from "./turn.ts";
+import type { Uses } from "../context.ts";
 
 const INSPECTIONS_PER_ROUND = 30;
 /** So many timeouts in a round double the score. */
 const DOUBLING_TIMEOUTS = 3;
 const MAX_SCORE = 100;
 
-export function inspectDisk(turn: StoreTurn): void {
+export function inspectDisk(turn: LoadTurn): void {
   const { events, window, health } = turn.load;
   const inspectedAt = turn.now.monotonicMs;
-  const { load = DEFAULT_LOAD, tickMs } = turn.before.config;
+  const { load = DEFAULT_LOAD, tickMs } = turn.settings;
   const elapsedMs = inspectedAt - health.inspectedAt;
   if (elapsedMs < load.inspectMs) return;
   // A process that did not run could not see its write complete.
@@ -42,10 +42,10 @@ export function inspectDisk(turn: StoreTurn): void {
 /** The sequence number grows with each inspection, and across restarts. */
 export const healthFeedback = ({
   identity,
-  startedSeconds,
+  pd,
   load: { health },
-}: StoreState): HealthFeedback => ({
+}: Pick<Uses<LoadTurn>, "identity" | "pd" | "load">): HealthFeedback => ({
   storeId: identity?.store ?? 0,
-  feedbackSeqNo: startedSeconds * 1000 + health.inspections,
+  feedbackSeqNo: pd.startedSeconds * 1000 + health.inspections,
   slowScore: Math.round(health.slowScore),
 });

@@ -8,15 +8,10 @@ import { ceilMemcomparable, encodeMemcomparable } from "../../base/memcomparable
 import { isLeader } from "../../raft/query.ts";
 import { containsKey } from "../../region/descriptor.ts";
 import { wakeForRequest } from "../../region/wake.ts";
-import { splitAt } from "../sizes.ts";
-import type { StoreTurn } from "../turn.ts";
-import {
-  type Counters,
-  DEFAULT_LOAD,
-  type FlowEvent,
-  type FlowWindow,
-  type SplitCandidate,
-} from "./state.ts";
+import { splitAt } from "../split/checker.ts";
+import type { Counters, FlowEvent, FlowWindow, SplitCandidate } from "./state.ts";
+import { DEFAULT_LOAD } from "../defaults.ts";
+import type { LoadTurn } from "./turn.ts";
 
 type Candidates = FlowWindow["candidates"];
 
@@ -26,7 +21,7 @@ const MIN_SAMPLES = 20;
 const MAX_SAMPLES = 256;
 
 export function withSamples(
-  turn: StoreTurn,
+  turn: LoadTurn,
   candidates: Candidates,
   events: readonly FlowEvent[],
 ): Candidates {
@@ -50,12 +45,12 @@ export function withSamples(
 
 /** Splits the regions that have been busy for long enough. Returns those to keep sampling. */
 export function splitByLoad(
-  turn: StoreTurn,
+  turn: LoadTurn,
   flows: readonly Counters[],
   elapsedMs: number,
 ): Candidates {
   const { splitQps, splitBytesPerSecond, detectMs, splitBalance } =
-    turn.before.config.load ?? DEFAULT_LOAD;
+    turn.settings.load ?? DEFAULT_LOAD;
   const nowMs = turn.now.monotonicMs;
   const exceeds = (count: number, rate: number): boolean =>
     rate > 0 && count * 1000 >= rate * elapsedMs;
@@ -71,9 +66,9 @@ export function splitByLoad(
       samples: [],
     };
     const samples = candidate.samples.filter((key) => containsKey(replica.region, key));
-    const border =
-      nowMs - candidate.sinceMs >= detectMs ? balancedBorder(samples, splitBalance) : undefined;
-    if (border === undefined || !splitAt(turn, wakeForRequest(turn, replica), [border])) {
+    const boundary =
+      nowMs - candidate.sinceMs >= detectMs ? balancedSplitKey(samples, splitBalance) : undefined;
+    if (boundary === undefined || !splitAt(turn, wakeForRequest(turn, replica), [boundary])) {
       next.set(region, candidate);
       continue;
     }
@@ -89,16 +84,16 @@ export function splitByLoad(
 }
 
 /** The encoded key that divides `samples` most evenly, if the sides differ by at most `balance`. */
-export function balancedBorder(samples: readonly Key[], balance: number): Key | undefined {
+export function balancedSplitKey(samples: readonly Key[], balance: number): Key | undefined {
   if (samples.length < MIN_SAMPLES) return undefined;
   const sorted = samples.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));
   let best: Key | undefined;
   let least = balance * sorted.length;
   let before = 0;
-  for (const border of sorted.map(ceilMemcomparable)) {
-    while (before < sorted.length && sorted[before]! < border) before += 1;
+  for (const boundary of sorted.map(ceilMemcomparable)) {
+    while (before < sorted.length && sorted[before]! < boundary) before += 1;
     const difference = Math.abs(2 * before - sorted.length);
-    if (difference <= least && difference < sorted.length) [best, least] = [border, difference];
+    if (difference <= least && difference < sorted.length) [best, least] = [boundary, difference];
   }
   return best;
 }

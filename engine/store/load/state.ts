@@ -4,26 +4,6 @@ import type { Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 
-export interface LoadConfig {
-  /** A region is split when its reads exceed either rate for `detectMs`. 0 switches a rate off. */
-  readonly splitQps: number;
-  readonly splitBytesPerSecond: number;
-  readonly detectMs: number;
-  /** The most that the two sides of a split may differ, as a part of all sampled reads. */
-  readonly splitBalance: number;
-  /** A log write that takes longer counts towards the slow score. */
-  readonly inspectMs: number;
-}
-
-/** TiKV's defaults. */
-export const DEFAULT_LOAD: LoadConfig = {
-  splitQps: 3000,
-  splitBytesPerSecond: 30 << 20,
-  detectMs: 10_000,
-  splitBalance: 0.25,
-  inspectMs: 100,
-};
-
 export interface Load {
   /** Since the last tick, newest first. A list, so that a request costs one allocation. */
   readonly events: FlowEvent | undefined;

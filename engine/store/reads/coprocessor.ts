@@ -7,13 +7,13 @@ import { snapshotOf } from "../../mvcc/read/snapshot.ts";
 import type { Request } from "../../protocol/gen/coprocessor.ts";
 import { isLeader } from "../../raft/query.ts";
 import { containsKey, idOf } from "../../region/descriptor.ts";
-import type { StoreTurn } from "../turn.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
 import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import type { ReadsTurn } from "./turn.ts";
 
 /** Runs one slice. `isNew`: the task's snapshot was taken just now. */
 export function runCoprocessor(
-  turn: StoreTurn,
+  turn: ReadsTurn,
   task: ReadTask,
   request: Request,
   isNew: boolean,
@@ -21,7 +21,7 @@ export function runCoprocessor(
   const { monotonicMs } = turn.now;
   const running = task.running ?? { job: startJob(turn, task, request, isNew), since: monotonicMs };
   const { job, since } = running;
-  const response = job.run(turn.staged.work.config.sliceWork, monotonicMs - since);
+  const response = job.run(turn.work.config.sliceWork, monotonicMs - since);
   if (job.fault !== undefined) {
     turn.effects.push({
       type: "log",
@@ -35,11 +35,11 @@ export function runCoprocessor(
     : { type: "done", work: job.work, reply: { method: "Coprocessor", response } };
 }
 
-function startJob(turn: StoreTurn, task: ReadTask, request: Request, isNew: boolean): Job {
+function startJob(turn: ReadsTurn, task: ReadTask, request: Request, isNew: boolean): Job {
   const { context, startTs } = request;
   const { region } = task;
-  const { concurrency } = turn.transactions;
-  const { config, ports } = turn.staged.work;
+  const { concurrency } = turn.timestamps;
+  const { config, ports } = turn.work;
   const snapshot = snapshotOf(context, startTs);
   // Admission has checked in-memory locks only for the request's ranges. Other keys need the
   // leader's locks as they were when the snapshot was taken.
@@ -65,14 +65,14 @@ function startJob(turn: StoreTurn, task: ReadTask, request: Request, isNew: bool
   });
 }
 
-const scanReader = ({ tables }: StoreTurn): TableReader => ({
+const scanReader = ({ tables }: ReadsTurn): TableReader => ({
   get: (table, key) => tables.get(table, key),
   ceiling: (table, key) => tables.ceiling(table, key),
   cursor: (table) => tables.scanCursor(table),
   mayContain: (table, key) => tables.mayContain(table, key),
 });
 
-function isLeading(turn: StoreTurn, { region }: ReadTask): boolean {
+function isLeading(turn: ReadsTurn, { region }: ReadTask): boolean {
   const replica = turn.replicas.get(idOf(region));
   return replica !== undefined && isLeader(replica.raft);
 }

@@ -2,12 +2,12 @@
 import type { Older } from "../../storage/lsm/reading/stack.ts";
 import type { Memtable, Stack } from "../../storage/lsm/types.ts";
 import { COLUMN_FAMILIES } from "../../storage/types.ts";
-import { stepDisk } from "../disk.ts";
-import type { StoreTurn } from "../turn.ts";
+import { stepDisk } from "../disk/io.ts";
 import type { ReadTask } from "./task.ts";
+import type { ReadsTurn } from "./turn.ts";
 
 /** Keeps the files that `tasks` read from being deleted, and releases all others. */
-export function pinTables(turn: StoreTurn, tasks: readonly ReadTask[]): readonly Older[] {
+export function pinTables(turn: ReadsTurn, tasks: readonly ReadTask[]): readonly Older[] {
   const pinned: Older[] = [];
   for (const { snapshot } of tasks) {
     if (!includes(pinned, snapshot.stack)) pinned.push(snapshot.stack);

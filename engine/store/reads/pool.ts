@@ -17,8 +17,8 @@ import {
 import type { Replica } from "../../region/replica.ts";
 import { tooOld } from "../../region/safe-point.ts";
 import { reply } from "../../region/turn.ts";
-import { answerError, deadlineOf } from "../admission.ts";
-import type { StoreTurn } from "../turn.ts";
+import { answerError } from "../admission/errors.ts";
+import { deadlineOf } from "../admission/checks.ts";
 import { runCoprocessor } from "./coprocessor.ts";
 import { withExecDetails } from "./details.ts";
 import { overMemoryLimit, pinTables } from "./pins.ts";
@@ -26,6 +26,7 @@ import { START } from "./slice.ts";
 import { takeSnapshot } from "./snapshot.ts";
 import { EMPTY_POOL } from "./state.ts";
 import { isMvcc, type ReadTask, runTask } from "./task.ts";
+import type { ReadsTurn } from "./turn.ts";
 
 const MAX_TASKS = 16_384;
 /** The deadline of a read that names none. */
@@ -34,7 +35,7 @@ const BACKOFF_MS = 100;
 
 /** Starts a read of what `replica` has applied by now. */
 export function startRead(
-  turn: StoreTurn,
+  turn: ReadsTurn,
   replica: Replica,
   ticket: Ticket,
   call: ReadTask["call"],
@@ -45,7 +46,7 @@ export function startRead(
   const isTransactional = isMvcc(call);
   const refusal = isTransactional ? tooOld(turn, region.id, call) : undefined;
   if (refusal !== undefined) return reply(turn, ticket, refusal);
-  const { work } = turn.staged;
+  const { work } = turn;
   let task: ReadTask | undefined = {
     ticket,
     call,
@@ -59,7 +60,7 @@ export function startRead(
     parts: undefined,
     bytes: 0,
   };
-  const { stepWork, replyBytes } = turn.staged.work.config;
+  const { stepWork, replyBytes } = turn.work.config;
   const unstarted = task;
   if (work.newReads < stepWork) task = run(turn, task, "newReads");
   if (task === undefined) return;
@@ -73,10 +74,10 @@ export function startRead(
 }
 
 /** Continues suspended reads in turn until the budget of the step is spent. */
-export function resumeReads(turn: StoreTurn): void {
-  const { work } = turn.staged;
+export function resumeReads(turn: ReadsTurn): void {
+  const { work } = turn;
   if (!work.resumes || turn.readPool.tasks.length === 0) return;
-  const { resumeWork, replyBytes } = turn.staged.work.config;
+  const { resumeWork, replyBytes } = turn.work.config;
   const queue = withoutAbandoned(turn, turn.readPool.tasks);
   // When partial replies fill their memory, the largest finishes first.
   const isFull = heldBytes(queue) >= replyBytes;
@@ -96,9 +97,9 @@ export function resumeReads(turn: StoreTurn): void {
 }
 
 /** Queues what this step has suspended, and asks the driver for another step. */
-export function yieldIfSuspended(turn: StoreTurn): void {
+export function yieldIfSuspended(turn: ReadsTurn): void {
   const { readPool: pool } = turn;
-  const { suspendedReads, suspendedWrites, resumes } = turn.staged.work;
+  const { suspendedReads, suspendedWrites, resumes } = turn.work;
   if (pool === EMPTY_POOL && suspendedReads.length + suspendedWrites.length === 0) return;
   const tasks = withoutAbandoned(turn, [...pool.tasks, ...suspendedReads]);
   const writes = [...pool.writes, ...suspendedWrites];
@@ -109,10 +110,10 @@ export function yieldIfSuspended(turn: StoreTurn): void {
 }
 
 /** At every tick: fails the oldest reads if their snapshots hold too much memory. */
-export function limitSnapshots(turn: StoreTurn): void {
+export function limitSnapshots(turn: ReadsTurn): void {
   const { tasks, pinned } = turn.readPool;
   if (pinned.length < 2) return;
-  const over = overMemoryLimit(turn.data.current(), tasks, turn.staged.work.config.replyBytes);
+  const over = overMemoryLimit(turn.data.current(), tasks, turn.work.config.replyBytes);
   for (const task of over) {
     fail(turn, task, serverIsBusy("snapshots of long reads hold too much memory", BACKOFF_MS));
   }
@@ -121,15 +122,15 @@ export function limitSnapshots(turn: StoreTurn): void {
 
 /** Runs one slice. Returns the rest of the task, or undefined if it has been answered. */
 function run(
-  turn: StoreTurn,
+  turn: ReadsTurn,
   task: ReadTask,
   account: "newReads" | "resumedReads",
 ): ReadTask | undefined {
   const result =
     task.call.method === "Coprocessor"
       ? runCoprocessor(turn, task, task.call.request, account === "newReads")
-      : runTask(task, turn.tables, turn.staged.work.config);
-  turn.staged.work[account] += result.work;
+      : runTask(task, turn.tables, turn.work.config);
+  turn.work[account] += result.work;
   const { monotonicMs } = turn.now;
   if (!isSound(turn)) fail(turn, task, regionNotFound(task.region.id));
   else if (result.type === "done")
@@ -138,8 +139,8 @@ function run(
   return undefined;
 }
 
-function withoutAbandoned(turn: StoreTurn, tasks: readonly ReadTask[]): ReadTask[] {
-  const { cancelled } = turn.staged.work;
+function withoutAbandoned(turn: ReadsTurn, tasks: readonly ReadTask[]): ReadTask[] {
+  const { cancelled } = turn.work;
   return tasks.filter((task) => {
     if (cancelled?.has(task.ticket) === true) fail(turn, task, staleCommand());
     else if (turn.now.monotonicMs >= task.deadlineAt) fail(turn, task, deadlineExceeded());
@@ -148,7 +149,7 @@ function withoutAbandoned(turn: StoreTurn, tasks: readonly ReadTask[]): ReadTask
   });
 }
 
-function regionChange(turn: StoreTurn, { region }: ReadTask): RegionError | undefined {
+function regionChange(turn: ReadsTurn, { region }: ReadTask): RegionError | undefined {
   const replica = turn.replicas.get(idOf(region));
   if (replica === undefined || replica.damaged !== undefined) return regionNotFound(region.id);
   const isSame = epochOf(replica.region).version === epochOf(region).version;
@@ -158,5 +159,5 @@ function regionChange(turn: StoreTurn, { region }: ReadTask): RegionError | unde
 const heldBytes = (tasks: readonly ReadTask[]): number =>
   tasks.reduce((sum, { bytes }) => sum + bytes, 0);
 
-const fail = (turn: StoreTurn, { ticket, call }: ReadTask, error: RegionError): void =>
+const fail = (turn: ReadsTurn, { ticket, call }: ReadTask, error: RegionError): void =>
   answerError(turn, ticket, call, error);

@@ -9,8 +9,10 @@ import { stackView } from "../../storage/lsm/reading/view.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
 import type { ReadBudget } from "../../storage/read-budget.ts";
 import type { KvView } from "../../storage/view.ts";
-import { locksForRead } from "../scheduler/memory.ts";
-import type { StoreTurn } from "../turn.ts";
+import { locksForRead } from "../locks/memory.ts";
+import type { ReadsTurn } from "./turn.ts";
+import { assert } from "../../base/assert.ts";
+import { isInitialized } from "../../region/descriptor.ts";
 
 /** A value. Beyond the step that took it, its tables must be pinned (`pins.ts`). */
 export interface RegionSnapshot {
@@ -23,7 +25,8 @@ export interface RegionSnapshot {
   readonly nowSeconds: number;
 }
 
-export function takeSnapshot(turn: StoreTurn, replica: Replica, isMvcc: boolean): RegionSnapshot {
+export function takeSnapshot(turn: ReadsTurn, replica: Replica, isMvcc: boolean): RegionSnapshot {
+  assert(isInitialized(replica.region), "only an initialized replica is read");
   return {
     stack: turn.data.current(),
     locks: isMvcc ? locksForRead(turn, replica) : undefined,

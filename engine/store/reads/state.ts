@@ -4,25 +4,8 @@ import type { EvalPorts } from "../../coprocessor/expression/ports.ts";
 import { NO_PORTS } from "../../coprocessor/no-ports.ts";
 import type { Older } from "../../storage/lsm/reading/stack.ts";
 import type { ReadTask } from "./task.ts";
-import type { StoreConfig } from "../types.ts";
-
-export interface ReadConfig {
-  /** Work after which a request lets others run. */
-  readonly sliceWork: number;
-  /** Work per step, each for new reads, new writes and suspended writes. */
-  readonly stepWork: number;
-  /** Work per step for suspended reads. A point read waits this long during a scan. */
-  readonly resumeWork: number;
-  /** Largest reply. Also bounds the partial replies, and the flushed memtables, that reads hold. */
-  readonly replyBytes: number;
-}
-
-export const defaultReads = (memoryBytes: number): ReadConfig => ({
-  sliceWork: 256 << 10,
-  stepWork: 2 << 20,
-  resumeWork: 512 << 10,
-  replyBytes: Math.min(Math.max(Math.floor(memoryBytes / 8), 64 << 20), 1 << 30),
-});
+import type { StoreConfig, ReadConfig } from "../types.ts";
+import { defaultReads } from "../defaults.ts";
 
 export interface ReadPool {
   /** Suspended reads, next to run first. */

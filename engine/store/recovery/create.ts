@@ -14,10 +14,10 @@ import { raftConfig } from "../../region/raft-config.ts";
 import { newReplica, regionId } from "../../region/replica.ts";
 import { encodeHead } from "../../region/snapshot/head.ts";
 import { INITIAL_INDEX, INITIAL_TERM } from "../../region/split.ts";
-import type { StoreTurn } from "../turn.ts";
+import type { RecoveryTurn } from "./turn.ts";
 
 /** All in one log batch, because one replica may supply several regions. */
-export function createRegions(turn: StoreTurn, regions: readonly Region[]): void {
+export function createRegions(turn: RecoveryTurn, regions: readonly Region[]): void {
   const retired: Region[] = [];
   for (const region of regions) {
     const old = turn.replicas.overlapping(region.startKey, region.endKey);
@@ -33,14 +33,14 @@ export function createRegions(turn: StoreTurn, regions: readonly Region[]): void
 }
 
 /** Deletes the data in the range of `old` that no replica owns. */
-export function clearUnowned(turn: StoreTurn, old: Region): void {
+export function clearUnowned(turn: RecoveryTurn, old: Region): void {
   const owned = turn.replicas
     .overlapping(old.startKey, old.endKey)
     .map(({ region }) => keyRangeOf(region));
   for (const gap of gapsIn(keyRangeOf(old), owned)) clearRange(turn, gap.start, gap.end);
 }
 
-function createRegion(turn: StoreTurn, region: Region): void {
+function createRegion(turn: RecoveryTurn, region: Region): void {
   const [peer] = region.peers;
   assert(peer?.storeId === turn.store, "a recovered region has its voter on this store");
   const id = idOf(region);
@@ -65,7 +65,7 @@ function createRegion(turn: StoreTurn, region: Region): void {
       configuration,
     }),
   );
-  turn.started.push({ region: id, campaign: true });
+  turn.events.push({ type: "created", region: id, campaign: true });
   turn.wantsFreeze = true;
   turn.effects.push({
     type: "log",

@@ -23,12 +23,12 @@ import {
 } from "../../region/replica.ts";
 import { withoutExtraction } from "../../region/snapshot/extraction.ts";
 import { withoutIncoming } from "../../region/snapshot/receive.ts";
-import { markChanged } from "../../region/turn.ts";
 import { wake } from "../../region/wake.ts";
-import type { StoreTurn } from "../turn.ts";
+import type { RecoveryTurn } from "./turn.ts";
+import type { Turn } from "../../region/turn.ts";
 
 /** Does nothing before the replica's last split is flushed: a restart replays no detached log. */
-export function detach(turn: StoreTurn, found: Replica): void {
+export function detach(turn: RecoveryTurn, found: Replica): void {
   if (!canLeave(turn, found)) return;
   const source = absorbedSource(turn, found);
   if (source !== undefined && !isDetached(source)) return detach(turn, source);
@@ -37,7 +37,7 @@ export function detach(turn: StoreTurn, found: Replica): void {
   abandon(turn, replica, "unsafe recovery has stopped the replica", regionNotFound(region));
   turn.records.push({ type: "append", region, hardState: detachedHardState(replica), entries: [] });
   turn.replicas.put(withStoppedRaft(turn, withReplica(replica, { pending: [], reads: [] })));
-  markChanged(turn, region);
+  turn.events.push({ type: "role_changed", region });
   turn.effects.push({
     type: "log",
     level: "warn",
@@ -50,16 +50,15 @@ export function detach(turn: StoreTurn, found: Replica): void {
  * Only the data changes. Splits, merges and membership changes happen in a scratch registry, so
  * that they void the same entries as on other replicas, but create and destroy nothing.
  */
-export function applyRemainingLog(turn: StoreTurn, replica: Replica): void {
+export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
   const { log } = replica.raft;
   const replicas = new Registry(noReplicas());
-  const scratch: StoreTurn = {
+  const scratch: Turn = {
     ...turn,
     replicas,
     records: [],
     effects: [],
-    started: [],
-    changedRegions: undefined,
+    events: [],
   };
   const source = absorbedSource(turn, replica);
   if (source !== undefined) replicas.put(withReplica(source, { flushed: source.applied }));
@@ -78,7 +77,7 @@ export function applyRemainingLog(turn: StoreTurn, replica: Replica): void {
 /**
  * The local source of a merge whose commit is in the log of `target`, and not in its descriptor.
  */
-export function absorbedSource(turn: StoreTurn, target: Replica): Replica | undefined {
+export function absorbedSource(turn: RecoveryTurn, target: Replica): Replica | undefined {
   const source = localSource(turn, target);
   if (source === undefined || source.damaged !== undefined) return undefined;
   const { log } = target.raft;
@@ -96,7 +95,7 @@ const detachedHardState = ({ raft }: Replica): HardState => ({
   commit: raft.log.base,
 });
 
-function withStoppedRaft(turn: StoreTurn, replica: Replica): Replica {
+function withStoppedRaft(turn: RecoveryTurn, replica: Replica): Replica {
   const {
     applied,
     configuration,

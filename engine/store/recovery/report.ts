@@ -9,11 +9,11 @@ import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { isDetached } from "../../region/detached.ts";
 import { type Replica, storeOf } from "../../region/replica.ts";
 import { isHibernating, raftWithContact } from "../../region/wake.ts";
-import type { StoreTurn } from "../turn.ts";
 import { absorbedSource } from "./detach.ts";
+import type { RecoveryTurn } from "./turn.ts";
 
 export const reportReplicas = (
-  turn: StoreTurn,
+  turn: RecoveryTurn,
   survivors: readonly number[],
 ): readonly ReplicaReport[] =>
   turn.replicas
@@ -21,7 +21,11 @@ export const reportReplicas = (
     .filter(({ region }) => isInitialized(region))
     .map((replica) => reportOf(turn, replica, survivors));
 
-function reportOf(turn: StoreTurn, replica: Replica, survivors: readonly number[]): ReplicaReport {
+function reportOf(
+  turn: RecoveryTurn,
+  replica: Replica,
+  survivors: readonly number[],
+): ReplicaReport {
   const { region, merge, raft } = replica;
   // The target of a merge stands for both ranges while it may take the source's, or has taken it.
   const reserved = merge?.phase === "reserved" ? merge.other : undefined;
@@ -38,7 +42,11 @@ function reportOf(turn: StoreTurn, replica: Replica, survivors: readonly number[
   };
 }
 
-function statusOf(turn: StoreTurn, replica: Replica, survivors: readonly number[]): ReplicaStatus {
+function statusOf(
+  turn: RecoveryTurn,
+  replica: Replica,
+  survivors: readonly number[],
+): ReplicaStatus {
   if (isDetached(replica)) return ReplicaStatus.DETACHED;
   const raft = isHibernating(turn, replica) ? raftWithContact(turn, replica) : replica.raft;
   const { index, configuration } = inForce(raft.history);

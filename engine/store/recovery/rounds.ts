@@ -16,14 +16,15 @@ import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { destroy } from "../../region/destroy.ts";
 import { isDetached } from "../../region/detached.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
-import { logRecords } from "../disk.ts";
-import { header } from "../header.ts";
-import { callPd, isPdCallPending } from "../pd-calls.ts";
-import type { StoreTurn } from "../turn.ts";
+import { logRecords } from "../disk/io.ts";
+import { header } from "../pd/header.ts";
+import { callPd, isPdCallPending } from "../pd/calls.ts";
 import { createRegions } from "./create.ts";
 import { applyRemainingLog, detach } from "./detach.ts";
 import { reportReplicas } from "./report.ts";
 import type { StoreRecovery } from "./state.ts";
+import type { RecoveryTurn } from "./turn.ts";
+import { registerAgain } from "../pd/registration.ts";
 
 const POLL_MS = 100;
 const REPLICAS_PER_PAGE = 512;
@@ -32,7 +33,7 @@ const MAX_REPLICAS = 64;
 const MAX_LOG_BYTES = 4 << 20;
 
 /** The response to a regular store heartbeat. */
-export function onRecoveryNotice(turn: StoreTurn, response: StoreHeartbeatResponse): void {
+export function onRecoveryNotice(turn: RecoveryTurn, response: StoreHeartbeatResponse): void {
   if (response.removedAsFailed) {
     turn.effects.push({
       type: "stop",
@@ -43,26 +44,26 @@ export function onRecoveryNotice(turn: StoreTurn, response: StoreHeartbeatRespon
     const reason = `a copy of this store's directory has registered at ${response.supersededBy}. Only one may run: give a new store an empty directory`;
     turn.effects.push({ type: "stop", reason });
   } else if (response.mustRegister) {
-    turn.pd.registration = { type: "put_store" };
+    registerAgain(turn);
   } else if (response.recovery !== undefined) {
-    turn.pd.recovery ??= { type: "reporting", round: 0, replicas: [], offset: 0, dueMs: 0 };
+    turn.recovery ??= { type: "reporting", round: 0, replicas: [], offset: 0, dueMs: 0 };
   }
 }
 
 /** The response to a page of the report. */
-export function onRecoveryPlan(turn: StoreTurn, plan: RecoveryPlan | undefined): void {
-  const { recovery } = turn.pd;
+export function onRecoveryPlan(turn: RecoveryTurn, plan: RecoveryPlan | undefined): void {
+  const { recovery } = turn;
   assert(recovery?.type === "reporting", "only a reporting store asks for a plan");
-  if (plan === undefined) turn.pd.recovery = undefined;
-  else if (plan.round === recovery.round) turn.pd.recovery = { ...recovery, offset: plan.received };
+  if (plan === undefined) turn.recovery = undefined;
+  else if (plan.round === recovery.round) turn.recovery = { ...recovery, offset: plan.received };
   else if (plan.round !== 0 && plan.create.every((region) => isOwn(turn, region)))
-    turn.pd.recovery = { type: "executing", plan };
+    turn.recovery = { type: "executing", plan };
 }
 
-const isOwn = ({ store }: StoreTurn, { peers }: Region): boolean => peers[0]?.storeId === store;
+const isOwn = ({ store }: RecoveryTurn, { peers }: Region): boolean => peers[0]?.storeId === store;
 
-export function tickRecovery(turn: StoreTurn): void {
-  const { recovery } = turn.pd;
+export function tickRecovery(turn: RecoveryTurn): void {
+  const { recovery } = turn;
   if (recovery === undefined) return;
   if (recovery.type === "reporting") return sendPage(turn, recovery);
   const { plan } = recovery;
@@ -78,15 +79,15 @@ export function tickRecovery(turn: StoreTurn): void {
       turn.replicas.overlapping(startKey, endKey).every(({ damaged }) => damaged === undefined);
     if (plan.create.every(isUsable)) createRegions(turn, plan.create);
     logRecords(turn);
-    turn.pd.recovery = { type: "syncing", plan, ticket: turn.lastTicket };
+    turn.recovery = { type: "syncing", plan, ticket: turn.lastTicket };
   } else if (turn.disk.unsynced.every(({ ticket }) => ticket >= recovery.ticket)) {
     const replicas = reportReplicas(turn, plan.survivors);
-    turn.pd.recovery = { type: "reporting", round: plan.round, replicas, offset: 0, dueMs: 0 };
+    turn.recovery = { type: "reporting", round: plan.round, replicas, offset: 0, dueMs: 0 };
   }
 }
 
 /** True once `regions` are detached, and tables hold the whole log of every detached replica. */
-function detachAndFlush(turn: StoreTurn, regions: ReadonlySet<number>): boolean {
+function detachAndFlush(turn: RecoveryTurn, regions: ReadonlySet<number>): boolean {
   const hasWork = (replica: Replica): boolean =>
     isDetached(replica)
       ? replica.damaged === undefined && replica.applied < replica.raft.log.last
@@ -108,7 +109,7 @@ function detachAndFlush(turn: StoreTurn, regions: ReadonlySet<number>): boolean 
 }
 
 function sendPage(
-  turn: StoreTurn,
+  turn: RecoveryTurn,
   recovery: Extract<StoreRecovery, { readonly type: "reporting" }>,
 ): void {
   const { round, replicas, offset, dueMs } = recovery;
@@ -116,7 +117,7 @@ function sendPage(
   if (now < dueMs || isPdCallPending(turn, { type: "recovery" })) return;
   const end = offset + REPLICAS_PER_PAGE;
   const last = end >= replicas.length;
-  turn.pd.recovery = { ...recovery, dueMs: last ? now + POLL_MS : now };
+  turn.recovery = { ...recovery, dueMs: last ? now + POLL_MS : now };
   const request = StoreHeartbeatRequest.make({
     header: header(turn),
     stats: StoreStats.make({ storeId: turn.store }),

@@ -3,29 +3,19 @@ import { epochOf } from "../../region/descriptor.ts";
 import { sizeOf } from "../../region/propose.ts";
 import { type PendingPart, type Replica, regionId } from "../../region/replica.ts";
 import type { KvOperation } from "../../storage/types.ts";
-import type { StoreTurn } from "../turn.ts";
-
-export interface Batch {
-  /** The region's version when the writes were evaluated. */
-  readonly version: number;
-  readonly entries: BatchEntry[];
-}
-
-interface BatchEntry {
-  readonly operations: KvOperation[];
-  readonly parts: PendingPart[];
-  bytes: number;
-}
+import type { SchedulerTurn } from "./turn.ts";
+import { assert } from "../../base/assert.ts";
 
 /**
  * Adds a command's operations. Commands share an entry up to `batchBytes` and are never divided.
  */
 export function addToBatch(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   replica: Replica,
   operations: readonly KvOperation[],
   part: PendingPart,
 ): void {
+  assert(operations.length > 0, "a batch has no empty commands");
   turn.staged.batches ??= new Map();
   const region = regionId(replica);
   const batch = turn.staged.batches.get(region) ?? {

@@ -6,12 +6,12 @@ import { ReadBudget } from "../../storage/read-budget.ts";
 import type { ColumnFamily } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
 import { budgetedView, takeSnapshot } from "../reads/snapshot.ts";
-import type { StoreTurn } from "../turn.ts";
-import { setRunning } from "./parts.ts";
+import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf } from "./state.ts";
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { type Part, partOf } from "../../mvcc/calls.ts";
+import { chargeWork, suspendWrite } from "../reads/work.ts";
 
 /**
  * Runs `read` on the current data. Returns undefined if it was interrupted: the write is then
@@ -20,7 +20,7 @@ import { type Part, partOf } from "../../mvcc/calls.ts";
  * while the region is closed can change its result.
  */
 export function readForWrite<T>(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   running: Running,
   replica: Replica,
   scanFamily: ColumnFamily | undefined,
@@ -30,14 +30,14 @@ export function readForWrite<T>(
   const { term } = replica.raft;
   const applied = replica.region.isInFlashback ? replica.applied : 0;
   const known = skipped?.term === term && skipped.applied === applied ? skipped.runs : undefined;
-  const budget = new ReadBudget(turn.staged.work.config.sliceWork, scanFamily, known);
+  const budget = new ReadBudget(turn.work.config.sliceWork, scanFamily, known);
   const result = read(budgetedView(takeSnapshot(turn, replica, true), turn.tables, budget), budget);
-  turn.staged.work.writes += budget.used;
+  chargeWork(turn, "writes", budget.used);
   if (!budget.interrupted) return result;
   if (isSound(turn)) {
     const next: Running = { ...running, skipped: { term, applied, runs: budget.skipped } };
     setRunning(turn, next);
-    turn.staged.work.suspendedWrites.push(ticket);
+    suspendWrite(turn, ticket);
   } else {
     turn.applyResults.push({ ticket, error: regionNotFound(running.region) });
   }
@@ -45,7 +45,11 @@ export function readForWrite<T>(
 }
 
 /** Finds the keys of the next part. A search that runs out of budget gives a part with fewer. */
-export function findPart(turn: StoreTurn, running: Running, replica: Replica): Part | undefined {
+export function findPart(
+  turn: SchedulerTurn,
+  running: Running,
+  replica: Replica,
+): Part | undefined {
   const { call, from = EMPTY_KEY } = running;
   const bounds = { start: replica.region.startKey, end: replica.region.endKey };
   const family = call.method === "KvFlashbackToVersion" ? "write" : "lock";
@@ -56,8 +60,8 @@ export function findPart(turn: StoreTurn, running: Running, replica: Replica): P
 }
 
 /** Ends a cancelled write at its next evaluation if it is scanning. Other writes run to the end. */
-export function cancelScan(turn: StoreTurn, ticket: Ticket): void {
-  const running = runningOf(turn.transactions, ticket);
+export function cancelScan(turn: SchedulerTurn, ticket: Ticket): void {
+  const running = runningOf(turn.scheduler, ticket);
   if (running === undefined) return;
   if (running.skipped === undefined && (running.from ?? EMPTY_KEY) === EMPTY_KEY) return;
   const next: Running = { ...running, deadlineAt: Number.NEGATIVE_INFINITY };

@@ -8,9 +8,8 @@
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
 import { allows } from "../../base/features.ts";
-import type { RegionId, StoreId, Ticket } from "../../base/ids.ts";
+import type { StoreId, Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
-import type { Tree } from "../../base/tree.ts";
 import { deleteRange } from "../../mvcc/command/delete-range.ts";
 import { rangeOf } from "../../mvcc/keys.ts";
 import {
@@ -22,50 +21,25 @@ import { UNAVAILABLE } from "../../protocol/status.ts";
 import { isLeader, leader } from "../../raft/query.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import type {
-  DestroyRangeCall,
   DestroyRangeMessage,
   DestroyRangeRequest,
   RegionVersion,
 } from "../../region/destroy-range-messages.ts";
 import { regionId, type Replica, storeOf } from "../../region/replica.ts";
 import { reply, type ApplyResult } from "../../region/turn.ts";
-import type { KvOperation } from "../../storage/types.ts";
-import { refuse } from "../admission.ts";
-import { type StoreTurn, takeTicket } from "../turn.ts";
+import { refuse } from "../admission/errors.ts";
+import { takeTicket } from "../context.ts";
 import { addToBatch } from "./batch.ts";
-import { onWritten } from "./memory.ts";
-import { setParts } from "./parts.ts";
+import type { SchedulerTurn } from "./turn.ts";
+import type { Destruction } from "./state.ts";
 
 /** How long a store waits for the stores to which it has forwarded a call. */
 const FORWARD_TIMEOUT_MS = 10_000;
 /** Tickets of forwarded calls lie above those of any driver, and below those of import batches. */
 const FIRST_FORWARDED_TICKET = 2 ** 51;
 
-/** The calls under way, by `idKey` of their ticket. */
-export type Destroying = Tree<Destruction>;
-
-interface Destruction {
-  readonly ticket: Ticket;
-  readonly call: DestroyRangeCall;
-  /** The store that has forwarded the call; undefined for a client's. */
-  readonly from: StoreId | undefined;
-  readonly regions: readonly RegionPart[];
-  /** How many of `regions` have not applied their entry yet. */
-  readonly left: number;
-  /** The stores that have not responded yet, and the monotonic time until which they may. */
-  readonly awaited: readonly StoreId[];
-  readonly deadlineAt: number;
-  /** The first error of any region, or empty. */
-  readonly problem: string;
-}
-
-interface RegionPart {
-  readonly region: RegionId;
-  readonly operations: readonly KvOperation[];
-}
-
 export function onUnsafeDestroyRange(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   ticket: Ticket,
   { startKey, endKey }: UnsafeDestroyRangeRequest,
 ): void {
@@ -102,19 +76,19 @@ export function onUnsafeDestroyRange(
 }
 
 export function onDestroyRangeMessage(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   from: StoreId,
   message: DestroyRangeMessage,
 ): void {
   if (message.type === "destroy_range_request") return onForwarded(turn, from, message);
-  const under = tree.get(turn.transactions.destroying, idKey(message.id));
+  const under = tree.get(turn.scheduler.destroying, idKey(message.id));
   if (under?.call.startKey !== message.startKey || under.call.endKey !== message.endKey) return;
   if (!under.awaited.includes(from)) return;
   const awaited = under.awaited.filter((store) => store !== from);
   update(turn, { ...under, awaited, problem: under.problem || message.error });
 }
 
-function onForwarded(turn: StoreTurn, from: StoreId, request: DestroyRangeRequest): void {
+function onForwarded(turn: SchedulerTurn, from: StoreId, request: DestroyRangeRequest): void {
   const { id, startKey, endKey, regions } = request;
   const led: Replica[] = [];
   let problem = "";
@@ -132,39 +106,36 @@ const canPropose = ({ raft, damaged }: Replica): boolean => isLeader(raft) && da
 
 /** Proposes the deletion in the regions of `led`. It is replicated like a `KvDeleteRange`. */
 function begin(
-  turn: StoreTurn,
-  under: Omit<Destruction, "regions" | "left" | "deadlineAt">,
+  turn: SchedulerTurn,
+  under: Omit<Destruction, "left" | "deadlineAt">,
   led: readonly Replica[],
 ): void {
   const { ticket, call } = under;
   const request = DeleteRangeRequest.make({ startKey: call.startKey, endKey: call.endKey });
-  const regions: RegionPart[] = [];
+  let left = 0;
   for (const replica of led) {
     const bounds = { start: replica.region.startKey, end: replica.region.endKey };
     const { operations } = deleteRange(request, bounds);
     if (operations.length === 0) continue;
     addToBatch(turn, replica, operations, { ticket, method: "KvDeleteRange", commands: 0 });
-    regions.push({ region: regionId(replica), operations });
+    left += 1;
   }
   const deadlineAt = turn.now.monotonicMs + FORWARD_TIMEOUT_MS;
-  update(turn, { ...under, regions, left: regions.length, deadlineAt });
+  update(turn, { ...under, left, deadlineAt });
 }
 
 /** Handles one region's apply result, unless the ticket belongs to another method. */
-export function onDestroyed(turn: StoreTurn, { ticket, error }: ApplyResult): void {
-  const under = tree.get(turn.transactions.destroying, idKey(ticket));
+export function onDestroyed(turn: SchedulerTurn, { ticket, error }: ApplyResult): void {
+  const under = tree.get(turn.scheduler.destroying, idKey(ticket));
   if (under === undefined) return;
   const left = under.left - 1;
   assert(left >= 0, "each region settles its part once");
-  if (left === 0) {
-    for (const { region, operations } of under.regions) onWritten(turn, region, operations);
-  }
   update(turn, { ...under, left, problem: under.problem || (error?.message ?? "") });
 }
 
 /** Stops waiting for other stores in the calls whose deadline is at or before `nowMs`. */
-export function expireDestructions(turn: StoreTurn, nowMs: number): void {
-  for (const [, under] of tree.entries(turn.transactions.destroying)) {
+export function expireDestructions(turn: SchedulerTurn, nowMs: number): void {
+  for (const [, under] of tree.entries(turn.scheduler.destroying)) {
     if (under.awaited.length === 0 || nowMs < under.deadlineAt) continue;
     const problem = under.problem || `store ${under.awaited[0]} has not confirmed the deletion`;
     update(turn, { ...under, awaited: [], problem });
@@ -172,20 +143,20 @@ export function expireDestructions(turn: StoreTurn, nowMs: number): void {
 }
 
 /** Keeps the call, or answers it if it waits for nothing more. */
-function update(turn: StoreTurn, under: Destruction): void {
-  const { destroying } = turn.transactions;
+function update(turn: SchedulerTurn, under: Destruction): void {
+  const { destroying } = turn.scheduler;
   const { ticket, call, from, problem } = under;
   if (under.left + under.awaited.length > 0) {
-    setParts(turn, { destroying: tree.set(destroying, idKey(ticket), under) });
+    turn.scheduler.destroying = tree.set(destroying, idKey(ticket), under);
     return;
   }
-  setParts(turn, { destroying: tree.remove(destroying, idKey(ticket)) });
+  turn.scheduler.destroying = tree.remove(destroying, idKey(ticket));
   if (from === undefined) return answerClient(turn, ticket, problem);
   const message = { type: "destroy_range_response", ...call, error: problem } as const;
   turn.effects.push({ type: "send", to: from, message });
 }
 
-function answerClient(turn: StoreTurn, ticket: Ticket, error: string): void {
+function answerClient(turn: SchedulerTurn, ticket: Ticket, error: string): void {
   const response = UnsafeDestroyRangeResponse.make({ error });
   reply(turn, ticket, { method: "UnsafeDestroyRange", response });
 }

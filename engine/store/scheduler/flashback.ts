@@ -20,7 +20,7 @@ import { flashbackNotPrepared, type RegionError } from "../../region/errors.ts";
 import { isClosedFor } from "../../region/flashback.ts";
 import type { Replica } from "../../region/replica.ts";
 import type { KvView } from "../../storage/view.ts";
-import type { StoreTurn } from "../turn.ts";
+import type { SchedulerTurn } from "./turn.ts";
 
 export type FlashbackCall = Extract<
   MvccWrite,
@@ -78,7 +78,7 @@ export function doneReply({ method }: FlashbackCall): TikvReply {
 
 /** Proposes the entry that closes the region for `call`, or opens it again. */
 export function proposeGate(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   replica: Replica,
   ticket: Ticket,
   call: FlashbackCall,

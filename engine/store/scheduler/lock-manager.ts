@@ -33,14 +33,13 @@ import {
   waitersAt,
   wake,
 } from "../../concurrency/wait-queues.ts";
-import { checkContext } from "../admission.ts";
+import { checkContext } from "../admission/checks.ts";
 import { regionErrorReply } from "../../region/errors.ts";
 import { reply } from "../../region/turn.ts";
-import type { StoreTurn } from "../turn.ts";
-import { setParts } from "./parts.ts";
 import { type Running, runningOf } from "./state.ts";
 import { locksShared } from "../../mvcc/command/pessimistic-lock.ts";
 import { lockInfoOf } from "../../mvcc/refusal.ts";
+import { type SchedulerTurn, setRunning } from "./turn.ts";
 
 type LockCall = Extract<Running["call"], { readonly method: "KvPessimisticLock" }>;
 
@@ -49,7 +48,7 @@ type LockCall = Extract<Running["call"], { readonly method: "KvPessimisticLock" 
  * latches.
  */
 export function park(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   running: Running,
   { blockedBy, response }: Evaluation<TikvReply>,
   free: (running: Running) => void,
@@ -69,29 +68,22 @@ export function park(
     retryAt: Number.POSITIVE_INFINITY,
     released: undefined,
   };
-  const { transactions } = turn;
-  setParts(turn, {
-    waitQueues: add(transactions.waitQueues, waiter),
-    running: tree.set(transactions.running, idKey(ticket), {
-      ...running,
-      response,
-      waitsUntil: until,
-    }),
-  });
+  turn.scheduler.waitQueues = add(turn.scheduler.waitQueues, waiter);
+  setRunning(turn, { ...running, response, waitsUntil: until });
   turn.staged.waitsBegun.push(waitOf(turn, waiter));
   free(running);
   return true;
 }
 
 /** Milliseconds that the request waits; 0: it does not. */
-function timeoutOf(turn: StoreTurn, { waitTimeout }: PessimisticLockRequest): number {
-  const { waitMs } = turn.before.config.pessimistic;
+function timeoutOf(turn: SchedulerTurn, { waitTimeout }: PessimisticLockRequest): number {
+  const { waitMs } = turn.settings.pessimistic;
   if (waitTimeout < 0n) return 0;
   return waitTimeout === 0n || waitTimeout > waitMs ? waitMs : Number(waitTimeout);
 }
 
 /** The waiter's edge in the wait-for graph. */
-const waitOf = (turn: StoreTurn, { ticket, startTs, lock, tag }: Waiter): Wait => ({
+const waitOf = (turn: SchedulerTurn, { ticket, startTs, lock, tag }: Waiter): Wait => ({
   waiter: startTs,
   holder: Timestamp(lock.lockVersion),
   key: lock.key,
@@ -101,13 +93,13 @@ const waitOf = (turn: StoreTurn, { ticket, startTs, lock, tag }: Waiter): Wait =
 });
 
 /** The waits whose locks have not been released. */
-export function* activeWaits(turn: StoreTurn): IterableIterator<Wait> {
-  for (const waiter of waiters(turn.transactions.waitQueues)) {
+export function* activeWaits(turn: SchedulerTurn): IterableIterator<Wait> {
+  for (const waiter of waiters(turn.scheduler.waitQueues)) {
     if (waiter.released === undefined) yield waitOf(turn, waiter);
   }
 }
 
-export function onGetLockWaitInfo(turn: StoreTurn, ticket: Ticket): void {
+export function onGetLockWaitInfo(turn: SchedulerTurn, ticket: Ticket): void {
   const entries = [...activeWaits(turn)].map(entryOf);
   const response = GetLockWaitInfoResponse.make({ entries });
   reply(turn, ticket, { method: "GetLockWaitInfo", response });
@@ -115,13 +107,13 @@ export function onGetLockWaitInfo(turn: StoreTurn, ticket: Ticket): void {
 
 /** Wakes the oldest waiter of each released lock, and the others after a delay. */
 export function wakeWaiters(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   released: readonly ReleasedLock[],
   retry: (running: Running) => void,
 ): void {
-  const { wakeDelayMs } = turn.before.config.pessimistic;
+  const { wakeDelayMs } = turn.settings.pessimistic;
   for (const release of released) {
-    if (turn.transactions.waitQueues.size === 0) return;
+    if (turn.scheduler.waitQueues.size === 0) return;
     const { key, startTs, commitTs, remaining } = release;
     if (remaining !== undefined && remaining.length > 0) {
       awaitNextHolder(turn, release, retry);
@@ -130,11 +122,11 @@ export function wakeWaiters(
     const { monotonicMs } = turn.now;
     const lock = { startTs, commitTs };
     // The edges of delayed waiters end now too.
-    for (const waiter of waitersAt(turn.transactions.waitQueues, key)) {
+    for (const waiter of waitersAt(turn.scheduler.waitQueues, key)) {
       if (waiter.released === undefined) turn.staged.waitsEnded.push(waitOf(turn, waiter));
     }
-    const woken = wake(turn.transactions.waitQueues, key, lock, monotonicMs, wakeDelayMs);
-    setParts(turn, { waitQueues: woken.queues });
+    const woken = wake(turn.scheduler.waitQueues, key, lock, monotonicMs, wakeDelayMs);
+    turn.scheduler.waitQueues = woken.queues;
     for (const waiter of woken.waiters) resume(turn, waiter, retry);
   }
 }
@@ -144,41 +136,41 @@ export function wakeWaiters(
  * for the next, or upgrades if only its own transaction remains.
  */
 function awaitNextHolder(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   { key, startTs, remaining }: ReleasedLock,
   retry: (running: Running) => void,
 ): void {
   const isAffected = (waiter: Waiter): boolean =>
     waiter.key === key && waiter.released === undefined && waiter.lock.lockVersion === startTs;
-  if (!waitersAt(turn.transactions.waitQueues, key).some(isAffected)) return;
-  const removed = remove(turn.transactions.waitQueues, isAffected);
-  setParts(turn, { waitQueues: removed.queues });
+  if (!waitersAt(turn.scheduler.waitQueues, key).some(isAffected)) return;
+  const removed = remove(turn.scheduler.waitQueues, isAffected);
+  turn.scheduler.waitQueues = removed.queues;
   for (const waiter of removed.waiters) {
     turn.staged.waitsEnded.push(waitOf(turn, waiter));
     const holder = remaining?.find((other) => other.startTs !== waiter.startTs);
     if (holder === undefined) {
-      const running = runningOf(turn.transactions, waiter.ticket);
+      const running = runningOf(turn.scheduler, waiter.ticket);
       if (running !== undefined) retry(running);
       continue;
     }
     const next: Waiter = { ...waiter, lock: lockInfoOf(holder, waiter.lock.key) };
-    setParts(turn, { waitQueues: add(turn.transactions.waitQueues, next) });
+    turn.scheduler.waitQueues = add(turn.scheduler.waitQueues, next);
     turn.staged.waitsBegun.push(waitOf(turn, next));
   }
 }
 
-export function hasExclusiveWaiter({ transactions }: StoreTurn, key: Key): boolean {
-  return waitersAt(transactions.waitQueues, key).some(({ ticket }) => {
-    const call = runningOf(transactions, ticket)?.call;
+export function hasExclusiveWaiter({ scheduler }: SchedulerTurn, key: Key): boolean {
+  return waitersAt(scheduler.waitQueues, key).some(({ ticket }) => {
+    const call = runningOf(scheduler, ticket)?.call;
     return call?.method === "KvPessimisticLock" && !locksShared(call.request);
   });
 }
 
-export function tickWaiters(turn: StoreTurn, retry: (running: Running) => void): void {
-  const { transactions, now } = turn;
-  if (transactions.waitQueues.size === 0) return;
-  const woken = due(transactions.waitQueues, now.monotonicMs);
-  setParts(turn, { waitQueues: woken.queues });
+export function tickWaiters(turn: SchedulerTurn, retry: (running: Running) => void): void {
+  const { scheduler, now } = turn;
+  if (scheduler.waitQueues.size === 0) return;
+  const woken = due(scheduler.waitQueues, now.monotonicMs);
+  turn.scheduler.waitQueues = woken.queues;
   for (const waiter of woken.waiters) {
     if (waiter.released === undefined) turn.staged.waitsEnded.push(waitOf(turn, waiter));
     resume(turn, waiter, retry);
@@ -187,16 +179,15 @@ export function tickWaiters(turn: StoreTurn, retry: (running: Running) => void):
 
 /** Fails the waiters of a region that this store no longer leads. */
 export function dismissWaiters(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   region: RegionId,
   retry: (running: Running) => void,
 ): void {
-  const { transactions } = turn;
-  if (transactions.waitQueues.size === 0) return;
-  const isThere = ({ ticket }: Waiter): boolean =>
-    runningOf(transactions, ticket)?.region === region;
-  const { queues, waiters: leaving } = remove(transactions.waitQueues, isThere);
-  setParts(turn, { waitQueues: queues });
+  const { scheduler } = turn;
+  if (scheduler.waitQueues.size === 0) return;
+  const isThere = ({ ticket }: Waiter): boolean => runningOf(scheduler, ticket)?.region === region;
+  const { queues, waiters: leaving } = remove(scheduler.waitQueues, isThere);
+  turn.scheduler.waitQueues = queues;
   for (const waiter of leaving) {
     if (waiter.released === undefined) turn.staged.waitsEnded.push(waitOf(turn, waiter));
     resume(turn, waiter, retry);
@@ -204,17 +195,20 @@ export function dismissWaiters(
 }
 
 /** Ends a wait after a release or a timeout. */
-function resume(turn: StoreTurn, waiter: Waiter, retry: (running: Running) => void): void {
-  const running = runningOf(turn.transactions, waiter.ticket);
+function resume(turn: SchedulerTurn, waiter: Waiter, retry: (running: Running) => void): void {
+  const running = runningOf(turn.scheduler, waiter.ticket);
   if (running === undefined) return;
   const { call, region } = running;
   const context = call.request.context;
-  assert(call.method === "KvPessimisticLock" && context !== undefined, "locks wait for locks");
+  assert(
+    call.method === "KvPessimisticLock" && context !== undefined,
+    "only pessimistic lock requests wait",
+  );
   const error = checkContext(turn, turn.replicas.get(region), context, true);
   if (error !== undefined) {
     finish(turn, running, regionErrorReply(call.method, error));
   } else if (waiter.released === undefined) {
-    assert(running.response !== undefined, "whoever waits knows what for");
+    assert(running.response !== undefined, "a waiting request has its response");
     finish(turn, running, running.response);
   } else if (call.request.wakeUpMode === PessimisticLockWakeUpMode.WakeUpModeForceLock) {
     retry(running);
@@ -241,13 +235,13 @@ function conflictReply(
 }
 
 /** Fails a wait with a deadlock error, if it still exists. */
-export function refuseWait(turn: StoreTurn, wait: Wait, chain: readonly Wait[]): void {
+export function refuseWait(turn: SchedulerTurn, wait: Wait, chain: readonly Wait[]): void {
   const isMeant = (waiter: Waiter): boolean =>
     waiter.released === undefined && isSame(waitOf(turn, waiter), wait);
-  const { queues, waiters: found } = remove(turn.transactions.waitQueues, isMeant);
-  setParts(turn, { waitQueues: queues });
+  const { queues, waiters: found } = remove(turn.scheduler.waitQueues, isMeant);
+  turn.scheduler.waitQueues = queues;
   for (const waiter of found) {
-    const running = runningOf(turn.transactions, waiter.ticket);
+    const running = runningOf(turn.scheduler, waiter.ticket);
     if (running !== undefined) finish(turn, running, deadlockReply(wait, chain));
   }
 }
@@ -277,10 +271,7 @@ const entryOf = (wait: Wait): WaitForEntry =>
 const hashOf = ({ key }: Wait): bigint => fingerprint64(keyToBytes(key));
 
 /** Answers a call that holds no latches. */
-function finish(turn: StoreTurn, { ticket }: Running, answer: TikvReply): void {
+function finish(turn: SchedulerTurn, { ticket }: Running, answer: TikvReply): void {
   reply(turn, ticket, answer);
-  const { transactions } = turn;
-  setParts(turn, {
-    running: tree.remove(transactions.running, idKey(ticket)),
-  });
+  turn.scheduler.running = tree.remove(turn.scheduler.running, idKey(ticket));
 }

@@ -1,15 +1,17 @@
-/** Proposes the transactional writes that a step has evaluated. */
+/** Proposes the writes of a step. Those of one region share log entries. */
 import { encodeEntry } from "../../region/command.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
-import { epochNotMatch, regionNotFound } from "../../region/errors.ts";
+import { epochNotMatch, regionNotFound, regionErrorReply } from "../../region/errors.ts";
 import type { PendingPart } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
-import type { StoreTurn } from "../turn.ts";
-import { setRunning } from "./parts.ts";
+import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { runningOf } from "./state.ts";
+import type { RegionId } from "../../base/ids.ts";
+import { pack, type RawProposal } from "../../region/propose.ts";
+import { submitStagedReads } from "../reads/requests.ts";
 
-export function submitBatches(turn: StoreTurn): void {
+export function submitBatches(turn: SchedulerTurn): void {
   const { batches } = turn.staged;
   turn.staged.batches = undefined;
   for (const [id, { version, entries }] of batches ?? []) {
@@ -25,7 +27,7 @@ export function submitBatches(turn: StoreTurn): void {
       parts: entry.parts,
     }));
     propose(turn, replica, proposals);
-    if (turn.before.config.pessimistic.pipelined) answerLocks(turn, parts);
+    if (turn.settings.pessimistic.pipelined) answerLocks(turn, parts);
   }
 }
 
@@ -33,13 +35,37 @@ export function submitBatches(turn: StoreTurn): void {
  * Pipelined pessimistic locks are answered when they are proposed, since prewrite detects a lost
  * one. Their latches are held until the entry is applied.
  */
-function answerLocks(turn: StoreTurn, parts: readonly PendingPart[]): void {
+function answerLocks(turn: SchedulerTurn, parts: readonly PendingPart[]): void {
   for (const { ticket, method } of parts) {
     if (method !== "KvPessimisticLock") continue;
     if (turn.applyResults.some((result) => result.ticket === ticket)) continue;
-    const running = runningOf(turn.transactions, ticket);
+    const running = runningOf(turn.scheduler, ticket);
     if (running?.response === undefined) continue;
     reply(turn, ticket, running.response);
     setRunning(turn, { ...running, answered: true });
   }
+}
+
+function proposeRawWrites(
+  turn: SchedulerTurn,
+  region: RegionId,
+  writes: readonly RawProposal[],
+): void {
+  const replica = turn.replicas.get(region);
+  if (replica === undefined || replica.damaged !== undefined) {
+    for (const { part } of writes) {
+      reply(turn, part.ticket, regionErrorReply(part.method, regionNotFound(region)));
+    }
+    return;
+  }
+  const proposals = pack(turn, replica, writes);
+  if (proposals.length > 0) propose(turn, replica, proposals);
+}
+
+/** Proposes the staged raw writes and requests read indexes, once per region. */
+export function submitStaged(turn: SchedulerTurn): void {
+  const { writes } = turn.staged;
+  turn.staged.writes = undefined;
+  for (const [region, proposals] of writes ?? []) proposeRawWrites(turn, region, proposals);
+  submitStagedReads(turn);
 }

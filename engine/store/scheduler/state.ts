@@ -6,45 +6,28 @@ import type { Tree } from "../../base/tree.ts";
 import type { MvccWrite, Part } from "../../mvcc/calls.ts";
 import type { MemoryLock, ReleasedLock } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { type Concurrency, noConcurrency } from "../../concurrency/concurrency.ts";
 import type { KvOperation } from "../../storage/types.ts";
-import { type Detector, noDetector } from "../../concurrency/detector.ts";
-import { type Latches, noLatches } from "../../concurrency/latches.ts";
-import type { Destroying } from "./destroying.ts";
-import { type MemoryLocks, noMemoryLocks } from "./memory.ts";
-import { type Oracle, newOracle } from "./oracle.ts";
-import { newResolver, type Resolver } from "./safe-ts.ts";
 import { noWaiters, type WaitQueues } from "../../concurrency/wait-queues.ts";
-import type { SyncPoint } from "./sync.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { TombstoneRuns } from "../../storage/read-budget.ts";
+import type { DestroyRangeCall } from "../../region/destroy-range-messages.ts";
+import type { PendingPart } from "../../region/replica.ts";
 
-export interface Transactions {
-  readonly concurrency: Concurrency;
-  readonly latches: Latches;
+export interface Scheduler {
   /** Writes that are not answered yet, by `idKey` of the ticket. */
   readonly running: Tree<Running>;
   readonly waitQueues: WaitQueues;
-  /** Empty unless this store leads the first region. */
-  readonly detector: Detector;
-  readonly reporting: DeadlockReporting;
-  readonly resolver: Resolver;
-  readonly held: MemoryLocks;
-  /** By `idKey` of the region: when its leader last synced `max_ts`. */
-  readonly synced: Tree<SyncPoint>;
-  readonly oracle: Oracle;
   readonly destroying: Destroying;
 }
 
-/** Times are monotonic. */
-export interface DeadlockReporting {
-  /** The detector's store according to PD, and when PD reported it. */
-  readonly detectorHint: StoreId | undefined;
-  readonly hintAt: number;
-  /** The receiver and time of the last report of all waits. */
-  readonly reportedTo: StoreId | undefined;
-  readonly reportedAt: number;
-}
+export const emptyScheduler = (): Scheduler => ({
+  running: tree.empty(),
+  waitQueues: noWaiters(),
+  destroying: tree.empty(),
+});
+
+export const runningOf = ({ running }: Scheduler, ticket: Ticket): Running | undefined =>
+  tree.get(running, idKey(ticket));
 
 /** A transactional write in progress. */
 export interface Running {
@@ -75,24 +58,31 @@ export interface Running {
     | undefined;
 }
 
-export const noTransactions = (): Transactions => ({
-  concurrency: noConcurrency(),
-  latches: noLatches(),
-  running: tree.empty(),
-  waitQueues: noWaiters(),
-  detector: noDetector(),
-  reporting: {
-    detectorHint: undefined,
-    hintAt: Number.NEGATIVE_INFINITY,
-    reportedTo: undefined,
-    reportedAt: Number.NEGATIVE_INFINITY,
-  },
-  resolver: newResolver(),
-  held: noMemoryLocks(),
-  synced: tree.empty(),
-  oracle: newOracle(),
-  destroying: tree.empty(),
-});
+/** The calls under way, by `idKey` of their ticket. */
+export type Destroying = Tree<Destruction>;
 
-export const runningOf = ({ running }: Transactions, ticket: Ticket): Running | undefined =>
-  tree.get(running, idKey(ticket));
+export interface Destruction {
+  readonly ticket: Ticket;
+  readonly call: DestroyRangeCall;
+  /** The store that has forwarded the call; undefined for a client's. */
+  readonly from: StoreId | undefined;
+  /** How many regions have not applied their entry yet. */
+  readonly left: number;
+  /** The stores that have not responded yet, and the monotonic time until which they may. */
+  readonly awaited: readonly StoreId[];
+  readonly deadlineAt: number;
+  /** The first error of any region, or empty. */
+  readonly problem: string;
+}
+
+export interface Batch {
+  /** The region's version when the writes were evaluated. */
+  readonly version: number;
+  readonly entries: BatchEntry[];
+}
+
+interface BatchEntry {
+  readonly operations: KvOperation[];
+  readonly parts: PendingPart[];
+  bytes: number;
+}

@@ -15,10 +15,11 @@ import {
   type Part,
   refuseCall,
   wholePart,
+  maxTsOf,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { canReadLocally } from "../../raft/query.ts";
+import { canReadLocally, isLeader } from "../../raft/query.ts";
 import { isSound } from "../../region/damage.ts";
 import {
   maxTimestampNotSynced,
@@ -32,11 +33,9 @@ import { sizeOf } from "../../region/propose.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { tooOld } from "../../region/safe-point.ts";
 import { reply, type ApplyResult } from "../../region/turn.ts";
-import { forget, show } from "../../concurrency/concurrency.ts";
-import { acquire, release } from "../../concurrency/latches.ts";
-import { admit, answerError, checkContext } from "../admission.ts";
-import type { StoreTurn } from "../turn.ts";
-import { raiseMaxTs } from "./reads.ts";
+import { admit, checkContext } from "../admission/checks.ts";
+import { answerError } from "../admission/errors.ts";
+import { raiseMaxTs, isSynced, showLocks, forgetLocks } from "../timestamps/max-ts.ts";
 import { addToBatch } from "./batch.ts";
 import { expireDestructions, onDestroyed } from "./destroying.ts";
 import {
@@ -48,18 +47,20 @@ import {
   proposeGate,
   readdress,
 } from "./flashback.ts";
-import { isInside, refuseInvalid } from "./keys.ts";
-import { onWritten, takeInMemory } from "./memory.ts";
-import { checkTimestamp } from "./oracle.ts";
-import { setParts, setRunning } from "./parts.ts";
+import { isInside, refuseInvalid } from "../admission/keys.ts";
+import { takeInMemory, dropReplacedLocks } from "../locks/memory.ts";
+import { checkTimestamp } from "../timestamps/oracle.ts";
+import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf } from "./state.ts";
 import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
-import { isSynced } from "./sync.ts";
 import { findPart, readForWrite } from "./budget.ts";
-import { submitBatches } from "./proposals.ts";
+import { submitBatches, submitStaged } from "./proposals.ts";
+import { acquireLatches, hasLatches, releaseLatches } from "../locks/latches.ts";
+import { stageRead } from "../reads/requests.ts";
+import { takeSuspendedWrites, suspendWrite } from "../reads/work.ts";
 
 export function onMvccWrite(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   ticket: Ticket,
   call: MvccWrite,
   deadlineAt: number,
@@ -78,7 +79,7 @@ export function onMvccWrite(
     answerError(turn, ticket, call, error);
     return;
   }
-  raiseMaxTs(turn, call);
+  raiseMaxTs(turn, maxTsOf(call));
   const running: Running = {
     ticket,
     region: regionId(replica),
@@ -96,61 +97,55 @@ export function onMvccWrite(
     from: undefined,
     skipped: undefined,
   };
+  assert(runningOf(turn.scheduler, ticket) === undefined, "a ticket names one write");
   setRunning(turn, running);
   if (running.part === undefined) confirm(turn, running);
   else latch(turn, running, running.part);
 }
 
 /** Acquires the latches of `part`. The command continues when it holds them all. */
-function latch(turn: StoreTurn, running: Running, part: Part): void {
+function latch(turn: SchedulerTurn, running: Running, part: Part): void {
   setRunning(turn, { ...running, part, skipped: undefined });
-  const { latches, granted } = acquire(turn.transactions.latches, running.ticket, part.keys);
-  setParts(turn, { latches });
-  if (granted) confirm(turn, running);
+  if (acquireLatches(turn, running.ticket, part.keys)) confirm(turn, running);
 }
 
 /** Schedules the evaluation: at once under the lease, otherwise after a read index. */
-function confirm(turn: StoreTurn, { ticket, region, call }: Running): void {
+function confirm(turn: SchedulerTurn, { ticket, region, call }: Running): void {
   const replica = turn.replicas.get(region);
   if (replica !== undefined && canReadLocally(replica.raft, turn.now.monotonicMs)) {
     turn.readyWrites.push(ticket);
     return;
   }
-  turn.staged.reads ??= new Map();
-  const calls = turn.staged.reads.get(region) ?? [];
-  calls.push({ ticket, call });
-  turn.staged.reads.set(region, calls);
+  stageRead(turn, region, { ticket, call });
 }
 
 /** Evaluates, proposes and completes writes until none can proceed. */
-export function advance(turn: StoreTurn, submitReads: () => void): void {
+export function runScheduler(turn: SchedulerTurn): void {
   for (;;) {
-    if (turn.staged.reads !== undefined) submitReads();
+    if (turn.stagedReads !== undefined) submitStaged(turn);
     for (const ticket of turn.readyWrites.splice(0)) evaluateCall(turn, ticket);
     submitBatches(turn);
     const results = turn.applyResults.splice(0);
-    if (results.length === 0 && turn.readyWrites.length === 0 && turn.staged.reads === undefined)
+    if (results.length === 0 && turn.readyWrites.length === 0 && turn.stagedReads === undefined)
       return;
+    dropReplacedLocks(turn);
     for (const one of results) onApplyResult(turn, one);
   }
 }
 
 /** Makes suspended writes ready, with a budget of their own. False if there are none. */
-export function resumeWrites(turn: StoreTurn): boolean {
-  const { work } = turn.staged;
-  const { writes } = turn.readPool;
-  if (!work.resumes || writes.length === 0) return false;
-  turn.readPool = { ...turn.readPool, writes: [] };
-  work.writeLimit = work.writes + work.config.stepWork;
+export function resumeWrites(turn: SchedulerTurn): boolean {
+  const writes = takeSuspendedWrites(turn);
+  if (writes.length === 0) return false;
   for (const ticket of writes) {
-    const running = runningOf(turn.transactions, ticket);
+    const running = runningOf(turn.scheduler, ticket);
     if (running !== undefined) confirm(turn, running);
   }
   return true;
 }
 
-function evaluateCall(turn: StoreTurn, ticket: Ticket): void {
-  const running = runningOf(turn.transactions, ticket);
+function evaluateCall(turn: SchedulerTurn, ticket: Ticket): void {
+  const running = runningOf(turn.scheduler, ticket);
   if (running === undefined) return;
   const { call, region: id } = running;
   const replica = turn.replicas.get(id);
@@ -161,11 +156,11 @@ function evaluateCall(turn: StoreTurn, ticket: Ticket): void {
     endWith(turn, running, error ?? regionNotFound(id));
     return;
   }
-  const { work } = turn.staged;
+  const { work } = turn;
   if (turn.now.monotonicMs >= running.deadlineAt) {
     endWith(turn, running, deadlineExceeded());
   } else if (work.writes >= work.writeLimit) {
-    work.suspendedWrites.push(ticket);
+    suspendWrite(turn, ticket);
   } else if (running.part === undefined) {
     if (isFlashback(call) && running.from === undefined)
       beginFlashback(turn, running, replica, call);
@@ -179,7 +174,7 @@ function evaluateCall(turn: StoreTurn, ticket: Ticket): void {
 
 /** Starts a flashback, or continues that of an earlier request or leader. */
 function beginFlashback(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   running: Running,
   replica: Replica,
   call: FlashbackCall,
@@ -214,7 +209,7 @@ function beginFlashback(
 }
 
 function passGate(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   running: Running,
   replica: Replica,
   call: FlashbackCall,
@@ -225,7 +220,7 @@ function passGate(
 }
 
 /** The region is closed for the flashback, or open again. */
-function onGatePassed(turn: StoreTurn, running: Running, call: FlashbackCall): void {
+function onGatePassed(turn: SchedulerTurn, running: Running, call: FlashbackCall): void {
   const replica = turn.replicas.get(running.region);
   if (running.gate === "open") end(turn, running, doneReply(call));
   else if (replica === undefined) endWith(turn, running, regionNotFound(running.region));
@@ -236,9 +231,9 @@ function onGatePassed(turn: StoreTurn, running: Running, call: FlashbackCall): v
   }
 }
 
-function evaluatePart(turn: StoreTurn, running: Running, part: Part, replica: Replica): void {
+function evaluatePart(turn: SchedulerTurn, running: Running, part: Part, replica: Replica): void {
   const bounds = { start: replica.region.startKey, end: replica.region.endKey };
-  const { maxTs } = turn.transactions.concurrency;
+  const { maxTs } = turn.timestamps.concurrency;
   const isAwaited = (key: Key): boolean => hasExclusiveWaiter(turn, key);
   // A prewrite scans only to save lookups, and may give that up.
   const family = isFlashback(running.call) ? undefined : "write";
@@ -265,30 +260,31 @@ function evaluatePart(turn: StoreTurn, running: Running, part: Part, replica: Re
 }
 
 function replicate(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   running: Running,
   { operations, memoryLocks, released, response }: Evaluation<TikvReply>,
   replica: Replica,
 ): void {
+  assert(isLeader(replica.raft), "only a leader replicates a write");
   const size = sizeOf(operations);
   if (size > turn.config.maxEntryBytes) {
     endWith(turn, running, raftEntryTooLarge(replica.region.id, size));
     return;
   }
-  setParts(turn, { concurrency: show(turn.transactions.concurrency, memoryLocks) });
+  showLocks(turn, memoryLocks);
   setRunning(turn, { ...running, response, memoryLocks, released, operations });
   const { ticket, call } = running;
   addToBatch(turn, replica, operations, { ticket, method: call.method, commands: 0 });
 }
 
 /** The command's entry was applied, or the command has failed. */
-function onApplyResult(turn: StoreTurn, { ticket, error }: ApplyResult): void {
-  const running = runningOf(turn.transactions, ticket);
+function onApplyResult(turn: SchedulerTurn, { ticket, error }: ApplyResult): void {
+  const running = runningOf(turn.scheduler, ticket);
   if (running === undefined) {
     onDestroyed(turn, { ticket, error });
     return;
   }
-  setParts(turn, { concurrency: forget(turn.transactions.concurrency, running.memoryLocks) });
+  forgetLocks(turn, running.memoryLocks);
   if (error !== undefined) {
     endWith(turn, running, error);
     return;
@@ -297,16 +293,15 @@ function onApplyResult(turn: StoreTurn, { ticket, error }: ApplyResult): void {
     onGatePassed(turn, running, running.call);
     return;
   }
-  onWritten(turn, running.region, running.operations);
   wakeWaiters(turn, running.released, (woken) => retry(turn, woken));
   const replica = turn.replicas.get(running.region);
-  assert(running.response !== undefined, "what was replicated has an answer");
+  assert(running.response !== undefined, "a replicated write has its response");
   onPartDone(turn, running, running.response, replica);
 }
 
 /** Continues with the next part, or answers after the last. */
 function onPartDone(
-  turn: StoreTurn,
+  turn: SchedulerTurn,
   running: Running,
   response: TikvReply,
   replica: Replica | undefined,
@@ -334,7 +329,7 @@ function onPartDone(
   }
 }
 
-function nextPart(turn: StoreTurn, running: Running, replica: Replica): void {
+function nextPart(turn: SchedulerTurn, running: Running, replica: Replica): void {
   const part = findPart(turn, running, replica);
   if (part === undefined) return;
   const { damage } = part;
@@ -344,38 +339,34 @@ function nextPart(turn: StoreTurn, running: Running, replica: Replica): void {
 }
 
 /** A call that waited for a lock tries again. */
-export function retry(turn: StoreTurn, running: Running): void {
-  assert(running.part !== undefined, "what waited for a lock knows its keys");
+export function retry(turn: SchedulerTurn, running: Running): void {
+  assert(running.part !== undefined, "a request that waited for a lock has its keys");
   latch(turn, { ...running, response: undefined }, running.part);
 }
 
-function endWith(turn: StoreTurn, running: Running, error: RegionError): void {
+function endWith(turn: SchedulerTurn, running: Running, error: RegionError): void {
   end(turn, running, regionErrorReply(running.call.method, error));
 }
 
 /** Answers the command and releases its latches. */
-function end(turn: StoreTurn, running: Running, answer: TikvReply): void {
+function end(turn: SchedulerTurn, running: Running, answer: TikvReply): void {
   if (!running.answered) reply(turn, running.ticket, answer);
-  const { running: all } = turn.transactions;
-  setParts(turn, { running: tree.remove(all, idKey(running.ticket)) });
+  turn.scheduler.running = tree.remove(turn.scheduler.running, idKey(running.ticket));
   free(turn, running);
 }
 
 /** Completes the commands that have an apply result, and fails the others with `error`. */
-export function abandonWrites(turn: StoreTurn, error: RegionError): void {
+export function abandonWrites(turn: SchedulerTurn, error: RegionError): void {
   for (const result of turn.applyResults.splice(0)) onApplyResult(turn, result);
-  for (const [, running] of tree.entries(turn.transactions.running)) endWith(turn, running, error);
+  for (const [, running] of tree.entries(turn.scheduler.running)) endWith(turn, running, error);
   expireDestructions(turn, Number.POSITIVE_INFINITY);
 }
 
 /** Releases the command's latches, if it holds any. */
-function free(turn: StoreTurn, { ticket }: Running): void {
-  const { latches } = turn.transactions;
-  if (tree.get(latches.holders, idKey(ticket)) === undefined) return;
-  const released = release(latches, ticket);
-  setParts(turn, { latches: released.latches });
-  for (const next of released.granted) {
-    const waiting = runningOf(turn.transactions, next);
+function free(turn: SchedulerTurn, { ticket }: Running): void {
+  if (!hasLatches(turn, ticket)) return;
+  for (const next of releaseLatches(turn, ticket)) {
+    const waiting = runningOf(turn.scheduler, next);
     if (waiting !== undefined) confirm(turn, waiting);
   }
 }

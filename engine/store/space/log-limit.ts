@@ -11,9 +11,9 @@ import { firstIndex, logBytes, progress } from "../../raft/query.ts";
 import { peerById, storeIdOf } from "../../region/descriptor.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import type { GroupLog } from "../../storage/log/group.ts";
-import type { StoreTurn } from "../turn.ts";
-import { acceptsData, isDiskFull, isStoreFull } from "./disk-full.ts";
+import { acceptsData, isDiskFull, isStoreFull } from "../flow/disk-full.ts";
 import { truncateLog } from "./log-retention.ts";
+import type { SpaceTurn } from "./turn.ts";
 
 /**
  * The log may be this many times longer, within a quarter of the memory limit, while a follower
@@ -24,14 +24,14 @@ const CATCH_UP_FACTOR = 8;
 const CONTACT_TIMEOUTS = 3;
 
 /** Called after each flush and at each space check. */
-export function limitLog(turn: StoreTurn): void {
-  const { space, throttle } = turn.before.config;
+export function limitLog(turn: SpaceTurn): void {
+  const { space, throttle } = turn.settings;
   if (space.checkMs === 0) return;
   const { segments, groups } = turn.storage.log;
   const isFull = isDiskFull(turn);
   const limit = isFull ? 0 : space.logBytes / (turn.disk.idle.notified ? 2 : 1);
   const oldest = oldestWithin(turn, limit);
-  if (oldest === segments[0]?.number && turn.space.fullStores.size === 0) return;
+  if (oldest === segments[0]?.number && turn.flow.fullStores.size === 0) return;
   const catchUpLimit = Math.min(CATCH_UP_FACTOR * space.logBytes, throttle.memoryBytes / 4);
   const oldestForCatchUp = Math.min(
     oldest,
@@ -62,7 +62,7 @@ export function limitLog(turn: StoreTurn): void {
 }
 
 /** The number of the oldest segment in the last `bytes` of the log; at most the current one. */
-function oldestWithin({ storage }: StoreTurn, bytes: number): number {
+function oldestWithin({ storage }: SpaceTurn, bytes: number): number {
   const { segments } = storage.log;
   let at = segments.length - 1;
   let total = segments[at]?.size ?? 0;
@@ -76,7 +76,7 @@ const lastEntryBefore = ({ spans }: GroupLog, segment: number): number =>
 type Lag = "none" | "catching_up" | "unreachable" | "disk_full";
 
 /** Why a follower lacks entries that this leader has flushed. */
-function followerLag(turn: StoreTurn, { raft, region, flushed }: Replica): Lag {
+function followerLag(turn: SpaceTurn, { raft, region, flushed }: Replica): Lag {
   const contactSince = turn.now.monotonicMs - CONTACT_TIMEOUTS * raft.config.electionMs;
   let lag: Lag = "none";
   for (const follower of progress(raft)) {
@@ -91,7 +91,7 @@ function followerLag(turn: StoreTurn, { raft, region, flushed }: Replica): Lag {
 }
 
 /** Appends the region's entries again. False if its log is being changed. */
-function rewriteEntries(turn: StoreTurn, { raft }: Replica, group: GroupLog): boolean {
+function rewriteEntries(turn: SpaceTurn, { raft }: Replica, group: GroupLog): boolean {
   const { log } = raft;
   if (raft.restoring !== undefined || raft.durable !== log.last) return false;
   if (group.last !== log.last || group.base > log.base) return false;

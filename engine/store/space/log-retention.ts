@@ -4,15 +4,15 @@ import { firstIndex, progress, termAt } from "../../raft/query.ts";
 import { isDetached } from "../../region/detached.ts";
 import { drive } from "../../region/drive.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
-import { isMemoryLow } from "../flow-control.ts";
-import type { StoreTurn } from "../turn.ts";
+import { isMemoryLow } from "../flow/control.ts";
+import type { SpaceTurn } from "./turn.ts";
 
 /**
  * Truncates logs without waiting for a flush, when memory is low or the store is idle. Retained
  * entries may be all that blocks writes, and then no other flush would come.
  */
 export function truncateFlushedLogs(
-  turn: StoreTurn,
+  turn: SpaceTurn,
   replicas: Iterable<Replica> = turn.replicas.active(),
 ): void {
   for (const replica of replicas) {
@@ -21,7 +21,7 @@ export function truncateFlushedLogs(
   }
 }
 
-export function truncateLog(turn: StoreTurn, replica: Replica, index: LogIndex | undefined): void {
+export function truncateLog(turn: SpaceTurn, replica: Replica, index: LogIndex | undefined): void {
   const term = index === undefined ? undefined : termAt(replica.raft, index);
   if (index === undefined || term === undefined) return;
   // Only its log shows whether a detached target has committed its merge.
@@ -37,7 +37,7 @@ export function truncateLog(turn: StoreTurn, replica: Replica, index: LogIndex |
  * would need another one.
  */
 export function truncationIndex(
-  turn: StoreTurn,
+  turn: SpaceTurn,
   replica: Replica,
   applied: LogIndex,
 ): LogIndex | undefined {
@@ -55,7 +55,7 @@ export function truncationIndex(
 }
 
 /** The most applied entries that a follower lacks, among those not declared down. */
-function followerBacklog(turn: StoreTurn, { raft, applied }: Replica): number {
+function followerBacklog(turn: SpaceTurn, { raft, applied }: Replica): number {
   let least: number = applied;
   for (const { matched, heardMs } of progress(raft)) {
     if (turn.now.monotonicMs - heardMs < turn.config.downAfterMs) least = Math.min(least, matched);

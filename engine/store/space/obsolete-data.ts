@@ -9,12 +9,12 @@ import type { Overlaps } from "../../storage/lsm/types.ts";
 import { allTables } from "../../storage/lsm/version.ts";
 import { readSample, type Sample, sampleCount } from "../../storage/table/sampling.ts";
 import type { Entry, TableMeta } from "../../storage/table/types.ts";
-import { stepDisk } from "../disk.ts";
-import type { StoreTurn } from "../turn.ts";
+import { stepDisk } from "../disk/io.ts";
 import { BackgroundReader } from "./background-reader.ts";
 import type { Tally } from "./state.ts";
 import { entryExpiry, hasExpired, isUnflushed, leaderOf, mayExpire, queueTtlScan } from "./ttl.ts";
 import type { Key } from "../../base/bytes.ts";
+import type { SpaceTurn } from "./turn.ts";
 
 /** A table is purged when this share of its bytes or of its entries is obsolete. */
 const OBSOLETE_SHARE = 1 / 4;
@@ -25,7 +25,7 @@ const TABLE_COST = 8 << 10;
 const EMPTY_TALLY: Tally = { checked: 0, obsolete: 0, expired: 0, obsoleteEntries: 0 };
 
 /** Starts a pass, unless one is running or it would repeat the last one. */
-export function startSampling(turn: StoreTurn): void {
+export function startSampling(turn: SpaceTurn): void {
   const { space } = turn;
   const { version } = turn.storage.tree;
   if (space.pass !== undefined) return;
@@ -42,7 +42,7 @@ export function startSampling(turn: StoreTurn): void {
 }
 
 /** Does one tick's work of the pass. */
-export function continueSampling(turn: StoreTurn): void {
+export function continueSampling(turn: SpaceTurn): void {
   const { pass } = turn.space;
   if (pass === undefined) return;
   const { tables } = pass;
@@ -70,7 +70,7 @@ export function continueSampling(turn: StoreTurn): void {
 
 /** Continues `tally` while the budget lasts; undefined if a sample is unreadable. */
 function checkSamples(
-  turn: StoreTurn,
+  turn: SpaceTurn,
   reader: BackgroundReader,
   table: TableMeta,
   overlaps: Overlaps,
@@ -101,7 +101,7 @@ function checkSamples(
   return { checked, obsolete, expired, obsoleteEntries };
 }
 
-function markTable(turn: StoreTurn, table: TableMeta, tally: Tally): void {
+function markTable(turn: SpaceTurn, table: TableMeta, tally: Tally): void {
   if (tally.expired > 0) queueTtlScan(turn, table);
   const share = Math.max(tally.obsolete / tally.checked, tally.obsoleteEntries / table.entries);
   if (share < OBSOLETE_SHARE) return;

@@ -4,14 +4,14 @@
  */
 import { isEmpty } from "../../storage/lsm/memtable/memtable.ts";
 import { COLUMN_FAMILIES } from "../../storage/types.ts";
-import { stepDisk } from "../disk.ts";
-import { isMemoryLow } from "../flow-control.ts";
-import type { StoreTurn } from "../turn.ts";
-import { isDiskFull, reportDiskFull } from "./disk-full.ts";
+import { stepDisk } from "../disk/io.ts";
+import { isMemoryLow } from "../flow/control.ts";
+import { isDiskFull, reportDiskFull } from "../flow/disk-full.ts";
 import { limitLog } from "./log-limit.ts";
 import { truncateFlushedLogs } from "./log-retention.ts";
 import { continueSampling, startSampling } from "./obsolete-data.ts";
 import { deleteExpired } from "./ttl.ts";
+import type { SpaceTurn } from "./turn.ts";
 
 /** A busy store flushes at least once in this many checks. */
 const CHECKS_PER_FLUSH = 6;
@@ -20,8 +20,8 @@ const FULL_CHECK_MS = 1000;
 /** The share of free space that merges may fill. The log and flushes need the rest. */
 const MERGE_SHARE = 3 / 4;
 
-export function tickSpace(turn: StoreTurn): void {
-  const { checkMs } = turn.before.config.space;
+export function tickSpace(turn: SpaceTurn): void {
+  const { checkMs } = turn.settings.space;
   if (checkMs === 0) return;
   limitMerges(turn);
   reportDiskFull(turn);
@@ -31,9 +31,9 @@ export function tickSpace(turn: StoreTurn): void {
   deleteExpired(turn);
 }
 
-function check(turn: StoreTurn): void {
+function check(turn: SpaceTurn): void {
   const now = turn.now.monotonicMs;
-  const { checkMs } = turn.before.config.space;
+  const { checkMs } = turn.settings.space;
   const isIdle = turn.disk.idle.notified;
   let { flushedAt } = turn.space;
   if (isIdle || isDiskFull(turn) || now - flushedAt >= CHECKS_PER_FLUSH * checkMs) {
@@ -46,12 +46,12 @@ function check(turn: StoreTurn): void {
   startSampling(turn);
 }
 
-const hasUnflushed = (turn: StoreTurn): boolean =>
+const hasUnflushed = (turn: SpaceTurn): boolean =>
   !isEmpty(turn.storage.memtable) ||
   turn.replicas.all().some(({ applied, flushed }) => applied > flushed);
 
 /** Updates the tree's limit when free space has changed by more than an eighth. */
-function limitMerges(turn: StoreTurn): void {
+function limitMerges(turn: SpaceTurn): void {
   const { version, maxMergeBytes } = turn.storage.tree;
   let tableBytes = 0;
   for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) tableBytes += level.bytes;

@@ -1,19 +1,9 @@
 /** The state of space reclamation (docs/design/017-space.md). None of it is durable. */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import type { StoreId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { Version } from "../../storage/lsm/types.ts";
 import type { Sample } from "../../storage/table/sampling.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
-
-export interface SpaceConfig {
-  /** Milliseconds between checks for space to reclaim; 0: never. */
-  readonly checkMs: number;
-  /** Flushed entries are kept for followers only within this many bytes of the log's end. */
-  readonly logBytes: number;
-  /** GC batches are this many times larger when the store is idle, full or behind with GC. */
-  readonly gcSpeedup: number;
-}
 
 /** Times are monotonic milliseconds. */
 export interface SpaceState {
@@ -26,9 +16,6 @@ export interface SpaceState {
   /** By `idKey` of the table's number. */
   readonly samples: tree.Tree<readonly Sample[]>;
   readonly ttl: TtlScan;
-  /** When each other store last reported a full disk, and when this one did. */
-  readonly fullStores: ReadonlyMap<StoreId, number>;
-  readonly reportedFullAt: number;
 }
 
 /** One pass over all tables. */
@@ -62,6 +49,4 @@ export const initialSpaceState = (nowMs: number): SpaceState => ({
   sampled: undefined,
   samples: tree.empty(),
   ttl: { tables: [], from: EMPTY_KEY, fullScanAt: nowMs },
-  fullStores: new Map(),
-  reportedFullAt: Number.NEGATIVE_INFINITY,
 });

@@ -14,11 +14,11 @@ import type { Replica } from "../../region/replica.ts";
 import { isObsolete, overlapsOf } from "../../storage/lsm/compaction/purge.ts";
 import { endOf } from "../../storage/lsm/version.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "../../storage/table/types.ts";
-import { admitsDeletes } from "../flow-control.ts";
-import type { StoreTurn } from "../turn.ts";
+import { admitsDeletes } from "../flow/control.ts";
 import { BackgroundReader } from "./background-reader.ts";
 import { hasExpiry } from "../../raw/keys.ts";
 import { meets } from "../../storage/lsm/run.ts";
+import type { SpaceTurn } from "./turn.ts";
 
 /** All tables are scanned this often, for expired values too few to show in samples. */
 const FULL_SCAN_MS = 600_000;
@@ -30,25 +30,25 @@ const DELETE_COST = 1536;
 const MAX_UNAPPLIED = 256;
 
 /** With API version 2, raw keys start with `r`. */
-export const mayExpire = ({ config: { raw } }: StoreTurn, table: TableMeta): boolean =>
+export const mayExpire = ({ config: { raw } }: SpaceTurn, table: TableMeta): boolean =>
   raw.ttlEnabled &&
   table.cf === "default" &&
   (raw.apiV2 !== true || meets(table, "r" as Key, "s" as Key));
 
-export const entryExpiry = (turn: StoreTurn, key: Key, entry: Entry): number =>
+export const entryExpiry = (turn: SpaceTurn, key: Key, entry: Entry): number =>
   entry === TOMBSTONE ? 0 : expiryOf(entry, hasExpiry(turn.config.raw, key));
 
-export const hasExpired = (turn: StoreTurn, expiresAt: number): boolean =>
+export const hasExpired = (turn: SpaceTurn, expiresAt: number): boolean =>
   expiresAt !== 0 && expiresAt * 1000 <= turn.now.wallMs;
 
 const canPropose = ({ raft, damaged }: Replica): boolean => isLeader(raft) && damaged === undefined;
 
 /** The replica that holds `key`, if it leads its region. */
-export const leaderOf = (turn: StoreTurn, key: Key): Replica | undefined =>
+export const leaderOf = (turn: SpaceTurn, key: Key): Replica | undefined =>
   turn.replicas.overlapping(key, keyAfter(key)).find(canPropose);
 
 /** Scans `table` next, ahead of the rest of a full scan. */
-export function queueTtlScan(turn: StoreTurn, table: TableMeta): void {
+export function queueTtlScan(turn: SpaceTurn, table: TableMeta): void {
   const { ttl } = turn.space;
   if (ttl.tables[0]?.number === table.number) return;
   const tables = ttl.tables.filter(({ number }) => number !== table.number).toSpliced(1, 0, table);
@@ -56,7 +56,7 @@ export function queueTtlScan(turn: StoreTurn, table: TableMeta): void {
 }
 
 /** Does one tick's work of the scan. */
-export function deleteExpired(turn: StoreTurn): void {
+export function deleteExpired(turn: SpaceTurn): void {
   if (!turn.config.raw.ttlEnabled || !admitsDeletes(turn)) return;
   let { tables, from, fullScanAt } = turn.space.ttl;
   if (tables.length === 0) {
@@ -78,7 +78,7 @@ export function deleteExpired(turn: StoreTurn): void {
 
 /** Proposes at most one entry. Returns where to continue, or undefined if the table is done. */
 function scanTable(
-  turn: StoreTurn,
+  turn: SpaceTurn,
   reader: BackgroundReader,
   table: TableMeta,
   from: Key,
@@ -111,7 +111,7 @@ function scanTable(
 }
 
 /** True if the memtable has a newer entry for the key, such as the delete of an earlier scan. */
-export const isUnflushed = (turn: StoreTurn, key: Key): boolean =>
+export const isUnflushed = (turn: SpaceTurn, key: Key): boolean =>
   tree.get(turn.storage.memtable.entries.default, key) !== undefined;
 
 /** Compare-and-swap treats an expired value as absent, and leaves one that was written since. */

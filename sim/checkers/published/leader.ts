@@ -106,7 +106,7 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
   const isHealthy = !after.lacking && before.durable >= before.commit;
   if (
     "pd" in step.after &&
-    step.after.pd.drain === undefined &&
+    step.after.pd.stoppingSince === undefined &&
     step.inputs.length === 1 &&
     input?.type === "tick" &&
     isHealthy

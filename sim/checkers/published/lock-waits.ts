@@ -13,11 +13,12 @@ import type { Wait } from "../../../engine/concurrency/deadlock.ts";
 import type { Waiter } from "../../../engine/concurrency/wait-queues.ts";
 
 export function checkLockWaits(step: StoreStep): void {
-  const [before, after] = [step.before.transactions, step.after.transactions];
-  if (before.detector.graph !== after.detector.graph)
+  const { before, after } = step;
+  if (before.deadlock.detector.graph !== after.deadlock.detector.graph)
     verify(step, "lock manager", cycleProblem(step));
   if (step.inputs.length > 1 || step.after.disk.failure !== undefined) return;
-  if (before.waitQueues !== after.waitQueues) verify(step, "lock manager", waitersProblem(step));
+  if (before.scheduler.waitQueues !== after.scheduler.waitQueues)
+    verify(step, "lock manager", waitersProblem(step));
   const [input] = step.inputs;
   if (input?.type !== "received" || input.message.type !== "detector" || !step.before.disk.opened)
     return;
@@ -38,8 +39,8 @@ export function checkLockWaits(step: StoreStep): void {
   }
 }
 
-const activeWaiters = ({ transactions }: StoreState): readonly Waiter[] =>
-  [...tree.entries(transactions.waitQueues)].flatMap(([, queue]) =>
+const activeWaiters = ({ scheduler }: StoreState): readonly Waiter[] =>
+  [...tree.entries(scheduler.waitQueues)].flatMap(([, queue]) =>
     queue.filter(({ released }) => released === undefined),
   );
 
@@ -47,7 +48,7 @@ const firstRegion = (state: StoreState): Replica | undefined =>
   replicaIn(state, tree.get(state.replicas.byStart, "" as Key) ?? 0);
 
 const edgesOf = ({ after, nowMs }: StoreStep): readonly Wait[] =>
-  [...tree.entries(after.transactions.detector.graph)].flatMap(([, edges]) =>
+  [...tree.entries(after.deadlock.detector.graph)].flatMap(([, edges]) =>
     edges.filter(({ expiresAt }) => expiresAt > nowMs),
   );
 
@@ -55,7 +56,7 @@ const edgesOf = ({ after, nowMs }: StoreStep): readonly Wait[] =>
 function isHandled(step: StoreStep, startTs: bigint): boolean {
   const waits = [
     ...edgesOf(step),
-    ...step.after.transactions.detector.suspicions.map(({ wait }) => wait),
+    ...step.after.deadlock.detector.suspicions.map(({ wait }) => wait),
   ];
   for (const effect of step.effects) {
     if (effect.type !== "send" || effect.message.type !== "detector") continue;
@@ -74,14 +75,13 @@ function waitersProblem(step: StoreStep): Problem {
   for (const { ticket, startTs, until } of current.filter((waiter) => !old.includes(waiter))) {
     if (knowsDetector && !isHandled(step, startTs))
       return `does not report the wait of transaction ${startTs}`;
-    const call = tree.get(after.transactions.running, idKey(ticket))?.call;
+    const call = tree.get(after.scheduler.running, idKey(ticket))?.call;
     if (call?.method !== "KvPessimisticLock") return "lets a request wait that takes no lock";
     const allowedMs = Math.min(
       Number(call.request.waitTimeout) || Infinity,
       after.config.pessimistic.waitMs,
     );
-    const isFirstWait =
-      tree.get(before.transactions.running, idKey(ticket))?.waitsUntil === undefined;
+    const isFirstWait = tree.get(before.scheduler.running, idKey(ticket))?.waitsUntil === undefined;
     if (isFirstWait && until !== nowMs + allowedMs)
       return `lets a request wait for ${until - nowMs} ms instead of ${allowedMs}`;
   }
@@ -115,7 +115,7 @@ export function checkLockReply(
   { method, response }: TikvReply,
 ): void {
   if (method !== "KvPessimisticLock") {
-    const { running } = step.after.transactions;
+    const { running } = step.after.scheduler;
     if (running.size === 0 || !tree.has(running, idKey(ticket))) return;
     return verify(step, "latches", `answers ${method} before its write is applied`);
   }

@@ -13,10 +13,7 @@ import type { StoreState } from "../../../engine/store/state.ts";
 import { type StoreStep, type Problem, verify } from "./step.ts";
 
 export function checkMemoryLocks(step: StoreStep): void {
-  const [before, after] = [
-    step.before.transactions.held.tables,
-    step.after.transactions.held.tables,
-  ];
+  const [before, after] = [step.before.locks.held.tables, step.after.locks.held.tables];
   if (before.size + after.size === 0) return;
   for (const key of new Set(
     [...tree.entries(before), ...tree.entries(after)].map(([region]) => region),
@@ -40,17 +37,17 @@ export function checkMemoryLocks(step: StoreStep): void {
   }
 }
 
-function lockedKeys({ transactions }: StoreState, { region, raft }: Replica): readonly Key[] {
-  const held = tree.get(transactions.held.tables, idKey(region.id));
+function lockedKeys({ locks }: StoreState, { region, raft }: Replica): readonly Key[] {
+  const held = tree.get(locks.held.tables, idKey(region.id));
   return held === undefined || held.term < raft.term
     ? []
     : Array.from(tree.entries(held.locks), ([key]) => key);
 }
 
 function lossProblem({ before, after }: StoreStep, old: Replica, replica: Replica): Problem {
-  if (before.transactions.destroying.size > 0) return undefined;
+  if (before.scheduler.destroying.size > 0) return undefined;
   const isWritten = (key: Key): boolean =>
-    [...tree.entries(before.transactions.running)].some(
+    [...tree.entries(before.scheduler.running)].some(
       ([, { operations }]) =>
         replica.applied > old.applied &&
         operations.some((one) => one.type === "delete_range" || one.key === key),
@@ -97,7 +94,7 @@ function handoverProblem(
   if (!isOrdered || old.raft.transfer !== undefined || raft.transfer === undefined)
     return undefined;
   const missing = new Set(
-    lockedKeys(before, old).filter((key) => !tree.has(before.transactions.latches.queues, key)),
+    lockedKeys(before, old).filter((key) => !tree.has(before.locks.latches.queues, key)),
   );
   if (missing.size === 0 || old.raft.uncommittedBytes >= raft.config.maxUncommittedBytes)
     return undefined;

@@ -9,7 +9,7 @@ import { epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
 import { isMergeSource } from "../../../engine/region/merge/state.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
-import { isSynced } from "../../../engine/store/scheduler/sync.ts";
+import { isSynced } from "../../../engine/store/timestamps/max-ts.ts";
 import type { OpenRequest } from "./state.ts";
 import { replicaIn, type StoreStep, verify } from "./step.ts";
 

@@ -108,7 +108,7 @@ function checkReadTs(
   const { readTs } = groupRecord(step.world, id);
   if (ts > (readTs.get(replica.raft.term) ?? 0n)) readTs.set(replica.raft.term, ts);
   if (context?.replicaRead === true) return;
-  const { maxTs } = step.after.transactions.concurrency;
+  const { maxTs } = step.after.timestamps.concurrency;
   verify(
     step,
     "max_ts",

@@ -59,16 +59,15 @@ function laterVersionObjection({ world, after }: StoreStep, resolved: SafeTimest
 function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimestamp): Problem {
   const { world, machine, before, after } = step;
   if (ts > world.checks.published.issuedTs) return "PD has not issued it";
-  if (ts > after.transactions.concurrency.maxTs) return "max_ts is lower";
+  if (ts > after.timestamps.concurrency.maxTs) return "max_ts is lower";
   const replica = replicaIn(after, region);
   if (replica === undefined || epochOf(replica.region).version !== version) return undefined;
   if (index > replica.applied) return `it has applied ${replica.applied}`;
   const committed = replicaIn(before, region)?.raft.commit ?? 0;
-  if (before.transactions.resolver.scans.length === 0 && index < committed)
+  if (before.resolver.scans.length === 0 && index < committed)
     return `entry ${committed} was committed before`;
   // Locks that arrive during a scan of several steps commit above its timestamp.
-  if (before.transactions.resolver.scans.length > 0 || world.checks.authors.size === 0)
-    return undefined;
+  if (before.resolver.scans.length > 0 || world.checks.authors.size === 0) return undefined;
   const { startKey: lower, endKey: upper } = replica.region;
   const cursor = viewOf(after, machine.watched).cursor("lock", { lower, upper });
   let blocker: bigint | undefined;
@@ -154,10 +153,9 @@ function leastCommit(world: World, raft: RaftState, index: LogIndex): CommitAt |
 }
 
 /** The greatest timestamp that the replica may serve stale reads at, or 0. */
-export function safeTsIn({ transactions }: StoreState, { region, applied }: Replica): bigint {
+export function safeTsIn({ resolver }: StoreState, { region, applied }: Replica): bigint {
   let safe = 0n;
-  for (const { version, index, ts } of tree.get(transactions.resolver.resolved, idKey(region.id)) ??
-    []) {
+  for (const { version, index, ts } of tree.get(resolver.resolved, idKey(region.id)) ?? []) {
     if (version === epochOf(region).version && index <= applied && ts > safe) safe = ts;
   }
   return safe;

@@ -12,9 +12,9 @@ const LOCKS_PER_ENTRY = 256;
 
 /** Call before the step's reads are recorded: they may have come after its writes. */
 export function checkScheduler(step: StoreStep): void {
-  const [before, after] = [step.before.transactions, step.after.transactions];
-  if (before === after) return;
-  if (after.concurrency.maxTs < before.concurrency.maxTs) verify(step, "max_ts", "lowers max_ts");
+  const [before, after] = [step.before.scheduler, step.after.scheduler];
+  if (step.after.timestamps.concurrency.maxTs < step.before.timestamps.concurrency.maxTs)
+    verify(step, "max_ts", "lowers max_ts");
   if (before.running === after.running) return;
   for (const cursor = tree.first(after.running); cursor.valid; cursor.next()) {
     const write = cursor.value;
@@ -41,7 +41,7 @@ export function checkMaxTsOfWrite(
   const { regionError, errors } = reply.response;
   const ts = readTsOf(call);
   if (regionError !== undefined || errors.length > 0 || ts === undefined || ts > issuedTs) return;
-  const { maxTs } = step.after.transactions.concurrency;
+  const { maxTs } = step.after.timestamps.concurrency;
   const problem = `answers ${call.method}, which has read at ${ts}, with max_ts ${maxTs}`;
   verify(step, "max_ts", maxTs < ts ? problem : undefined);
 }
@@ -71,7 +71,7 @@ function latchProblem({ after }: StoreStep, { ticket, call, operations }: Runnin
   for (const operation of operations) {
     if (operation.type === "delete_range") continue;
     const key = operation.cf === "lock" ? operation.key : keyOfVersion(operation.key);
-    if (tree.get(after.transactions.latches.queues, key)?.[0] === ticket) continue;
+    if (tree.get(after.locks.latches.queues, key)?.[0] === ticket) continue;
     return `writes a key for ${call.method} without holding its latch`;
   }
   return undefined;
@@ -84,11 +84,11 @@ function minCommitTsProblem(
   const term = replicaIn(after, region)?.raft.term ?? 0;
   const readTs = groupRecord(world, region).readTs.get(term) ?? 0n;
   for (const { key, lock } of memoryLocks) {
-    const floors = [readTs, before.transactions.concurrency.maxTs, lock.startTs, lock.forUpdateTs];
+    const floors = [readTs, before.timestamps.concurrency.maxTs, lock.startTs, lock.forUpdateTs];
     const floor = floors.find((ts) => lock.minCommitTs <= ts);
     if (floor !== undefined)
       return `calculates min_commit_ts ${lock.minCommitTs}, which must exceed ${floor}`;
-    if (!tree.has(after.transactions.concurrency.locks, key))
+    if (!tree.has(after.timestamps.concurrency.locks, key))
       return "hides an async-commit lock from readers";
   }
   return undefined;
@@ -96,7 +96,7 @@ function minCommitTsProblem(
 
 /** A write that has deleted a lock leaves no request waiting for that lock. */
 function checkWakeUps(step: StoreStep): void {
-  const [before, after] = [step.before.transactions, step.after.transactions];
+  const [before, after] = [step.before.scheduler, step.after.scheduler];
   for (const effect of step.effects) {
     if (effect.type !== "reply") continue;
     const { response, method } = effect.reply;

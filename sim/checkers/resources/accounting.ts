@@ -58,8 +58,11 @@ function registryProblem({ replicas }: StoreState): Problem {
   return undefined;
 }
 
-function ownerProblem({ transactions }: StoreState): Problem {
-  const { running, latches, waitQueues, concurrency } = transactions;
+function ownerProblem({
+  scheduler: { running, waitQueues },
+  locks: { latches },
+  timestamps: { concurrency },
+}: StoreState): Problem {
   for (const [key, { ticket }] of tree.entries(latches.holders)) {
     if (!tree.has(running, key)) return `keeps the latches of finished command ${ticket}`;
   }
@@ -80,10 +83,7 @@ function ownerProblem({ transactions }: StoreState): Problem {
   return undefined;
 }
 
-function heldLocksProblem({
-  transactions: { held },
-  config: { pessimistic },
-}: StoreState): Problem {
+function heldLocksProblem({ locks: { held }, config: { pessimistic } }: StoreState): Problem {
   let total = 0;
   for (const [, { locks, bytes: counted }] of tree.entries(held.tables)) {
     let bytes = 0;

@@ -143,7 +143,9 @@ function* overdueInReplica(
 }
 
 function* overdueInScheduler({ after, nowMs }: StoreStep): Overdue {
-  const { waitQueues, held, running, detector } = after.transactions;
+  const { waitQueues, running } = after.scheduler;
+  const { held } = after.locks;
+  const { detector } = after.deadlock;
   for (const [, queue] of tree.entries(waitQueues)) {
     for (const { ticket, until, retryAt } of queue) {
       const dueMs = Math.min(until, retryAt);

@@ -28,14 +28,15 @@ export function* inventoryOf(world: World, machine: Machine): Items {
 }
 
 function* storeItems(world: World, machine: StoreMachine, state: StoreState): Items {
-  const { transactions, readPool, imports, storage, disk } = state;
+  const { scheduler, locks, timestamps, deadlock, resolver, readPool, imports, storage, disk } =
+    state;
   for (const [ticket, { call }] of processRecord(world, machine).requests)
     yield `unanswered request ${ticket} (${call.method})`;
-  for (const [, { ticket, call }] of tree.entries(transactions.running))
+  for (const [, { ticket, call }] of tree.entries(scheduler.running))
     yield `command ${ticket} (${call.method})`;
-  for (const [, { ticket }] of tree.entries(transactions.latches.holders))
+  for (const [, { ticket }] of tree.entries(locks.latches.holders))
     yield `the latches of command ${ticket}`;
-  for (const [, { lock }] of tree.entries(transactions.concurrency.locks))
+  for (const [, { lock }] of tree.entries(timestamps.concurrency.locks))
     yield `an async-commit lock of ${lock.startTs}`;
   for (const { ticket } of readPool.tasks) yield `suspended read ${ticket}`;
   for (const { stream } of imports.jobs) yield `import stream ${stream}`;
@@ -44,13 +45,13 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
     yield `PD call ${ticket} (${purpose.type})`;
   for (const number of storage.tree.pinned) yield `a pin on table ${number}`;
   if (world.leftOut.size === 0) yield* unsettledRegions(world, machine, state);
-  if (transactions.waitQueues.size > 0) yield "lock waiters";
-  if (transactions.detector.graph.size > 0) yield "edges in its wait-for graph";
-  if (transactions.destroying.size > 0) yield "an UnsafeDestroyRange in progress";
+  if (scheduler.waitQueues.size > 0) yield "lock waiters";
+  if (deadlock.detector.graph.size > 0) yield "edges in its wait-for graph";
+  if (scheduler.destroying.size > 0) yield "an UnsafeDestroyRange in progress";
   const perRegion = {
-    "max_ts sync": transactions.synced,
-    "resolved ts": transactions.resolver.resolved,
-    "in-memory locks": transactions.held.tables,
+    "max_ts sync": timestamps.synced,
+    "resolved ts": resolver.resolved,
+    "in-memory locks": locks.held.tables,
   };
   for (const [name, table] of Object.entries<tree.Tree<unknown>>(perRegion)) {
     for (const [key] of tree.entries(table))

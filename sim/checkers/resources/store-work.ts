@@ -4,7 +4,7 @@ import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { type StoreStep, type Problem, verify, replicaIn } from "../published/step.ts";
-import type { PendingPdCall } from "../../../engine/store/state.ts";
+import type { PendingPdCall } from "../../../engine/store/pd/state.ts";
 
 export function checkPdCall(step: StoreStep, ticket: Ticket): void {
   const call = tree.get(step.after.pd.calls.byTicket, idKey(ticket));
@@ -20,7 +20,8 @@ function isNeedless(
   { before, after, nowMs, inputs }: StoreStep,
   { purpose }: PendingPdCall,
 ): boolean {
-  const { resolver, oracle, synced } = before.transactions;
+  const { resolver } = before;
+  const { oracle, synced } = before.timestamps;
   switch (purpose.type) {
     case "resolved_timestamp": {
       // A leader can step down later in the same tick.
@@ -41,7 +42,7 @@ function isNeedless(
       return isSynced || (follows(before) && follows(after));
     }
     case "detector":
-      return [before, after].every(({ transactions }) => transactions.running.size === 0);
+      return [before, after].every(({ scheduler }) => scheduler.running.size === 0);
     case "region_heartbeat": {
       const [old, replica] = [replicaIn(before, purpose.region), replicaIn(after, purpose.region)];
       return (

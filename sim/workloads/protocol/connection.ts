@@ -122,7 +122,7 @@ export class Connection {
     attempt.end = this.position();
     attempt.answeredMs = wallMs();
     if (store.incarnation === incarnation)
-      attempt.maxTs = store.state?.transactions.concurrency.maxTs;
+      attempt.maxTs = store.state?.timestamps.concurrency.maxTs;
     if (
       call.method === "KvPessimisticLock" &&
       this.world.knobs.pipelinedLocks &&
@@ -137,7 +137,7 @@ export class Connection {
 
 const isRunning = ({ state }: StoreMachine, call: TikvCall): boolean =>
   state !== undefined &&
-  [...tree.entries(state.transactions.running)].some(([, running]) => running.call === call);
+  [...tree.entries(state.scheduler.running)].some(([, running]) => running.call === call);
 
 /**
  * True if the request may still take effect. PD gives UNAVAILABLE also for what it has proposed.

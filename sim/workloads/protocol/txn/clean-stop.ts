@@ -1,6 +1,5 @@
 /** A store that stops cleanly first gives up its leaders, and loses no in-memory lock. */
-import { isDrained } from "../../../../engine/store/drain.ts";
-import { isJoined } from "../../../../engine/store/query.ts";
+import { isDrained, isJoined } from "../../../../engine/store/query.ts";
 import { replicasOf } from "../../../checkers/look.ts";
 import { giveStore } from "../../../machines/inbox.ts";
 import { crash, startLater } from "../../../machines/process.ts";

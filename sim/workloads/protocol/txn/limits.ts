@@ -88,7 +88,7 @@ export async function memoryLockRound(round: TxnRound): Promise<void> {
   const [{ machine, replica }] = peersOf(round, first);
   const { inMemory, regionBytes } = machine.config.pessimistic;
   const inMemoryLocks = (): number =>
-    tree.get(machine.state!.transactions.held.tables, idKey(replica.region.id))?.locks.size ?? 0;
+    tree.get(machine.state!.locks.held.tables, idKey(replica.region.id))?.locks.size ?? 0;
   round.keys = Array.from({ length: 9 }, (_, i) => Key(`${first}/${i}`.padEnd(regionBytes / 8)));
   const txn = await round.begin(first);
   const counts: number[] = [];

@@ -1,0 +1,129 @@
+/**
+ * The checks that decide whether this store may serve a call: cluster, store, region, peer, epoch,
+ * term and leadership, with the answers that tell a client where to go.
+ */
+import type { RegionId, Ticket } from "../../base/ids.ts";
+import type { Context } from "../../protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../protocol/services.ts";
+import { INVALID_ARGUMENT, UNAVAILABLE } from "../../protocol/status.ts";
+import { isLeader, leader, term } from "../../raft/query.ts";
+import { epochOf, isInitialized, peerById } from "../../region/descriptor.ts";
+import { isDetached } from "../../region/detached.ts";
+import {
+  epochNotMatch,
+  mismatchPeerId,
+  notLeader,
+  type RegionError,
+  regionNotFound,
+  regionNotInitialized,
+  staleCommand,
+  storeNotMatch,
+} from "../../region/errors.ts";
+import { closedFor } from "../../region/flashback.ts";
+import type { Replica } from "../../region/replica.ts";
+import { refusedByMerge } from "../../region/merge/propose.ts";
+import { wakeForRequest } from "../../region/wake.ts";
+import { apiVersionOf, refuseVersion } from "./api-version.ts";
+import type { AdmissionTurn } from "./turn.ts";
+import { refuse, answerError, diskFailureError } from "./errors.ts";
+
+/**
+ * Returns the replica for a request, or answers with an error and returns undefined. With
+ * `byLeader` it must be the leader.
+ */
+export function admit(
+  turn: AdmissionTurn,
+  ticket: Ticket,
+  call: TikvCall,
+  context: Context | undefined,
+  byLeader: boolean,
+): Replica | undefined {
+  const { identity } = turn;
+  if (identity === undefined || !turn.disk.opened) {
+    refuse(turn, ticket, UNAVAILABLE, "the store is starting");
+    return undefined;
+  }
+  if (context === undefined) {
+    refuse(turn, ticket, INVALID_ARGUMENT, "the request has no context");
+    return undefined;
+  }
+  if (context.clusterId !== 0n && context.clusterId !== identity.cluster) {
+    const text = `the request is for cluster ${context.clusterId}, this is ${identity.cluster}`;
+    refuse(turn, ticket, INVALID_ARGUMENT, text);
+    return undefined;
+  }
+  if (context.apiVersion !== 0 && context.apiVersion !== apiVersionOf(turn)) {
+    refuseVersion(turn, ticket, call.method, context.apiVersion);
+    return undefined;
+  }
+  const found = turn.replicas.get(context.regionId as RegionId);
+  const replica = found === undefined || context.staleRead ? found : wakeForRequest(turn, found);
+  const closed =
+    replica === undefined ? undefined : (closedFor(replica, call) ?? refusedByMerge(replica, call));
+  const error = checkContext(turn, replica, context, byLeader) ?? closed;
+  if (error === undefined) return replica;
+  answerError(turn, ticket, call, error);
+  return undefined;
+}
+
+/** The region error for a context that does not match `replica`, if any. */
+export function checkContext(
+  turn: AdmissionTurn,
+  replica: Replica | undefined,
+  context: Context,
+  byLeader: boolean,
+): RegionError | undefined {
+  const requested = context.peer?.storeId ?? 0;
+  if (requested !== 0 && requested !== turn.store) return storeNotMatch(requested, turn.store);
+  if (turn.disk.failure !== undefined) return diskFailureError(turn);
+  // This makes the client reload the region from PD and try another replica.
+  if (replica === undefined || replica.damaged !== undefined || isDetached(replica)) {
+    return regionNotFound(context.regionId);
+  }
+  const peer = context.peer?.id ?? 0;
+  if (peer !== 0 && peer !== replica.peer.id) return mismatchPeerId(peer, replica.peer.id);
+  if (!isInitialized(replica.region)) return regionNotInitialized(context.regionId);
+  if (byLeader && !isLeader(replica.raft)) return notLeader(context.regionId, leaderOf(replica));
+  // A request may be one term behind just after an election.
+  if (context.term !== 0 && context.term + 1 < term(replica.raft)) return staleCommand();
+  if (context.regionEpoch?.version !== epochOf(replica.region).version) {
+    return epochNotMatch(currentRegions(turn, replica, context));
+  }
+  return undefined;
+}
+
+function leaderOf(replica: Replica): ReturnType<typeof peerById> {
+  const id = leader(replica.raft);
+  return id === undefined ? undefined : peerById(replica.region, id);
+}
+
+/** The region, and the neighbours that splits may have moved the client's key to. */
+function currentRegions(
+  turn: AdmissionTurn,
+  { region }: Replica,
+  context: Context,
+): readonly Replica["region"][] {
+  const version = context.regionEpoch?.version ?? 0;
+  const splits = epochOf(region).version - version;
+  if (splits <= 0) return [region];
+  const siblings: Replica["region"][] = [];
+  let left = region;
+  // New regions lie to the left of the one they were split from.
+  for (let i = 0; i < splits && left.startKey !== ""; i++) {
+    const neighbour = turn.replicas.before(left.startKey);
+    if (neighbour === undefined || neighbour.region.endKey !== left.startKey) break;
+    siblings.push(neighbour.region);
+    left = neighbour.region;
+  }
+  return [region, ...siblings];
+}
+
+/** The monotonic time after which a request that arrives now is no longer worked on. */
+export function deadlineOf(
+  { now }: AdmissionTurn,
+  context: Context | undefined,
+  defaultMs: number = Number.POSITIVE_INFINITY,
+): number {
+  const namedMs = context?.maxExecutionDurationMs ?? 0;
+  return now.monotonicMs + (namedMs > 0 ? namedMs : defaultMs);
+}

@@ -1,0 +1,27 @@
+/** Answers calls with errors. */
+import type { Ticket } from "../../base/ids.ts";
+import type { TikvCall } from "../../protocol/services.ts";
+import { diskFull, type RegionError, regionErrorReply, serverIsBusy } from "../../region/errors.ts";
+import { reply } from "../../region/turn.ts";
+import type { AdmissionTurn } from "./turn.ts";
+import type { Uses } from "../context.ts";
+import type { DiskTurn } from "../disk/turn.ts";
+
+/** Answers the call with a region error. */
+export const answerError = (
+  turn: AdmissionTurn,
+  ticket: Ticket,
+  call: TikvCall,
+  error: RegionError,
+): void => reply(turn, ticket, regionErrorReply(call.method, error));
+
+/** Ends the call with a gRPC status. */
+export function refuse(turn: AdmissionTurn, ticket: Ticket, code: number, message: string): void {
+  turn.effects.push({ type: "refuse", ticket, code, message });
+}
+
+export function diskFailureError(turn: Uses<DiskTurn>): RegionError {
+  return turn.disk.failure?.reason === "no_space"
+    ? diskFull(turn.store, `no space for ${turn.disk.failure.file}`)
+    : serverIsBusy(`the disk has failed at ${turn.disk.failure?.file ?? "start"}`, 1000);
+}

@@ -1,0 +1,67 @@
+/** Validates the keys of a transactional request. */
+import type { Ticket } from "../../base/ids.ts";
+import {
+  type Footprint,
+  footprintOf,
+  type MvccCall,
+  type MvccWrite,
+  refuseCall,
+} from "../../mvcc/calls.ts";
+import type { TikvReply } from "../../protocol/services.ts";
+import { containsKey } from "../../region/descriptor.ts";
+import { keyNotInRegion } from "../../region/errors.ts";
+import type { Replica } from "../../region/replica.ts";
+import { answerError } from "./errors.ts";
+import { strayRange } from "../../raw/request.ts";
+import { allows } from "../../base/features.ts";
+import { Op } from "../../protocol/gen/kvrpcpb.ts";
+import type { AdmissionTurn } from "./turn.ts";
+
+/** True if the keys lie in the region. Otherwise answers `KeyNotInRegion`. */
+export function isInside(
+  turn: AdmissionTurn,
+  { region }: Replica,
+  ticket: Ticket,
+  call: MvccCall,
+  footprint: Footprint = footprintOf(call),
+): boolean {
+  // Scans are cut to the region. A deletion that was cut would report success for keys it left.
+  if (footprint.type === "range" && call.method !== "KvDeleteRange") return true;
+  const stray =
+    footprint.type === "keys"
+      ? footprint.keys.find((key) => !containsKey(region, key))
+      : strayRange(footprint.range.start, footprint.range.end, {
+          start: region.startKey,
+          end: region.endKey,
+        });
+  if (stray === undefined) return true;
+  answerError(turn, ticket, call, keyNotInRegion(stray, region));
+  return false;
+}
+
+/** Refuses what no evaluation could accept. As in TiKV, the encoded length of a key counts. */
+export function refuseInvalid(
+  turn: AdmissionTurn,
+  call: MvccWrite,
+  footprint: Footprint,
+): TikvReply | undefined {
+  const { method } = call;
+  if (method === "KvPrewrite" && call.request.txnFileChunks.length > 0) {
+    const detail = "file-based transactions (txn_file_chunks) are not supported";
+    return refuseCall(method, { type: "invalid_request", detail });
+  }
+  const locks = method === "KvPrewrite" || method === "KvPessimisticLock" || method === "KvFlush";
+  if (!(locks || method === "KvImport") || footprint.type !== "keys") return undefined;
+  if (
+    !allows(turn.level, "shared_locks") &&
+    call.request.mutations.some(({ op }) => op === Op.SharedLock || op === Op.SharedPessimisticLock)
+  ) {
+    const detail = "shared locks need feature level 2: upgrade all nodes";
+    return refuseCall(method, { type: "invalid_request", detail });
+  }
+  const { maxKeyBytes } = turn.config;
+  const key = footprint.keys.find(({ length }) => length > maxKeyBytes);
+  if (key === undefined) return undefined;
+  const detail = `max key size exceeded, size: ${key.length}, limit: ${maxKeyBytes} (the encoded key counts: 9 bytes for every 8)`;
+  return refuseCall(method, { type: "invalid_request", detail });
+}

@@ -1,0 +1,6 @@
+/** The part of a step that is visible to admission. */
+import type { Uses } from "../context.ts";
+import type { PdTurn } from "../pd/turn.ts";
+
+/** It has no state of its own. */
+export type AdmissionTurn = Uses<PdTurn>;

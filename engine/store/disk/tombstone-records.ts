@@ -1,0 +1,16 @@
+/** Writes region tombstones. That of region 0 holds the watermark (`replicas/tombstones.ts`). */
+import type { RegionId } from "../../base/ids.ts";
+import { encodeTombstone } from "../../region/meta.ts";
+import type { Tombstone } from "../../region/registry.ts";
+import type { DiskTurn } from "./turn.ts";
+
+export const WATERMARK = 0 as RegionId;
+
+export const tombstoneWatermark = (turn: DiskTurn): number =>
+  turn.replicas.tombstone(WATERMARK)?.peer ?? 0;
+
+export function writeTombstone(turn: DiskTurn, tombstone: Tombstone): void {
+  const meta = encodeTombstone(tombstone, turn.wire);
+  turn.records.push({ type: "destroy", region: tombstone.region, meta });
+  turn.replicas.bury(tombstone);
+}

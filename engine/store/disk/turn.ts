@@ -1,0 +1,11 @@
+/** The part of a step that is visible to the disk. */
+import type { BaseTurn, Mutable } from "../context.ts";
+import type { StorageState } from "../../storage/state.ts";
+import type { DiskState } from "./state.ts";
+
+export interface DiskTurn extends BaseTurn {
+  storage: StorageState;
+  readonly disk: Mutable<DiskState>;
+  /** Deleted tables, to be evicted from the cache when the step ends. */
+  readonly evictions: { readonly tables: number[] };
+}

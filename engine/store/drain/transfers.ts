@@ -1,0 +1,84 @@
+/**
+ * The clean stop of a store. It replicates its in-memory pessimistic locks and transfers its
+ * leaders, so that no transaction loses a lock and no region waits for an election timeout.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import type { PeerId } from "../../base/ids.ts";
+import * as tree from "../../base/tree.ts";
+import { isLacking } from "../../raft/progress.ts";
+import { configuration, isLeader, quorumActive } from "../../raft/query.ts";
+import { drive } from "../../region/drive.ts";
+import { regionId, type Replica } from "../../region/replica.ts";
+import { heldBy, mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
+import { wake } from "../../region/wake.ts";
+import type { DrainTurn } from "./turn.ts";
+import { announceStop } from "../pd/heartbeat-timer.ts";
+import { assert } from "../../base/assert.ts";
+
+/** When all stores stop together, leaders must not circle between them. */
+const MAX_ATTEMPTS = 3;
+const TRANSFERS_IN_FLIGHT = 128;
+
+export function beginDrain(turn: DrainTurn): void {
+  turn.drain ??= { attempts: tree.empty(), isDone: false };
+  announceStop(turn);
+}
+
+export function tickDrain(turn: DrainTurn): void {
+  const { drain } = turn;
+  if (drain === undefined) return;
+  const { stoppingSince } = turn.pd;
+  assert(stoppingSince !== undefined, "a draining store has announced its stop");
+  const now = turn.now.monotonicMs;
+  const attempts = tree.edit(drain.attempts);
+  let busy = 0;
+  for (const id of turn.replicas.all().map(regionId)) {
+    if (busy === TRANSFERS_IN_FLIGHT) break;
+    const found = turn.replicas.get(id);
+    if (found === undefined || !isLeader(found.raft)) continue;
+    const replica = wake(turn, found);
+    if (!quorumActive(replica.raft, now)) continue;
+    const targets = targetsOf(turn, replica);
+    const attempt = attempts.get(idKey(id)) ?? 0;
+    const { transfer } = replica.raft;
+    if (transfer !== undefined && targets.includes(transfer.to)) {
+      busy += 1;
+    } else if (attempt < (targets.length === 0 ? 1 : MAX_ATTEMPTS)) {
+      busy += 1;
+      // `proposeMemoryLocks` leaves out latched keys.
+      const mustWait = hasLatchedLock(turn, replica) || mayVoidMemoryLocks(turn, replica);
+      if (mustWait && now - stoppingSince < turn.config.raft.electionMs) continue;
+      attempts.set(idKey(id), attempt + 1);
+      const current = proposeMemoryLocks(turn, replica);
+      const to = targets[(busy + attempt) % targets.length];
+      if (current !== undefined && to !== undefined)
+        drive(turn, current, { type: "transfer_leader", to });
+    } else if (replica.pending.some(({ parts }) => parts.length === 0)) {
+      // No peer can take over, but the locks must reach the log.
+      busy += 1;
+    }
+  }
+  turn.drain = { attempts: attempts.done(), isDone: busy === 0 };
+}
+
+/** The live voters that can take over; those that have caught up, if there are any. */
+function targetsOf({ now, config }: DrainTurn, { raft }: Replica): readonly PeerId[] {
+  const { electionMs } = config.raft;
+  const live = raft.peers.filter(
+    (peer) =>
+      configuration(raft).voters.includes(peer.peer) &&
+      peer.state === "replicate" &&
+      now.monotonicMs - peer.heardMs < electionMs &&
+      !isLacking(peer, now.monotonicMs, electionMs),
+  );
+  const current = live.filter(
+    ({ peer, matched }) => matched >= raft.commit || peer === raft.transfer?.to,
+  );
+  return (current.length > 0 ? current : live).map(({ peer }) => peer);
+}
+
+function hasLatchedLock(turn: DrainTurn, replica: Replica): boolean {
+  const { queues } = turn.locks.latches;
+  const held = heldBy(turn, replica);
+  return held !== undefined && [...tree.entries(held.locks)].some(([key]) => tree.has(queues, key));
+}

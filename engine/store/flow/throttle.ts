@@ -1,0 +1,127 @@
+/**
+ * Computes the write rate. Unflushed memtables, level 0 tables and pending compaction bytes each
+ * have a soft and a hard limit. Between them a token bucket admits writes at a falling rate. At a
+ * hard limit or the memory limit, writes are rejected with a reason and a backoff.
+ */
+import { assert } from "../../base/assert.ts";
+import type { ThrottleConfig } from "../types.ts";
+
+/** The inputs of flow control at the start of a step. */
+export interface Usage {
+  readonly frozenBytes: number;
+  readonly levelZero: number;
+  readonly debtBytes: number;
+  /** In use for memtables, cached tables, logs and waiting writes. */
+  readonly memoryBytes: number;
+  /** Free disk space, and whether the log is blocked by a lack of it. */
+  readonly freeBytes: number;
+  readonly blocked: boolean;
+  /** A compaction is due and does not fit on the disk. */
+  readonly lacksSpace?: boolean;
+}
+
+/** A token bucket. */
+export interface Bucket {
+  /** Available tokens; negative after a large write. */
+  readonly bytes: number;
+  /** Monotonic milliseconds up to which it has been filled. */
+  readonly filledAt: number;
+}
+
+export const emptyBucket = (nowMs: number): Bucket => ({ bytes: 0, filledAt: nowMs });
+
+export type Throttling =
+  /** Writes are not throttled. */
+  | { readonly type: "open" }
+  /** Writes are admitted at this rate. */
+  | { readonly type: "slow"; readonly bytesPerSecond: number }
+  | { readonly type: "refuse"; readonly reason: string; readonly backoffMs: number }
+  /**
+   * There is too little room on the disk. What makes room may use the reserve, unless the store is
+   * short of memory or behind with flushes.
+   */
+  | { readonly type: "full"; readonly reason: string; readonly isReserveOpen: boolean };
+
+const OPEN: Throttling = { type: "open" };
+
+/** The backoff suggested at a hard limit. */
+const HARD_BACKOFF_MS = 1000;
+/** The lowest rate, as a fraction of that at the soft limit. */
+const SLOWEST = 1 / 64;
+
+export function decideThrottling(load: Usage, config: ThrottleConfig): Throttling {
+  if (load.blocked) {
+    return { type: "full", reason: "no disk space for the Raft log", isReserveOpen: false };
+  }
+  const throttling = throttlingByBacklog(load, config);
+  const isStuck = load.lacksSpace === true && throttling.type === "refuse";
+  if (load.freeBytes >= config.reserveBytes && !isStuck) return throttling;
+  // Compactions may be waiting for the space that deletes free, so their backlog does not count.
+  const isReserveOpen =
+    throttlingByBacklog({ ...load, levelZero: 0, debtBytes: 0 }, config).type === "open";
+  const cause = isStuck ? "too few for a compaction" : "and kept in reserve";
+  return { type: "full", reason: `${load.freeBytes} bytes are free, ${cause}`, isReserveOpen };
+}
+
+/** The decision apart from disk space. */
+function throttlingByBacklog(load: Usage, config: ThrottleConfig): Throttling {
+  if (load.memoryBytes >= config.memoryBytes) {
+    return refusal("memory usage has reached memory-usage-limit", HARD_BACKOFF_MS);
+  }
+  const parts = [
+    [
+      "too many immutable memtables",
+      load.frozenBytes,
+      config.softFrozenBytes,
+      config.hardFrozenBytes,
+    ],
+    ["too many level 0 tables", load.levelZero, config.softTables, config.hardTables],
+    [
+      "too many pending compaction bytes",
+      load.debtBytes,
+      config.softDebtBytes,
+      config.hardDebtBytes,
+    ],
+  ] as const;
+  let worst = 0;
+  for (const [reason, value, soft, hard] of parts) {
+    assert(hard > soft, "a hard limit is beyond its soft one");
+    if (value >= hard) return refusal(reason, HARD_BACKOFF_MS);
+    worst = Math.max(worst, (value - soft) / (hard - soft));
+  }
+  if (worst <= 0) return OPEN;
+  // The rate falls exponentially between the limits.
+  const steps = Math.round(worst * 12);
+  let bytesPerSecond = config.bytesPerSecond;
+  for (let i = 0; i < steps; i++) bytesPerSecond *= Math.SQRT1_2;
+  return {
+    type: "slow",
+    bytesPerSecond: Math.max(bytesPerSecond, config.bytesPerSecond * SLOWEST),
+  };
+}
+
+const refusal = (reason: string, backoffMs: number): Throttling => ({
+  type: "refuse",
+  reason,
+  backoffMs,
+});
+
+/** Refills the bucket. It holds at most 100 ms of tokens. */
+export function filled(bucket: Bucket, nowMs: number, bytesPerSecond: number): Bucket {
+  const most = bytesPerSecond / 10;
+  const passedMs = Math.max(0, nowMs - bucket.filledAt);
+  const bytes = Math.min(most, bucket.bytes + (passedMs * bytesPerSecond) / 1000);
+  return { bytes, filledAt: nowMs };
+}
+
+/** One write may overdraw the bucket, so that large writes are admitted too. */
+export const mayPass = (bucket: Bucket): boolean => bucket.bytes > 0;
+
+export const taken = (bucket: Bucket, bytes: number): Bucket => ({
+  bytes: bucket.bytes - bytes,
+  filledAt: bucket.filledAt,
+});
+
+/** The time to drain a queue of `bytes`, which is the suggested backoff. */
+export const waitMs = (bytes: number, bytesPerSecond: number): number =>
+  Math.ceil((bytes * 1000) / bytesPerSecond);

@@ -1,0 +1,156 @@
+/** Sends store and region heartbeats. */
+import type { PeerId, RegionId } from "../../base/ids.ts";
+import { type Peer, PeerRole } from "../../protocol/gen/metapb.ts";
+import {
+  PeerStats,
+  RegionHeartbeatRequest,
+  StoreHeartbeatRequest,
+  StoreStats,
+  TimeInterval,
+} from "../../protocol/gen/pdpb.ts";
+import { firstIndex, isLeader, progress, quorumActive, term } from "../../raft/query.ts";
+import { isInitialized, peerById } from "../../region/descriptor.ts";
+import { type Replica, regionId, withReplica } from "../../region/replica.ts";
+import { header } from "../pd/header.ts";
+import { sizeOf } from "../split/checker.ts";
+import { callPd, isPdCallPending } from "../pd/calls.ts";
+import { splitThresholds } from "../replicas/merges.ts";
+import { isHibernating, raftWithContact } from "../../region/wake.ts";
+import { takeLoadStats } from "../load/flow.ts";
+import { evidenceOf } from "../pd/directory-marks.ts";
+import { checkStalls } from "./stalls.ts";
+import { changedRegions } from "../../region/events.ts";
+import type { HeartbeatsTurn } from "./turn.ts";
+import { takeDueHeartbeat, heartbeatWithin } from "../pd/heartbeat-timer.ts";
+import { checkMembership, askMembership } from "../replicas/membership.ts";
+import { assert } from "../../base/assert.ts";
+
+/** Sends the heartbeats that are due. */
+export function report(turn: HeartbeatsTurn): void {
+  const { settings: config } = turn;
+  const now = turn.now.monotonicMs;
+  if (takeDueHeartbeat(turn)) reportStore(turn, turn.replicas.all());
+  const changed = changedRegions(turn.events);
+  for (const replica of turn.replicas.active()) {
+    if (isLeader(replica.raft)) {
+      const due =
+        now - replica.reportedAt >= heartbeatIntervalMs(replica, config.regionHeartbeatMs);
+      if (due || changed?.has(regionId(replica)) === true) reportRegion(turn, replica);
+    } else {
+      checkMembership(turn, replica);
+    }
+  }
+}
+
+/** Sends heartbeats for the regions that have changed in this step. */
+export function reportChangedRegions(turn: HeartbeatsTurn, changed: Iterable<RegionId>): void {
+  for (const region of changed) {
+    const replica = turn.replicas.get(region);
+    if (replica !== undefined && isInitialized(replica.region) && isLeader(replica.raft)) {
+      reportRegion(turn, replica);
+    }
+  }
+}
+
+/** While the placement driver has operators for it, the store asks for more after this time. */
+const POLL_MS = 200;
+
+/** Sends the region heartbeats that the placement driver has asked for, to fetch their orders. */
+export function reportRequested(turn: HeartbeatsTurn, regions: readonly number[]): void {
+  if (regions.length === 0) return;
+  for (const region of regions) {
+    const replica = turn.replicas.get(region as RegionId);
+    if (replica !== undefined && isInitialized(replica.region) && isLeader(replica.raft))
+      reportRegion(turn, replica);
+  }
+  heartbeatWithin(turn, POLL_MS);
+}
+
+/** A region with a learner waits for the order to promote it, so it reports more often. */
+function heartbeatIntervalMs({ region }: Replica, usualMs: number): number {
+  const isGrowing = region.peers.some(({ role }) => role === PeerRole.Learner);
+  return isGrowing ? usualMs / 10 : usualMs;
+}
+
+function reportStore(turn: HeartbeatsTurn, replicas: readonly Replica[]): void {
+  const capacity = turn.settings.capacityBytes;
+  const seconds = Math.floor(turn.now.wallMs / 1000);
+  callPd(
+    turn,
+    { type: "store_heartbeat" },
+    {
+      method: "StoreHeartbeat",
+      request: StoreHeartbeatRequest.make({
+        header: header(turn),
+        evidence: evidenceOf(turn, replicas),
+        problems: checkStalls(turn, replicas),
+        stats: StoreStats.make({
+          storeId: turn.store,
+          ...splitThresholds(turn),
+          isStopping: turn.pd.stoppingSince !== undefined,
+          capacity,
+          available: Math.min(capacity, turn.disk.freeBytes),
+          regionCount: replicas.length,
+          sendingSnapCount: replicas.reduce((sum, { outgoing }) => sum + outgoing.length, 0),
+          damagedRegionsId: replicas.filter(({ damaged }) => damaged !== undefined).map(regionId),
+          receivingSnapCount: replicas.filter(({ incoming }) => incoming !== undefined).length,
+          startTime: turn.pd.startedSeconds,
+          interval: TimeInterval.make({ startTimestamp: seconds, endTimestamp: seconds }),
+          ...takeLoadStats(turn),
+        }),
+      }),
+    },
+  );
+}
+
+export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
+  assert(isLeader(replica.raft), "only a leader sends a region heartbeat");
+  const region = regionId(replica);
+  if (isPdCallPending(turn, { type: "region_heartbeat", region })) return;
+  const now = turn.now.monotonicMs;
+  const raft = isHibernating(turn, replica) ? raftWithContact(turn, replica) : replica.raft;
+  const others = progress(raft);
+  const size = sizeOf(turn, replica);
+  const known = (peer: PeerId): readonly Peer[] => {
+    const found = peerById(replica.region, peer);
+    return found === undefined ? [] : [found];
+  };
+  callPd(
+    turn,
+    { type: "region_heartbeat", region },
+    {
+      method: "RegionHeartbeat",
+      request: RegionHeartbeatRequest.make({
+        header: header(turn),
+        region: replica.region,
+        leader: replica.peer,
+        term: term(replica.raft),
+        // PD takes 0 for a size that is not known, and does not merge such a region.
+        approximateSize: size === undefined ? 0 : Math.max(size.bytes, 1),
+        approximateKeys: size?.keys ?? 0,
+        downPeers: others
+          .filter(({ heardMs }) => now - heardMs > turn.config.downAfterMs)
+          .flatMap(({ peer, heardMs }) =>
+            known(peer).map((found) =>
+              PeerStats.make({ peer: found, downSeconds: Math.floor((now - heardMs) / 1000) }),
+            ),
+          ),
+        // A peer whose next entry is no longer in the log needs a snapshot first, as does one that
+        // has lost its data, the leader included.
+        pendingPeers: [
+          ...(replica.damaged === undefined ? [] : [replica.peer]),
+          ...others
+            .filter(
+              ({ matched, lackingMs }) =>
+                matched + 1 < firstIndex(replica.raft) ||
+                now - lackingMs < turn.config.raft.electionMs,
+            )
+            .flatMap(({ peer }) => known(peer)),
+        ],
+      }),
+    },
+  );
+  // Without check-quorum a removed leader would never step down.
+  if (!quorumActive(raft, now)) askMembership(turn, region);
+  turn.replicas.put(withReplica(replica, { reportedAt: now }));
+}

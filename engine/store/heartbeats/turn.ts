@@ -1,0 +1,8 @@
+/** The part of a step that is visible to heartbeats. */
+import type { Uses } from "../context.ts";
+import type { ReplicasTurn } from "../replicas/turn.ts";
+import type { LoadTurn } from "../load/turn.ts";
+import type { FlowTurn } from "../flow/turn.ts";
+
+/** It has no state of its own. */
+export type HeartbeatsTurn = Uses<ReplicasTurn & LoadTurn & FlowTurn>;

@@ -1,0 +1,9 @@
+/** The part of a step that is visible to hibernation. */
+import type { Uses } from "../context.ts";
+import type { HeartbeatsTurn } from "../heartbeats/turn.ts";
+import type { ResolverTurn } from "../resolved-ts/turn.ts";
+import type { HibernationState } from "./state.ts";
+
+export interface HibernationTurn extends Uses<HeartbeatsTurn & ResolverTurn> {
+  hibernation: HibernationState;
+}

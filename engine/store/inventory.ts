@@ -1,0 +1,141 @@
+/**
+ * What a store contributes to rebuilding a lost PD, in pages of bounded work. A position is one
+ * letter and a key: `r` for replicas, then `l` and `w` for the timestamps in `lock` and `write`.
+ * Timestamps move from the Raft log to locks and on to versions, so this order misses none.
+ */
+import { EMPTY_KEY, type Key } from "../base/bytes.ts";
+import { nextIndex } from "../base/ids.ts";
+import type { Now } from "../base/time.ts";
+import { type Timestamp, ZERO_TIMESTAMP, maxTimestamp, physicalOf } from "../base/timestamp.ts";
+import * as tree from "../base/tree.ts";
+import { decodeLock, holdersOf } from "../mvcc/record/lock.ts";
+import type { Region } from "../protocol/gen/metapb.ts";
+import { StoreInventory } from "../protocol/gen/recoverypb.ts";
+import { slice } from "../raft/log.ts";
+import { decodeWrite } from "../mvcc/record/write.ts";
+import { keyOfVersion, timestampOfVersion, decodeKey } from "../mvcc/keys.ts";
+import { decodeEntry } from "../region/command.ts";
+import { isInitialized } from "../region/descriptor.ts";
+import type { TableReader } from "../storage/lsm/reading/stack.ts";
+import { stackView } from "../storage/lsm/reading/view.ts";
+import { ReadBudget } from "../storage/read-budget.ts";
+import { stackOf } from "../storage/state.ts";
+import type { ColumnFamily } from "../storage/types.ts";
+import { describeStore } from "./pd/registration.ts";
+import type { StoreState } from "./state.ts";
+
+export const REPLICAS_START = "r" as Key;
+export const RECORDS_START = "l" as Key;
+
+const REPLICAS_PER_PAGE = 512;
+const PAGE_WORK = 8 << 20;
+/** Clients use greater values as markers; the oracle does not issue them. */
+const MAX_ISSUED = 1n << 63n;
+
+/** Undefined if the store has never joined a cluster. Corrupt blocks read as empty. */
+export function inventoryPage(
+  state: StoreState,
+  tables: TableReader,
+  now: Now,
+  position: Key,
+): StoreInventory | undefined {
+  const { identity, safePoint } = state;
+  if (identity === undefined) return undefined;
+  const from = position.slice(1) as Key;
+  const page = position.startsWith(REPLICAS_START)
+    ? replicaPage(state, from)
+    : recordPage(state, tables, position.startsWith(RECORDS_START) ? "lock" : "write", from);
+  const {
+    oracle: { sample },
+    concurrency,
+  } = state.timestamps;
+  const oracleMs = sample === undefined ? 0 : sample.ms + now.monotonicMs - sample.askedAt;
+  return {
+    ...page,
+    clusterId: identity.cluster,
+    store: describeStore({ settings: state.config, pd: state.pd, store: identity.store }),
+    featureLevel: state.storage.log.level,
+    maxId: Math.max(page.maxId, identity.store),
+    latestMs: Math.ceil(
+      Math.max(
+        page.latestMs,
+        state.pd.marks.last?.windowEnd ?? 0,
+        now.wallMs,
+        oracleMs,
+        issuedMs(concurrency.maxTs),
+      ),
+    ),
+    synced: sample !== undefined && safePoint !== undefined,
+    txnSafePoint: [...state.keyspaceSafePoints.values()].reduce(
+      (a, b) => maxTimestamp(a, b),
+      safePoint ?? ZERO_TIMESTAMP,
+    ),
+    gcSafePoint: state.gc.safePoint,
+  };
+}
+
+function replicaPage({ replicas, wire }: StoreState, from: Key): StoreInventory {
+  const regions: Region[] = [];
+  let maxId = 0;
+  let latestMs = 0;
+  let work = 0;
+  for (const [key, { region, peer, raft, applied }] of tree.entries(replicas.byId, from)) {
+    if (regions.length === REPLICAS_PER_PAGE || work > PAGE_WORK)
+      return StoreInventory.make({ regions, maxId, latestMs, next: (REPLICAS_START + key) as Key });
+    if (isInitialized(region)) regions.push(region);
+    maxId = Math.max(
+      maxId,
+      region.id,
+      peer.id,
+      ...region.peers.flatMap(({ id, storeId }) => [id, storeId]),
+    );
+    for (const { type, data } of slice(raft.log, nextIndex(applied), raft.log.last)) {
+      work += data.length;
+      const entry = type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
+      for (const operation of entry?.type === "write" ? entry.operations : []) {
+        if (operation.type === "put")
+          latestMs = Math.max(latestMs, recordMs(operation.cf, operation.key, operation.value));
+      }
+    }
+  }
+  for (const [, { region, peer }] of tree.entries(replicas.tombstones))
+    maxId = Math.max(maxId, region, peer);
+  return StoreInventory.make({ regions, maxId, latestMs });
+}
+
+function recordPage(
+  { storage }: StoreState,
+  tables: TableReader,
+  cf: "lock" | "write",
+  from: Key,
+): StoreInventory {
+  const budget = new ReadBudget(PAGE_WORK, cf);
+  const cursor = stackView(stackOf(storage), tables, budget).cursor(cf, {
+    lower: from,
+    upper: EMPTY_KEY,
+  });
+  let latestMs = 0;
+  for (cursor.seek(from); cursor.valid; cursor.next())
+    latestMs = Math.max(latestMs, recordMs(cf, cursor.key, cursor.value));
+  const following = cf === "lock" ? "w" : "";
+  const next = budget.stoppedAt === undefined ? following : cf.charAt(0) + budget.stoppedAt;
+  return StoreInventory.make({ latestMs, next: next as Key });
+}
+
+/** The physical part of a record's newest timestamp; 0 for raw data, which any family may hold. */
+function recordMs(cf: ColumnFamily, key: Key, value: Uint8Array): number {
+  if (cf === "lock" && decodeKey(key) !== undefined) {
+    const decoded = decodeLock(value);
+    if (!decoded.ok) return 0;
+    return Math.max(
+      ...holdersOf(decoded.lock)
+        .flatMap((lock) => [lock.startTs, lock.forUpdateTs, lock.minCommitTs])
+        .map(issuedMs),
+    );
+  }
+  if (cf !== "write" || decodeKey(keyOfVersion(key)) === undefined || !decodeWrite(value).ok)
+    return 0;
+  return issuedMs(timestampOfVersion(key) ?? ZERO_TIMESTAMP);
+}
+
+const issuedMs = (ts: Timestamp): number => (ts < MAX_ISSUED ? physicalOf(ts) : 0);

@@ -1,0 +1,8 @@
+/** The part of a step that is visible to load measurement. */
+import type { Uses } from "../context.ts";
+import type { SplitTurn } from "../split/turn.ts";
+import type { Load } from "./state.ts";
+
+export interface LoadTurn extends Uses<SplitTurn> {
+  load: Load;
+}

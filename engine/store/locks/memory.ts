@@ -1,0 +1,154 @@
+/**
+ * In-memory pessimistic locks. The leader grants them without replication and overlays them on its
+ * reads. They are replicated before a leader transfer.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import { nextTerm, type RegionId } from "../../base/ids.ts";
+import * as tree from "../../base/tree.ts";
+import type { Tree } from "../../base/tree.ts";
+import type { MvccWrite } from "../../mvcc/calls.ts";
+import { isLeader, isTransferring, role, term } from "../../raft/query.ts";
+import { encodeEntry } from "../../region/command.ts";
+import { epochOf } from "../../region/descriptor.ts";
+import { propose } from "../../region/drive.ts";
+import { type Replica, regionId } from "../../region/replica.ts";
+import { INITIAL_TERM } from "../../region/split.ts";
+import type { KvOperation } from "../../storage/types.ts";
+import {
+  areLocks,
+  type HeldLocks,
+  hold,
+  noHeldLocks,
+  partOfHeld,
+  recordsOf,
+  supersede,
+} from "../../concurrency/held.ts";
+import { isInMerge } from "../../region/merge/propose.ts";
+import type { LocksTurn } from "./turn.ts";
+import { assert } from "../../base/assert.ts";
+
+/** The in-memory locks of `replica`, if it leads in their term. */
+export function heldBy(turn: LocksTurn, replica: Replica): HeldLocks | undefined {
+  const { tables } = turn.locks.held;
+  if (tables.size === 0 || !isLeader(replica.raft)) return undefined;
+  const held = tree.get(tables, idKey(regionId(replica)));
+  return held?.term === term(replica.raft) ? held : undefined;
+}
+
+/** The in-memory locks that go with the current data. */
+export function locksForRead(turn: LocksTurn, replica: Replica): Tree<Uint8Array> | undefined {
+  if (turn.locks.held.tables.size === 0) return undefined;
+  dropReplacedLocks(turn);
+  return heldBy(turn, replica)?.locks;
+}
+
+/**
+ * Drops the in-memory locks that this step's entries have replaced so far. An entry without
+ * requests only copies such locks (`proposeMemoryLocks`).
+ */
+export function dropReplacedLocks(turn: LocksTurn): void {
+  const { events } = turn;
+  for (; turn.lockEventCount < events.length; turn.lockEventCount++) {
+    const event = events[turn.lockEventCount]!;
+    if (event.type !== "written" || !event.hasRequests) continue;
+    const held = tree.get(turn.locks.held.tables, idKey(event.region));
+    if (held !== undefined) setHeld(turn, event.region, supersede(held, event.operations));
+  }
+}
+
+/** Keeps the locks in memory if the command writes nothing else and the limits allow it. */
+export function takeInMemory(
+  turn: LocksTurn,
+  replica: Replica,
+  { method }: MvccWrite,
+  operations: readonly KvOperation[],
+): boolean {
+  const { inMemory, regionBytes, storeBytes } = turn.settings.pessimistic;
+  if (!inMemory || method !== "KvPessimisticLock" || !areLocks(operations)) return false;
+  // The next leader would miss a lock that is granted after the handover.
+  if (isTransferring(replica.raft) || turn.pd.stoppingSince !== undefined) return false;
+  if (isInMerge(turn, replica)) return false;
+  dropReplacedLocks(turn);
+  const data = turn.data.snapshot();
+  if (operations.some(({ key }) => data.get("lock", key) !== undefined)) return false;
+  const before = heldBy(turn, replica) ?? noHeldLocks(term(replica.raft));
+  const after = hold(before, operations);
+  const total = turn.locks.held.bytes - before.bytes + after.bytes;
+  if (after.bytes > regionBytes || total > storeBytes) return false;
+  setHeld(turn, regionId(replica), after);
+  return true;
+}
+
+/**
+ * True if a transfer must wait: a pending split or merge would change the region's version and void
+ * the entry with the locks. Any proposal without a client may be one.
+ */
+export const mayVoidMemoryLocks = (turn: LocksTurn, replica: Replica): boolean =>
+  heldBy(turn, replica) !== undefined &&
+  replica.pending.some(({ parts }) => parts.every(({ method }) => method === "SplitRegion"));
+
+/**
+ * Proposes the locks, so that the target of a transfer has them. They also stay in memory in case
+ * the transfer fails. Latched keys are left out, because an earlier entry may replace their locks.
+ */
+export function proposeMemoryLocks(turn: LocksTurn, replica: Replica): Replica | undefined {
+  const held = heldBy(turn, replica);
+  if (held === undefined) return replica;
+  const { queues } = turn.locks.latches;
+  const operations = recordsOf(held).filter(({ key }) => !tree.has(queues, key));
+  if (operations.length === 0) return replica;
+  const { version } = epochOf(replica.region);
+  const data = encodeEntry({ type: "write", version, operations }, turn.wire);
+  return propose(turn, replica, [{ data, parts: [] }]);
+}
+
+/**
+ * Moves locks to the regions split off in this step. They stay valid if this store is such a
+ * region's first leader, because no other leader can have written in between.
+ */
+export function splitMemoryLocks(turn: LocksTurn, grown: readonly RegionId[]): void {
+  if (grown.length === 0 || turn.locks.held.tables.size === 0) return;
+  const parents = turn.replicas.active().filter((replica) => heldBy(turn, replica) !== undefined);
+  for (const id of grown) {
+    const child = turn.replicas.get(id);
+    if (child === undefined) continue;
+    const { startKey, endKey } = child.region;
+    const first = nextTerm(INITIAL_TERM);
+    for (const parent of parents) {
+      const held = parent === child ? undefined : heldBy(turn, parent);
+      if (held === undefined) continue;
+      const part = partOfHeld(held, startKey, endKey, first);
+      if (part.locks.size === 0) continue;
+      setHeld(turn, regionId(parent), supersede(held, recordsOf(part)));
+      setHeld(turn, id, part);
+    }
+  }
+}
+
+/** Drops tables whose term is over. */
+export function tickMemoryLocks(turn: LocksTurn): void {
+  const all = turn.locks.held.tables;
+  if (all.size === 0) return;
+  const { byId } = turn.replicas.done();
+  for (const [key, held] of tree.entries(all)) {
+    const replica = tree.get(byId, key);
+    if (replica !== undefined && mayLead(replica, held)) continue;
+    const { tables, bytes } = turn.locks.held;
+    turn.locks.held = { tables: tree.remove(tables, key), bytes: bytes - held.bytes };
+  }
+}
+
+/** Whether `replica` leads in the term of the locks, or may yet. */
+function mayLead({ raft }: Replica, held: HeldLocks): boolean {
+  if (term(raft) !== held.term) return term(raft) < held.term;
+  return role(raft) !== "follower";
+}
+
+function setHeld(turn: LocksTurn, region: RegionId, held: HeldLocks): void {
+  const { tables, bytes } = turn.locks.held;
+  const key = idKey(region);
+  const before = tree.get(tables, key)?.bytes ?? 0;
+  assert(before <= bytes, "a region's in-memory locks count towards the store's");
+  const left = held.locks.size === 0 ? tree.remove(tables, key) : tree.set(tables, key, held);
+  turn.locks.held = { tables: left, bytes: bytes - before + held.bytes };
+}

@@ -1,0 +1,10 @@
+/** The part of a step that is visible to the lock tables. */
+import type { Uses, Mutable } from "../context.ts";
+import type { PdTurn } from "../pd/turn.ts";
+import type { Locks } from "./state.ts";
+
+export interface LocksTurn extends Uses<PdTurn> {
+  readonly locks: Mutable<Locks>;
+  /** How many of the step's events have been applied to the in-memory locks. */
+  lockEventCount: number;
+}

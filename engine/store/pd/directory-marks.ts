@@ -1,0 +1,71 @@
+/**
+ * The store's part in noticing restored directories (`placement/recovery/old-copies.ts`). PD's mark
+ * is stored in the tombstone of region 0, and only together with other records: an idle store
+ * writes nothing.
+ */
+import { allows } from "../../base/features.ts";
+import type { Ticket } from "../../base/ids.ts";
+import { ZERO_TIMESTAMP, maxTimestamp } from "../../base/timestamp.ts";
+import type { CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
+import type { Replica } from "../../region/replica.ts";
+import { logRecords } from "../disk/io.ts";
+import { NO_MARKS } from "./state.ts";
+import { WATERMARK, tombstoneWatermark, writeTombstone } from "../disk/tombstone-records.ts";
+import type { PdTurn } from "./turn.ts";
+
+export function recoverMark(turn: PdTurn): void {
+  const { confVer: leaderSinceMs = 0, version: windowEnd = 0 } =
+    turn.replicas.tombstone(WATERMARK) ?? {};
+  if (windowEnd > 0)
+    turn.pd.marks = { ...NO_MARKS, last: { leaderSinceMs, windowEnd }, durable: windowEnd };
+}
+
+export function onMark(turn: PdTurn, mark: CatalogMark | undefined): void {
+  if (mark !== undefined) turn.pd.marks = { ...turn.pd.marks, last: mark, isReceived: true };
+}
+
+/** Logs the step's records, with the last mark if that is new. */
+export function logRecordsWithMark(turn: PdTurn): void {
+  if (turn.records.length === 0) return;
+  const { last, durable, writing } = turn.pd.marks;
+  if (
+    last === undefined ||
+    last.windowEnd <= durable ||
+    writing !== undefined ||
+    !allows(turn.level, "directory_marks")
+  ) {
+    logRecords(turn);
+    return;
+  }
+  const { leaderSinceMs: confVer, windowEnd: version } = last;
+  writeTombstone(turn, { region: WATERMARK, peer: tombstoneWatermark(turn), confVer, version });
+  const ticket = logRecords(turn)!;
+  turn.pd.marks = { ...turn.pd.marks, writing: { ticket, windowEnd: version } };
+}
+
+export function onMarkDurable({ pd }: PdTurn, ticket: Ticket): void {
+  const { writing } = pd.marks;
+  if (writing !== undefined && writing.ticket <= ticket)
+    pd.marks = { ...pd.marks, durable: writing.windowEnd, writing: undefined };
+}
+
+export function evidenceOf(turn: PdTurn, replicas: readonly Replica[]): StoreEvidence | undefined {
+  if (!allows(turn.level, "directory_marks")) return undefined;
+  const { last, durable, isReceived } = turn.pd.marks;
+  let maxId: number = turn.store;
+  for (const { region, peer } of replicas) {
+    maxId = Math.max(maxId, region.id, peer.id);
+    for (const { id } of region.peers) maxId = Math.max(maxId, id);
+  }
+  return {
+    mark: last,
+    directoryMark: durable,
+    maxId,
+    synced: isReceived && turn.safePoint !== undefined,
+    txnSafePoint: [...turn.keyspaceSafePoints.values()].reduce(
+      (a, b) => maxTimestamp(a, b),
+      turn.safePoint ?? ZERO_TIMESTAMP,
+    ),
+    address: turn.settings.address,
+  };
+}

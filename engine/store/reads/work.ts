@@ -1,0 +1,28 @@
+/** Lets other subsystems share the work budgets of a step with reads. */
+import type { ReadsTurn } from "./turn.ts";
+import { assert } from "../../base/assert.ts";
+import { Ticket } from "../../base/ids.ts";
+
+export function chargeWork(
+  { work }: ReadsTurn,
+  account: "writes" | "resumedReads",
+  used: number,
+): void {
+  assert(used >= 0, "work is never refunded");
+  work[account] += used;
+}
+
+/** The write is evaluated again in a later step. */
+export function suspendWrite({ work }: ReadsTurn, ticket: Ticket): void {
+  work.suspendedWrites.push(ticket);
+}
+
+/** The writes that continue in this step. They get a budget of their own. */
+export function takeSuspendedWrites(turn: ReadsTurn): readonly Ticket[] {
+  const { work } = turn;
+  const { writes } = turn.readPool;
+  if (!work.resumes || writes.length === 0) return [];
+  turn.readPool = { ...turn.readPool, writes: [] };
+  work.writeLimit = work.writes + work.config.stepWork;
+  return writes;
+}

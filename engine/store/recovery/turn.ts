@@ -1,0 +1,8 @@
+/** The part of a step that is visible to unsafe recovery. */
+import type { Uses } from "../context.ts";
+import type { PdTurn } from "../pd/turn.ts";
+import type { StoreRecovery } from "./state.ts";
+
+export interface RecoveryTurn extends Uses<PdTurn> {
+  recovery: StoreRecovery | undefined;
+}

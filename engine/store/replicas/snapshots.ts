@@ -1,0 +1,50 @@
+/** Starts the generation and the transfer of snapshots. `region/snapshot/` has the protocol. */
+import { drive } from "../../region/drive.ts";
+import { type Sent, ordered } from "../../region/snapshot/extraction.ts";
+import { type Replica, regionId } from "../../region/replica.ts";
+import { takeTicket } from "../context.ts";
+import { isLeader } from "../../raft/query.ts";
+import { freeSendSlots } from "../../region/snapshot/limit.ts";
+import { dropSilentFollowers, pursueSending } from "../../region/snapshot/send.ts";
+import { stepDisk } from "../disk/io.ts";
+import type { ReplicasTurn } from "./turn.ts";
+
+/** Stores the replica and reports the results of its snapshot transfers to Raft. */
+export function applySendResult(turn: ReplicasTurn, { replica, inputs }: Sent): void {
+  turn.replicas.put(replica);
+  let current: Replica | undefined = replica;
+  for (const input of inputs) {
+    if (current !== undefined) current = drive(turn, current, input);
+  }
+}
+
+/** When more snapshots wait than may be sent, the oldest go first. */
+export function startWaitingSnapshots(turn: ReplicasTurn, awake: readonly Replica[]): void {
+  const waiting = awake.filter(
+    ({ outgoing, extraction }) => outgoing.length > 0 && extraction === undefined,
+  );
+  if (waiting.length <= freeSendSlots(turn)) return;
+  const sinceOf = ({ outgoing }: Replica): number =>
+    Math.min(...outgoing.map(({ since }) => since));
+  for (const region of waiting.sort((a, b) => sinceOf(a) - sinceOf(b)).map(regionId)) {
+    if (freeSendSlots(turn) <= 0) return;
+    const replica = turn.replicas.get(region);
+    if (replica === undefined || !isLeader(replica.raft)) continue;
+    const left = dropSilentFollowers(turn, replica);
+    const begun = pursueSending(turn, left.replica);
+    applySendResult(turn, { replica: begun.replica, inputs: [...left.inputs, ...begun.inputs] });
+  }
+}
+
+/** Starts generating the requested snapshots, now that the applied state is frozen. */
+export function generateSnapshots(turn: ReplicasTurn): void {
+  for (const replica of turn.replicas.active()) {
+    const { extraction, region } = replica;
+    if (extraction === undefined || extraction.ticket !== undefined) continue;
+    const ticket = takeTicket(turn);
+    const { startKey: start, endKey: end } = region;
+    const roomBytes = turn.disk.freeBytes - turn.settings.throttle.reserveBytes;
+    stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end, roomBytes });
+    turn.replicas.put(ordered(replica, ticket));
+  }
+}

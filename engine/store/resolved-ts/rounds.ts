@@ -1,0 +1,193 @@
+/**
+ * Advances resolved timestamps (`concurrency/resolved-ts.ts`). The store periodically gets one
+ * timestamp for all regions that it leads. Once a lease or a leader check shows that a region had
+ * no later leader, and what it had committed by then is applied, its locks are scanned in batches.
+ * The result is sent to its followers.
+ */
+import type { StoreId } from "../../base/ids.ts";
+import { composeTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
+import { ReportMinResolvedTsRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
+import { committed, isLeader, leaseReadIndex } from "../../raft/query.ts";
+import { isSound } from "../../region/damage.ts";
+import { epochOf, storeIdOf } from "../../region/descriptor.ts";
+import { isMergeSource } from "../../region/merge/state.ts";
+import { type Replica, regionId } from "../../region/replica.ts";
+import type { SafeTimestamp } from "../../region/types.ts";
+import { boundInData, boundInMemory } from "../../concurrency/resolved-ts.ts";
+import { header } from "../pd/header.ts";
+import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
+import { requestTimestamp } from "../timestamps/oracle.ts";
+import { learn, leastSafeTs, nextReportAt, setResolver } from "./safe-ts.ts";
+import type { LockScan, Resolver } from "./state.ts";
+import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
+import { allows } from "../../base/features.ts";
+import type { ResolverTurn } from "./turn.ts";
+import { raiseMaxTs } from "../timestamps/max-ts.ts";
+import { assert } from "../../base/assert.ts";
+
+/** The lock entries scanned per step, and the cost of starting a region in the same unit. */
+const LOCKS_AT_ONCE = 2048;
+const REGION_COST = 8;
+
+export function tickResolvedTs(turn: ResolverTurn): void {
+  continueScans(turn);
+  const { resolver } = turn;
+  const { monotonicMs } = turn.now;
+  const isReportDue = monotonicMs >= resolver.reportAt && reportsAsFollower(turn);
+  if (isReportDue && !isPdCallPending(turn, { type: "resolved_report" })) {
+    setResolver(turn, { reportAt: Number.POSITIVE_INFINITY });
+    reportMinResolvedTs(turn);
+  }
+  if (turn.settings.resolveMs === 0 || !isRoundDue(turn)) return;
+  if (resolver.scans.length > 0 || turn.pd.registration.type !== "joined") return;
+  if (isPdCallPending(turn, { type: "resolved_timestamp" })) return;
+  setResolver(turn, { askedAt: monotonicMs, resolved: withoutGone(turn, resolver.resolved) });
+  if (!turn.replicas.all().some(({ raft }) => isLeader(raft))) return;
+  requestTimestamp(turn, { type: "resolved_timestamp" });
+}
+
+const isRoundDue = ({ now, settings, resolver }: ResolverTurn): boolean =>
+  now.monotonicMs - resolver.askedAt >= settings.resolveMs;
+
+/** Stores report after any change, also those that lead nothing; at level 1, after their scans. */
+const reportsAsFollower = (turn: ResolverTurn): boolean =>
+  allows(turn.level, "hibernation") && turn.pd.registration.type === "joined";
+
+function withoutGone(turn: ResolverTurn, resolved: Resolver["resolved"]): Resolver["resolved"] {
+  const { byId } = turn.replicas.done();
+  const left = tree.edit(resolved);
+  for (const [key] of tree.entries(resolved)) if (!tree.has(byId, key)) left.remove(key);
+  return left.done();
+}
+
+/** `response` is undefined if the call failed. */
+export function onResolvedTimestamp(turn: ResolverTurn, response: TsoResponse | undefined): void {
+  const drawn = response?.timestamp;
+  if (drawn === undefined) return;
+  const ts = composeTimestamp(drawn.physical, drawn.logical);
+  raiseMaxTs(turn, ts);
+  setResolver(turn, { ts });
+  // Hibernating leaders have no lease: they ask their followers instead.
+  const leaders = turn.replicas.active().filter((replica) => hasLease(turn, replica));
+  queueLockScans(turn, leaders, ts);
+  continueScans(turn);
+}
+
+const hasLease = ({ now }: ResolverTurn, { damaged, raft }: Replica): boolean =>
+  damaged === undefined && leaseReadIndex(raft, now.monotonicMs) !== undefined;
+
+/**
+ * After a change of roles, members or ranges. The store's minimum may have changed, and a new
+ * member would hold its own store's at 0 until the next round, so the last one is repeated.
+ */
+export function resolveChangedRegions(turn: ResolverTurn): void {
+  if (turn.settings.resolveMs === 0) return;
+  setResolver(turn, { reportAt: nextReportAt(turn) });
+  const leaders: Replica[] = [];
+  for (const event of turn.events) {
+    if (event.type !== "epoch_changed" || event.cause !== "members") continue;
+    const replica = turn.replicas.get(event.region);
+    if (replica !== undefined && hasLease(turn, replica) && !leaders.includes(replica))
+      leaders.push(replica);
+  }
+  const { ts } = turn.resolver;
+  if (leaders.length > 0 && ts !== ZERO_TIMESTAMP) queueLockScans(turn, leaders, ts);
+}
+
+/** Resolves `ts` in regions that are known to have had no later leader when it was drawn. */
+export function queueLockScans(
+  turn: ResolverTurn,
+  leaders: readonly Replica[],
+  ts: Timestamp,
+): void {
+  const { concurrency } = turn.timestamps;
+  const { resolver } = turn;
+  const scans = [...resolver.scans];
+  const queued = new Set(scans.map(({ region }) => region));
+  for (const replica of leaders) {
+    assert(isLeader(replica.raft), "only a leader resolves a timestamp");
+    // On another store, the target of a merge may already commit to the source's keys.
+    if (queued.has(regionId(replica)) || isMergeSource(replica)) continue;
+    const { startKey: start, endKey: end } = replica.region;
+    const bound = boundInMemory(concurrency, { start, end }, ts);
+    const { version } = epochOf(replica.region);
+    const index = committed(replica.raft);
+    scans.push({ region: regionId(replica), version, index, bound, from: start });
+  }
+  setResolver(turn, { scans });
+}
+
+function continueScans(turn: ResolverTurn): void {
+  const { scans } = turn.resolver;
+  if (scans.length === 0) return;
+  const found: SafeTimestamp[] = [];
+  const waiting: LockScan[] = [];
+  let budget = LOCKS_AT_ONCE;
+  let done = 0;
+  let under: LockScan | undefined;
+  while (done < scans.length && budget > 0 && under === undefined) {
+    const scan = scans[done] as LockScan;
+    done += 1;
+    const replica = turn.replicas.get(scan.region);
+    // A scan is void once the region's range has changed.
+    if (replica === undefined || epochOf(replica.region).version !== scan.version) continue;
+    if (replica.applied < scan.index) {
+      // It must not hold up the next round of the other regions.
+      if (!isRoundDue(turn)) waiting.push(scan);
+      continue;
+    }
+    const range = { start: scan.from, end: replica.region.endKey };
+    const work = new ReadBudget(budget * ENTRY_WORK, "lock");
+    const part = boundInData(
+      stackView(turn.data.current(), turn.tables, work),
+      range,
+      scan.bound,
+      budget,
+    );
+    const next = part.next ?? work.stoppedAt;
+    budget -= Math.ceil(work.used / ENTRY_WORK) + REGION_COST;
+    if (!part.isSound || !isSound(turn)) continue;
+    if (next !== undefined) under = { ...scan, bound: part.bound, from: next };
+    else found.push(resolveRegion(turn, replica, part.bound));
+  }
+  const left = [...scans.slice(done), ...waiting];
+  setResolver(turn, { scans: under === undefined ? left : [under, ...left] });
+  sendToFollowers(turn, found);
+  if (left.length === 0 && under === undefined && !reportsAsFollower(turn))
+    reportMinResolvedTs(turn);
+}
+
+function reportMinResolvedTs(turn: ResolverTurn): void {
+  const minResolvedTs = leastSafeTs(turn, turn.replicas.all());
+  const request = ReportMinResolvedTsRequest.make({
+    header: header(turn),
+    storeId: turn.store,
+    minResolvedTs,
+  });
+  callPdOnce(turn, { type: "resolved_report" }, { method: "ReportMinResolvedTS", request });
+}
+
+function resolveRegion(turn: ResolverTurn, replica: Replica, ts: Timestamp): SafeTimestamp {
+  const { version } = epochOf(replica.region);
+  const resolved = { version, index: replica.applied, ts };
+  learn(turn, replica, resolved);
+  return { region: regionId(replica), ...resolved };
+}
+
+function sendToFollowers(turn: ResolverTurn, found: readonly SafeTimestamp[]): void {
+  const byStore = new Map<StoreId, SafeTimestamp[]>();
+  for (const safe of found) {
+    for (const peer of turn.replicas.get(safe.region)?.region.peers ?? []) {
+      const store = storeIdOf(peer);
+      if (store === turn.store) continue;
+      const list = byStore.get(store);
+      if (list === undefined) byStore.set(store, [safe]);
+      else list.push(safe);
+    }
+  }
+  for (const [to, regions] of byStore) {
+    turn.effects.push({ type: "send", to, message: { type: "safe_timestamps", regions } });
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * The safe ts of each replica: the resolved timestamps that it has computed, received from its
+ * leader or inherited. They are kept only in memory. A replica has none after a restart, or after a
+ * snapshot of another region version, until its leader's next round (`rounds.ts`).
+ */
+import { idKey } from "../../base/big-endian.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
+import { remember, type ResolvedTs, safeTs } from "../../concurrency/resolved-ts.ts";
+import { PeerRole } from "../../protocol/gen/metapb.ts";
+import { isLeader } from "../../raft/query.ts";
+import { epochOf, isInitialized } from "../../region/descriptor.ts";
+import { type Replica, regionId } from "../../region/replica.ts";
+import type { SafeTimestamp } from "../../region/types.ts";
+import type { ResolverTurn } from "./turn.ts";
+import type { Resolver } from "./state.ts";
+
+/** The greatest timestamp at which `replica` serves stale reads, or 0. */
+export function safeTsOf(turn: ResolverTurn, replica: Replica): Timestamp {
+  const known = tree.get(turn.resolver.resolved, idKey(regionId(replica))) ?? [];
+  return safeTs(known, epochOf(replica.region).version, replica.applied);
+}
+
+/**
+ * The minimum safe ts of `replicas`. It is 0 if one has none, since its locks are unknown. Replicas
+ * that are still being added are left out: other stores answer for their regions.
+ */
+export function leastSafeTs(turn: ResolverTurn, replicas: Iterable<Replica>): Timestamp {
+  let least: Timestamp | undefined;
+  for (const replica of replicas) {
+    const safe = safeTsOf(turn, replica);
+    if (safe === ZERO_TIMESTAMP && isBeingAdded(replica)) continue;
+    if (least === undefined || safe < least) least = safe;
+  }
+  return least ?? ZERO_TIMESTAMP;
+}
+
+const isBeingAdded = ({ region, peer, raft }: Replica): boolean =>
+  !isInitialized(region) || (peer.role === PeerRole.Learner && !isLeader(raft));
+
+/** See `Turn.inheritSafeTs`. */
+export function inheritSafeTs(turn: ResolverTurn, heir: Replica, from: readonly Replica[]): void {
+  const ts = from.map((replica) => safeTsOf(turn, replica)).reduce((a, b) => (a < b ? a : b));
+  if (ts === ZERO_TIMESTAMP) return;
+  learn(turn, heir, { version: epochOf(heir.region).version, index: heir.applied, ts });
+}
+
+/** Records resolved timestamps from a leader. */
+export function onSafeTimestamps(turn: ResolverTurn, regions: readonly SafeTimestamp[]): void {
+  for (const { region, version, index, ts } of regions) {
+    const replica = turn.replicas.get(region);
+    if (replica !== undefined) learn(turn, replica, { version, index, ts });
+  }
+}
+
+export function learn(turn: ResolverTurn, replica: Replica, update: ResolvedTs): void {
+  const { resolved } = turn.resolver;
+  const key = idKey(regionId(replica));
+  const known = remember(tree.get(resolved, key) ?? [], update, replica.applied);
+  setResolver(turn, { resolved: tree.set(resolved, key, known), reportAt: nextReportAt(turn) });
+}
+
+/** When a change is reported to PD. A report visits all regions, so changes are collected. */
+export function nextReportAt({ now, settings, resolver }: ResolverTurn): number {
+  return Math.min(resolver.reportAt, now.monotonicMs + settings.resolveMs / 10);
+}
+
+export function setResolver(turn: ResolverTurn, change: Partial<Resolver>): void {
+  const { resolver } = turn;
+  turn.resolver = {
+    scans: change.scans ?? resolver.scans,
+    ts: change.ts ?? resolver.ts,
+    askedAt: change.askedAt ?? resolver.askedAt,
+    reportAt: change.reportAt ?? resolver.reportAt,
+    resolved: change.resolved ?? resolver.resolved,
+  };
+}

@@ -1,0 +1,38 @@
+/** The state of resolved timestamps. Times are monotonic. */
+import type { Key } from "../../base/bytes.ts";
+import type { LogIndex, RegionId } from "../../base/ids.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
+import type { Tree } from "../../base/tree.ts";
+import type { ResolvedTs } from "../../concurrency/resolved-ts.ts";
+
+export interface Resolver {
+  /** The queue of lock scans. */
+  readonly scans: readonly LockScan[];
+  /** The timestamp of the last round. */
+  readonly ts: Timestamp;
+  /** Monotonic time at which the last timestamp was asked for. */
+  readonly askedAt: number;
+  /** Monotonic time at which changes are reported to PD; infinity if there are none. */
+  readonly reportAt: number;
+  /** By `idKey` of the region. */
+  readonly resolved: Tree<readonly ResolvedTs[]>;
+}
+
+export interface LockScan {
+  readonly region: RegionId;
+  readonly version: number;
+  /** The commit index when leadership was confirmed. The scan starts once it is applied. */
+  readonly index: LogIndex;
+  /** The minimum over the locks scanned so far. */
+  readonly bound: Timestamp;
+  readonly from: Key;
+}
+
+export const newResolver = (): Resolver => ({
+  scans: [],
+  ts: ZERO_TIMESTAMP,
+  askedAt: Number.NEGATIVE_INFINITY,
+  reportAt: Number.POSITIVE_INFINITY,
+  resolved: tree.empty(),
+});

@@ -1,0 +1,8 @@
+/** The part of a step that is visible to the resolver. */
+import type { Uses } from "../context.ts";
+import type { TimestampsTurn } from "../timestamps/turn.ts";
+import type { Resolver } from "./state.ts";
+
+export interface ResolverTurn extends Uses<TimestampsTurn> {
+  resolver: Resolver;
+}

@@ -1,0 +1,51 @@
+/** Checks raw writes and translates them to commands. */
+import type { Ticket } from "../../base/ids.ts";
+import { commandsOf, type RawWrite, strayKey, writeReply } from "../../raw/request.ts";
+import { epochOf } from "../../region/descriptor.ts";
+import { keyNotInRegion } from "../../region/errors.ts";
+import { regionId } from "../../region/replica.ts";
+import { reply } from "../../region/turn.ts";
+import { admit, deadlineOf } from "../admission/checks.ts";
+import { answerError } from "../admission/errors.ts";
+import { submitWrite } from "./intake.ts";
+import { wireKey } from "../../raw/keys.ts";
+import type { SchedulerTurn } from "./turn.ts";
+
+export function onRawWrite(turn: SchedulerTurn, ticket: Ticket, call: RawWrite): void {
+  const replica = admit(turn, ticket, call, call.request.context, true);
+  if (replica === undefined) return;
+  const { startKey: start, endKey: end } = replica.region;
+  const stray = strayKey(call, { start, end });
+  if (stray !== undefined) {
+    answerError(
+      turn,
+      ticket,
+      call,
+      keyNotInRegion(wireKey(turn.config.raw, stray), replica.region),
+    );
+    return;
+  }
+  const translated = commandsOf(call, turn.config.raw, Math.floor(turn.now.wallMs / 1000));
+  if (!translated.ok) {
+    reply(turn, ticket, translated.reply);
+    return;
+  }
+  const { maxKeyBytes } = turn.config;
+  for (const command of translated.commands) {
+    if (command.type !== "delete_range" && command.key.length > maxKeyBytes) {
+      const { length } = wireKey(turn.config.raw, command.key);
+      if (length <= maxKeyBytes) continue;
+      const text = `max key size exceeded, size: ${length}, limit: ${maxKeyBytes}`;
+      reply(turn, ticket, writeReply(call.method, text));
+      return;
+    }
+  }
+  const part = { ticket, method: call.method, commands: translated.commands.length };
+  const { version } = epochOf(replica.region);
+  const proposal = { part, version, commands: translated.commands };
+  submitWrite(
+    turn,
+    { type: "raw", region: regionId(replica), proposal },
+    deadlineOf(turn, call.request.context),
+  );
+}

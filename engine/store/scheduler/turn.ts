@@ -1,0 +1,29 @@
+/** The part of a step that is visible to the write scheduler. */
+import type { Uses, Mutable } from "../context.ts";
+import type { ReadsTurn } from "../reads/turn.ts";
+import type { FlowTurn } from "../flow/turn.ts";
+import type { Scheduler, Batch, Running } from "./state.ts";
+import { RegionId } from "../../base/ids.ts";
+import type { RawProposal } from "../../region/propose.ts";
+import type { Wait } from "../../concurrency/deadlock.ts";
+import * as tree from "../../base/tree.ts";
+import { idKey } from "../../base/big-endian.ts";
+
+export interface SchedulerTurn extends Uses<ReadsTurn & FlowTurn> {
+  readonly scheduler: Mutable<Scheduler>;
+  readonly staged: Staged;
+}
+
+/** What one phase of a step leaves for a later one. */
+export interface Staged {
+  /** Raw writes to propose, and evaluated transactional ones. */
+  writes: Map<RegionId, RawProposal[]> | undefined;
+  batches: Map<RegionId, Batch> | undefined;
+  /** Out: changes of the wait-for graph, for deadlock detection. */
+  readonly waitsBegun: Wait[];
+  readonly waitsEnded: Wait[];
+}
+
+export function setRunning({ scheduler }: SchedulerTurn, running: Running): void {
+  scheduler.running = tree.set(scheduler.running, idKey(running.ticket), running);
+}

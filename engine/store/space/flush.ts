@@ -1,0 +1,35 @@
+/** Decides when the memtable is flushed, and truncates the Raft logs after a flush. */
+import type { LogIndex } from "../../base/ids.ts";
+import { withReplica } from "../../region/replica.ts";
+import type { ApplyState } from "../../storage/lsm/types.ts";
+import { stackOf } from "../../storage/state.ts";
+import { limitLog } from "./log-limit.ts";
+import { truncateLog, truncationIndex } from "./log-retention.ts";
+import type { SpaceTurn } from "./turn.ts";
+
+/**
+ * True if the memtable is full, or if no flush is running and one was requested or the log is too
+ * long.
+ */
+export function isFreezeDue(turn: SpaceTurn): boolean {
+  if (turn.identity === undefined) return false;
+  const { settings: config } = turn;
+  const { memtable, layers } = stackOf(turn.storage);
+  if (memtable.bytes >= config.memtableBytes) return true;
+  return (
+    layers.length === 0 && (turn.wantsFreeze || turn.disk.loggedBytes >= config.freezeLogBytes)
+  );
+}
+
+/** These apply states are durable: each group forgets what they hold. */
+export function onFlushed(turn: SpaceTurn, applyStates: readonly ApplyState[]): void {
+  for (const { region, applied } of applyStates) {
+    const replica = turn.replicas.get(region);
+    if (replica === undefined || applied === 0) continue;
+    const splitAt = replica.splitAt <= applied ? (0 as LogIndex) : replica.splitAt;
+    const flushed = withReplica(replica, { splitAt, flushed: applied });
+    turn.replicas.put(flushed);
+    truncateLog(turn, flushed, truncationIndex(turn, replica, applied));
+  }
+  limitLog(turn);
+}

@@ -1,0 +1,9 @@
+/** The part of a step that is visible to space reclamation. */
+import type { Uses } from "../context.ts";
+import type { FlowTurn } from "../flow/turn.ts";
+import type { PdTurn } from "../pd/turn.ts";
+import type { SpaceState } from "./state.ts";
+
+export interface SpaceTurn extends Uses<FlowTurn & PdTurn> {
+  space: SpaceState;
+}

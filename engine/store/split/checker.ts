@@ -1,0 +1,200 @@
+/**
+ * The split checker. It estimates the size of one leader's region per tick, since that may read
+ * table indexes, and splits oversized regions. Heartbeats report the sizes.
+ */
+import { idKey } from "../../base/big-endian.ts";
+import type { Key } from "../../base/bytes.ts";
+import * as tree from "../../base/tree.ts";
+import { isLeader } from "../../raft/query.ts";
+import { isSound } from "../../region/damage.ts";
+import { epochOf, isInitialized } from "../../region/descriptor.ts";
+import { type Replica, regionId } from "../../region/replica.ts";
+import { type SizeEstimate, estimateSizes } from "../../storage/lsm/size-estimates.ts";
+import { stackOf } from "../../storage/state.ts";
+import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, sumOf } from "./split-keys.ts";
+import { askForIds, isSplitting, keepsRawSplitKeys } from "./propose.ts";
+import type { SplitConfig } from "../types.ts";
+import { ceilMemcomparable } from "../../base/memcomparable.ts";
+import { splitKeys } from "../../region/split.ts";
+import { reportSoon } from "../pd/report-soon.ts";
+import { allows } from "../../base/features.ts";
+import type { SplitTurn } from "./turn.ts";
+import type { RegionSize, Sizes } from "./state.ts";
+
+/**
+ * A split invalidates a snapshot, so it waits up to this many rounds for one, as in TiKV. A region
+ * that takes longer is too large to send.
+ */
+const MOST_DELAYS = 3;
+
+/** The estimate for the region's current range, if there is one. */
+export function sizeOf({ sizes }: SplitTurn, replica: Replica): RegionSize | undefined {
+  const size = tree.get(sizes.known, idKey(regionId(replica)));
+  return size?.version === epochOf(replica.region).version ? size : undefined;
+}
+
+/** Continues the round, or starts one when it is due. */
+export function measureRegions(turn: SplitTurn): void {
+  const { checkMs } = turn.settings.split;
+  const now = turn.now.monotonicMs;
+  if (turn.sizes.done === undefined) {
+    if (checkMs === 0) return;
+    if (now - turn.sizes.begunAt < checkMs) return recheckNext(turn);
+    turn.sizes = { ...turn.sizes, begunAt: now, done: 0, rechecked: turn.sizes.rechecked ?? 0 };
+  }
+  const { known, begunAt, done = 0 } = turn.sizes;
+  const next = nextToMeasure(turn, done);
+  if (next === undefined) {
+    turn.sizes = { ...turn.sizes, known: led(turn, known), begunAt, done: undefined };
+  } else {
+    turn.sizes = { ...turn.sizes, known, begunAt, done: next.region.id };
+    measure(turn, next);
+  }
+}
+
+/** GC and compactions shrink a region without a write to it. PD needs to know, to merge it. */
+function recheckNext(turn: SplitTurn): void {
+  const { rechecked } = turn.sizes;
+  if (rechecked === undefined || !allows(turn.level, "region_merge")) return;
+  const [replica] = turn.replicas.after(rechecked);
+  turn.sizes = { ...turn.sizes, rechecked: replica?.region.id };
+  if (replica === undefined || !isLeader(replica.raft) || isToMeasure(turn, replica)) return;
+  const size = sizeOf(turn, replica);
+  if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
+  if (size.edit !== turn.storage.tree.manifest?.sequence) measure(turn, replica);
+}
+
+function nextToMeasure(turn: SplitTurn, done: number): Replica | undefined {
+  for (const replica of turn.replicas.after(done)) if (isToMeasure(turn, replica)) return replica;
+  return undefined;
+}
+
+/** Measures a region out of turn, if its size may have changed. */
+export function refreshSize(turn: SplitTurn, replica: Replica): void {
+  if (turn.settings.split.checkMs > 0 && isToMeasure(turn, replica)) measure(turn, replica);
+}
+
+/** Keeps only the regions that this store leads. */
+function led({ replicas }: SplitTurn, known: Sizes["known"]): Sizes["known"] {
+  const kept = tree.edit(tree.empty<RegionSize>());
+  for (const replica of replicas.all()) {
+    const key = idKey(regionId(replica));
+    const size = tree.get(known, key);
+    if (size !== undefined && isLeader(replica.raft)) kept.set(key, size);
+  }
+  return kept.done();
+}
+
+/** Whether the region may have grown since, or waits for a split. */
+function isToMeasure(turn: SplitTurn, replica: Replica): boolean {
+  const { region, raft, damaged, applied } = replica;
+  if (!isLeader(raft) || !isInitialized(region) || damaged !== undefined) return false;
+  const size = sizeOf(turn, replica);
+  return size?.applied !== applied || excessOf(turn.settings.split, size) !== undefined;
+}
+
+function measure(turn: SplitTurn, replica: Replica): void {
+  const estimates = estimatesIn(turn, replica, Number.POSITIVE_INFINITY);
+  if (estimates === undefined) return;
+  const size: RegionSize = {
+    bytes: Math.round(sumOf(estimates, bytesOf)),
+    keys: Math.round(sumOf(estimates, keysOf(estimates))),
+    applied: replica.applied,
+    version: epochOf(replica.region).version,
+    edit: turn.storage.tree.manifest?.sequence,
+    delays: 0,
+  };
+  const excess = excessOf(turn.settings.split, size);
+  const delays = sizeOf(turn, replica)?.delays ?? 0;
+  const isDelayed = excess !== undefined && replica.outgoing.length > 0 && delays < MOST_DELAYS;
+  keep(turn, replica, isDelayed ? { ...size, delays: delays + 1 } : size);
+  if (excess === undefined || isDelayed) return;
+  if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
+  const boundaries = findSplitKeys(turn, replica, size, excess);
+  if (boundaries.length === 0) return;
+  askForIds(turn, replica, undefined, boundaries);
+  turn.effects.push({
+    type: "log",
+    level: "info",
+    message: "region is too large: it will be split",
+    fields: {
+      region: regionId(replica),
+      bytes: size.bytes,
+      keys: size.keys,
+      parts: boundaries.length + 1,
+    },
+  });
+}
+
+/** Starts a split at exactly these boundaries, unless the region cannot be split now. */
+export function splitAt(turn: SplitTurn, replica: Replica, boundaries: readonly Key[]): boolean {
+  if (replica.region.isInFlashback || replica.damaged !== undefined || isSplitting(turn, replica))
+    return false;
+  askForIds(turn, replica, undefined, boundaries, true);
+  return true;
+}
+
+/** The placement driver orders a split at `keys`, or in half by size if there are none. */
+export function onSplitOrder(turn: SplitTurn, replica: Replica, keys: readonly Key[]): void {
+  if (keys.length > 0) return void splitAt(turn, replica, keys);
+  const size = sizeOf(turn, replica);
+  if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
+  if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
+  const part = size.bytes * 0.45;
+  const half = { ...turn.settings.split, bytes: { part, max: part + 1 }, atOnce: 1 };
+  askForIds(turn, replica, undefined, findSplitKeys(turn, replica, size, "bytes", half));
+}
+
+function keep(turn: SplitTurn, replica: Replica, size: RegionSize): void {
+  if (size.bytes !== sizeOf(turn, replica)?.bytes) reportSoon(turn, regionId(replica));
+  const { known, begunAt, done } = turn.sizes;
+  turn.sizes = {
+    ...turn.sizes,
+    known: tree.set(known, idKey(regionId(replica)), size),
+    begunAt,
+    done,
+  };
+}
+
+type Excess = "bytes" | "keys";
+
+/** Which limit the region has reached. */
+const excessOf = (split: SplitConfig, size: RegionSize): Excess | undefined =>
+  size.bytes >= split.bytes.max ? "bytes" : size.keys >= split.keys.max ? "keys" : undefined;
+
+/** A part is looked at in so many size estimates, but a whole region in `MAX_ESTIMATES` at most. */
+const ESTIMATES_PER_PART = 16;
+const MAX_ESTIMATES = 128;
+
+function findSplitKeys(
+  turn: SplitTurn,
+  replica: Replica,
+  size: RegionSize,
+  excess: Excess,
+  split: SplitConfig = turn.settings.split,
+): readonly Key[] {
+  const limit = split[excess];
+  const parts = Math.min(size[excess] / limit.part, MAX_ESTIMATES / ESTIMATES_PER_PART);
+  const estimates = estimatesIn(turn, replica, size.bytes / parts / ESTIMATES_PER_PART);
+  if (estimates === undefined) return [];
+  const candidates = candidatesOf(stackOf(turn.storage), replica.region, estimates);
+  const weigh = excess === "bytes" ? bytesOf : keysOf(estimates);
+  if (!keepsRawSplitKeys(turn)) {
+    // Raw boundaries are the last resort, for keys that no encoded key separates.
+    const encoded = splitKeys(replica.region, candidates.map(ceilMemcomparable));
+    const boundaries = chooseSplitKeys(encoded, estimates, weigh, limit, split.atOnce);
+    if (boundaries.length > 0) return boundaries;
+  }
+  return chooseSplitKeys(candidates, estimates, weigh, limit, split.atOnce);
+}
+
+/** Undefined if a table index is corrupt. */
+function estimatesIn(
+  turn: SplitTurn,
+  { region }: Replica,
+  grain: number,
+): readonly SizeEstimate[] | undefined {
+  const range = { start: region.startKey, end: region.endKey };
+  const estimates = estimateSizes(stackOf(turn.storage), turn.tables, range, grain);
+  return isSound(turn) ? estimates : undefined;
+}

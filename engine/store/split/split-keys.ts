@@ -1,0 +1,79 @@
+/** Chooses the split keys of an oversized region from size estimates. */
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { ceilMemcomparable } from "../../base/memcomparable.ts";
+import type { Region } from "../../protocol/gen/metapb.ts";
+import { splitKeys } from "../../region/split.ts";
+import { mayHaveAny, type SizeEstimate } from "../../storage/lsm/size-estimates.ts";
+import type { Stack } from "../../storage/lsm/types.ts";
+import type { ColumnFamily } from "../../storage/types.ts";
+import type { SizeLimit } from "../types.ts";
+
+/** What is added up of size estimates. */
+export type Measure = (estimate: SizeEstimate) => number;
+
+export const sumOf = (estimates: readonly SizeEstimate[], measure: Measure): number =>
+  estimates.reduce((sum, estimate) => sum + measure(estimate), 0);
+
+export const bytesOf: Measure = ({ bytes }) => bytes;
+
+/** Each version of a user's key has a record in `write`; raw keys are in `default` alone. */
+export function keysOf(estimates: readonly SizeEstimate[]): Measure {
+  const countedIn =
+    (family: ColumnFamily): Measure =>
+    ({ cf, entries }) =>
+      cf === family ? entries : 0;
+  const [raw, versions] = [countedIn("default"), countedIn("write")];
+  return sumOf(estimates, raw) > sumOf(estimates, versions) ? raw : versions;
+}
+
+/**
+ * Keys within `region` at which size estimates begin, ascending. Among transactional data they are
+ * made encoded keys: clients decode boundaries, and all versions of a key stay together.
+ */
+export function candidatesOf(
+  data: Stack,
+  region: Region,
+  estimates: readonly SizeEstimate[],
+): readonly Key[] {
+  const starts = estimates.map(({ start }) => start);
+  const range = { start: region.startKey, end: region.endKey };
+  // Each value of a transaction has a lock or a record in `write`.
+  const isRaw = !mayHaveAny(data, "write", range) && !mayHaveAny(data, "lock", range);
+  return splitKeys(region, isRaw ? starts : starts.map(ceilMemcomparable));
+}
+
+/**
+ * Selects up to `most` of the ascending `candidates`, at least `part` apart and with `max - part`
+ * after the last. An estimate that spans a boundary counts for the right side, so that every split
+ * removes at least the size that was counted.
+ */
+export function chooseSplitKeys(
+  candidates: readonly Key[],
+  estimates: readonly SizeEstimate[],
+  measure: Measure,
+  { max, part }: SizeLimit,
+  most: number,
+): readonly Key[] {
+  const byEnd = [...estimates].sort((a, b) => compareEnds(a.end, b.end));
+  const boundaries: Key[] = [];
+  let before = 0;
+  let behind = sumOf(estimates, measure);
+  let passed = 0;
+  for (const key of candidates) {
+    for (; passed < byEnd.length; passed++) {
+      const estimate = byEnd[passed]!;
+      if (estimate.end === EMPTY_KEY || estimate.end > key) break;
+      before += measure(estimate);
+      behind -= measure(estimate);
+    }
+    if (before < part || behind < max - part) continue;
+    boundaries.push(key);
+    if (boundaries.length === most) break;
+    before = 0;
+  }
+  return boundaries;
+}
+
+/** An empty end sorts last. */
+const compareEnds = (a: Key, b: Key): number =>
+  a === b ? 0 : a !== EMPTY_KEY && (b === EMPTY_KEY || a < b) ? -1 : 1;

@@ -1,0 +1,8 @@
+/** The part of a step that is visible to the split checker. */
+import type { Uses } from "../context.ts";
+import type { PdTurn } from "../pd/turn.ts";
+import type { Sizes } from "./state.ts";
+
+export interface SplitTurn extends Uses<PdTurn> {
+  sizes: Sizes;
+}

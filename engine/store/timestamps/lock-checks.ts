@@ -1,0 +1,120 @@
+/**
+ * A read raises `max_ts`, so that later async commits fall above it, and checks the locks of
+ * earlier ones.
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { RegionId } from "../../base/ids.ts";
+import { within } from "../../base/range.ts";
+import { Timestamp } from "../../base/timestamp.ts";
+import { isLeader } from "../../raft/query.ts";
+import { footprintOf, isMvccRead, type MvccRead, refuseCall, maxTsOf } from "../../mvcc/calls.ts";
+import { rangeOf } from "../../mvcc/keys.ts";
+import { checksLocks, snapshotOf } from "../../mvcc/read/snapshot.ts";
+import type { Refusal } from "../../mvcc/refusal.ts";
+import type { ReadCall, Replica } from "../../region/replica.ts";
+import { reply } from "../../region/turn.ts";
+import { conflictWith } from "../../concurrency/concurrency.ts";
+import {
+  answer,
+  decodeQuestions,
+  encodeQuestions,
+  encodeVerdicts,
+  type Question,
+} from "../../concurrency/questions.ts";
+import { verifyLater, isPlausible } from "./oracle.ts";
+import type { TimestampsTurn } from "./turn.ts";
+import { raiseMaxTs } from "./max-ts.ts";
+
+/**
+ * On the leader: raises `max_ts` and checks in-memory locks. Answers a blocked read and returns
+ * false.
+ */
+export function passesLocks(turn: TimestampsTurn, { ticket, call }: ReadCall): boolean {
+  if (!isMvccRead(call.method)) return true;
+  const read = call as MvccRead;
+  raiseMaxTs(turn, maxTsOf(read));
+  const refusal = memoryConflict(turn, read);
+  if (refusal === undefined) return true;
+  reply(turn, ticket, refuseCall(read.method, refusal));
+  return false;
+}
+
+/** The lock checks that a follower sends with its read index request. */
+export function lockChecksOf(
+  turn: TimestampsTurn,
+  { raft }: Replica,
+  calls: readonly ReadCall[],
+): Uint8Array {
+  if (isLeader(raft)) return EMPTY_BYTES;
+  return encodeQuestions(calls.map(lockCheckOf), turn.wire);
+}
+
+function lockCheckOf({ call }: ReadCall): Question | undefined {
+  if (!isMvccRead(call.method)) return undefined;
+  const read = call as MvccRead;
+  if (!isVersioned(read)) return undefined;
+  const { context } = read.request;
+  const version = versionOf(read);
+  if (!checksLocks(snapshotOf(context, version))) return undefined;
+  return { readTs: Timestamp(version), footprint: footprintOf(read) };
+}
+
+/**
+ * On the leader: performs a follower's lock checks. Undefined if they are malformed or ahead of the
+ * oracle.
+ */
+export function runLockChecks(turn: TimestampsTurn, note: Uint8Array): Uint8Array | undefined {
+  const questions = decodeQuestions(note, turn.wire);
+  if (questions === undefined) return undefined;
+  for (const question of questions) {
+    if (question === undefined || isPlausible(turn, question.readTs)) continue;
+    verifyLater(turn, question.readTs);
+    return undefined;
+  }
+  const { concurrency, verdicts } = answer(turn.timestamps.concurrency, questions);
+  turn.timestamps.concurrency = concurrency;
+  return encodeVerdicts(verdicts, turn.wire);
+}
+
+export type VersionedRead = Extract<
+  MvccRead,
+  { readonly method: "KvGet" | "KvBatchGet" | "KvScan" | "Coprocessor" }
+>;
+
+export const versionOf = ({ method, request }: VersionedRead): bigint =>
+  method === "Coprocessor" ? request.startTs : request.version;
+
+/** True for snapshot reads. */
+export const isVersioned = (call: MvccRead): call is VersionedRead =>
+  call.method === "KvGet" ||
+  call.method === "KvBatchGet" ||
+  call.method === "KvScan" ||
+  call.method === "Coprocessor";
+
+function memoryConflict(turn: TimestampsTurn, call: MvccRead): Refusal | undefined {
+  const { concurrency } = turn.timestamps;
+  if (concurrency.locks.size === 0) return undefined;
+  if (call.method === "Coprocessor") {
+    // Its footprint also covers the gaps between its ranges.
+    const snapshot = snapshotOf(call.request.context, call.request.startTs);
+    for (const { start, end } of call.request.ranges) {
+      const range = rangeOf({ startKey: start, endKey: end });
+      const refusal = conflictWith(concurrency, snapshot, { type: "range", range });
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+  if (isVersioned(call)) {
+    const { context, version } = call.request;
+    return conflictWith(concurrency, snapshotOf(context, version), footprintOf(call));
+  }
+  if (call.method !== "KvScanLock") return undefined;
+  // Later async commits fall above the timestamp. Earlier ones have a stored or an in-memory lock,
+  // so the scan sees every pending commit.
+  const { context, maxVersion } = call.request;
+  const region = turn.replicas.get(context?.regionId as RegionId)?.region;
+  if (region === undefined) return undefined;
+  const bounds = { start: region.startKey, end: region.endKey };
+  const range = within(rangeOf(call.request), bounds);
+  return conflictWith(concurrency, snapshotOf(undefined, maxVersion), { type: "range", range });
+}

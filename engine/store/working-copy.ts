@@ -1,0 +1,177 @@
+/** Builds the working copy of a step from the state, and the next state from it. */
+import { assert } from "../base/assert.ts";
+import type { StoreId } from "../base/ids.ts";
+import type { Now } from "../base/time.ts";
+import { Registry } from "../region/registry.ts";
+import { Workspace } from "../storage/lsm/workspace.ts";
+import { stackOf } from "../storage/state.ts";
+import type { TableCache } from "../storage/table/cache.ts";
+import { shaped } from "./gc/state.ts";
+import { freeze, storeMemtable, stepDisk, TurnTree } from "./disk/io.ts";
+import { isFreezeDue } from "./space/flush.ts";
+import type { StoreState } from "./state.ts";
+import type { StoreTurn } from "./turn.ts";
+import type { StoreEffect } from "./types.ts";
+import { startRead } from "./reads/pool.ts";
+import { inheritSafeTs } from "./resolved-ts/safe-ts.ts";
+import { noWork } from "./reads/state.ts";
+import type { EvalPorts } from "../coprocessor/expression/ports.ts";
+import { logRecordsWithMark } from "./pd/directory-marks.ts";
+import { generateSnapshots } from "./replicas/snapshots.ts";
+
+/** `replaying`: the store is being opened. */
+export function openTurn(
+  state: StoreState,
+  now: Now,
+  tables: TableCache,
+  replaying: boolean,
+  ports?: EvalPorts,
+): StoreTurn {
+  const { disk, flow, pd, timestamps, locks, scheduler } = state;
+  const tree = new TurnTree();
+  const turn: StoreTurn = {
+    now,
+    replaying,
+    level: state.storage.log.level,
+    store: (state.identity?.store ?? 0) as StoreId,
+    config: state.config.region,
+    safePoint: state.safePoint,
+    keyspaceSafePoints: state.keyspaceSafePoints,
+    seed: state.config.seed,
+    wire: state.wire,
+    effects: [],
+    records: [],
+    persisting: [],
+    data: new Workspace(stackOf(state.storage), tables),
+    tables,
+    startRead: (replica, ticket, call) => startRead(turn, replica, ticket, call),
+    inheritSafeTs: (heir, from) => inheritSafeTs(turn, heir, from),
+    tree,
+    replicas: new Registry(state.replicas),
+    events: [],
+    readyWrites: [],
+    applyResults: [],
+    problems: state.problems,
+    wantsFreeze: false,
+    damage: [],
+    before: state,
+    settings: state.config,
+    identity: state.identity,
+    storage: state.storage,
+    disk: copyDisk(disk),
+    evictions: { tables: [] },
+    flow: {
+      queue: flow.queue,
+      queuedBytes: flow.queuedBytes,
+      bucket: flow.bucket,
+      raftBytes: flow.raftBytes,
+      fullStores: flow.fullStores,
+      reportedFullAt: flow.reportedFullAt,
+    },
+    storageBefore: state.storage,
+    throttling: undefined,
+    pd: {
+      registration: pd.registration,
+      calls: pd.calls,
+      heartbeatAt: pd.heartbeatAt,
+      stoppingSince: pd.stoppingSince,
+      startedSeconds: pd.startedSeconds,
+      marks: pd.marks,
+    },
+    timestamps: {
+      concurrency: timestamps.concurrency,
+      synced: timestamps.synced,
+      oracle: timestamps.oracle,
+    },
+    resolver: state.resolver,
+    locks: { latches: locks.latches, held: locks.held },
+    lockEventCount: 0,
+    scheduler: {
+      running: scheduler.running,
+      waitQueues: scheduler.waitQueues,
+      destroying: scheduler.destroying,
+    },
+    deadlock: state.deadlock,
+    space: state.space,
+    gc: state.gc,
+    sizes: state.sizes,
+    load: state.load,
+    hibernation: state.hibernation,
+    readPool: state.readPool,
+    imports: state.imports,
+    drain: state.drain,
+    recovery: state.recovery,
+    lastTicket: state.nextTicket,
+    work: noWork(state.config, ports),
+    stagedReads: undefined,
+    staged: { writes: undefined, batches: undefined, waitsBegun: [], waitsEnded: [] },
+  };
+  tree.serve(turn);
+  return turn;
+}
+
+/** A literal keeps one hidden class; repeated spreads do not. */
+const copyDisk = (disk: StoreState["disk"]): StoreTurn["disk"] => ({
+  opened: disk.opened,
+  failure: disk.failure,
+  events: disk.events,
+  unsynced: disk.unsynced,
+  fileWrites: disk.fileWrites,
+  loggedBytes: disk.loggedBytes,
+  freeBytes: disk.freeBytes,
+  retryAt: disk.retryAt,
+  warnedAt: disk.warnedAt,
+  idle: disk.idle,
+});
+
+/** Writes the step's log records as one batch and returns the next state. */
+export function closeTurn(turn: StoreTurn): {
+  readonly state: StoreState;
+  readonly effects: readonly StoreEffect[];
+} {
+  assert(turn.applyResults.length === 0, "every apply result has been handled");
+  assert(turn.readyWrites.length === 0, "every ready write has been evaluated");
+  assert(turn.stagedReads === undefined, "every staged read has been submitted");
+  assert(
+    (turn.staged.writes ?? turn.staged.batches) === undefined,
+    "every write has been proposed",
+  );
+  logRecordsWithMark(turn);
+  storeMemtable(turn);
+  if (isFreezeDue(turn)) {
+    freeze(turn);
+    generateSnapshots(turn);
+  }
+  stepDisk(turn, { type: "turn_ended" });
+  for (const number of turn.evictions.tables) turn.tables.forget(number);
+  const { config, wire } = turn.before;
+  const state: StoreState = {
+    config,
+    wire,
+    identity: turn.identity,
+    storage: turn.storage,
+    replicas: turn.replicas.done(),
+    disk: turn.disk,
+    flow: turn.flow,
+    pd: turn.pd,
+    timestamps: turn.timestamps,
+    resolver: turn.resolver,
+    locks: turn.locks,
+    scheduler: turn.scheduler,
+    deadlock: turn.deadlock,
+    safePoint: turn.safePoint,
+    keyspaceSafePoints: turn.keyspaceSafePoints,
+    space: turn.space,
+    gc: turn.gc === turn.before.gc ? turn.gc : shaped(turn.gc),
+    sizes: turn.sizes,
+    load: turn.load,
+    hibernation: turn.hibernation,
+    readPool: turn.readPool,
+    imports: turn.imports,
+    drain: turn.drain,
+    recovery: turn.recovery,
+    problems: turn.problems,
+    nextTicket: turn.lastTicket,
+  };
+  return { state, effects: turn.effects };
+}
