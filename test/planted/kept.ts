@@ -51,6 +51,7 @@ export async function keep(
   bug: PlantedBug,
   { scenario, seed }: Failure,
   runs: number = SHRINK_RUNS,
+  replaces = false,
 ): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "rutile-shrink-"));
   const path = join(folder, "schedule");
@@ -62,7 +63,7 @@ export async function keep(
     const found = sizeOf(scheduleIn(bytes).schedule);
     const kept = keptOf(root, bug);
     const known = kept === undefined ? Infinity : sizeOf(kept.schedule);
-    if (known <= found && (await problemIn(copy, kept)) === undefined) {
+    if (!replaces && known <= found && (await problemIn(copy, kept)) === undefined) {
       return `${bug.id}: decisions left: ${found}; the schedule that is kept has ${known}`;
     }
     const falseAlarm = await play(scheduleIn(bytes));

@@ -7,12 +7,14 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { endWithReader } from "../../runtime/cli/command-line.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
+import { BUGS } from "./bugs.ts";
 import { inTurns } from "./child.ts";
 import { startHunter, startsOf } from "./hunting.ts";
 import { keep, replayKept } from "./kept.ts";
 import { type Options, run } from "./options.ts";
 import { writePages } from "./pages.ts";
 import { planting } from "./plant.ts";
+import { raiseLevel } from "./raise-level.ts";
 import { record } from "./recording.ts";
 import { refresh } from "./refresh.ts";
 import { HEADLINE, huntText, lineOf, reportAlarms, type Row, rowOf } from "./report.ts";
@@ -70,6 +72,17 @@ async function replay(bugs: readonly PlantedBug[], options: Options): Promise<nu
   return failed > 0 ? 1 : 0;
 }
 
+/** A schedule that stays at its level is no failure. `--refresh` then repairs the outdated ones. */
+async function raiseLevels(bugs: readonly PlantedBug[], options: Options): Promise<number> {
+  const raises = bugs.map((bug) => async () => {
+    const outcome = await raiseLevel(root, bug, options);
+    if (outcome !== undefined) console.log(`${bug.id} ${outcome}`);
+  });
+  await inTurns(raises, options.jobs);
+  const planted = bugs.filter((bug) => BUGS.includes(bug));
+  return options.refresh ? replay(planted, options) : 0;
+}
+
 /** Runs a command of the simulator with the bug in the copy; its exit status is ours. */
 function simulate({ id }: PlantedBug, copy: string, argv: readonly string[]): Promise<number> {
   const cli = join(copy, "dist/runtime/cli.js");
@@ -90,6 +103,7 @@ process.on("SIGTERM", () => process.exit(143));
 process.exitCode = await run(process.argv.slice(2), {
   hunt,
   replay,
+  raiseLevel: raiseLevels,
   record: (bugs, { jobs, renew = false }) => record(root, bugs, { jobs, renew }),
   simulate: (bug, argv) => planting(root, bug, (copy) => simulate(bug, copy, argv)),
 });

@@ -5,6 +5,9 @@ import { whole } from "../../runtime/cli/numbers.ts";
 import { strategyOption } from "../../simhost/cli/flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
+import { FOUND_BUGS } from "./found.ts";
+
+const ALL_BUGS: readonly PlantedBug[] = [...BUGS, ...FOUND_BUGS];
 
 export interface Options {
   /** Hunts of each bug, and processes at a time. */
@@ -20,6 +23,8 @@ export interface Options {
   readonly replay?: true;
   /** Like `replay`, but replaces each schedule that no longer fails. */
   readonly refresh?: true;
+  /** Records the schedules of earlier feature levels again; a number of variations may be given. */
+  readonly raiseLevel?: true | number;
   /** Most runs for shrinking one failure. */
   readonly runs?: number;
   /** Every bug is hunted, and the table is made of the record. */
@@ -32,6 +37,7 @@ export interface Options {
 export interface Acts {
   readonly hunt: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
   readonly replay: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
+  readonly raiseLevel: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
   readonly record: (bugs: readonly PlantedBug[], options: Options) => Promise<number>;
   /** Runs a command of the simulator with the bug in place. */
   readonly simulate: (bug: PlantedBug, argv: readonly string[]) => Promise<number>;
@@ -46,12 +52,15 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
         "takes to catch each. The status is 1 where one survives.",
     )
     .argument("[bugs...]", "as R01 T09 (default: all)", eachBug)
-    .addHelpText("after", `\nBugs: ${BUGS.map(({ id }) => id).join(" ")}`);
+    .addHelpText("after", `\nBugs: ${ALL_BUGS.map(({ id }) => id).join(" ")}`);
   declareFlags(program).action(async (named: readonly PlantedBug[], options: Options) => {
-    const bugs = BUGS.filter((bug) => named.length === 0 || named.includes(bug));
+    const raises = options.raiseLevel !== undefined;
+    const bugs = (raises || named.length > 0 ? ALL_BUGS : BUGS).filter(
+      (bug) => named.length === 0 || named.includes(bug),
+    );
     const act =
       options.replay || options.refresh ? acts.replay : options.table ? acts.record : acts.hunt;
-    status = await act(bugs, options);
+    status = await (raises ? acts.raiseLevel : act)(bugs, options);
   });
   program
     .command("sim")
@@ -87,6 +96,15 @@ const declareFlags = (program: Command): Command =>
       "--refresh",
       "replay, and replace the schedules that no longer fail (--cpu defaults to 120)",
     )
+    .addOption(
+      new Option(
+        "--raise-level [variations]",
+        "record the schedules of earlier feature levels at the current one, where the same check " +
+          "still fails (default: 4 variations of each; with --cpu, also seeds)",
+      )
+        .argParser(whole(0))
+        .conflicts(["replay", "table", "keep"]),
+    )
     .option("--runs <n>", "most runs for shrinking (default: 600, or 60 with --refresh)", whole(1))
     .addOption(
       new Option("--replay", "play the schedules that are kept: each must still fail").conflicts([
@@ -108,7 +126,7 @@ const declareFlags = (program: Command): Command =>
     );
 
 function bugCalled(text: string): PlantedBug {
-  const bug = BUGS.find(({ id }) => id === text);
+  const bug = ALL_BUGS.find(({ id }) => id === text);
   if (bug === undefined) throw new InvalidArgumentError('"--help" lists the bugs.');
   return bug;
 }

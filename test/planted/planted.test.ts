@@ -2,9 +2,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { suite } from "../harness.ts";
 import { BUGS } from "./bugs.ts";
+import { FOUND_BUGS } from "./found.ts";
 import { bugCalled } from "./entries.ts";
+import { candidatesOf, COMPATIBILITY, levelOf } from "./raise-level.ts";
 import { keptOf, replayKept } from "./kept.ts";
 import { problemOf } from "./plant.ts";
 
@@ -12,11 +15,21 @@ const test = suite("planted bugs");
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 test("every planted bug still finds its place in the engine", () => {
-  for (const { edits, id } of BUGS) {
+  for (const { edits, id } of [...BUGS, ...FOUND_BUGS]) {
     for (const edit of edits) {
       const problem = problemOf(edit, readFileSync(join(root, edit.file), "utf8"));
       assert.is(problem, undefined, `${id}: ${problem}`);
     }
+  }
+});
+
+test("schedules of both released levels are kept, and their candidates have the current one", () => {
+  const kept = COMPATIBILITY.map((id) => keptOf(root, bugCalled(id))!);
+  assert.equal(new Set(kept.map(levelOf)), new Set([1, 2]));
+  for (const old of kept) {
+    const candidates = candidatesOf(old, 2);
+    assert.equal(new Set(candidates.map(levelOf)), new Set([LATEST_LEVEL]));
+    assert.equal(candidates[0]?.schedule.strikes, old.schedule.strikes);
   }
 });
 

@@ -3,20 +3,15 @@
  * the engine. It tries the cheapest source first: the old schedule with other timing, which needs
  * no shrinking; then the seeds that caught the bug before; then new seeds.
  */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { encodeSchedule, type ScheduleFile } from "../../sim/decisions/file.ts";
-import { play } from "../sim/playing.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
-import { startHelper } from "./child.ts";
 import type { Hunt } from "./hunt.ts";
 import { startHunter } from "./hunting.ts";
-import { fileOf, keep, keptOf, replayKept } from "./kept.ts";
+import { keep, keptOf, replayKept } from "./kept.ts";
 import type { Options } from "./options.ts";
 import { planting } from "./plant.ts";
 import { readHunts } from "./record.ts";
-import type { Replayed } from "./replay.ts";
 import { reportAlarms } from "./report.ts";
+import { keepFirstFailing, variationOf } from "./variations.ts";
 
 const VARIATIONS = 40;
 const DEFAULT_SHRINK_RUNS = 60;
@@ -40,44 +35,19 @@ export async function refresh(
 async function retime(root: string, copy: string, bug: PlantedBug): Promise<boolean> {
   const kept = keptOf(root, bug);
   if (kept === undefined) return false;
-  const player = startHelper<ScheduleFile, Replayed>(join(copy, "dist/test/planted/replay.js"));
-  try {
-    for (let nth = 1; nth <= VARIATIONS; nth++) {
-      const file = variationOf(kept, nth);
-      const { check, text = "" } = await player.ask(file);
-      if (check !== kept.check || (await play(file)) !== undefined) continue;
-      writeFileSync(fileOf(root, bug), encodeSchedule({ ...file, text }));
-      console.log(`${bug.id}: kept variation ${nth} of the old schedule`);
-      return true;
-    }
-    return false;
-  } finally {
-    player.end();
-  }
+  const variations = Array.from({ length: VARIATIONS }, (_, i) => variationOf(kept, i + 1));
+  const nth = await keepFirstFailing(root, copy, bug, variations);
+  if (nth !== undefined) console.log(`${bug.id}: kept variation ${nth} of the old schedule`);
+  return nth !== undefined;
 }
 
-/** Alternates between another seed, and the same seed with all times moved by 1 ms to 1 s. */
-function variationOf(file: ScheduleFile, nth: number): ScheduleFile {
-  if (nth % 2 === 0) return { ...file, seed: String(nth / 2) };
-  const byUs = Math.ceil(nth / 4) ** 3 * (nth % 4 === 1 ? 1000 : -1000);
-  const move = <T extends { readonly atUs: number }>(one: T): T => ({
-    ...one,
-    atUs: Math.max(0, one.atUs + byUs),
-  });
-  const { strikes, operations, safetyUs } = file.schedule;
-  const moved = {
-    strikes: strikes.map(move),
-    operations: operations.map(move),
-    safetyUs: safetyUs === undefined ? undefined : Math.max(0, safetyUs + byUs),
-  };
-  return { ...file, schedule: { ...file.schedule, ...moved } };
-}
-
-async function search(
+/** With `replaces`, what it finds is kept even if the old schedule is smaller. */
+export async function search(
   root: string,
   copy: string,
   bug: PlantedBug,
   options: Options,
+  replaces = false,
 ): Promise<void> {
   const { cpu, seeds = BUDGETS[bug.tier], runs = DEFAULT_SHRINK_RUNS } = options;
   const common = {
@@ -107,7 +77,7 @@ async function search(
       const hunted = await hunter.ask(hunt);
       reportAlarms(hunted);
       if (hunted.caught !== undefined)
-        return console.log(await keep(copy, root, bug, hunted.caught, runs));
+        return console.log(await keep(copy, root, bug, hunted.caught, runs, replaces));
     }
     console.log(`${bug.id}: no seed fails within the limits; raise --cpu or --seeds`);
   } finally {
