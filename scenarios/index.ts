@@ -38,6 +38,7 @@ import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
 import { swarm, swarmTransactions } from "./swarm.ts";
+import { swarmKeyspaces } from "./swarm-keyspaces.ts";
 import { merges, mergesTransactions, missedMerges } from "./merges.ts";
 import { emptiedQueue } from "./emptied-queue.ts";
 import { hibernation } from "./hibernation.ts";
@@ -122,4 +123,5 @@ export const SCENARIOS: readonly Scenario[] = [
   oneHour,
   swarm,
   swarmTransactions,
+  swarmKeyspaces,
 ];

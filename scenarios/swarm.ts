@@ -119,7 +119,7 @@ export const swarmTransactions: Scenario = {
   ...swarm,
   name: "swarm-transactions",
   summary: "any faults and features at once around recorded transactions, checked for isolation",
-  features: SWARM_FEATURES,
+  features: SWARM_FEATURES.filter((feature) => feature !== "keyspaces"),
   // Its features need the whole time to meet each other.
   lengths: undefined,
   workload: {

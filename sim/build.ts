@@ -184,7 +184,10 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   addClients(world, scenario, inserts, bank, workloadState);
   const isProtocol = scenario.workload.protocol !== undefined;
   if (isProtocol) clients.push(protocolClient(world, world.servers.length, "client1", scenario));
-  const etcd = scenario.workload.etcd === true ? new EtcdWorkload(world) : undefined;
+  const etcd =
+    scenario.workload.etcd === true
+      ? new EtcdWorkload(world, scenario.workload.collectors > 0)
+      : undefined;
   return {
     world,
     features,

@@ -12,3 +12,6 @@ export function useKeyspaces({ stores, members }: World, names: readonly string[
 
 export const firstKeyspace = ({ members }: World): string | undefined =>
   members[0]?.config.keyspaces?.[0];
+
+/** With API version 2, a client without a keyspace may use only TiDB's keys. */
+export const tidbPrefix = (world: World): string => (firstKeyspace(world) === undefined ? "" : "m");

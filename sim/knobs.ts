@@ -11,7 +11,7 @@ import type { Scenario } from "./scenario.ts";
 import { seededDraws } from "./decisions/decisions.ts";
 import { CALM, type NetworkProfile } from "./network/network.ts";
 import { chance, MEDIAN, pick } from "./random.ts";
-import { BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
+import { allows, BASE_LEVEL, LATEST_LEVEL } from "../engine/base/features.ts";
 import { DEFAULT_CONFIG } from "../engine/placement/config.ts";
 import { DEFAULT_SETTINGS } from "../engine/placement/policy/settings.ts";
 import { DEFAULT_STORE } from "../engine/store/defaults.ts";
@@ -168,7 +168,7 @@ export const MAX_DRIFT = 60_000;
 /** An upgrade starts from any earlier level. */
 function drawLevels(
   decisions: Decisions,
-  { faults }: Scenario,
+  { faults, workload }: Scenario,
 ): Pick<Knobs, "featureLevel" | "upgrades" | "firstLevel"> {
   const featureLevel = settle(decisions, "featureLevel", LATEST_LEVEL, LATEST_LEVEL);
   const upgrades = faults.some(({ type }) => type === "upgrade");
@@ -176,9 +176,13 @@ function drawLevels(
   const earlier = Array.from(
     { length: Math.max(1, featureLevel - BASE_LEVEL) },
     (_, i) => BASE_LEVEL + i,
-  );
+  ).filter((level) => workload.keyspaces !== true || allows(level, "keyspaces"));
   const drawn = pick(seededDraws(decisions, "knob/firstLevel"), earlier);
-  return { featureLevel, upgrades, firstLevel: settle(decisions, "firstLevel", drawn, BASE_LEVEL) };
+  return {
+    featureLevel,
+    upgrades,
+    firstLevel: settle(decisions, "firstLevel", drawn, earlier[0]!),
+  };
 }
 
 /**

@@ -9,6 +9,7 @@ import type { StoreConfig } from "../engine/store/types.ts";
 import type { Schedule } from "./decisions/schedule.ts";
 import type { Knobs } from "./knobs.ts";
 import type { Scenario } from "./scenario.ts";
+import type { SwarmFeature } from "./swarm-features.ts";
 
 /** The feature level of release 0.2.0. */
 const LAST_OLD_LEVEL = 2;
@@ -59,3 +60,17 @@ export function oldPlacementConfig(config: PlacementConfig, knobs: Knobs): Place
   };
   return { ...config, buriesDrained: false, schedulers: [], schedule };
 }
+
+/** The features that the swarm drew. */
+export const OLD_FEATURES: readonly SwarmFeature[] = [
+  "GC",
+  "snapshots",
+  "stale reads",
+  "follower reads",
+  "splits",
+  "merges",
+  "balancing",
+  "ingestion",
+  "backup",
+  "mixed versions",
+];

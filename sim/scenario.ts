@@ -132,7 +132,7 @@ export interface Workload {
   readonly limits?: boolean;
   /** Clients that ingest, and clients that take shared locks. Both need a client of the bank. */
   readonly importers?: number;
-  /** API version 2 and its clients. The other workloads need version 1. */
+  /** API version 2 and its clients. The bank and the recorded and raw clients need version 1. */
   readonly keyspaces?: boolean;
   readonly sharedLockers?: number;
   /** Clients that back up and restore the keys of the bank or of recorded transactions. */
@@ -141,6 +141,11 @@ export interface Workload {
   readonly tableUsers?: number;
   /** Raw clients of a coprocessor plugin, which they install on the stores. */
   readonly pluginUsers?: number;
+  /** Raw clients that delete ranges of their own keys. */
+  readonly rangeDeleters?: number;
+  /** Transactional clients that read behind a GC barrier, and by seldom used requests. */
+  readonly barrierHolders?: number;
+  readonly rareReaders?: number;
   /** Adds writers, lease holders and watchers of the etcd services. */
   readonly etcd?: boolean;
   /** Adds a protocol-level client and its audit. It must be the only client. */

@@ -10,6 +10,8 @@ import type { World } from "./model.ts";
 import { CERTAIN, chance } from "./random.ts";
 import type { Fault, Scenario, Workload } from "./scenario.ts";
 import type { CoveragePoint } from "./search/coverage.ts";
+import { isOldSchedule, OLD_FEATURES } from "./old-schedules.ts";
+import type { CheckName } from "./checkers/verdict.ts";
 
 export const SWARM_FEATURES = [
   "GC",
@@ -22,6 +24,15 @@ export const SWARM_FEATURES = [
   "ingestion",
   "backup",
   "mixed versions",
+  "coprocessor",
+  "flashback",
+  "range deletion",
+  "shared locks",
+  "plugins",
+  "etcd",
+  "GC barriers",
+  "rare reads",
+  "keyspaces",
 ] as const;
 
 export type SwarmFeature = (typeof SWARM_FEATURES)[number];
@@ -64,11 +75,23 @@ const hasSucceeded =
   (world: World): boolean =>
     [...world.checks.history.counts].some(([kind, { ok }]) => ok > 0 && operation.test(kind));
 
+const hasPassed =
+  (check: CheckName) =>
+  (world: World): boolean =>
+    world.checks.looks.has(check);
+
+/** Of a feature that adds clients, which make a run more expensive. */
+const CLIENTS_CHANCE = 300_000;
+
 const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
   GC: {
     chance: 500_000,
     enable: withWorkload({ collectors: 1 }),
-    happened: hasReached("old version removed"),
+    // Only the audit of recorded transactions can tell which versions were removed.
+    happened: (world) =>
+      world.coverage.has(
+        world.checks.versionArchive === undefined ? "garbage collected" : "old version removed",
+      ),
   },
   // New replicas need snapshots in any run. This makes existing ones fall behind a short log.
   snapshots: {
@@ -153,6 +176,53 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
       }),
     happened: hasReached("prewrite between versions"),
   },
+  coprocessor: {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ tableUsers: 2 }),
+    happened: hasPassed("queries"),
+  },
+  flashback: {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ flashbackUsers: 1 }),
+    happened: hasSucceeded(/^rewind$/),
+  },
+  "range deletion": {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ rangeDeleters: 1 }),
+    happened: hasSucceeded(/^delete ranges$/),
+  },
+  "shared locks": {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ sharedLockers: 2 }),
+    happened: hasPassed("shared locks"),
+  },
+  plugins: {
+    chance: CLIENTS_CHANCE,
+    // Its client splits at raw keys. Transactional clients cannot decode raw boundaries.
+    enable: (scenario) =>
+      withWorkload({ pluginUsers: 1 })({
+        ...scenario,
+        knobs: { ...scenario.knobs, rawBorders: false },
+      }),
+    happened: hasSucceeded(/^plugin: increment$/),
+  },
+  etcd: {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ etcd: true }),
+    happened: hasPassed("etcd revisions"),
+  },
+  "GC barriers": {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ barrierHolders: 1, collectors: 1 }),
+    happened: hasSucceeded(/^read at a barrier$/),
+  },
+  "rare reads": {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ rareReaders: 1 }),
+    happened: hasSucceeded(/^rare read: (latest|MVCC) get$/),
+  },
+  // Not drawn: API version 2 needs other clients, and has a swarm of its own.
+  keyspaces: { chance: 0, happened: hasPassed("keyspaces") },
 };
 
 /** The features of `scenario.features` that are on in this run. */
@@ -164,6 +234,7 @@ export function drawFeatures(
     const definition = DEFINITIONS[feature];
     const isDefault = definition.disable !== undefined;
     if (decisions.schedule.settings?.["featureLevel"] === BASE_LEVEL) return isDefault;
+    if (isOldSchedule(decisions.schedule) && !OLD_FEATURES.includes(feature)) return isDefault;
     const drawn = chance(seededDraws(decisions, `knob/feature/${feature}`), definition.chance);
     return settle(decisions, `feature/${feature}`, drawn, isDefault);
   });
@@ -175,14 +246,18 @@ export const withFeatures = (scenario: Scenario, enabled: readonly SwarmFeature[
     return (enabled.includes(feature) ? enable : disable)?.(changed) ?? changed;
   }, scenario);
 
-export const featureUses = (
+/** Also reports the features that a swarm does not draw, if they happened. */
+export function featureUses(
   world: World,
-  { features = [] }: Scenario,
+  { features }: Scenario,
   enabled: readonly SwarmFeature[],
-): FeatureUses =>
-  Object.fromEntries(
-    features.map((feature): [SwarmFeature, FeatureUse] => {
-      if (!enabled.includes(feature)) return [feature, "off"];
-      return [feature, DEFINITIONS[feature].happened(world) ? "happened" : "unused"];
+): FeatureUses {
+  if (features === undefined) return {};
+  return Object.fromEntries(
+    SWARM_FEATURES.flatMap((feature): [SwarmFeature, FeatureUse][] => {
+      if (features.includes(feature) && !enabled.includes(feature)) return [[feature, "off"]];
+      if (DEFINITIONS[feature].happened(world)) return [[feature, "happened"]];
+      return features.includes(feature) ? [[feature, "unused"]] : [];
     }),
   );
+}

@@ -32,6 +32,9 @@ import { typedTableBorder, typedTableClient } from "./workloads/typed-table/clie
 import { TypedTable } from "./workloads/typed-table/schema.ts";
 import { presplitClient } from "./workloads/presplit.ts";
 import { KEYSPACES } from "./workloads/keyspaces/workload.ts";
+import { barrierClient } from "./workloads/gc-barriers.ts";
+import { rangeDeleteClient } from "./workloads/range-deletes.ts";
+import { rareReadClient } from "./workloads/rare-reads.ts";
 import { limitsClient } from "./workloads/limits.ts";
 
 const MIN_IMPORT_THINK_US = 150_000;
@@ -59,6 +62,9 @@ export function clientCount({ workload }: Scenario): number {
     (workload.backups ?? 0) +
     (workload.sharedLockers ?? 0) +
     (workload.pluginUsers ?? 0) +
+    (workload.rangeDeleters ?? 0) +
+    (workload.barrierHolders ?? 0) +
+    (workload.rareReaders ?? 0) +
     workload.futureReaders +
     (workload.tableUsers === undefined ? 0 : workload.tableUsers + 1) +
     workload.flashbackUsers +
@@ -151,12 +157,19 @@ export function addClients(
   for (let i = 0; i < (workload.backups ?? 0); i++) {
     add((node, name) => backupClient(world, node, name, scenario));
   }
+  for (const [count = 0, make] of [
+    [workload.rangeDeleters, rangeDeleteClient],
+    [workload.barrierHolders, barrierClient],
+    [workload.rareReaders, rareReadClient],
+  ] as const) {
+    for (let i = 0; i < count; i++) add((node, name) => make(world, node, name));
+  }
   const { churn } = workload;
   if (churn !== undefined) {
     add((node, name) => churnClient(world, node, name, churn, (safetyMs / 2) * 1000));
   }
   for (let i = 0; i < workload.flashbackUsers; i++) {
-    add((node, name) => flashbackClient(world, node, name, thinkUs));
+    add((node, name) => flashbackClient(world, node, name, thinkUs, workload.collectors > 0));
   }
   if (border !== undefined) {
     for (let i = 0; i < workload.futureReaders; i++) {

@@ -33,8 +33,11 @@ export class EtcdChecker {
   readonly #world: World;
   readonly #claims = new Map<string, { readonly client: string; readonly text: string }>();
   readonly #leases = new Map<string, { promisedUs: number; endedUs: number }>();
+  readonly #hasGc: boolean;
 
-  constructor(world: World) {
+  /** With GC, PD uses revisions of its own to publish safe points. */
+  constructor(world: World, hasGc = false) {
+    this.#hasGc = hasGc;
     this.#world = world;
   }
 
@@ -48,7 +51,7 @@ export class EtcdChecker {
 
   /** `changes` are all that `revision` did below `prefix`. */
   claim(client: string, prefix: string, revision: number, changes: readonly Change[]): void {
-    if (prefix === ALL_KEYS && changes.length === 0)
+    if (prefix === ALL_KEYS && changes.length === 0 && !this.#hasGc)
       this.fail(client, `missed revision ${revision}`);
     for (const scope of PREFIXES.filter((each) => each.startsWith(prefix))) {
       const inScope = changes.filter(({ key }) => scope === prefix || key.startsWith(scope));

@@ -21,7 +21,7 @@ export function checkHistories(world: World): { readonly undecided: number } {
       break;
     }
     if (verdict.type === "undecided") undecided += 1;
-    else passed(world, "linearizability");
+    else if (history.length > 0) passed(world, "linearizability");
   }
   return { undecided };
 }

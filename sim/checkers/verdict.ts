@@ -144,6 +144,7 @@ export interface Violation {
 
 /** Notes that a check has looked and found nothing wrong. */
 export function passed(world: World, check: CheckName, times = 1): void {
+  if (times === 0) return;
   const { looks } = world.checks;
   looks.set(check, (looks.get(check) ?? 0) + times);
 }

@@ -27,10 +27,14 @@ export function featuresText(tally: Tally): string {
   if (rarest === undefined) return "";
   const rows = names.map((name) => [name, count(name, "off"), on(name), count(name, "happened")]);
   const met = pairs.filter((pair) => count(pair, "happened") > 0).length;
+  const neverMet = names.flatMap((first, i) => {
+    const others = names.slice(i + 1).filter((one) => count(`${first} + ${one}`, "happened") === 0);
+    return others.length === 0 ? [] : `never met: ${first} + ${others.join(", ")}\n`;
+  });
   return (
     formatTable(["feature", "runs off", "runs on", "happened"], rows) +
     `${met} of ${pairs.length} pairs of features happened in one run; ` +
-    `rarest: ${rarest} (${count(rarest, "happened")})\n\n`
+    `rarest: ${rarest} (${count(rarest, "happened")})\n${neverMet.join("")}\n`
   );
 }
 

@@ -112,10 +112,12 @@ export function reconfigure(
 /** It stays who it is, where it is. */
 function change(machine: Machine, knobs: Knobs): void {
   if (machine.kind === "store") {
-    const { address, statusAddress, labels, seed } = machine.config;
+    const { address, statusAddress, labels, seed, region } = machine.config;
+    const config = storeConfig(knobs, 0, seed);
     machine.config = {
       ...machine.config,
-      ...storeConfig(knobs, 0, seed),
+      ...config,
+      region: { ...config.region, raw: region.raw },
       address,
       statusAddress,
       labels,

@@ -33,16 +33,19 @@ export async function awaitBalance(world: World, livenessMs: number): Promise<vo
       );
   }
   await converge(world, livenessMs, "scheduling came to rest");
-  const problem = world.checks.exemptions.size > 0 ? undefined : imbalance(world);
+  const stores = comparableStores(world);
+  if (stores.length < 2 || world.checks.violation !== undefined) return;
+  const problem = imbalance(world, stores);
   if (problem === undefined) passed(world, "balance");
   else violated(world, "balance", problem, {});
 }
 
-/** Judged from the stores' own replicas, among stores without weights, evictions or rules. */
-function imbalance(world: World): string | undefined {
+/** The stores without weights or evictions. None where placement rules or lost data decide. */
+function comparableStores(world: World): readonly StoreMachine[] {
   const state = leaderOf(world)?.state;
-  if (state === undefined || state.catalog.policy.rules.rules.length > 1) return undefined;
-  const stores = world.stores.filter(({ id, state: own }) => {
+  if (state === undefined || state.catalog.policy.rules.rules.length > 1) return [];
+  if (world.checks.exemptions.size > 0) return [];
+  return world.stores.filter(({ id, state: own }) => {
     const { leaderWeight, regionWeight, evictLeader } = storePolicy(state.catalog.policy, id);
     const isUp = state.leadership?.scheduling.view?.stores.get(id)?.health === "up";
     return (
@@ -53,6 +56,10 @@ function imbalance(world: World): string | undefined {
       own?.load.health.slowScore === 1
     );
   });
+}
+
+/** Judged from the stores' own replicas. */
+function imbalance(world: World, stores: readonly StoreMachine[]): string | undefined {
   const led = (store: StoreMachine): ReturnType<typeof replicasOf> =>
     replicasOf(store).filter(({ raft }) => raft.role === "leader");
   // A region with a peer on a lost store is not moved.

@@ -26,7 +26,7 @@ export async function awaitRelease(world: World): Promise<void> {
   }));
   while (isRunning(world)) {
     const leak = held.find(({ items }) => items.length > 0);
-    if (leak === undefined) return passed(world, "leaks");
+    if (leak === undefined) return passed(world, "leaks", held.length);
     if (world.timeUs >= deadlineUs) {
       const { name } = leak.machine;
       const text = `after ${RELEASE_S} idle seconds ${name} still has ${leak.items.slice(0, 5).join(", ")}`;
@@ -47,11 +47,12 @@ export async function awaitSpaceBound(world: World): Promise<void> {
     RECLAIM_S + (uploading.includes(store) ? UPLOAD_S : 0);
   for (let idleS = 0; isRunning(world); idleS += RECLAIM_POLL_S) {
     // The live data in a corrupt table cannot be measured.
-    stores = stores.filter(
-      (store) =>
-        store.disk.damaged().length === 0 && excessSpace(world, store, LOOSE) !== undefined,
+    const measured = stores.filter(
+      ({ state, disk }) => state !== undefined && disk.damaged().length === 0,
     );
-    if (stores.length === 0) return passed(world, "disk space");
+    stores = measured.filter((store) => excessSpace(world, store, LOOSE) !== undefined);
+    passed(world, "disk space", measured.length - stores.length);
+    if (stores.length === 0) return;
     const store = stores.find((one) => idleS >= limitOf(one));
     if (store !== undefined) {
       const text = `after ${limitOf(store)} idle seconds ${excessSpace(world, store, LOOSE)}`;

@@ -30,7 +30,7 @@ export async function awaitReclamation(world: World, auditor: Client): Promise<v
     await runUntil(world, world.timeUs + POLL_S * 1_000_000);
     if (world.phase === "over") return;
     const store = stores.find((one) => excessSpace(world, one) !== undefined);
-    if (store === undefined) return passed(world, "disk space");
+    if (store === undefined) return passed(world, "disk space", stores.length);
     if (idleS < withinS) continue;
     const text = `after ${withinS} idle seconds ${excessSpace(world, store)}`;
     violated(world, "disk space", text, { nodes: [store.name] });

@@ -26,6 +26,8 @@ import { chance, MEDIAN, pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "./history.ts";
 import { failureOf, libraryOf, type Mix, mixOf, modeOf, PATIENCE } from "./library.ts";
+import { tidbPrefix } from "../keyspaces.ts";
+import { holdGc } from "./gc-hold.ts";
 
 /** What all keys held at a timestamp, as it was read. */
 interface Moment {
@@ -41,6 +43,7 @@ interface FlashbackUser {
   readonly cluster: Cluster;
   readonly txn: TxnClient;
   readonly mix: Mix;
+  readonly hasGc: boolean;
   /** Of the operation under way. */
   random: Random;
   /** Keys in use, and keys with an undetermined write, which are only read. */
@@ -60,22 +63,30 @@ const LENGTHS: readonly number[] = [4, 4, 300];
 const REPEATABLE = { timeoutMs: PATIENCE.timeoutMs, repeatable: true } as const;
 const RETRY_MS = 100;
 
-const rangeOf = (name: string): { readonly start: Key; readonly end: Key } => ({
-  start: `bank+${name}/` as Key,
-  end: `bank+${name}0` as Key,
+const rangeOf = (world: World, name: string): { readonly start: Key; readonly end: Key } => ({
+  start: `${tidbPrefix(world)}bank+${name}/` as Key,
+  end: `${tidbPrefix(world)}bank+${name}0` as Key,
 });
 
-const keyOf = (name: string, i: number): string => `${rangeOf(name).start}${i}`;
+const keyOf = (world: World, name: string, i: number): string =>
+  `${rangeOf(world, name).start}${i}`;
 
-export function flashbackClient(world: World, node: number, name: string, thinkUs: number): Client {
+export function flashbackClient(
+  world: World,
+  node: number,
+  name: string,
+  thinkUs: number,
+  hasGc: boolean,
+): Client {
   const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
   return asyncClient(world, node, name, async (ports, operate) => {
-    const keys = Array.from({ length: KEYS }, (_, i) => keyOf(name, i));
+    const keys = Array.from({ length: KEYS }, (_, i) => keyOf(world, name, i));
     const flashbackUser: FlashbackUser = {
       world,
       name,
       ports,
       mix,
+      hasGc,
       keys,
       ...libraryOf(world, ports),
       random: MEDIAN,
@@ -135,12 +146,17 @@ async function look(flashbackUser: FlashbackUser, timestamp?: bigint): Promise<M
   return moment;
 }
 
-/** Records the current values; false if the read fails. */
+/** Records the current values and protects all recorded ones from GC. False if that fails. */
 async function remember(flashbackUser: FlashbackUser): Promise<boolean> {
   const moment = await look(flashbackUser);
-  if (moment !== undefined)
-    flashbackUser.moments = [...flashbackUser.moments, moment].slice(-MOMENTS);
-  return moment !== undefined;
+  if (moment === undefined) return false;
+  const { world, name, cluster, hasGc } = flashbackUser;
+  const moments = [...flashbackUser.moments, moment].slice(-MOMENTS);
+  const isKept =
+    !hasGc ||
+    (await failureOf(holdGc(world, cluster, name, moments[0]!.timestamp - 1n))) === undefined;
+  flashbackUser.moments = isKept ? moments : [];
+  return isKept;
 }
 
 const recall = async (flashbackUser: FlashbackUser): Promise<void> =>
@@ -173,9 +189,9 @@ async function untilDone({ ports }: FlashbackUser, attempt: () => Promise<void>)
  * As in TiKV, a flashback also rolls back the leftover locks of committed transactions, so resolve
  * them first. Reads may have bypassed them.
  */
-async function commitRest({ name, ports, cluster, txn }: FlashbackUser): Promise<void> {
+async function commitRest({ world, name, ports, cluster, txn }: FlashbackUser): Promise<void> {
   const step = (): Backoff => new Backoff(ports, PATIENCE.timeoutMs, undefined);
-  const { start, end } = rangeOf(name);
+  const { start, end } = rangeOf(world, name);
   const places = { start: encodeMemcomparable(start), end: encodeMemcomparable(end) };
   await clearLocks(cluster, await txn.timestamp(PATIENCE), step, places);
 }
@@ -245,10 +261,10 @@ type Located = Parameters<Cluster["sendTo"]>[1];
 
 /** Runs in each region of the range. Undefined means reload the region; a string is a rejection. */
 async function everywhere(
-  { name, ports, cluster }: FlashbackUser,
+  { world, name, ports, cluster }: FlashbackUser,
   act: (backoff: Backoff, at: Located, start: Key, end: Key) => Promise<string | undefined>,
 ): Promise<void> {
-  const { start, end } = rangeOf(name);
+  const { start, end } = rangeOf(world, name);
   const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
   for (let from = start; from < end;) {
     const located = await cluster.locate(backoff, from);
@@ -281,8 +297,8 @@ function compare({ world, name, keys }: FlashbackUser, found: Moment, wanted: Mo
 async function divide(flashbackUser: FlashbackUser): Promise<void> {
   const { world, name, ports, cluster, random } = flashbackUser;
   if (flashbackUser.splits >= MOST_SPLITS) return;
-  const nth = pickKey(random, KEYS, (i) => keyOf(name, i));
-  const key = keyOf(name, nth) as Key;
+  const nth = pickKey(random, KEYS, (i) => keyOf(world, name, i));
+  const key = keyOf(world, name, nth) as Key;
   const backoff = new Backoff(ports, PATIENCE.timeoutMs, undefined);
   const sent = cluster.send(backoff, key, REPEATABLE, (context) => ({
     method: "SplitRegion",

@@ -18,6 +18,7 @@ import { countOutcome } from "./history.ts";
 import { ImportCalls, type Target } from "./import-calls.ts";
 import { failureOf, type Library, libraryOf, PATIENCE } from "./library.ts";
 import { holdGc } from "./gc-hold.ts";
+import { tidbPrefix } from "../keyspaces.ts";
 
 const KEYS = 24;
 /** Values above 255 bytes are stored outside the write record. */
@@ -79,7 +80,7 @@ class Importer {
     this.#name = name;
     this.#library = library;
     this.#calls = new ImportCalls(world, node);
-    this.#prefix = Key(`index/${name}/`);
+    this.#prefix = Key(`${tidbPrefix(world)}index/${name}/`);
     this.#keys = Array.from({ length: KEYS }, (_, i) => Key(this.#prefix + String(10 + i)));
   }
 
@@ -112,7 +113,7 @@ class Importer {
     const key = pick(random, this.#keys);
     const options = { ...PATIENCE, pessimistic: true, asyncCommit: false, onePC: false };
     await this.#library.txn.transaction(async (transaction) => {
-      await transaction.put(`row/${this.#name}`, key);
+      await transaction.put(`${tidbPrefix(this.#world)}row/${this.#name}`, key);
       await transaction.lockKeys([key]);
     }, options);
   }

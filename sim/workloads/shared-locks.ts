@@ -15,6 +15,7 @@ import { below, between, pick, type Random, sample } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "./history.ts";
 import { failureOf, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
+import { tidbPrefix } from "../keyspaces.ts";
 
 /** They sort before the bank's keys and the children behind them, so splits separate the two. */
 const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];
@@ -32,7 +33,8 @@ export function sharedLockClient(
     const updateParents = (random: Random, number: number): Promise<void> =>
       txn.transaction(
         async (transaction) => {
-          for (const key of someParents(random)) await transaction.put(key, `${name}/${number}`);
+          for (const key of someParents(world, random))
+            await transaction.put(key, `${name}/${number}`);
         },
         { ...modeOf(random, mix).options, ...PATIENCE },
       );
@@ -60,8 +62,12 @@ async function insertChild(
   const transaction = await txn.begin({ ...mode, ...PATIENCE });
   const locked = new Map<string, string>();
   try {
-    await transaction.put(`~child/${name}`, String(transaction.startTs), PATIENCE);
-    for (const key of someParents(random)) {
+    await transaction.put(
+      `${tidbPrefix(world)}~child/${name}`,
+      String(transaction.startTs),
+      PATIENCE,
+    );
+    for (const key of someParents(world, random)) {
       locked.set(key, textOf(await transaction.getForUpdate(key, PATIENCE)));
       await clock.sleep(below(random, 100), undefined);
     }
@@ -87,7 +93,7 @@ function withSharedLocks(ports: Ports): Ports {
     if (call.method !== "KvPessimisticLock" && call.method !== "KvPrewrite") return call;
     const op = call.method === "KvPrewrite" ? Op.SharedLock : Op.SharedPessimisticLock;
     const mutations = call.request.mutations.map((mutation) =>
-      PARENTS.includes(mutation.key) ? { ...mutation, op } : mutation,
+      PARENTS.some((parent) => mutation.key.endsWith(parent)) ? { ...mutation, op } : mutation,
     );
     return { method: call.method, request: { ...call.request, mutations } } as TikvCall;
   };
@@ -96,8 +102,8 @@ function withSharedLocks(ports: Ports): Ports {
   return { ...ports, transport: { ...transport, tikv } };
 }
 
-const someParents = (random: Random): readonly string[] =>
-  sample(random, PARENTS, between(random, 1, 2));
+const someParents = (world: World, random: Random): readonly string[] =>
+  sample(random, PARENTS, between(random, 1, 2)).map((key) => tidbPrefix(world) + key);
 
 const textOf = (value: Uint8Array | undefined): string =>
   value === undefined ? "no value" : keyFromBytes(value);

@@ -62,6 +62,7 @@ test("with atMostOnce no write is repeated, and an interrupted call is undetermi
   let interrupted = 0;
   const body = async ({ raw, heal }: Simulation): Promise<void> => {
     const acknowledged: string[] = [];
+    const undetermined: string[] = [];
     for (let round = 0; round < 150; round++) {
       const options = { prefix: "k10", data: ` ${round}`, atMostOnce: true, timeoutMs: 120_000 };
       try {
@@ -69,15 +70,24 @@ test("with atMostOnce no write is repeated, and an interrupted call is undetermi
         acknowledged.push(String(round));
       } catch (error) {
         assert.is(error instanceof ClientError && error.reason, "undetermined");
+        undetermined.push(String(round));
         interrupted += 1;
       }
     }
     await heal();
-    for await (const { value } of raw.scan({ prefix: "k10" })) {
-      const rounds = text(value).split(" ");
+    const keys: string[] = [];
+    for await (const { key, value } of raw.scan({ prefix: "k10" })) {
+      keys.push(text(key));
+      const [first, ...rounds] = text(value).split(" ");
+      assert.is(first, text(key));
       assert.equal(rounds, [...new Set(rounds)]);
-      assert.ok(rounds.length > acknowledged.length / 2);
+      assert.equal(
+        rounds.filter((round) => !undetermined.includes(round)),
+        acknowledged,
+      );
     }
+    assert.equal(keys, KEYS.slice(0, 10));
+    assert.ok(acknowledged.length > 0);
   };
   for (let seed = 1; seed <= 10; seed++) {
     await simulate(body, { seed, plugins, setup, faults: FAULTS });

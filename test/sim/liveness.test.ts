@@ -18,6 +18,9 @@ import {
   type LeftOut,
   type PermanentFault,
 } from "../../sim/liveness/core.ts";
+import { awaitBalance } from "../../sim/liveness/balance.ts";
+import { awaitRelease, awaitSpaceBound } from "../../sim/liveness/leaks.ts";
+import type { Scenario } from "../../sim/scenario.ts";
 import { freeze } from "../../sim/liveness/freeze.ts";
 import { calmPutUs, PROBE_PUTS, slowness } from "../../sim/liveness/pace.ts";
 import { drawLatecomer } from "../../sim/liveness/latecomer.ts";
@@ -299,6 +302,25 @@ test("a store that does not know yet which it is takes no part in any region", a
   assert.is(violation(world), "none");
   assert.is(store.status, "up");
   assert.equal(replicasOf(store), []);
+});
+
+test("the checks of an idle cluster do not count as passed where they judge nothing", async () => {
+  const judged = async (scenario: Scenario, isExempt: boolean): Promise<readonly string[]> => {
+    const world = await running(scenario, false);
+    freeze(world, EVERYBODY);
+    if (isExempt) world.checks.exemptions.set(2, "region 2 is lost");
+    await awaitBalance(world, 60_000);
+    await awaitRelease(world);
+    await awaitSpaceBound(world);
+    assert.is(violation(world), "none");
+    return (["balance", "leaks", "disk space"] as const).filter((one) =>
+      world.checks.looks.has(one),
+    );
+  };
+  const single = { ...THREE, cluster: { stores: [1], members: [1], replicas: [1] } };
+  assert.equal(await judged(THREE, false), ["balance", "leaks", "disk space"]);
+  assert.equal(await judged(single, false), ["leaks", "disk space"]);
+  assert.equal(await judged(THREE, true), []);
 });
 
 test.run();

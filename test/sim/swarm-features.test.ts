@@ -11,12 +11,15 @@ import { createDecisionLog } from "../../sim/decisions/decision-log.ts";
 import { decisionsOf } from "../../sim/decisions/decisions.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
 import { type Schedule, WHOLE } from "../../sim/decisions/schedule.ts";
+import { OLD_FEATURES } from "../../sim/old-schedules.ts";
 import { runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/scenario.ts";
-import { drawFeatures, SWARM_FEATURES, type SwarmFeature } from "../../sim/swarm-features.ts";
+import { drawFeatures, type SwarmFeature } from "../../sim/swarm-features.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("sim/swarm-features");
+
+const DRAWN = swarmTransactions.features ?? [];
 
 const featuresOf = (seed: number, schedule: Schedule = WHOLE): readonly SwarmFeature[] =>
   drawFeatures(decisionsOf(`swarm-transactions/${seed}`, schedule), swarmTransactions);
@@ -30,11 +33,11 @@ test("any two or three features are on together as often as independence predict
     const deviation = Math.sqrt((expected * (1 - expected)) / runs.length);
     assert.ok(Math.abs(share(...names) - expected) < 4 * deviation, names.join(" + "));
   };
-  for (const [i, a] of SWARM_FEATURES.entries()) {
+  for (const [i, a] of DRAWN.entries()) {
     assert.ok(share(a) > 0.25 && share(a) < 0.85, a);
-    for (const [j, b] of SWARM_FEATURES.slice(0, i).entries()) {
+    for (const [j, b] of DRAWN.slice(0, i).entries()) {
       check(a, b);
-      for (const c of SWARM_FEATURES.slice(0, j)) check(a, b, c);
+      for (const c of DRAWN.slice(0, j)) check(a, b, c);
     }
   }
 });
@@ -47,6 +50,10 @@ test("a schedule keeps its features, and an older one has those that the swarm a
     assert.equal(featuresOf(seed, laidDown(log)), drawn);
     assert.equal(featuresOf(seed, laidDown(createDecisionLog())), always);
     assert.equal(featuresOf(seed, { ...WHOLE, settings: { featureLevel: 1 } }), always);
+    assert.equal(
+      featuresOf(seed, { ...WHOLE, settings: { featureLevel: 2 } }),
+      featuresOf(seed).filter((feature) => OLD_FEATURES.includes(feature)),
+    );
   }
 });
 
@@ -58,10 +65,11 @@ test("every feature happens when all are on", async () => {
     faults: swarmTransactions.faults.filter(({ type }) => type === "merge_region"),
     network: "calm",
     settings: "usual",
+    knobs: { productionTimers: false },
     buggify: false,
   };
-  const settings = Object.fromEntries(SWARM_FEATURES.map((name) => [`feature/${name}`, true]));
-  let missing: readonly SwarmFeature[] = SWARM_FEATURES;
+  const settings = Object.fromEntries(DRAWN.map((name) => [`feature/${name}`, true]));
+  let missing: readonly SwarmFeature[] = DRAWN;
   for (let seed = 1; seed <= 6 && missing.length > 0; seed++) {
     const { violation, features } = await runSeed(scenario, String(seed), drain, {
       ...DEFAULT_OPTIONS,
@@ -80,6 +88,7 @@ test("a summary counts the runs in which features happened, alone and in pairs",
   ]);
   assert.match(text, /^GC +1 +1 +1\nsplits +0 +2 +2\nmerges +0 +2 +1\n/m);
   assert.match(text, "2 of 3 pairs of features happened in one run; rarest: GC + merges (0)");
+  assert.match(text, /\(0\)\nnever met: GC \+ merges\n\n$/);
   assert.is(featuresText(featureTally({})), "");
 });
 

@@ -17,9 +17,9 @@ export class EtcdWorkload {
   readonly #watchers: Watcher[] = [];
 
   /** Adds the clients to `world`. */
-  constructor(world: World) {
+  constructor(world: World, hasGc: boolean) {
     this.#world = world;
-    this.#checker = new EtcdChecker(world);
+    this.#checker = new EtcdChecker(world, hasGc);
     const { clients, servers } = world;
     const watcherClient = (...args: Parameters<typeof writerClient>): Client => {
       const watcher = new Watcher(...args);
@@ -44,7 +44,8 @@ export class EtcdWorkload {
       const revision = Math.max(etcd?.revision ?? 0, this.#checker.revision);
       const behind = this.#watchers.filter((watcher) => watcher.revision < revision);
       const leases = etcd?.leases.size ?? 0;
-      if (behind.length === 0 && leases === 0) return passed(world, "watches");
+      if (behind.length === 0 && leases === 0)
+        return passed(world, "watches", this.#checker.revision > 1 ? 1 : 0);
       if (world.timeUs > deadlineUs) {
         for (const { client } of behind)
           this.#checker.fail(client.name, `never reached revision ${revision}`);

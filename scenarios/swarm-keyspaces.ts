@@ -1,0 +1,29 @@
+import { NO_WORKLOAD, type Scenario } from "../sim/scenario.ts";
+import { keyspaces } from "./keyspaces.ts";
+import { swarmTransactions } from "./swarm.ts";
+
+/**
+ * The keyspaces' own clients always split, read from any replica, delete ranges and collect
+ * garbage. The drawn workloads use TiDB's keys, which need no keyspace.
+ */
+export const swarmKeyspaces: Scenario = {
+  ...swarmTransactions,
+  name: "swarm-keyspaces",
+  summary: "any faults and features at once on a cluster with API version 2",
+  workload: { ...NO_WORKLOAD, keyspaces: true, collectors: 1, lifeTimesMs: [1000], thinkMs: 250 },
+  features: [
+    "snapshots",
+    "merges",
+    "balancing",
+    "ingestion",
+    "mixed versions",
+    "coprocessor",
+    "flashback",
+    "shared locks",
+    "etcd",
+    "GC barriers",
+    "rare reads",
+  ],
+  safetyMs: 20_000,
+  deviations: { ...keyspaces.deviations },
+};
