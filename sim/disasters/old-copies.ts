@@ -95,7 +95,10 @@ function* restoreStore(world: World, random: Random): Script {
   passed(world, "disaster recovery");
   loseDisk(world, machine, "its directory was an older copy");
   startLater(world, machine, between(random, 1, 1_000_000));
-  orderLeader(world, { type: "set_store_state", store: id, state: "offline", destroyed: true });
+  while (storeById(leaderCatalog(world)?.stores ?? [], id)?.physicallyDestroyed !== true) {
+    orderLeader(world, { type: "set_store_state", store: id, state: "offline", destroyed: true });
+    yield `PD to remove store ${id}`;
+  }
   yield* waitMs(1000);
   world.checks.ignored = ignored;
 }

@@ -144,7 +144,8 @@ class Receiver {
       wire,
       effects,
       tree,
-      replicas: { overlapping: () => others },
+      config: { snapshotGiveUpMs: 10_000 },
+      replicas: { overlapping: () => others, active: () => [] },
     } as unknown as Turn;
   }
 }

@@ -60,6 +60,7 @@ class Sender {
       effects: this.effects,
       damage: [],
       problems: [],
+      replicas: { sendingCount: 0, activity: { queued: { size: 0 } } },
       wantsFreeze: false,
       tables: { disk: this.disk },
       tree: { release: (ticket: number) => this.released.push(ticket) },

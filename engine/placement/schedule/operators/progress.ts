@@ -55,7 +55,7 @@ export function advance(
   };
   let { current } = operator;
   if (sent !== undefined && isDone(sent, info)) current += 1;
-  else if (isStale(operator, info)) return end("cancel");
+  else if (isStale(operator, info) || blocksRepair(context, operator, info)) return end("cancel");
   else if (isTimedOut(context, operator)) return end("timeout");
   else if (sent !== undefined) return sent;
   for (; current < plan.steps.length; current++) {
@@ -97,6 +97,20 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
   return (
     plan.unchecked !== true && step.type !== "scatter" && !(step.type === "merge" && step.passive)
   );
+}
+
+/** A merge needs every replica, so with a lost one it would only delay that one's replacement. */
+function blocksRepair(
+  context: OperatorContext,
+  { plan, current }: Operator,
+  info: RegionInfo,
+): boolean {
+  if (plan.steps[current]!.type !== "merge") return false;
+  const { stores } = viewOf(context);
+  return info.region.peers.some(({ storeId }) => {
+    const store = stores.get(storeId);
+    return store?.health === "down" || store?.meta.physicallyDestroyed === true;
+  });
 }
 
 /** An election has made a leader of the peer that `step` demotes or removes. */
