@@ -18,6 +18,8 @@ import type { PdAccess } from "./pd-access.ts";
 import { plural } from "./progress.ts";
 
 const GROUP_PREFIX = Key("resource_group/settings/");
+/** In order: the etcd keys that PD and TiDB recreate, and those that are saved. */
+const KNOWN_PREFIXES: readonly Key[] = [Key("/keyspaces/tidb/"), Key("/tidb/"), GROUP_PREFIX];
 const GROUP_PAGE = 256;
 const NAMED_KEYSPACES = 5;
 const BUNDLES = "v1/config/placement-rule";
@@ -65,10 +67,8 @@ export async function savePlacement(pd: PdAccess, plan: Manifest): Promise<Clust
   const labelRules = (await readLabelRules(pd))
     .map((rule) => ({ ...rule, labels: rule.labels.filter(({ ttl }) => ttl === undefined) }))
     .filter(({ labels }) => labels.length > 0);
-  const { count } = await pd.range({ key: Key("\0"), rangeEnd: Key("\0"), countOnly: true });
-  if (count > resourceGroups.length) {
-    leftOut.push(`${plural(count - resourceGroups.length, "etcd key")} (TiDB recreates its own)`);
-  }
+  const etcdKeys = await countOtherKeys(pd);
+  if (etcdKeys > 0) leftOut.push(plural(etcdKeys, "etcd key"));
   if (plan.apiVersion === 2) leftOut.push(...(await otherKeyspaces(pd, plan.keyspace)));
   return { resourceGroups, ruleGroups: ruleGroups ?? [], labelRules, leftOut };
 }
@@ -167,6 +167,17 @@ async function readResourceGroups(pd: PdAccess): Promise<ResourceGroup[]> {
     }
     if (!more) return groups;
   }
+}
+
+async function countOtherKeys(pd: PdAccess): Promise<number> {
+  const count = async (key: Key, rangeEnd: Key): Promise<number> =>
+    (await pd.range({ key, rangeEnd, countOnly: true })).count;
+  let [total, start] = [0, Key("\0")];
+  for (const prefix of KNOWN_PREFIXES) {
+    total += await count(start, prefix);
+    start = prefixEnd(prefix);
+  }
+  return total + (await count(start, Key("\0")));
 }
 
 async function otherKeyspaces(pd: PdAccess, own: string | undefined): Promise<string[]> {

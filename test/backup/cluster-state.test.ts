@@ -5,6 +5,7 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { openBackup } from "../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
+import { backoffOf } from "../../engine/client/backup/ports.ts";
 import {
   backup,
   type BackupFlags,
@@ -69,9 +70,15 @@ const RAW_WARNING = 'warning: not in the backup: raw keys, such as "session"';
 let source: string;
 let target: string;
 
-test("the long values of transactions are not taken for raw keys", async () => {
+test("long values are not taken for raw keys, nor the GC safe point for an etcd key", async () => {
   [source, target] = await Promise.all([start(), start()]);
   await write(source, "txn", "row");
+  const options = { concurrency: 1, gcTtlSeconds: 600, quiet: true };
+  await withRun({ endpoints: [source], options: {}, timeoutMs: 60_000 }, options, async (run) => {
+    const cluster = run.connect("transactional", undefined);
+    const [{ placement }, backoff] = [cluster, backoffOf(run, cluster)];
+    await placement.advanceTransactions(backoff, await placement.timestamp(backoff));
+  });
   assert.not.match(await backUp(source, "plain"), "warning");
 });
 
