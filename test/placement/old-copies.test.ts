@@ -26,6 +26,8 @@ import type { Store } from "../../engine/protocol/gen/metapb.ts";
 import { suite } from "../harness.ts";
 import { Cluster } from "./cluster.ts";
 import { regionOf, storeOf, voter } from "./region-kit.ts";
+import { inspect } from "../../engine/placement/admin/queries.ts";
+import { overviewOf } from "../../runtime/dashboard/overview.ts";
 
 const test = suite("placement/old-copies");
 
@@ -164,6 +166,21 @@ test("of two stores from one directory the earlier is told to stop", () => {
   const cluster = started(1);
   cluster.call("PutStore", { store: { ...STORE, address: "clone:20160", startTimestamp: 200 } });
   is(report(cluster, {}).supersededBy, "clone:20160");
+});
+
+test("health lists the problems of PD and those in a store's last heartbeat", async () => {
+  const cluster = started(1);
+  const problems = async (lines: readonly string[]): Promise<string> => {
+    const stats = StoreStats.make({ storeId: 1 });
+    cluster.call("StoreHeartbeat", StoreHeartbeatRequest.make({ stats, problems: lines }));
+    const context = inspect(leading(cluster), cluster.clock(cluster.node(1)))!;
+    return (await overviewOf(context, [])).health.problems.join("\n");
+  };
+  match(await problems(["a peer stays pending"]), "store 1: a peer stays pending");
+  cluster.call("PutStore", { store: { ...STORE, id: 9 } });
+  const later = await problems([]);
+  match(later, "a store cannot register: store 9: duplicated store address");
+  is(later.includes("stays pending"), false);
 });
 
 test("recover-pd repeats no lease id and no revision", () => {
