@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 /**
  * The command line: `rutile COMMAND`. Wrong usage ends with one line that names what is wrong, and
- * status 2. This is the one module that imports both the node and the simulator; it compiles to
- * `dist/runtime/cli.js`, the released path of the binary.
+ * status 2. This is the one module that imports the node, the tools and the simulator; it compiles
+ * to `dist/runtime/cli.js`, the released path of the binary.
  * Its imports end in `.js` because the compiler does not rewrite them for another output folder.
  */
+import type { Command } from "commander";
 import { commandLine, endWithReader, statusOf } from "../runtime/cli/command-line.js";
-import { addCtl } from "../runtime/cli/ctl.js";
 import { RUTILE_VERSION } from "../runtime/version.js";
 
 endWithReader();
@@ -14,25 +14,32 @@ const program = commandLine("rutile")
   .description("A distributed, transactional key-value database that speaks TiKV's protocol.")
   .version(`rutile ${RUTILE_VERSION}`, "-V, --version", "print the version");
 
-// Scripts run `ctl` often, and loading the servers would double its start-up time.
-if (process.argv[2] !== "ctl") {
-  (await import("../runtime/cli/pd-server.js")).addPdServer(program);
-  (await import("../runtime/cli/tikv-server.js")).addTikvServer(program);
-  (await import("../runtime/cli/playground.js")).addPlayground(program);
-  const { addBackup, addRestore } = await import("../runtime/cli/backup.js");
-  addBackup(program);
-  addRestore(program);
-}
-addCtl(program);
-program
-  .command("sim")
-  .description("run scenarios in the simulator; `rutile sim --help` says how")
-  .argument("[arguments...]")
-  .helpOption(false)
-  .allowUnknownOption()
-  .passThroughOptions()
-  // The simulator reads its own arguments, and no node should have to load it.
-  .action(async (rest: readonly string[]) => (await import("../simhost/cli/sim.js")).sim(rest));
+/** Each adds its command. Only the named one is loaded, so a node never loads the tools. */
+const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
+  ["pd-server", async () => (await import("../runtime/cli/pd-server.js")).addPdServer],
+  ["tikv-server", async () => (await import("../runtime/cli/tikv-server.js")).addTikvServer],
+  ["playground", async () => (await import("../admin/cli/playground.js")).addPlayground],
+  ["backup", async () => (await import("../admin/cli/backup.js")).addBackup],
+  ["restore", async () => (await import("../admin/cli/backup.js")).addRestore],
+  ["ctl", async () => (await import("../admin/cli/ctl.js")).addCtl],
+  ["sim", () => Promise.resolve(addSim)],
+]);
+
+// The help and the suggestion for a misspelled command need all of them.
+const named = COMMANDS.get(process.argv[2] ?? "");
+for (const load of named === undefined ? COMMANDS.values() : [named]) (await load())(program);
 
 const status = await statusOf(program.parseAsync());
 if (status !== 0) process.exitCode = status;
+
+function addSim(parent: Command): void {
+  parent
+    .command("sim")
+    .description("run scenarios in the simulator; `rutile sim --help` says how")
+    .argument("[arguments...]")
+    .helpOption(false)
+    .allowUnknownOption()
+    .passThroughOptions()
+    // The simulator reads its own arguments.
+    .action(async (rest: readonly string[]) => (await import("../simhost/cli/sim.js")).sim(rest));
+}

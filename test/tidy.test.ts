@@ -10,7 +10,18 @@ const test = suite("tidy");
 
 /** Of the compiled test, which is in `dist/test`. */
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const FOLDERS = ["engine", "sim", "scenarios", "runtime", "simhost", "web", "cli", "test", "bench"];
+const FOLDERS = [
+  "engine",
+  "sim",
+  "scenarios",
+  "runtime",
+  "admin",
+  "simhost",
+  "web",
+  "cli",
+  "test",
+  "bench",
+];
 /** First line of what a program of ours wrote. */
 const GENERATED = /generated/i;
 /** Full of offences, for the rules to find. */

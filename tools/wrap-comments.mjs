@@ -7,7 +7,18 @@ import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 const COLUMNS = 100;
-const FOLDERS = ["engine", "sim", "scenarios", "runtime", "simhost", "web", "cli", "test", "bench"];
+const FOLDERS = [
+  "engine",
+  "sim",
+  "scenarios",
+  "runtime",
+  "admin",
+  "simhost",
+  "web",
+  "cli",
+  "test",
+  "bench",
+];
 const root = new URL("..", import.meta.url).pathname;
 
 /** `/** text *\/` on one line, as three. */

@@ -1,4 +1,5 @@
 /** Makes text from users and servers safe to print on a terminal. */
+import { isUtf8 } from "node:buffer";
 
 /** Controls, direction overrides, invisible characters, and all spaces but the ASCII one. */
 const UNPRINTABLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\ufffd]/gu;
@@ -8,7 +9,7 @@ const ESCAPES = Array.from(
   (_, byte) => `\\x${byte.toString(16).padStart(2, "0")}`,
 );
 
-export const escapeByte = (byte: number): string => ESCAPES[byte]!;
+const escapeByte = (byte: number): string => ESCAPES[byte]!;
 
 /** One line, with the UTF-8 bytes of each unprintable character as `\xNN`. */
 export const printable = (text: string): string =>
@@ -22,4 +23,16 @@ export function printableJson(value: unknown): string {
   return text.replace(UNPRINTABLE, (character) =>
     Buffer.from(character, "utf16le").swap16().toString("hex").replace(/.{4}/g, "\\u$&"),
   );
+}
+
+/** UTF-8 text, with `\xNN` for any other byte and `\\` for a backslash. */
+export function printableBytes(bytes: Uint8Array): string {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const isText = isUtf8(buffer);
+  const text = buffer.toString(isText ? "utf8" : "latin1").replaceAll("\\", "\\\\");
+  const shown = isText
+    ? printable(text)
+    : text.replace(/[^ -~]/g, (byte) => escapeByte(byte.charCodeAt(0)));
+  // A space at either end would be invisible.
+  return shown.replace(/^ | $/g, "\\x20");
 }

@@ -2,8 +2,7 @@
 import { keyToBytes } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { decodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import { formatBytes } from "../cli/bytes.ts";
-import { printable } from "../cli/printable.ts";
+import { printable, printableBytes } from "../cli/printable.ts";
 
 /** Of each end: long keys often differ only in their last bytes. */
 const KEPT = 48;
@@ -21,5 +20,5 @@ export function decodeBorder(border: Key): Key {
 
 export const borderText = (border: Key): string =>
   ends(decodeBorder(border))
-    .map((part) => formatBytes(keyToBytes(part as Key)))
+    .map((part) => printableBytes(keyToBytes(part as Key)))
     .join("…");

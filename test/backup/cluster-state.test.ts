@@ -11,9 +11,9 @@ import {
   type BackupFlags,
   restore,
   type RestoreFlags,
-} from "../../runtime/backup/commands.ts";
-import { FileDirectory } from "../../runtime/backup/directory.ts";
-import { withRun } from "../../runtime/backup/host.ts";
+} from "../../admin/backup/commands.ts";
+import { FileDirectory } from "../../admin/backup/directory.ts";
+import { withRun } from "../../admin/backup/host.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";
 import { type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";

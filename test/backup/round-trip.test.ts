@@ -7,7 +7,7 @@ import { type Chain, openChain, readChain } from "../../engine/client/backup/cha
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { verifyRanges } from "../../engine/client/backup/verify.ts";
 import { Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { FileDirectory, sha256 } from "../../runtime/backup/directory.ts";
+import { FileDirectory, sha256 } from "../../admin/backup/directory.ts";
 import { suite } from "../harness.ts";
 import { DELETED, fixtureOf, PAIRS } from "../upgrade/fixture.ts";
 import { entry, GOLDEN, messageOf, pairsOf, writeBackup, YEAR_2200 } from "./fixtures.ts";

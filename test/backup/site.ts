@@ -14,7 +14,7 @@ import { REPEATABLE, type ResponseOf } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
-import { withRun } from "../../runtime/backup/host.ts";
+import { withRun } from "../../admin/backup/host.ts";
 import { Volume } from "../../sim/workloads/backup/directory.ts";
 import { afterRun } from "../harness.ts";
 import { type SmallCluster, type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";

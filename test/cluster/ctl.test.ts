@@ -2,9 +2,9 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { connectionOf } from "../../runtime/cli/connection.ts";
-import type { TlsFlags } from "../../runtime/cli/connection.ts";
-import { reachCluster } from "../../runtime/cli/pd-http.ts";
+import { connectionOf } from "../../admin/cli/connection.ts";
+import type { TlsFlags } from "../../admin/cli/connection.ts";
+import { reachCluster } from "../../admin/cli/pd-http.ts";
 import { connectTxn } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";
 import { makeCertificates } from "../runtime/certificates.ts";

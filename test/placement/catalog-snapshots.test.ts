@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { all } from "../../engine/placement/catalog/registry.ts";
 import { open } from "../../engine/placement/index.ts";
 import type { DiskReader } from "../../engine/storage/disk.ts";
-import { verify } from "../../runtime/ctl/verify.ts";
+import { verify } from "../../admin/ctl/verify.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, type Cluster, heartbeat } from "./cluster.ts";
 import { regionOf } from "./region-kit.ts";

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { formatBytes, parseBytes } from "../../runtime/cli/bytes.ts";
-import { connectionOf } from "../../runtime/cli/connection.ts";
+import { formatBytes, parseBytes } from "../../admin/cli/bytes.ts";
+import { connectionOf } from "../../admin/cli/connection.ts";
 import { printableJson } from "../../runtime/cli/printable.ts";
-import { parseTimestamp, parseTtl } from "../../runtime/ctl/live/input.ts";
-import { parseCursor } from "../../runtime/ctl/live/paging.ts";
+import { parseTimestamp, parseTtl } from "../../admin/ctl/live/input.ts";
+import { parseCursor } from "../../admin/ctl/live/paging.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/cli bytes and flags");

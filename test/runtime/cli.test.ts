@@ -1,7 +1,7 @@
 /** The command line as a shell sees it: what is printed where, and the exit status. */
 import { execFile, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -149,6 +149,24 @@ test("commands that the simulator prints begin as the one that has started it", 
   assert.match(await printed({}), '"npm run sim -- list" shows them');
   const RUTILE_COMMAND = "npm run planted -- sim C01";
   assert.match(await printed({ RUTILE_COMMAND }), '"npm run planted -- sim C01 list" shows them');
+});
+
+test("a node loads neither the operator's tools nor the simulator", async () => {
+  const foldersLoadedBy = async (command: string): Promise<ReadonlySet<string>> => {
+    const folders = new Set<string>();
+    await withDirectory(async (directory) => {
+      // The coverage file names every script that the process has loaded.
+      assert.is((await runIn({ NODE_V8_COVERAGE: directory }, command, "--help")).status, 0);
+      const text = readFileSync(join(directory, readdirSync(directory)[0]!), "utf8");
+      const dist = new URL("../../", import.meta.url).href;
+      for (const { url } of (JSON.parse(text) as { result: { url: string }[] }).result)
+        if (url.startsWith(dist)) folders.add(url.slice(dist.length).split("/")[0]!);
+    });
+    return folders;
+  };
+  for (const command of ["pd-server", "tikv-server"])
+    assert.equal([...(await foldersLoadedBy(command))].sort(), ["engine", "runtime"]);
+  assert.ok((await foldersLoadedBy("ctl")).has("admin"));
 });
 
 test.run();

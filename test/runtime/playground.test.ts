@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { portsFrom } from "../../runtime/playground/playground.ts";
+import { portsFrom } from "../../admin/playground/playground.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/playground");

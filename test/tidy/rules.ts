@@ -54,11 +54,12 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   sim: ["engine"],
   scenarios: ["engine", "sim"],
   runtime: ["engine"],
+  admin: ["engine", "runtime"],
   simhost: ["engine", "sim", "scenarios", "runtime"],
   web: ["engine", "sim", "scenarios"],
-  cli: ["runtime", "simhost"],
+  cli: ["runtime", "admin", "simhost"],
   bench: ["engine", "sim", "scenarios", "runtime", "simhost"],
-  test: ["engine", "sim", "scenarios", "runtime", "simhost", "web", "bench"],
+  test: ["engine", "sim", "scenarios", "runtime", "admin", "simhost", "web", "bench"],
 };
 
 /** Goes through the fields of plain objects only, whose order is that in which they were set. */

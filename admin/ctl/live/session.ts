@@ -5,7 +5,7 @@ import type { EncodingFlags } from "../../cli/bytes.ts";
 import { connectionOf } from "../../cli/connection.ts";
 import type { Connection, ConnectionFlags } from "../../cli/connection.ts";
 import { reachCluster } from "../../cli/pd-http.ts";
-import { chance, GrpcTransport, MonotonicClock } from "../../client/transport.ts";
+import { chance, GrpcTransport, MonotonicClock } from "../../../runtime/client/transport.ts";
 import { usage } from "./input.ts";
 import type { OutputFlags } from "./output.ts";
 

@@ -5,8 +5,8 @@ import type { BackupFlags, RestoreFlags } from "../backup/commands.ts";
 import { encodingOption } from "./bytes.ts";
 import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
-import { as } from "./flags.ts";
-import { refuse, whole } from "./numbers.ts";
+import { as } from "../../runtime/cli/flags.ts";
+import { refuse, whole } from "../../runtime/cli/numbers.ts";
 
 const TIMEOUT_SECONDS = 120;
 const MAX_GC_TTL_SECONDS = 7 * 24 * 3600;

@@ -7,7 +7,7 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import type { Connection } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
-import { chance, GrpcTransport, MonotonicClock } from "../client/transport.ts";
+import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
 import { sha256 } from "./directory.ts";
 import { ProgressPrinter } from "./progress.ts";
 

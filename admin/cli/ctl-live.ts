@@ -10,7 +10,7 @@ import { regions, stores } from "../ctl/live/topology.ts";
 import { encodingOption } from "./bytes.ts";
 import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
-import { whole } from "./numbers.ts";
+import { whole } from "../../runtime/cli/numbers.ts";
 
 const KEYS = [
   encodingOption(),

@@ -12,7 +12,7 @@ import { HEALTH_SERVICE } from "../../../engine/protocol/services.ts";
 import type { Connection } from "../../cli/connection.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
-import { createGrpcClient } from "../../grpc/client.ts";
+import { createGrpcClient } from "../../../runtime/grpc/client.ts";
 import { print } from "./output.ts";
 import { withSession } from "./session.ts";
 import type { Session, SessionFlags } from "./session.ts";

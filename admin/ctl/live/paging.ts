@@ -1,7 +1,7 @@
 /** Bounds a listing by rows and bytes, and gives the cursor at which the next call continues. */
 import { hex, Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
-import { refuse } from "../../cli/numbers.ts";
+import { refuse } from "../../../runtime/cli/numbers.ts";
 import { note } from "./output.ts";
 import type { OutputFlags } from "./output.ts";
 

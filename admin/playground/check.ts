@@ -1,6 +1,6 @@
 /** The playground's check of itself: what a user would do first, step by step and visibly. */
-import { ClientError, connectRaw } from "../client/index.ts";
-import type { RawClient } from "../client/index.ts";
+import { ClientError, connectRaw } from "../../runtime/client/index.ts";
+import type { RawClient } from "../../runtime/client/index.ts";
 
 /** Told of each step that went well, with how long it took. */
 export type Report = (step: string, milliseconds: number) => void;

@@ -6,17 +6,17 @@ import { existsSync, statSync } from "node:fs";
 import type { Command } from "commander";
 import { dump, stringify } from "../ctl/dump.ts";
 import { OneFile } from "../ctl/one-file.ts";
-import { plural, sizeText } from "../ctl/text.ts";
+import { plural, sizeText } from "../../runtime/cli/text.ts";
 import { isOurs, verify } from "../ctl/verify.ts";
 import type { Finding, Progress, Report } from "../ctl/verify.ts";
 import { escaped, keyToBytes } from "../../engine/base/bytes.ts";
-import { DirectoryReader } from "../files/reader.ts";
-import { lockDirectory } from "../files/lock.ts";
-import type { Lock } from "../files/lock.ts";
+import { DirectoryReader } from "../../runtime/files/reader.ts";
+import { lockDirectory } from "../../runtime/files/lock.ts";
+import type { Lock } from "../../runtime/files/lock.ts";
 import { addLiveCommands } from "./ctl-live.ts";
-import { as } from "./flags.ts";
+import { as } from "../../runtime/cli/flags.ts";
 import { addRecoverPd } from "./recover-pd.ts";
-import { refuseUsage } from "./serve.ts";
+import { refuseUsage } from "../../runtime/cli/serve.ts";
 
 const DAMAGED_STATUS = 1;
 

@@ -9,9 +9,9 @@ import { PHYSICAL_COUNT } from "../../../engine/base/timestamp.ts";
 import { parseBytes } from "../../cli/bytes.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
-import { refuse, wholeNumber } from "../../cli/numbers.ts";
-import { READERS } from "../../config/kinds.ts";
-import { problemOf } from "../../problem.ts";
+import { refuse, wholeNumber } from "../../../runtime/cli/numbers.ts";
+import { READERS } from "../../../runtime/config/kinds.ts";
+import { problemOf } from "../../../runtime/problem.ts";
 import type { PageFlags } from "./paging.ts";
 
 export interface RangeFlags extends EncodingFlags, PageFlags {

@@ -7,13 +7,13 @@ import type { Command } from "commander";
 import { runCheck } from "../playground/check.ts";
 import { Playground, PlaygroundFailure, portsFrom, USUAL_PORTS } from "../playground/playground.ts";
 import type { PlaygroundPlan } from "../playground/playground.ts";
-import { RUTILE_VERSION } from "../version.ts";
-import { whole } from "./numbers.ts";
-import { problemOf } from "../problem.ts";
-import { refuseUsage } from "./serve.ts";
-import { painted, type Style, wantsColour } from "./tint.ts";
+import { RUTILE_VERSION } from "../../runtime/version.ts";
+import { whole } from "../../runtime/cli/numbers.ts";
+import { problemOf } from "../../runtime/problem.ts";
+import { refuseUsage } from "../../runtime/cli/serve.ts";
+import { painted, type Style, wantsColour } from "../../runtime/cli/tint.ts";
 import { checkTidb, planTidb, type TidbPlan } from "../playground/tidb.ts";
-import { preAllocProblem } from "../config/keyspaces.ts";
+import { preAllocProblem } from "../../runtime/config/keyspaces.ts";
 
 interface Options {
   readonly once?: true;

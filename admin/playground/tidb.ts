@@ -3,7 +3,7 @@ import { accessSync, constants, statSync } from "node:fs";
 import { createServer } from "node:net";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { problemOf } from "../problem.ts";
+import { problemOf } from "../../runtime/problem.ts";
 
 export interface TidbPlan {
   readonly binary: string;

@@ -11,9 +11,9 @@ import { ETCD_KV_SERVICE } from "../../engine/protocol/services.ts";
 import type { Connection } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { pdRequest } from "../cli/pd-http.ts";
-import { createGrpcClient } from "../grpc/client.ts";
-import type { Method } from "../grpc/method.ts";
-import { CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE } from "../grpc/status.ts";
+import { createGrpcClient } from "../../runtime/grpc/client.ts";
+import type { Method } from "../../runtime/grpc/method.ts";
+import { CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE } from "../../runtime/grpc/status.ts";
 
 /** After this long, the next member is asked. */
 const ATTEMPT_MS = 15_000;

@@ -14,7 +14,7 @@ import { tableText, tableValue } from "./contents.ts";
 import { framesOf } from "./frames.ts";
 import { OneFile } from "./one-file.ts";
 import { tableByItself } from "./table-file.ts";
-import { plural } from "./text.ts";
+import { plural } from "../../runtime/cli/text.ts";
 
 export interface DumpOptions {
   readonly json: boolean;

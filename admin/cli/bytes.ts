@@ -2,10 +2,9 @@
  * Binary keys and values on the command line. `parseBytes` reads what `formatBytes` prints, and
  * no printed text has a character that a terminal acts on or hides.
  */
-import { isUtf8 } from "node:buffer";
 import { Option } from "commander";
 import { CommandError, EXIT } from "./failure.ts";
-import { escapeByte, printable } from "./printable.ts";
+import { printableBytes } from "../../runtime/cli/printable.ts";
 
 const ENCODINGS = ["escaped", "hex", "base64"] as const;
 /** `escaped` is UTF-8 text with `\xNN` for any byte and `\\` for a backslash. */
@@ -44,14 +43,7 @@ export function parseBytes(text: string, encoding: Encoding, what: string): Uint
   return new Uint8Array(Buffer.from(decoded, "latin1"));
 }
 
-export function formatBytes(bytes: Uint8Array, encoding: Encoding = "escaped"): string {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (encoding !== "escaped") return buffer.toString(encoding);
-  const isText = isUtf8(buffer);
-  const text = buffer.toString(isText ? "utf8" : "latin1").replaceAll("\\", "\\\\");
-  const shown = isText
-    ? printable(text)
-    : text.replace(/[^ -~]/g, (byte) => escapeByte(byte.charCodeAt(0)));
-  // A space at either end would be invisible.
-  return shown.replace(/^ | $/g, "\\x20");
-}
+export const formatBytes = (bytes: Uint8Array, encoding: Encoding = "escaped"): string =>
+  encoding === "escaped"
+    ? printableBytes(bytes)
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(encoding);

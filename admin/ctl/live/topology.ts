@@ -7,8 +7,8 @@ import type {
 } from "../../../engine/placement/admin/dashboard-types.ts";
 import { EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
-import { decodeBorder } from "../../dashboard/text.ts";
-import { sizeText } from "../text.ts";
+import { decodeBorder } from "../../../runtime/dashboard/text.ts";
+import { sizeText } from "../../../runtime/cli/text.ts";
 import { readKey, usage } from "./input.ts";
 import { note, print, shown, table } from "./output.ts";
 import { formatCursor, keyFromHex, notePage } from "./paging.ts";

@@ -2,7 +2,7 @@
 import { basename } from "node:path";
 import { closeSync, fstatSync, openSync } from "node:fs";
 import type { DiskFill, DiskRead, DiskReader, FileName } from "../../engine/storage/disk.ts";
-import { readFailure, fill } from "../files/reader.ts";
+import { readFailure, fill } from "../../runtime/files/reader.ts";
 
 export class OneFile implements DiskReader {
   readonly #name: FileName;

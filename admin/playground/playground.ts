@@ -11,7 +11,7 @@ import { startNode } from "./node-process.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
 import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";
-import { isApiV2Directory } from "../files/raw-ttl.ts";
+import { isApiV2Directory } from "../../runtime/files/raw-ttl.ts";
 
 export interface PlaygroundPlan {
   readonly directory: string;

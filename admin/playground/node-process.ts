@@ -6,7 +6,7 @@
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
-const CLI = fileURLToPath(new URL("../cli.js", import.meta.url));
+const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
 /** A node that takes longer to stop is ended. */
 const STOP_WITHIN_MS = 8000;
 

@@ -3,10 +3,10 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { Option } from "commander";
 import type { Command } from "commander";
-import { formatAddress, parseAddress } from "../network/address.ts";
-import { problemOf } from "../problem.ts";
+import { formatAddress, parseAddress } from "../../runtime/network/address.ts";
+import { problemOf } from "../../runtime/problem.ts";
 import { CommandError, EXIT } from "./failure.ts";
-import { as } from "./flags.ts";
+import { as } from "../../runtime/cli/flags.ts";
 
 export interface TlsFlags {
   readonly cacert?: string;

@@ -9,8 +9,8 @@ import {
   type Directory,
   refuse,
 } from "../../engine/client/backup/ports.ts";
-import { lockDirectory } from "../files/lock.ts";
-import { problemOf } from "../problem.ts";
+import { lockDirectory } from "../../runtime/files/lock.ts";
+import { problemOf } from "../../runtime/problem.ts";
 
 const TEMPORARY = /^(\d{6,}\.data|(plan|manifest|cluster)\.json)\.tmp$/;
 const IGNORED = /^(lock\.[0-9a-z]+\.\d+\.\d+(\.\w+)?|lost\+found)$/;

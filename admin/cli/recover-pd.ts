@@ -15,8 +15,8 @@ import { RECORDS_START, REPLICAS_START } from "../../engine/store/inventory.ts";
 import { pdRequest, reachCluster } from "./pd-http.ts";
 import { type ConnectionFlags, addConnectionFlags, connectionOf } from "./connection.ts";
 import { CommandError, EXIT, runCommand } from "./failure.ts";
-import { as } from "./flags.ts";
-import { printableJson } from "./printable.ts";
+import { as } from "../../runtime/cli/flags.ts";
+import { printableJson } from "../../runtime/cli/printable.ts";
 import {
   type InventorySource,
   runningStore,

@@ -19,7 +19,7 @@ import { type EncodingFlags, parseBytes } from "../cli/bytes.ts";
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { reachCluster } from "../cli/pd-http.ts";
-import { printable, printableJson } from "../cli/printable.ts";
+import { printable, printableJson } from "../../runtime/cli/printable.ts";
 import {
   CLUSTER_FILE,
   type ClusterFile,
