@@ -152,6 +152,21 @@ test("a store that is taken offline is drained, and may come back", () => {
   assert.equal(region.settle().stores(), [1, 5, 6]);
 });
 
+test("a requested change that waits for a removed store does not block the repair", () => {
+  const cluster = withStores(bootstrapped(), 4, 5, 6);
+  const region = new Obedient(cluster).settle();
+  const spare = [4, 5, 6].find((id) => !region.stores().includes(id))!;
+  const kept = region.stores();
+  const voters = [1, kept[1]!, spare];
+  cluster.order(1, { type: "rearrange_region", region: 2, voters, learners: [] });
+  region.turn();
+  region.pending = region.region.peers.filter(({ storeId }) => storeId === spare);
+  assert.is(region.pending.length, 1);
+  assert.not(region.turn());
+  cluster.order(1, { type: "set_store_state", store: spare, state: "offline" });
+  assert.equal(region.settle().stores(), kept);
+});
+
 test("a peer on a store that has been silent for too long is replaced", () => {
   const cluster = withStores(bootstrapped(1, 1, { storeDownMs: 60_000 }), 4, 5, 6);
   const region = new Obedient(cluster).settle();

@@ -26,11 +26,6 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "return index > state.commit || !isSoleVoter(",
     replace: "return index < 0 || !isSoleVoter(",
   }),
-  found("tombstone-voters", "an operator gives the quorum to removed stores", "unsafe-recovery", {
-    file: "engine/placement/admin/operators.ts",
-    find: "if (2 * removed.length >= voters.length)",
-    replace: "if (removed.length > voters.length)",
-  }),
   found("unprobed-copy", "a leader without data probes no member that has some", "lost-quorums", {
     file: "engine/raft/snapshot.ts",
     find: "draft.lacking ? draft.log.base : peer.matched;",

@@ -99,18 +99,32 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
   );
 }
 
-/** A merge needs every replica, so with a lost one it would only delay that one's replacement. */
+/**
+ * Whether the current step waits for a store that is lost or being removed. The operator would
+ * then only delay the region's repair, until it times out.
+ */
 function blocksRepair(
   context: OperatorContext,
   { plan, current }: Operator,
   info: RegionInfo,
 ): boolean {
-  if (plan.steps[current]!.type !== "merge") return false;
+  const step = plan.steps[current]!;
   const { stores } = viewOf(context);
-  return info.region.peers.some(({ storeId }) => {
-    const store = stores.get(storeId);
-    return store?.health === "down" || store?.meta.physicallyDestroyed === true;
-  });
+  const healthOf = (store: number): string => stores.get(store)?.health ?? "gone";
+  const isGone = (store: number): boolean => healthOf(store) === "gone";
+  const isRemoved = (store: number): boolean => isGone(store) || healthOf(store) === "offline";
+  // A merge needs every replica.
+  if (step.type === "merge")
+    return info.region.peers.some(
+      ({ storeId }) => isRemoved(storeId) || healthOf(storeId) === "down",
+    );
+  if (step.type !== "change_roles")
+    return "store" in step && step.type !== "remove" && isRemoved(step.store);
+  const { voters } = arrangementOf(info);
+  return (
+    step.voters.some((store) => !voters.includes(store) && isRemoved(store)) ||
+    2 * step.voters.filter(isGone).length >= step.voters.length
+  );
 }
 
 /** An election has made a leader of the peer that `step` demotes or removes. */
