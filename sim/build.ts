@@ -251,6 +251,7 @@ function storeMachine(world: World, i: number): StoreMachine {
     streams: new Map(),
     tables: new TableCache(disk, 0),
     watched: new TableCache(disk.observer(), 0),
+    regionScale: 1,
     jobs: new Map(),
     id: 0 as StoreId,
     config: {

@@ -192,6 +192,8 @@ export interface StoreMachine extends Process {
   /** Of the life that runs; the other is that of the checkers, whose reads cost nothing. */
   tables: TableCache;
   watched: TableCache;
+  /** For how many replicas each one pays with its steps and Raft messages; normally 1. */
+  regionScale: number;
   /** Jobs whose slices are being written. */
   readonly jobs: Map<Ticket, RunningJob>;
   inbox: StoreInput[];

@@ -3,17 +3,13 @@
  * commit and apply without it. A region may be split during the first stall, so that the leader is
  * the last to learn that it has lost a part of its range.
  */
-import { inRange, type Key } from "../../engine/base/bytes.ts";
-import type { Ticket } from "../../engine/base/ids.ts";
+import type { Key } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
-import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { Replica } from "../../engine/region/replica.ts";
-import { replicasOf } from "../checkers/look.ts";
-import { giveStore } from "../machines/inbox.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { between, chance, pick, type Random } from "../random.ts";
 import type { InjectedFault } from "./fault-event.ts";
 import { leaderOf } from "./orders.ts";
+import { ledBy, requestSplit } from "./splits.ts";
 import { machineCalled } from "./targets.ts";
 
 export interface LaggingLeader {
@@ -49,7 +45,9 @@ export function drawLaggingLeader(world: World, random: Random): LaggingLeader |
   const { splitKeys, stores } = world;
   const isPlacement = chance(random, 300_000);
   const splitKey = !isPlacement && chance(random, 500_000) ? splitKeys?.draw(random) : undefined;
-  const leaders = stores.filter((store) => ledBy(world, store, splitKey) !== undefined);
+  const leaders = stores.filter(
+    (store) => ledBy(store, splitKey && storedKey(world, splitKey)) !== undefined,
+  );
   const machine = isPlacement || leaders.length === 0 ? leaderOf(world) : pick(random, leaders);
   if (machine === undefined) return undefined;
   const key = machine.kind === "store" ? (splitKey ?? "") : "";
@@ -72,27 +70,11 @@ export function lagLeader(world: World, fault: LaggingLeader): InjectedFault | u
   };
 }
 
-/** A region that the store leads; the one that holds `key`, if that is given. */
-function ledBy(world: World, store: StoreMachine, key: Key | undefined): Replica | undefined {
-  const stored = key === undefined || world.splitKeys?.isRaw === true ? key : encodeKey(key);
-  return replicasOf(store).find(
-    ({ raft, region }) =>
-      raft.role === "leader" &&
-      (stored === undefined || inRange(stored, region.startKey, region.endKey)),
-  );
-}
+const storedKey = ({ splitKeys }: World, key: Key): Key =>
+  splitKeys?.isRaw === true ? key : encodeKey(key);
 
-/** Nobody waits for the reply. */
 function split(world: World, store: StoreMachine, key: Key): void {
-  const replica = ledBy(world, store, key);
+  const replica = ledBy(store, storedKey(world, key));
   if (replica === undefined || world.splitKeys === undefined) return;
-  const { region, peer } = replica;
-  const request = SplitRegionRequest.make({
-    context: Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer }),
-    splitKeys: [key],
-    isRawKv: world.splitKeys.isRaw,
-  });
-  const ticket = store.nextTicket as Ticket;
-  store.nextTicket += 1;
-  giveStore(world, store, { type: "request", ticket, call: { method: "SplitRegion", request } });
+  requestSplit(world, store, replica, [key], world.splitKeys.isRaw);
 }

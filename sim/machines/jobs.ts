@@ -16,6 +16,9 @@ import { schedule } from "../event-queue.ts";
 import { giveStore } from "./inbox.ts";
 import { isTimed } from "./timing.ts";
 
+/** Merging counts only on a slow processor; otherwise it overlaps with the writes. */
+const MERGED_BYTES_PER_US = 10;
+
 type Slices = Iterator<readonly DiskOperation[], JobOutcome, void>;
 
 export interface RunningJob {
@@ -57,9 +60,10 @@ function nextSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
   assert(durationUs !== undefined, "the slices of a job are written one at a time");
   const readingUs = job.reads.count * world.timing.readUs;
   job.reads.count = 0;
-  const { incarnation } = machine;
+  const { incarnation, cpuSlowdown } = machine;
+  const computingUs = Math.floor((bytesOf(slice) / MERGED_BYTES_PER_US) * (cpuSlowdown - 1));
   const paceUs = job.bytesPerSecond === 0 ? 0 : (bytesOf(slice) * 1e6) / job.bytesPerSecond;
-  const time = world.timeUs + Math.max(readingUs + durationUs, Math.floor(paceUs));
+  const time = world.timeUs + Math.max(readingUs + computingUs + durationUs, Math.floor(paceUs));
   schedule(world.queue, time, { type: "disk", machine, incarnation, track: ticket });
 }
 

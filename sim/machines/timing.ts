@@ -59,8 +59,9 @@ export interface StepWork {
 /** Extends the running step by its work. Call it before the effects are performed. */
 export function chargeStep(world: World, machine: Machine, work: StepWork): void {
   if (!isTimed(world)) return;
-  let us = work.inputs * INPUT_US + work.replicas * REPLICA_US + work.readWork / ENTRY_WORK;
-  for (const effect of work.effects) us += effectUs(effect);
+  const scale = machine.kind === "store" ? machine.regionScale : 1;
+  let us = work.inputs * INPUT_US + work.replicas * REPLICA_US * scale + work.readWork / ENTRY_WORK;
+  for (const effect of work.effects) us += effectUs(effect, scale);
   const { cpuFactor, readUs } = world.timing;
   machine.busyUntilUs +=
     Math.ceil(us * cpuFactor * machine.cpuSlowdown) +
@@ -69,7 +70,7 @@ export function chargeStep(world: World, machine: Machine, work: StepWork): void
   machine.outputAtUs = machine.busyUntilUs;
 }
 
-function effectUs(effect: StoreEffect | PlacementEffect): number {
+function effectUs(effect: StoreEffect | PlacementEffect, regionScale: number): number {
   if (effect.type === "write") {
     let bytes = 0;
     for (const one of effect.operations) if (one.type === "append") bytes += one.bytes.length;
@@ -78,7 +79,8 @@ function effectUs(effect: StoreEffect | PlacementEffect): number {
   if (effect.type === "log" || effect.type === "yield") return 0;
   if (effect.type !== "send" || effect.message.type !== "raft") return SEND_US;
   const { message } = effect.message;
-  return SEND_US + (message.type === "append_request" ? message.entries.length * ENTRY_US : 0);
+  const entries = message.type === "append_request" ? message.entries.length : 0;
+  return (SEND_US + entries * ENTRY_US) * regionScale;
 }
 
 /** When what a node sends or writes now leaves it: at the end of its step. */

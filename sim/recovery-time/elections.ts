@@ -32,20 +32,22 @@ export async function testFailover(world: World, random: Random): Promise<void> 
   if (failed === undefined) return;
   narrate(world.trace, world.timeUs, "phase", `recovery test: ${failed.name} loses power`);
   crash(world, failed, "power");
-  await awaitLeaders(world, "failover time", `${failed.name} failed`, electionsUs(world));
+  await awaitLeaders(world, "failover time", `${failed.name} failed`, ELECTION_TIMEOUTS);
 }
 
-export async function testRestart(world: World): Promise<void> {
+export const testRestart = (world: World): Promise<void> =>
+  restartAndAwaitLeaders(world, ELECTION_TIMEOUTS);
+
+export async function restartAndAwaitLeaders(world: World, timeouts: number): Promise<void> {
   narrate(world.trace, world.timeUs, "phase", "recovery test: all servers restart");
   restartAll(world, world.servers);
   while (world.checks.violation === undefined && world.servers.some(({ state }) => !state))
     await runUntil(world, world.timeUs + POLL_US);
-  await awaitLeaders(world, "restart time", "all servers restarted", electionsUs(world));
+  await awaitLeaders(world, "restart time", "all servers restarted", timeouts);
 }
 
 /** A reconfigured server may have a longer timeout than the seed. */
-const electionsUs = ({ stores, members }: World): number =>
-  ELECTION_TIMEOUTS *
+const electionUs = ({ stores, members }: World): number =>
   1000 *
   Math.max(
     ...stores.map(({ config }) => config.region.raft.electionMs),
@@ -56,7 +58,7 @@ async function awaitLeaders(
   world: World,
   check: CheckName,
   since: string,
-  withinUs: number,
+  timeouts: number,
 ): Promise<void> {
   const fromUs = world.timeUs;
   while (world.checks.violation === undefined && world.phase !== "over") {
@@ -71,7 +73,7 @@ async function awaitLeaders(
       );
       return passed(world, check);
     }
-    if (tookUs >= withinUs) {
+    if (tookUs >= timeouts * electionUs(world)) {
       const name = group === 0 ? "the placement driver" : `region ${group}`;
       return violated(world, check, `${seconds(tookUs)} after ${since} ${name} has no leader`, {
         group,

@@ -10,18 +10,21 @@ import type { World } from "../model.ts";
 import { pickWeighted, type Random } from "../random.ts";
 import type { Scenario } from "../scenario.ts";
 import { testFailover, testRestart } from "./elections.ts";
+import { testLargeRestart } from "./large-restart.ts";
 import { testThroughput } from "./throughput.ts";
 
 const TESTS: Readonly<Record<string, (world: World, random: Random) => Promise<void>>> = {
   failover: testFailover,
   restart: testRestart,
+  "large restart": testLargeRestart,
   overload: testThroughput,
 };
 
 const WEIGHTS: readonly (readonly [weight: number, test: string])[] = [
   [2, "none"],
   [3, "failover"],
-  [2, "restart"],
+  [1, "restart"],
+  [1, "large restart"],
   [2, "overload"],
 ];
 

@@ -7,6 +7,7 @@ import { MEMBERSHIP_BUGS } from "./membership.ts";
 import { PLACEMENT_BUGS } from "./placement.ts";
 import { RAFT_BUGS } from "./raft.ts";
 import { STORAGE_BUGS } from "./storage.ts";
+import { TIMING_BUGS } from "./timing.ts";
 import { STORE_BUGS } from "./store.ts";
 import { TRANSACTION_BUGS } from "./transactions.ts";
 import { MERGE_BUGS } from "./merges.ts";
@@ -24,6 +25,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...STORE_BUGS,
   ...ETCD_BUGS,
   ...KEYSPACE_BUGS,
+  ...TIMING_BUGS,
   {
     id: "C01",
     name: "the lease is measured by the wall clock",

@@ -1,0 +1,31 @@
+/** Splits that the simulator itself requests, at a moment of its choice. */
+import { inRange, type Key } from "../../engine/base/bytes.ts";
+import type { Ticket } from "../../engine/base/ids.ts";
+import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import { replicasOf } from "../checkers/look.ts";
+import { giveStore } from "../machines/inbox.ts";
+import type { StoreMachine, World } from "../model.ts";
+
+/** A region that the store leads; the one that holds `storedKey`, if that is given. */
+export const ledBy = (store: StoreMachine, storedKey: Key | undefined): Replica | undefined =>
+  replicasOf(store).find(
+    ({ raft, region }) =>
+      raft.role === "leader" &&
+      (storedKey === undefined || inRange(storedKey, region.startKey, region.endKey)),
+  );
+
+/** The request bypasses the network, and its reply is dropped. */
+export function requestSplit(
+  world: World,
+  store: StoreMachine,
+  { region, peer }: Replica,
+  splitKeys: readonly Key[],
+  isRawKv: boolean,
+): void {
+  const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
+  const request = SplitRegionRequest.make({ context, splitKeys, isRawKv });
+  const ticket = store.nextTicket as Ticket;
+  store.nextTicket += 1;
+  giveStore(world, store, { type: "request", ticket, call: { method: "SplitRegion", request } });
+}

@@ -1,0 +1,77 @@
+/** Planted bugs that show only when a leader's disk lags, or in how fast a cluster recovers. */
+import type { PlantedBug } from "./bug.ts";
+
+export const TIMING_BUGS: readonly PlantedBug[] = [
+  {
+    id: "D01",
+    name: "a leader resolves a timestamp under its lease before it has applied a committed split",
+    source: "Rutile 0.2.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/resolved-ts/rounds.ts",
+        find: "if (replica.applied < scan.index) {",
+        replace: "if (scan.index < 0) {",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "D02",
+    name: "PD answers a read under its lease before it has applied what followers have sent to watches",
+    source: "Rutile 0.2.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/leader.ts",
+        find: "!FROM_MEMORY.has(call.method) && applied(raft) <",
+        replace: "FROM_MEMORY.size === 0 && applied(raft) <",
+      },
+    ],
+    scenarios: ["etcd-watches"],
+  },
+  {
+    id: "D03",
+    name: "hibernating followers notice a failed leader twenty times too late",
+    source: "the guarantees of hibernation",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/wake.ts",
+        find: "replica.raft.leader) >= turn.config.raft.electionMs;",
+        replace: "replica.raft.leader) >= 20 * turn.config.raft.electionMs;",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "D04",
+    name: "flow control keeps a low rate after a write stall has ended",
+    source: "the guarantees of flow control",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/flow/control.ts",
+        find: "  return (turn.throttling ??= decideThrottling(usageOf(turn), turn.settings.throttle));",
+        replace: `  turn.throttling ??= decideThrottling(usageOf(turn), turn.settings.throttle);
+  const wasSlowed = turn.throttling.type === "open" && turn.flow.bucket.bytes !== 0;
+  return wasSlowed ? { type: "slow", bytesPerSecond: 400 } : turn.throttling;`,
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
+    id: "D05",
+    name: "after a restart all regions campaign at once, and the stores never catch up",
+    source: "Rutile 0.2.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/hibernation/wake-queue.ts",
+        find: "return queued.size > 0 || awake.size + hibernating.size > limitOf(turn);",
+        replace: "return queued.size + awake.size + hibernating.size < 0;",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+];
