@@ -1,5 +1,8 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { suite } from "../harness.ts";
+import { afterRun, suite } from "../harness.ts";
 import { freshDatabase } from "./fixture.ts";
 
 const test = suite("tidb/statements");
@@ -57,6 +60,15 @@ test("the log level of PD can be set", async () => {
   const sql = await freshDatabase("settings");
   await sql("set config pd `log.level` = 'info'");
   assert.equal(await sql("show warnings"), []);
+});
+
+test("BACKUP fails with advice", async () => {
+  const sql = await freshDatabase("backups");
+  await sql("create table t (id int primary key)");
+  const directory = mkdtempSync(join(tmpdir(), "rutile-backup-"));
+  afterRun(() => rmSync(directory, { recursive: true, force: true }));
+  const outcome = await sql(`backup database backups to 'local://${directory}'`).catch(String);
+  assert.match(String(outcome), "use `rutile backup`");
 });
 
 test.run();
