@@ -1,34 +1,30 @@
 /** `rutile ctl recover-pd`: gives an empty placement driver the state that the stores imply. */
 import { type Command, InvalidArgumentError } from "commander";
-import { escaped } from "../../engine/base/bytes.ts";
-import { BASE_LEVEL } from "../../engine/base/features.ts";
 import { Timestamp, composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
 import { notEmpty } from "../../engine/placement/recovery/apply.ts";
+import {
+  type Consent,
+  identityProblem,
+  missingConsent,
+} from "../../engine/placement/recovery/consent.ts";
 import {
   type Survey,
   joinPages,
   rebuildCatalog,
   surveyOf,
 } from "../../engine/placement/recovery/rebuild.ts";
-import { RebuiltCatalog, type StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
+import { RebuiltCatalog } from "../../engine/protocol/gen/recoverypb.ts";
 import { RECORDS_START, REPLICAS_START } from "../../engine/store/inventory.ts";
 import { pdRequest, reachCluster } from "./pd-http.ts";
 import { type ConnectionFlags, addConnectionFlags, connectionOf } from "./connection.ts";
 import { CommandError, EXIT, runCommand } from "./failure.ts";
 import { as } from "../../runtime/cli/flags.ts";
 import { printableJson } from "../../runtime/cli/printable.ts";
-import {
-  type InventorySource,
-  runningStore,
-  stoppedStore,
-  readInventory,
-} from "./store-inventories.ts";
+import { runningStore, stoppedStore, readInventory } from "./store-inventories.ts";
 
-interface RecoverFlags extends ConnectionFlags {
+interface RecoverFlags extends ConnectionFlags, Consent {
   readonly stores?: readonly string[];
   readonly dataDir?: readonly string[];
-  readonly allowMissingStores?: true;
-  readonly raiseFeatureLevel?: true;
   readonly allocId?: bigint;
   readonly minTimestamp?: bigint;
   readonly dryRun?: true;
@@ -78,9 +74,11 @@ async function recoverPd(flags: RecoverFlags): Promise<void> {
     let inventories = await Promise.all(
       sources.map((source) => readInventory(source, REPLICAS_START)),
     );
-    checkIdentities(sources, inventories);
+    const mismatch = identityProblem(sources, inventories);
+    if (mismatch !== undefined) refuse(mismatch);
     const survey = surveyOf(inventories);
-    checkConsent(flags, inventories, survey);
+    const risk = missingConsent(flags, inventories, survey);
+    if (risk !== undefined) refuse(risk);
     if (!survey.isSynced) {
       process.stderr.write("scanning the stores for their newest timestamps\n");
       inventories = await Promise.all(
@@ -99,51 +97,6 @@ async function recoverPd(flags: RecoverFlags): Promise<void> {
     print(flags, rebuilt, survey);
   } finally {
     for (const source of sources) source.close();
-  }
-}
-
-function checkIdentities(
-  sources: readonly InventorySource[],
-  inventories: readonly StoreInventory[],
-): void {
-  const names = new Map<number | undefined, string>();
-  const expected = inventories[0]!.clusterId;
-  for (const [i, { clusterId, store }] of inventories.entries()) {
-    const { name } = sources[i]!;
-    if (clusterId !== expected)
-      refuse(
-        `${name} belongs to cluster ${clusterId}, and ${sources[0]!.name} to cluster ${expected}`,
-      );
-    if (names.has(store?.id))
-      refuse(`${names.get(store?.id)} and ${name} are both store ${store?.id}`);
-    names.set(store?.id, name);
-  }
-}
-
-function checkConsent(
-  flags: RecoverFlags,
-  inventories: readonly StoreInventory[],
-  { missingStores, missingRanges }: Survey,
-): void {
-  const [gap] = missingRanges;
-  if (flags.allowMissingStores !== true) {
-    const remedy = "Name all stores, or pass --allow-missing-stores if some are lost";
-    if (missingStores.length > 0)
-      refuse(
-        `regions have replicas on stores that were not named: ${missingStores.join(", ")}. ${remedy}`,
-      );
-    if (gap !== undefined)
-      refuse(
-        `no named store has the keys from "${escaped(gap.start)}" to "${escaped(gap.end)}". ${remedy}`,
-      );
-  }
-  if (
-    flags.raiseFeatureLevel !== true &&
-    inventories.every(({ featureLevel }) => featureLevel === BASE_LEVEL)
-  ) {
-    refuse(
-      "the stores are at feature level 1, and a recovered cluster is at level 2, which release 0.1.0 cannot join. Pass --raise-feature-level to accept that",
-    );
   }
 }
 

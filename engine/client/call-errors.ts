@@ -1,4 +1,4 @@
-/** Which failures of a call to a store are final, so that no retry could succeed. */
+/** Classifies the failures of a call: unknown outcome, refusal, or final so that no retry helps. */
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import * as status from "../protocol/status.ts";
 import { ClientError } from "./errors.ts";
@@ -18,6 +18,15 @@ const FINAL_STATUS: ReadonlySet<number> = new Set([
  * RESOURCE_EXHAUSTED also reports overload. These are Rutile's and gRPC's words for a size limit.
  */
 const SIZE_LIMIT = /too large|bytes, the limit is|larger than max/;
+
+/**
+ * An unreachable server has done nothing, but a broken connection has the same status. So only a
+ * status that a server itself has sent counts as a refusal.
+ */
+export const failureReason = (code: number): "lost" | "refused" =>
+  code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED || code === status.CANCELLED
+    ? "lost"
+    : "refused";
 
 export function finalFailure({ reason, code, message }: CallFailure): ClientError | undefined {
   if (FINAL_STATUS.has(code)) return new ClientError("refused", message);

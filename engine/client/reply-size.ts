@@ -4,6 +4,7 @@
  */
 import type { Key } from "../base/bytes.ts";
 import type { KvPair } from "../protocol/gen/kvrpcpb.ts";
+import { payloadBytes } from "../protocol/sizes.ts";
 import { ClientError } from "./errors.ts";
 
 /** Rutile's stores end a scan's page at this size; TiKV ignores the field that asks for it. */
@@ -23,8 +24,7 @@ export class ReplySizer {
   maxPairs: number = Number.POSITIVE_INFINITY;
 
   observe(pairs: readonly KvPair[]): void {
-    let bytes = 0;
-    for (const { key, value } of pairs) bytes += key.length + value.length;
+    const bytes = payloadBytes(pairs);
     const fitting = bytes === 0 ? Infinity : Math.floor((TARGET_BYTES * pairs.length) / bytes);
     this.maxPairs = Math.max(1, Math.min(fitting, this.maxPairs * GROWTH_FACTOR));
   }

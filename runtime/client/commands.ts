@@ -12,48 +12,18 @@ import type {
   BatchCommandsResponse,
 } from "../../engine/protocol/gen/tikvpb.ts";
 import type { Signal } from "../../engine/client/ports.ts";
-import { batchCommandOf, TIKV_SERVICE } from "../../engine/protocol/services.ts";
-import type { TikvCall } from "../../engine/protocol/services.ts";
+import { TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import type { ClientStream, GrpcClient, UnaryResult } from "../grpc/client.ts";
 import * as status from "../grpc/status.ts";
 import type { Status } from "../grpc/status.ts";
 
 /** Commands of one message, as TiKV's Go client sends at most. */
 const MOST_COMMANDS = 128;
-/** Bytes of values above which a call goes alone: servers limit what a message may hold. */
-const LARGE_BYTES = 64 << 10;
 
 type Result = UnaryResult<BatchCommandsResponse_Response>;
 
 const LATE: Status = { code: status.DEADLINE_EXCEEDED, message: "deadline exceeded" };
 const CANCELLED: Status = { code: status.CANCELLED, message: "cancelled" };
-
-/**
- * The command that `call` is; undefined where it must go alone: it is large, the stream has no such
- * command, or it may not be repeated, and a batch does not say why it refuses.
- */
-export function commandOf(call: TikvCall): BatchCommandsRequest_Request | undefined {
-  if (call.method === "RawCompareAndSwap" || bytesOf(call) > LARGE_BYTES) return undefined;
-  return batchCommandOf(call);
-}
-
-/** Of the pairs that it writes. */
-function bytesOf(call: TikvCall): number {
-  switch (call.method) {
-    case "RawPut":
-      return call.request.key.length + call.request.value.length;
-    case "RawBatchPut":
-      return total(call.request.pairs);
-    case "KvPrewrite":
-    case "KvFlush":
-      return total(call.request.mutations);
-    default:
-      return 0;
-  }
-}
-
-const total = (parts: readonly { readonly key: string; readonly value: Uint8Array }[]): number =>
-  parts.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 
 export class CommandStream {
   readonly #client: GrpcClient;

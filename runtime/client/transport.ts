@@ -2,6 +2,7 @@
  * The client library's ports for real: gRPC to stores and to the placement driver, the monotonic
  * clock, chance.
  */
+import { afterStreamFailure, commandOf } from "../../engine/client/batch-commands.ts";
 import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
 import type { CallOptions, Clock, Transport } from "../../engine/client/ports.ts";
 import type { Answer, Random, Signal } from "../../engine/client/ports.ts";
@@ -12,7 +13,7 @@ import { createGrpcClient } from "../grpc/client.ts";
 import type { GrpcClient, TlsOptions } from "../grpc/client.ts";
 import type { Method } from "../grpc/method.ts";
 import * as status from "../grpc/status.ts";
-import { commandOf, CommandStream } from "./commands.ts";
+import { CommandStream } from "./commands.ts";
 import { TimestampStream } from "./timestamps.ts";
 import { CANCELLED, failed } from "./failures.ts";
 
@@ -34,7 +35,7 @@ export class GrpcTransport implements Transport {
     if (command !== undefined) {
       const answer = await this.#command(address, call.method, command, options);
       if (answer !== undefined) return answer;
-      // The store refuses it, and alone it is told why.
+      // Sent alone, the call learns why it was refused.
     }
     const method = TIKV_SERVICE.methods[call.method];
     return this.#unary(address, method, call, options) as Promise<Answer<TikvReply>>;
@@ -55,7 +56,7 @@ export class GrpcTransport implements Transport {
     this.#clients.clear();
   }
 
-  /** Undefined where the answer has no content. */
+  /** Undefined if the call is to be sent again alone. */
   async #command(
     address: string,
     method: TikvCall["method"],
@@ -70,10 +71,9 @@ export class GrpcTransport implements Transport {
     }
     const result = await stream.ask(command, timeoutMs, signal);
     if (!result.ok) {
-      if (result.code !== status.RESOURCE_EXHAUSTED && result.code !== status.INTERNAL)
-        return failed(result, signal);
-      // Any command may have broken the stream. A read finds out alone; a write may have happened.
-      return /(Get|Scan)$/.test(method) ? undefined : { ...result, reason: "lost" };
+      const next = afterStreamFailure(method, result.code);
+      if (next === "resend_alone") return undefined;
+      return next === "undetermined" ? { ...result, reason: "lost" } : failed(result, signal);
     }
     const reply = replyOfBatchResponse(result.response);
     return reply === undefined ? undefined : { ok: true, reply };

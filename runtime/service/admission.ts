@@ -1,15 +1,21 @@
 /**
- * Back-pressure for requests whose replies can be far larger than they are. A connection runs as
- * many at once as its unsent bytes leave room for, judged by its recent replies; the rest wait.
- *
- * The estimate can be wrong. A large reply to a read that finds no room is dropped, and the read
- * runs again later. Its client is still waiting, so the later result is just as valid.
+ * A connection's queue of requests that wait for room for their replies. The rules are those of
+ * `engine/protocol/back-pressure.ts`; this module has the queue and its timer.
  */
 import type { Ticket } from "../../engine/base/ids.ts";
+import {
+  admission,
+  dropsReply,
+  FIRST_ESTIMATE_BYTES,
+  hasRoom,
+  MAX_WAITING,
+  needsRoom,
+  nextEstimate,
+} from "../../engine/protocol/back-pressure.ts";
+import { responseBytes } from "../../engine/protocol/sizes.ts";
 import type { ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
 import type { Backlog, Connection } from "../http2/stream.ts";
-import { replyBytes } from "./reply-size.ts";
 import type { Requests, Waiter } from "./requests.ts";
 
 export interface CallWaiter extends Waiter {
@@ -20,30 +26,6 @@ export interface CallWaiter extends Waiter {
   answered(response: unknown, bytes?: number): void;
 }
 
-/** Safe to run twice. */
-const READS: ReadonlySet<string> = new Set([
-  "RawGet",
-  "RawBatchGet",
-  "RawScan",
-  "RawBatchScan",
-  "KvGet",
-  "KvBatchGet",
-  "KvBufferBatchGet",
-  "KvScan",
-  "Coprocessor",
-  "KvScanLock",
-  "MvccGetByKey",
-  "MvccGetByStartTs",
-  "ScanRegions",
-  "BatchScanRegions",
-  "GetAllStores",
-]);
-export const MAX_WAITING = 65_536;
-const FIRST_ESTIMATE_BYTES = 256 << 10;
-/**
- * The least estimate, which caps the requests that run at once. Smaller replies are never dropped.
- */
-const SMALL_BYTES = 16 << 10;
 /** After this long without a reply, running requests (lock waits, say) stop holding up others. */
 const RECHECK_MS = 100;
 
@@ -54,7 +36,7 @@ export function admit(
   request: unknown,
   waiter: CallWaiter,
 ): void {
-  if (!READS.has(method) && !returnsValues(method, request)) {
+  if (!needsRoom(method, request)) {
     waiter.ticket = requests.ask(method, request, waiter);
     return;
   }
@@ -62,10 +44,6 @@ export function admit(
   const queue = (connection.backlog ??= new Queue(connection, requests)) as Queue;
   queue.add(new Entry(queue, method, request, waiter));
 }
-
-const returnsValues = (method: string, request: unknown): boolean =>
-  method === "RawCompareAndSwap" ||
-  (method === "KvPessimisticLock" && (request as { returnValues: boolean }).returnValues);
 
 class Entry implements Waiter {
   readonly method: string;
@@ -120,8 +98,9 @@ class Queue implements Backlog {
   }
 
   add(entry: Entry): void {
-    if (this.size === 0 && this.#hasRoom()) return this.#start(entry);
-    if (this.size >= MAX_WAITING) {
+    const decision = admission(this.size, this.#hasRoom());
+    if (decision === "start") return this.#start(entry);
+    if (decision === "reject") {
       const cause = `${MAX_WAITING} requests of this connection wait for earlier replies to be read`;
       return entry.waiter.refused(status.RESOURCE_EXHAUSTED, cause);
     }
@@ -145,9 +124,9 @@ class Queue implements Backlog {
 
   answered(entry: Entry, response: unknown): void {
     this.ended(entry);
-    const bytes = replyBytes(response);
-    this.#estimate = Math.max(SMALL_BYTES, bytes, this.#estimate - (this.#estimate >> 3));
-    if (bytes <= SMALL_BYTES || this.#connection.outbox.room > 0 || !READS.has(entry.method)) {
+    const bytes = responseBytes(response);
+    this.#estimate = nextEstimate(this.#estimate, bytes);
+    if (!dropsReply(entry.method, bytes, this.#connection.outbox.room)) {
       return entry.waiter.answered(response, bytes);
     }
     entry.next = this.#first;
@@ -163,7 +142,7 @@ class Queue implements Backlog {
   }
 
   #hasRoom(): boolean {
-    return this.#running * this.#estimate < this.#connection.outbox.room;
+    return hasRoom(this.#running, this.#estimate, this.#connection.outbox.room);
   }
 
   #start(entry: Entry): void {

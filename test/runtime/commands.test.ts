@@ -2,19 +2,15 @@
 import { setImmediate as turn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import {
-  RawCASRequest,
-  RawGetRequest,
-  RawGetResponse,
-  RawPutRequest,
-} from "../../engine/protocol/gen/kvrpcpb.ts";
+import { commandOf } from "../../engine/client/batch-commands.ts";
+import { RawGetRequest, RawGetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { BatchCommandsResponse } from "../../engine/protocol/gen/tikvpb.ts";
 import type {
   BatchCommandsRequest,
   BatchCommandsRequest_Request,
 } from "../../engine/protocol/gen/tikvpb.ts";
 import { batchResponseOf } from "../../engine/protocol/services.ts";
-import { commandOf, CommandStream } from "../../runtime/client/commands.ts";
+import { CommandStream } from "../../runtime/client/commands.ts";
 import type { GrpcClient, StreamEvents } from "../../runtime/grpc/client.ts";
 import * as status from "../../runtime/grpc/status.ts";
 import { suite } from "../harness.ts";
@@ -134,18 +130,6 @@ test("closing leaves nobody waiting and sends nothing more", async () => {
   assert.equal(await Promise.all([under, unsent]), [-status.CANCELLED, -status.CANCELLED]);
   await turn();
   assert.is(line.sent.length, 1);
-});
-
-test("what is large, may not be repeated or is no command goes alone", () => {
-  const put = (bytes: number): unknown =>
-    commandOf({
-      method: "RawPut",
-      request: RawPutRequest.make({ value: new Uint8Array(bytes) }),
-    });
-  assert.ok(put(1000) !== undefined);
-  assert.is(put(100_000), undefined);
-  const request = RawCASRequest.make({ key: "key" as Key });
-  assert.is(commandOf({ method: "RawCompareAndSwap", request }), undefined);
 });
 
 test.run();

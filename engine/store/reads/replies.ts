@@ -1,6 +1,7 @@
 /** The parts of a reply that slices produce: their size, and how they are joined. */
 import { type KvPair, type LockInfo, MvccInfo } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
+import { lockBytes, pairsBytes } from "../../protocol/sizes.ts";
 
 /** A persistent list, newest part first. */
 export interface ReplyParts {
@@ -32,23 +33,12 @@ export function isFailure(part: TikvReply): boolean {
 }
 
 export function replyBytes(part: TikvReply): number {
-  let bytes = 0;
-  for (const { key, value, error } of pairsOf(part)) {
-    bytes += ITEM_BYTES + key.length + value.length;
-    if (error?.locked !== undefined) bytes += lockBytes(error.locked);
-  }
-  for (const lock of locksOf(part)) bytes += lockBytes(lock);
+  let bytes = pairsBytes(pairsOf(part), ITEM_BYTES);
+  for (const lock of locksOf(part)) bytes += lockBytes(lock, ITEM_BYTES);
   for (const { shortValue } of infoOf(part)?.writes ?? []) bytes += ITEM_BYTES + shortValue.length;
   for (const { value } of infoOf(part)?.values ?? []) bytes += ITEM_BYTES + value.length;
   return bytes;
 }
-
-const lockBytes = ({ key, primaryLock, secondaries, sharedLockInfos }: LockInfo): number =>
-  sharedLockInfos.reduce((sum, holder) => sum + lockBytes(holder), 0) +
-  secondaries.reduce(
-    (sum, { length }) => sum + length,
-    ITEM_BYTES + key.length + primaryLock.length,
-  );
 
 /** `hasMore` marks a scan that ends early because its client asked for pages. */
 export function joinParts(parts: ReplyParts, hasMore: boolean): TikvReply {

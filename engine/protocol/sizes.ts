@@ -1,0 +1,46 @@
+/** Estimates the sizes of messages without encoding them. */
+import type { KvPair, LockInfo } from "./gen/kvrpcpb.ts";
+
+/** For the tag and length of a field. */
+const FIELD_BYTES = 4;
+
+/** The approximate encoded size of any response. */
+export function responseBytes(response: unknown): number {
+  // Gets and scans are nearly all calls, and need no walk over their fields.
+  const reply = response as { value?: Uint8Array; kvs?: KvPair[]; pairs?: KvPair[] };
+  if (reply.value !== undefined) return reply.value.length;
+  const pairs = reply.kvs ?? reply.pairs;
+  return pairs === undefined ? fieldBytes(response) : pairsBytes(pairs, 2 * FIELD_BYTES);
+}
+
+/** Keys and values only. */
+export function payloadBytes(pairs: readonly Pick<KvPair, "key" | "value">[]): number {
+  let bytes = 0;
+  for (const { key, value } of pairs) bytes += key.length + value.length;
+  return bytes;
+}
+
+/** Keys, values and the locks reported in their place, plus `itemBytes` for each pair and lock. */
+export function pairsBytes(pairs: readonly KvPair[], itemBytes: number): number {
+  let bytes = 0;
+  for (const { key, value, error } of pairs) {
+    bytes += itemBytes + key.length + value.length;
+    if (error?.locked !== undefined) bytes += lockBytes(error.locked, itemBytes);
+  }
+  return bytes;
+}
+
+export function lockBytes(lock: LockInfo, itemBytes: number): number {
+  let bytes = itemBytes + lock.key.length + lock.primaryLock.length;
+  for (const { length } of lock.secondaries) bytes += length;
+  for (const holder of lock.sharedLockInfos) bytes += lockBytes(holder, itemBytes);
+  return bytes;
+}
+
+function fieldBytes(value: unknown): number {
+  if (typeof value === "string" || value instanceof Uint8Array) return value.length + FIELD_BYTES;
+  if (typeof value !== "object" || value === null) return FIELD_BYTES;
+  let bytes = 0;
+  for (const field of Object.values(value)) bytes += fieldBytes(field);
+  return bytes;
+}
