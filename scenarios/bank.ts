@@ -1,5 +1,11 @@
 import type { Scenario } from "../sim/scenario.ts";
-import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
+import {
+  ANY_CLUSTER,
+  LATE_TRANSACTION_CALLS,
+  SERVER_CRASHES,
+  SERVER_PARTITIONS,
+  WORKLOAD,
+} from "./common.ts";
 
 /** Money moves between accounts of many regions, and none is made or lost. */
 export const bank: Scenario = {
@@ -20,29 +26,10 @@ export const bank: Scenario = {
     splits: 6,
   },
   faults: [
-    {
-      type: "hold_transactions",
-      chance: 700_000,
-      every: [500, 4000],
-      lasts: [500, 4000],
-    },
+    LATE_TRANSACTION_CALLS,
     { type: "transfer_leader", chance: 600_000, every: [200, 2000], lasts: [1, 1] },
-    {
-      type: "crash",
-      of: "servers",
-      power: "sometimes",
-      chance: 500_000,
-      every: [500, 5000],
-      lasts: [50, 2000],
-    },
-    {
-      type: "partition",
-      shapes: ["isolate", "halves"],
-      among: "servers",
-      chance: 400_000,
-      every: [2000, 8000],
-      lasts: [200, 3000],
-    },
+    SERVER_CRASHES,
+    SERVER_PARTITIONS,
     {
       type: "partition",
       shapes: ["isolate", "halves"],

@@ -1,5 +1,5 @@
 import type { Scenario } from "../sim/scenario.ts";
-import { CHANCE, WORKLOAD } from "./common.ts";
+import { CHANCE, LATE_HEARTBEAT_RESPONSES, WORKLOAD } from "./common.ts";
 
 /**
  * The placement driver's leader and some clients are cut off from the others, who elect another
@@ -12,13 +12,7 @@ export const dividedOracle: Scenario = {
   cluster: { stores: [1], members: [3, 3, 5], replicas: [1] },
   workload: { ...WORKLOAD, registers: 0, inserts: 1, timestamps: 8, thinkMs: 15, splits: 0 },
   faults: [
-    {
-      type: "hold",
-      types: ["heartbeat_response"],
-      chance: CHANCE,
-      every: [100, 800],
-      lasts: [1000, 4000],
-    },
+    LATE_HEARTBEAT_RESPONSES,
     {
       type: "partition",
       shapes: ["halves"],

@@ -1,5 +1,5 @@
 import type { Scenario } from "../sim/scenario.ts";
-import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
+import { ANY_CLUSTER, SERVER_CRASHES, SERVER_PARTITIONS, WORKLOAD } from "./common.ts";
 
 /** Ranges go back to what they were, in regions that others use as well. */
 export const flashbacks: Scenario = {
@@ -31,22 +31,8 @@ export const flashbacks: Scenario = {
       lasts: [500, 4000],
     },
     { type: "transfer_leader", chance: 600_000, every: [200, 2000], lasts: [1, 1] },
-    {
-      type: "crash",
-      of: "servers",
-      power: "sometimes",
-      chance: 500_000,
-      every: [500, 5000],
-      lasts: [50, 2000],
-    },
-    {
-      type: "partition",
-      shapes: ["isolate", "halves"],
-      among: "servers",
-      chance: 400_000,
-      every: [2000, 8000],
-      lasts: [200, 3000],
-    },
+    SERVER_CRASHES,
+    SERVER_PARTITIONS,
     { type: "pause", of: "stores", chance: 300_000, every: [1000, 5000], lasts: [100, 3000] },
     { type: "pause_client", chance: 400_000, every: [200, 3000], lasts: [100, 3000] },
   ],

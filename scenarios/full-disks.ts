@@ -1,5 +1,5 @@
 import type { Scenario } from "../sim/scenario.ts";
-import { CHANCE, WORKLOAD } from "./common.ts";
+import { CHANCE, STORE_PARTITIONS, WORKLOAD } from "./common.ts";
 
 /**
  * Disks fill up and empty again: writes are refused, reads go on, and everything goes on by itself
@@ -21,14 +21,7 @@ export const fullDisks: Scenario = {
       every: [500, 5000],
       lasts: [50, 2000],
     },
-    {
-      type: "partition",
-      shapes: ["isolate", "mute"],
-      among: "stores",
-      chance: 300_000,
-      every: [1000, 5000],
-      lasts: [500, 3000],
-    },
+    STORE_PARTITIONS,
   ],
   network: "any",
   safetyMs: 25_000,

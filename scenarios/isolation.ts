@@ -1,5 +1,5 @@
 import type { Scenario } from "../sim/scenario.ts";
-import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
+import { ANY_CLUSTER, LATE_TRANSACTION_CALLS, SERVER_CRASHES, WORKLOAD } from "./common.ts";
 
 /** Everything that clients do in transactions is recorded, and judged by its isolation. */
 export const isolation: Scenario = {
@@ -19,21 +19,9 @@ export const isolation: Scenario = {
     splits: 6,
   },
   faults: [
-    {
-      type: "hold_transactions",
-      chance: 700_000,
-      every: [500, 4000],
-      lasts: [500, 4000],
-    },
+    LATE_TRANSACTION_CALLS,
     { type: "transfer_leader", chance: 600_000, every: [200, 2000], lasts: [1, 1] },
-    {
-      type: "crash",
-      of: "servers",
-      power: "sometimes",
-      chance: 500_000,
-      every: [500, 5000],
-      lasts: [50, 2000],
-    },
+    SERVER_CRASHES,
     {
       type: "partition",
       shapes: ["isolate", "halves"],

@@ -1,5 +1,5 @@
 import type { Scenario } from "../sim/scenario.ts";
-import { CHANCE, WORKLOAD } from "./common.ts";
+import { LATE_HEARTBEAT_RESPONSES, WORKLOAD } from "./common.ts";
 
 /**
  * Leaders are cut off from their followers, and go on for a while by answers that come late: what
@@ -21,13 +21,7 @@ export const lateAnswers: Scenario = {
     splits: 1,
   },
   faults: [
-    {
-      type: "hold",
-      types: ["heartbeat_response"],
-      chance: CHANCE,
-      every: [100, 800],
-      lasts: [1000, 4000],
-    },
+    LATE_HEARTBEAT_RESPONSES,
     {
       type: "partition",
       shapes: ["isolate", "halves"],

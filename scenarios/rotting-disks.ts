@@ -1,5 +1,5 @@
 import type { Scenario } from "../sim/scenario.ts";
-import { CHANCE, WORKLOAD } from "./common.ts";
+import { CHANCE, STORE_PARTITIONS, WORKLOAD } from "./common.ts";
 
 /**
  * Disks lose what they were given, at most a minority of each region's at once. No damaged byte may
@@ -27,14 +27,7 @@ export const rottingDisks: Scenario = {
       every: [500, 4000],
       lasts: [20, 2000],
     },
-    {
-      type: "partition",
-      shapes: ["isolate", "mute"],
-      among: "stores",
-      chance: 300_000,
-      every: [1000, 5000],
-      lasts: [500, 3000],
-    },
+    STORE_PARTITIONS,
   ],
   network: "any",
   safetyMs: 25_000,

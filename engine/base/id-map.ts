@@ -2,6 +2,9 @@
  * A persistent ordered map with ids as keys: a B+tree with path copying, like `tree.ts`. A node
  * holds its ids unboxed in one array, so a lookup makes no key and follows no pointers to compare.
  * Empty nodes are dropped but small ones are not merged: the depth follows the number of inserts.
+ *
+ * It shares no code with `tree.ts`: one search for both numbers and strings would be polymorphic on
+ * the hottest path of both, and ids need none of that tree's cursors, range cuts or batched edits.
  */
 
 export interface IdMap<out V> {

@@ -68,10 +68,8 @@ export const PD_UPSTREAM: Upstream = {
   keys: pathsOf(PD_KEYS),
   restricted: new Map<string, Restriction>([
     ...SECURITY,
-    ["join", [[""], "the members are fixed by initial-cluster"]],
     ["force-new-cluster", [[false], "a member cannot drop the others without a quorum"]],
     ["initial-cluster-state", [["new", ""], "initial-cluster only creates a new cluster"]],
-    ["replication.isolation-level", [[""], "replicas are isolated only where that is possible"]],
     ["replication-mode.replication-mode", [["majority", ""], "writes always commit on a majority"]],
   ]),
 };

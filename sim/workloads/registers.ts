@@ -54,13 +54,6 @@ const slotName = (slot: number): string => `r${String(slot).padStart(3, "0")}`;
 const nameOf = (slot: number, generation: number): Key =>
   `${slotName(slot)}/${String(generation).padStart(3, "0")}` as Key;
 
-/** All names the workload has used so far, in order. */
-export function keysUsed(shared: Registers): Key[] {
-  return shared.used.flatMap((used, slot) =>
-    Array.from({ length: Math.floor(used / OPERATIONS_PER_KEY) + 1 }, (_, i) => nameOf(slot, i)),
-  );
-}
-
 interface State {
   readonly world: World;
   readonly shared: Registers;

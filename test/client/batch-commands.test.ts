@@ -7,7 +7,6 @@ import { isMvccWrite } from "../../engine/mvcc/calls.ts";
 import { RawCASRequest, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import * as status from "../../engine/protocol/status.ts";
-import { isRawWrite } from "../../engine/raw/request.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("client/batch-commands");
@@ -35,7 +34,9 @@ test("a read goes alone after another command may have broken its stream", () =>
 
 test("a write on a broken stream is neither sent again nor reported as refused", () => {
   const methods = Object.keys(TIKV_SERVICE.methods) as TikvCall["method"][];
-  const writes = methods.filter((method) => isRawWrite(method) || isMvccWrite(method));
+  const writes = methods.filter(
+    (method) => /^Raw.*(Put|Delete)/.test(method) || isMvccWrite(method),
+  );
   assert.ok(writes.length > 10);
   for (const method of writes)
     for (const code of BROKEN) assert.is(afterStreamFailure(method, code), "undetermined", method);

@@ -31,8 +31,6 @@ export function makeTime(ymd: number, micros: number, type: number, fsp: number)
   return { ymd, micros, type: type === TIMESTAMP ? type : DATETIME, fsp: clampFsp(fsp) };
 }
 
-export const ZERO_TIME: Time = makeTime(0, 0, DATETIME, 0);
-
 export const isZeroTime = (time: Time): boolean => time.ymd === 0 && time.micros === 0;
 
 export const compareTime = (a: Time, b: Time): number =>

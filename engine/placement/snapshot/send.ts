@@ -1,5 +1,9 @@
 /**
  * The leader sends a large catalog chunk by chunk, and encodes each when the last is acknowledged.
+ *
+ * This is not the transfer of `region/snapshot/`: that one addresses bytes of table files and reads
+ * them from disk, this one numbers chunks that are encoded from memory and decoded on arrival. Both
+ * message formats are released.
  */
 import type { PeerId } from "../../base/ids.ts";
 import { encodeChunk } from "../catalog/catalog-codec.ts";

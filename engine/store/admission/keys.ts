@@ -1,4 +1,4 @@
-/** Validates the keys of a transactional request. */
+/** Validates the keys of a request. */
 import type { Ticket } from "../../base/ids.ts";
 import {
   type Footprint,
@@ -12,7 +12,8 @@ import { containsKey } from "../../region/descriptor.ts";
 import { keyNotInRegion } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
 import { answerError } from "./errors.ts";
-import { strayRange } from "../../raw/request.ts";
+import { wireKey } from "../../raw/keys.ts";
+import { type RawRead, type RawWrite, strayKey, strayRange } from "../../raw/request.ts";
 import { allows } from "../../base/features.ts";
 import { Op } from "../../protocol/gen/kvrpcpb.ts";
 import type { AdmissionTurn } from "./turn.ts";
@@ -36,6 +37,19 @@ export function isInside(
         });
   if (stray === undefined) return true;
   answerError(turn, ticket, call, keyNotInRegion(stray, region));
+  return false;
+}
+
+/** `isInside` for a raw request. */
+export function isRawInside(
+  turn: AdmissionTurn,
+  { region }: Replica,
+  ticket: Ticket,
+  call: RawRead | RawWrite,
+): boolean {
+  const stray = strayKey(call, { start: region.startKey, end: region.endKey });
+  if (stray === undefined) return true;
+  answerError(turn, ticket, call, keyNotInRegion(wireKey(turn.config.raw, stray), region));
   return false;
 }
 

@@ -5,15 +5,10 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import { canReadLocally, isLeader, leaseReadIndex } from "../../raft/query.ts";
-import { type RawRead, strayKey } from "../../raw/request.ts";
+import type { RawRead } from "../../raw/request.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
-import {
-  epochNotMatch,
-  keyNotInRegion,
-  type RegionError,
-  regionNotFound,
-} from "../../region/errors.ts";
+import { epochNotMatch, type RegionError, regionNotFound } from "../../region/errors.ts";
 import { isMvccWrite, type MvccRead } from "../../mvcc/calls.ts";
 import { answerNow, awaitIndex, noteReadIndex, serveReads } from "../../region/reads.ts";
 import { type ReadCall, type Replica, regionId } from "../../region/replica.ts";
@@ -22,7 +17,7 @@ import { answerError } from "../admission/errors.ts";
 import { admitRead, isStaleRead } from "./admit.ts";
 import { passesLocks, lockChecksOf } from "../timestamps/lock-checks.ts";
 import { takeTicket } from "../context.ts";
-import { wireKey } from "../../raw/keys.ts";
+import { isRawInside } from "../admission/keys.ts";
 import type { ReadsTurn } from "./turn.ts";
 
 export function onMvccRead(turn: ReadsTurn, ticket: Ticket, call: MvccRead): void {
@@ -35,19 +30,8 @@ export function onMvccRead(turn: ReadsTurn, ticket: Ticket, call: MvccRead): voi
 export function onRawRead(turn: ReadsTurn, ticket: Ticket, call: RawRead): void {
   const context = call.request.context;
   const replica = admit(turn, ticket, call, context, context?.replicaRead !== true);
-  if (replica === undefined) return;
-  const { startKey: start, endKey: end } = replica.region;
-  const stray = strayKey(call, { start, end });
-  if (stray !== undefined) {
-    answerError(
-      turn,
-      ticket,
-      call,
-      keyNotInRegion(wireKey(turn.config.raw, stray), replica.region),
-    );
-  } else {
+  if (replica !== undefined && isRawInside(turn, replica, ticket, call))
     read(turn, replica, { ticket, call });
-  }
 }
 
 /** Reads under the lease if possible, otherwise after a read index. */

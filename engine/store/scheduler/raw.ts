@@ -1,30 +1,18 @@
 /** Checks raw writes and translates them to commands. */
 import type { Ticket } from "../../base/ids.ts";
-import { commandsOf, type RawWrite, strayKey, writeReply } from "../../raw/request.ts";
+import { commandsOf, type RawWrite, writeReply } from "../../raw/request.ts";
 import { epochOf } from "../../region/descriptor.ts";
-import { keyNotInRegion } from "../../region/errors.ts";
 import { regionId } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import { admit, deadlineOf } from "../admission/checks.ts";
-import { answerError } from "../admission/errors.ts";
 import { submitWrite } from "./intake.ts";
+import { isRawInside } from "../admission/keys.ts";
 import { wireKey } from "../../raw/keys.ts";
 import type { SchedulerTurn } from "./turn.ts";
 
 export function onRawWrite(turn: SchedulerTurn, ticket: Ticket, call: RawWrite): void {
   const replica = admit(turn, ticket, call, call.request.context, true);
-  if (replica === undefined) return;
-  const { startKey: start, endKey: end } = replica.region;
-  const stray = strayKey(call, { start, end });
-  if (stray !== undefined) {
-    answerError(
-      turn,
-      ticket,
-      call,
-      keyNotInRegion(wireKey(turn.config.raw, stray), replica.region),
-    );
-    return;
-  }
+  if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return;
   const translated = commandsOf(call, turn.config.raw, Math.floor(turn.now.wallMs / 1000));
   if (!translated.ok) {
     reply(turn, ticket, translated.reply);
