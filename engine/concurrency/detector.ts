@@ -75,7 +75,7 @@ export function addWaits(
     const standing = suspicions.find((other) => isSame(other.wait, wait));
     if (standing !== undefined && standing.expiresAt > nowMs) {
       // The request or a response may have been lost.
-      findings.push(...questions(standing));
+      findings.push(...confirmationRequests(standing));
       continue;
     }
     const detected = detect(graph, wait, nowMs, ttlMs);
@@ -88,12 +88,12 @@ export function addWaits(
     round += 1;
     const suspicion: Suspicion = { wait, chain, round, open: chain, expiresAt: nowMs + ttlMs };
     suspicions = [...suspicions.filter((other) => other !== standing), suspicion];
-    findings.push(...questions(suspicion));
+    findings.push(...confirmationRequests(suspicion));
   }
   return { detector: { graph, suspicions, round }, findings };
 }
 
-function questions({ open, round }: Suspicion): readonly Finding[] {
+function confirmationRequests({ open, round }: Suspicion): readonly Finding[] {
   return [...new Set(open.map(({ store }) => store))].map((store) => {
     const numbers = open.filter((wait) => wait.store === store).map(({ number }) => number);
     return { type: "ask", store, round, numbers };

@@ -2,14 +2,14 @@
 import type { EvalPorts } from "./expression/ports.ts";
 import { reject } from "./failure.ts";
 
-const lacking = (what: string) => (): never => reject(`this store has no ${what}`);
+const unsupported = (what: string) => (): never => reject(`this store has no ${what}`);
 
 export const NO_PORTS: EvalPorts = {
-  zones: lacking("time zone database"),
-  randomBytes: lacking("random source"),
-  hash: lacking("hash functions"),
-  charset: lacking("character set tables"),
-  gb18030Case: lacking("character set tables"),
-  weights: lacking("collation tables"),
-  regexp: lacking("regular expressions"),
+  zones: unsupported("time zone database"),
+  randomBytes: unsupported("random source"),
+  hash: unsupported("hash functions"),
+  charset: unsupported("character set tables"),
+  gb18030Case: unsupported("character set tables"),
+  weights: unsupported("collation tables"),
+  regexp: unsupported("regular expressions"),
 };

@@ -4,7 +4,7 @@ import type { Key } from "../base/bytes.ts";
 import { isInitialized } from "./descriptor.ts";
 import { isDetached } from "./detached.ts";
 import { type RegionError, regionNotFound, undetermined } from "./errors.ts";
-import { withoutExtraction } from "./snapshot/extraction.ts";
+import { cancelGeneration } from "./snapshot/generation.ts";
 import { encodeTombstone } from "./meta.ts";
 import { refuseReads } from "./reads.ts";
 import { fail } from "./propose.ts";
@@ -48,7 +48,7 @@ export function destroy(
   if (isInitialized(replica.region) && mergedInto === undefined) {
     clearRange(turn, replica.region.startKey, replica.region.endKey);
   }
-  withoutIncoming(turn, withoutExtraction(turn, replica).replica);
+  withoutIncoming(turn, cancelGeneration(turn, replica).replica);
   abandon(turn, replica, "the replica was removed", regionNotFound(region));
   turn.replicas.remove(replica, tombstone);
   turn.events.push({ type: "removed", region });

@@ -6,7 +6,7 @@
 import type { TableDamage } from "../storage/table/types.ts";
 import { abandon } from "./destroy.ts";
 import { regionNotFound } from "./errors.ts";
-import { withoutExtraction } from "./snapshot/extraction.ts";
+import { cancelGeneration } from "./snapshot/generation.ts";
 import { type Damaged, type Replica, regionId, withReplica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 
@@ -42,7 +42,7 @@ export function quarantine(
     detail: damage.detail,
     sinceMs: turn.now.wallMs,
   };
-  const idle = withoutExtraction(turn, replica).replica;
+  const idle = cancelGeneration(turn, replica).replica;
   return withReplica(idle, { damaged, pending: [], reads: [] });
 }
 

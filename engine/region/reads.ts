@@ -5,7 +5,7 @@
 import type { LogIndex, Ticket } from "../base/ids.ts";
 import { isMvccRead, isMvccWrite, refuseCall, type MvccWrite } from "../mvcc/calls.ts";
 import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
-import { decodeVerdicts } from "../concurrency/questions.ts";
+import { decodeFoundLocks } from "../concurrency/lock-checks.ts";
 import { epochOf } from "./descriptor.ts";
 import { epochNotMatch, readIndexNotReady, type RegionError, regionErrorReply } from "./errors.ts";
 import { type ReadCall, type Replica, type WaitingReads, withReplica } from "./replica.ts";
@@ -22,7 +22,7 @@ export function answerNow(turn: Turn, replica: Replica, { ticket, call }: ReadCa
 
 const isWrite = (call: ReadCall["call"]): call is MvccWrite => isMvccWrite(call.method);
 
-/** Lets `calls` wait for Raft's answer to the question `ticket`. */
+/** Lets `calls` wait for the read index that was requested under `ticket`. */
 export function awaitIndex(
   turn: Turn,
   replica: Replica,
@@ -43,7 +43,7 @@ export function awaitIndex(
 export interface ReadIndex {
   readonly ticket: Ticket;
   readonly index: LogIndex;
-  /** Of a follower's reads: what the leader says to its questions, one for each call. */
+  /** Of a follower's reads: the results of the leader's lock checks, one for each call. */
   readonly note: Uint8Array;
 }
 
@@ -52,11 +52,11 @@ export function noteReadIndex(
   replica: Replica,
   { ticket, index, note }: ReadIndex,
 ): Replica {
-  const verdicts = decodeVerdicts(note, turn.wire);
-  if (verdicts === undefined) return dropReads(turn, replica, ticket);
+  const locks = decodeFoundLocks(note, turn.wire);
+  if (locks === undefined) return dropReads(turn, replica, ticket);
   const reads = replica.reads.map((waiting): WaitingReads => {
     if (waiting.ticket !== ticket) return waiting;
-    const calls = waiting.calls.filter((read, i) => !refuseLocked(turn, read, verdicts[i]));
+    const calls = waiting.calls.filter((read, i) => !refuseLocked(turn, read, locks[i]));
     return { ...waiting, index, calls };
   });
   return withReplica(replica, { reads });

@@ -52,7 +52,7 @@ export const noReplicas = (): Replicas => ({
 });
 
 const sendsOf = (replica: Replica | undefined): number =>
-  replica?.extraction !== undefined && replica.outgoing.length > 0 ? 1 : 0;
+  replica?.generation !== undefined && replica.outgoing.length > 0 ? 1 : 0;
 
 /**
  * The replicas while one step changes them. Those touched in the step are kept aside and written

@@ -34,7 +34,7 @@ export interface Replica {
   readonly reads: readonly WaitingReads[];
   /** Snapshots on their way to other replicas. */
   readonly outgoing: readonly OutgoingSnapshot[];
-  readonly extraction: Extraction | undefined;
+  readonly generation: SnapshotGeneration | undefined;
   readonly incoming: IncomingSnapshot | undefined;
   /** Set while part of the data cannot be known. */
   readonly damaged: Damaged | undefined;
@@ -66,7 +66,7 @@ export interface PendingPart {
   readonly commands: number;
 }
 
-/** Reads that share one question to Raft. */
+/** Reads that share one read index request. */
 export interface WaitingReads {
   readonly ticket: Ticket;
   /** Applied state at or above this answers them; undefined while Raft has not said. */
@@ -110,17 +110,17 @@ export interface Sending {
   readonly sentAt: number;
 }
 
-/** Tables made of this region for its followers: all that are sent one at a time share them. */
-export interface Extraction {
-  /** Of the order to make them; undefined until the freeze they are made behind. */
+/** The snapshot of this region that is being generated or kept. Concurrent transfers share it. */
+export interface SnapshotGeneration {
+  /** Of the job that writes the tables; undefined until the memtable is frozen. */
   readonly ticket: Ticket | undefined;
-  /** What was applied when they were ordered, and is in them. */
+  /** The applied index when the job started. */
   readonly index: LogIndex;
   /** What they hold, once they are made. */
   readonly made: SnapshotHead | undefined;
   /** Set if they are not on the disk, and are built from this job when they are sent. */
   readonly source?: ExtractJob | undefined;
-  /** Monotonic time at which somebody last had a use for them. */
+  /** Monotonic time at which a transfer last needed them. */
   readonly usedAt: number;
 }
 
@@ -169,7 +169,7 @@ export const newReplica = (
   pending: [],
   reads: [],
   outgoing: [],
-  extraction: undefined,
+  generation: undefined,
   incoming: undefined,
   damaged: undefined,
   splitAt: 0 as LogIndex,
@@ -197,7 +197,7 @@ export function withRaft(replica: Replica, raft: RaftState): Replica {
     pending: replica.pending,
     reads: replica.reads,
     outgoing: replica.outgoing,
-    extraction: replica.extraction,
+    generation: replica.generation,
     incoming: replica.incoming,
     damaged: replica.damaged,
     splitAt: replica.splitAt,
@@ -226,7 +226,7 @@ export function withApplied(
     pending,
     reads: replica.reads,
     outgoing: replica.outgoing,
-    extraction: replica.extraction,
+    generation: replica.generation,
     incoming: replica.incoming,
     damaged: replica.damaged,
     splitAt: replica.splitAt,

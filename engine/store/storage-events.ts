@@ -3,10 +3,10 @@ import type { Ticket } from "../base/ids.ts";
 import { exposed, ownerless } from "../region/damage.ts";
 import { clearRange } from "../region/destroy.ts";
 import { drive } from "../region/drive.ts";
-import { onExtracted, onExtractFailed } from "../region/snapshot/extraction.ts";
+import { onGenerated, onGenerationFailed } from "../region/snapshot/generation.ts";
 import { onFilesFailed, onFilesWritten } from "../region/snapshot/receive.ts";
 import type { Replica } from "../region/replica.ts";
-import { pursueSending } from "../region/snapshot/send.ts";
+import { advanceSending } from "../region/snapshot/send.ts";
 import { complain } from "../storage/complaint.ts";
 import type { StorageEffect } from "../storage/types.ts";
 import { onFlushed } from "./space/flush.ts";
@@ -33,17 +33,17 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       return;
     case "extracted": {
       const replica = turn.replicas.get(effect.applyState.region);
-      if (replica?.extraction?.ticket !== effect.ticket) turn.tree.release(effect.ticket);
+      if (replica?.generation?.ticket !== effect.ticket) turn.tree.release(effect.ticket);
       else {
-        const made = onExtracted(turn, replica, effect.applyState, effect.tables, effect.source);
-        applySendResult(turn, pursueSending(turn, made));
+        const made = onGenerated(turn, replica, effect.applyState, effect.tables, effect.source);
+        applySendResult(turn, advanceSending(turn, made));
       }
       return;
     }
     case "extract_failed": {
       const { failure, ticket } = effect;
-      const replica = turn.replicas.all().find(({ extraction }) => extraction?.ticket === ticket);
-      if (replica !== undefined) applySendResult(turn, onExtractFailed(turn, replica, failure));
+      const replica = turn.replicas.all().find(({ generation }) => generation?.ticket === ticket);
+      if (replica !== undefined) applySendResult(turn, onGenerationFailed(turn, replica, failure));
       return;
     }
     case "files_written":

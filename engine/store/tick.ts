@@ -102,7 +102,7 @@ function tickReplica(turn: StoreTurn, replica: Replica): void {
   let current: Replica | undefined = drive(turn, replica, { type: "tick" });
   if (current === undefined) return;
   if (current.reads.length > 0) current = expireReads(turn, current);
-  if (current.outgoing.length > 0 || current.extraction !== undefined) {
+  if (current.outgoing.length > 0 || current.generation !== undefined) {
     const next = tickSending(turn, current);
     current = next.replica;
     for (const input of next.inputs) {

@@ -1,7 +1,7 @@
 /**
- * Performs a list of disk operations in order. By default the thread has better things to do: small
- * appends are written in place (a hop to a thread and back takes 20 microseconds, the write 3), and
- * only syncs, large writes and changes of the directory go to the thread pool.
+ * Performs a list of disk operations in order. Slow calls use the thread pool: syncs, large writes
+ * and changes of the directory. By default small appends are synchronous, because a hop to a thread
+ * and back takes 20 microseconds and the write 3.
  */
 import { constants, fdatasync, fsync, ftruncate, open, rename, unlink, writev } from "node:fs";
 import { writevSync } from "node:fs";

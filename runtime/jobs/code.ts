@@ -1,4 +1,4 @@
-/** What those who run jobs know of them: where their code is handed in, and what they say. */
+/** Job messages and results, shared by the main thread and the worker. */
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskOperation, DiskReader } from "../../engine/storage/disk.ts";
 import type { Job, JobFailure, JobOutcome, TreeInput } from "../../engine/storage/lsm/types.ts";

@@ -45,5 +45,5 @@ export function goneFrom(world: World, group: Group): Gone {
 }
 
 /** Describes the given lost peers. */
-export const obituaries = (gone: Gone, peers: readonly PeerId[]): string =>
+export const describeGone = (gone: Gone, peers: readonly PeerId[]): string =>
   peers.flatMap((peer) => gone.get(peer) ?? []).join(", ");

@@ -8,7 +8,7 @@ import type { Replica } from "../../engine/region/replica.ts";
 import type { Group } from "../checkers/group.ts";
 import { type Placed, placedReplicas } from "../checkers/look.ts";
 import type { StoreMachine, World } from "../model.ts";
-import { type Gone, goneFrom, obituaries } from "./gone.ts";
+import { type Gone, goneFrom, describeGone } from "./gone.ts";
 import { committedConfiguration } from "./lost-quorum.ts";
 import { ancestorOn } from "./never-created.ts";
 
@@ -32,7 +32,7 @@ export function lostData(world: World, group: Group): string | undefined {
     else if (isStranded(group, gone, here.replica)) behind.push(`peer ${peer}`);
     else return undefined;
   }
-  const dead = obituaries(gone, members(committed));
+  const dead = describeGone(gone, members(committed));
   const why = [
     ...(damaged.length === 0 ? [] : [`damaged are ${damaged.join(", ")}`]),
     ...(behind.length === 0 ? [] : [`too far behind is ${behind.join(", ")}`]),

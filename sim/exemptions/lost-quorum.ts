@@ -10,7 +10,7 @@ import type { RaftState } from "../../engine/raft/state.ts";
 import type { Configuration } from "../../engine/raft/types.ts";
 import type { Group } from "../checkers/group.ts";
 import type { World } from "../model.ts";
-import { type Gone, goneFrom, obituaries } from "./gone.ts";
+import { type Gone, goneFrom, describeGone } from "./gone.ts";
 import { unbornOf } from "./never-created.ts";
 
 /** The proof in words; undefined where there is none. `isLost`: whether another region is. */
@@ -40,7 +40,7 @@ export function lostQuorum(
   const missed = voters.filter((peer) => gone.has(peer));
   const name = group.region === 0 ? "the placement driver" : `region ${group.region}`;
   const count = `${missed.length} of its ${voters.length} voters`;
-  const which = obituaries(gone, missed);
+  const which = describeGone(gone, missed);
   return `${name} has lost its quorum: ${count} are gone, ${which}${lostEntry(group, gone)}`;
 }
 

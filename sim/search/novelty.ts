@@ -100,7 +100,7 @@ function regionStage(region: number, { seen, state }: StoreMachine): number {
     (replica.outgoing.length > 0 ? 2 : 0) |
     (replica.damaged === undefined ? 0 : 4) |
     (replica.splitAt > 0 ? 8 : 0) |
-    (replica.extraction === undefined ? 0 : 16) |
+    (replica.generation === undefined ? 0 : 16) |
     (replica.reads.length > 0 ? 32 : 0);
   return 1 | (locks << 1) | (stage << 8);
 }

@@ -45,9 +45,9 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/timestamps/lock-checks.ts",
-        find: "return encodeQuestions(calls.map(lockCheckOf), turn.wire);",
+        find: "return encodeLockChecks(calls.map(lockCheckOf), turn.wire);",
         replace:
-          "return encodeQuestions(calls.map((one) => (one.ticket < 0 ? lockCheckOf(one) : undefined)), turn.wire);",
+          "return encodeLockChecks(calls.map((one) => (one.ticket < 0 ? lockCheckOf(one) : undefined)), turn.wire);",
       },
     ],
     scenarios: ["late-calls"],

@@ -80,7 +80,7 @@ function compaction(...numbers: Parameters<typeof common>): CompactionJob {
     bottom: true,
     cuts: [],
     covered: [],
-    forsaken: [],
+    quarantinedRanges: [],
     filter: { type: "none" },
   };
 }

@@ -83,7 +83,7 @@ function withNextVersion(turn: Turn, replica: Replica, merge: Replica["merge"]):
 function commit(turn: Turn, target: Replica, other: Region): Replica {
   const source = localSource(turn, target);
   assert(turn.replaying || source !== undefined, "a merge commits where its source is");
-  const merged = withReplica(withoutPendingExtraction(turn, target), {
+  const merged = withReplica(cancelPendingGeneration(turn, target), {
     region: union(target.region, other),
     merge: undefined,
     mergedAt: target.applied,
@@ -118,11 +118,11 @@ function union(target: Region, source: Region): Region {
  * Snapshot tables that were ordered for the old range could get the new descriptor and lack the
  * source's data. Followers that wait for them have them ordered again.
  */
-function withoutPendingExtraction(turn: Turn, replica: Replica): Replica {
-  const { extraction } = replica;
-  if (extraction?.ticket === undefined || extraction.made !== undefined) return replica;
-  turn.tree.release(extraction.ticket);
-  return withReplica(replica, { extraction: undefined });
+function cancelPendingGeneration(turn: Turn, replica: Replica): Replica {
+  const { generation } = replica;
+  if (generation?.ticket === undefined || generation.made !== undefined) return replica;
+  turn.tree.release(generation.ticket);
+  return withReplica(replica, { generation: undefined });
 }
 
 function log(turn: Turn, message: string, source: Region, target: Region): void {

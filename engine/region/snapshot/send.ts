@@ -1,5 +1,5 @@
 /**
- * The sending side of a snapshot. The tables are made once (see `extraction.ts`); then each
+ * The sending side of a snapshot. The tables are made once (see `generation.ts`); then each
  * follower gets them one piece at a time, each acknowledged, each sent again where the answer does
  * not come. A piece is read from the disk whenever it is sent, so a transfer keeps nothing in
  * memory. Where the disk had no room for the tables, each is built again when it is sent.
@@ -13,10 +13,10 @@ import {
   ended,
   isUsable,
   isEnoughFor,
-  pursueExtraction,
+  advanceGeneration,
   type Sent,
-  withoutExtraction,
-} from "./extraction.ts";
+  cancelGeneration,
+} from "./generation.ts";
 import {
   type OutgoingSnapshot,
   type Replica,
@@ -46,14 +46,14 @@ export function startSending(turn: Turn, replica: Replica, to: PeerId, atLeast: 
   const waiting = withOutgoing(replica, known, wanted);
   // Nobody may learn from data that cannot be known.
   if (replica.damaged !== undefined) return failAllRequests(waiting, wanted);
-  return pursueSending(turn, waiting);
+  return advanceSending(turn, waiting);
 }
 
 /** Begins what can begin, and asks for tables where some are missing. */
-export function pursueSending(turn: Turn, replica: Replica): Sent {
-  let current = pursueExtraction(turn, replica);
+export function advanceSending(turn: Turn, replica: Replica): Sent {
+  let current = advanceGeneration(turn, replica);
   const inputs: RaftInput[] = [];
-  const made = current.extraction?.made;
+  const made = current.generation?.made;
   const mayBegin = made !== undefined && isLeader(current.raft) && isUsable(current, made);
   if (!mayBegin) return { replica: current, inputs };
   for (const snapshot of current.outgoing) {
@@ -78,12 +78,12 @@ function sendPiece(
   inputs: RaftInput[],
 ): Replica {
   const store = storeOf(replica, to);
-  const { made, source } = replica.extraction ?? {};
+  const { made, source } = replica.generation ?? {};
   if (store === undefined || made === undefined) return replica;
   const bytes = pieceOf(turn, made, source, sequence);
   if (bytes === undefined) {
     noteSnapshotFailure(turn, replica, "its tables cannot be read");
-    const ended = withoutExtraction(turn, replica);
+    const ended = cancelGeneration(turn, replica);
     inputs.push(...ended.inputs);
     return ended.replica;
   }
@@ -130,7 +130,7 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   const snapshot = replica.outgoing.find(
     ({ to, sending }) => to === ack.from && sending?.attempt === ack.attempt,
   );
-  const made = replica.extraction?.made;
+  const made = replica.generation?.made;
   if (snapshot?.sending === undefined || made === undefined) return { replica, inputs: NOTHING };
   const { sending } = snapshot;
   if (ack.status === "more") {
@@ -150,7 +150,7 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
     // For whatever reason: the next transfer gets tables made anew.
     const left = failAllRequests(replica, snapshot);
     if (left.replica.outgoing.some((other) => other.sending !== undefined)) return left;
-    const ended = withoutExtraction(turn, left.replica);
+    const ended = cancelGeneration(turn, left.replica);
     return { replica: ended.replica, inputs: [...left.inputs, ...ended.inputs] };
   }
   noteSnapshotSuccess(turn, replica);
@@ -218,7 +218,7 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
       current = sendPiece(turn, current, to, again, inputs);
     }
   }
-  const next = pursueSending(turn, current);
+  const next = advanceSending(turn, current);
   return { replica: next.replica, inputs: [...inputs, ...next.inputs] };
 }
 

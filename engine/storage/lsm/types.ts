@@ -123,8 +123,8 @@ export interface CompactionJob extends JobCommon {
    * how damage goes whose region has been replaced.
    */
   readonly covered: readonly KeyRange[];
-  /** Ascending and disjoint: nobody reads here, so what cannot be read is left out. */
-  readonly forsaken: readonly KeyRange[];
+  /** Ascending and disjoint: no replica reads here, so unreadable blocks are left out. */
+  readonly quarantinedRanges: readonly KeyRange[];
   readonly filter: CompactionFilter;
   /** Set for a purge (`compaction/purge.ts`), whose `runs` are one table. */
   readonly purge?: Overlaps | undefined;

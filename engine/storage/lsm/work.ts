@@ -166,7 +166,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     bottom,
     cuts,
     covered,
-    forsaken: forsaken(now, hull),
+    quarantinedRanges: quarantinedRanges(now, hull),
     filter,
     purge: merge.purge,
   };
@@ -184,10 +184,13 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
 }
 
 /**
- * What of `hull` nobody reads, as its replicas are damaged, which is durable: whoever forgets that
- * in a crash must find what there was.
+ * The ranges in `hull` whose replicas are quarantined. The quarantine must be durable: a replica
+ * that forgot it in a crash would read the range again.
  */
-function forsaken({ condemned, quarantined }: TreeState, hull: KeyRange): readonly KeyRange[] {
+function quarantinedRanges(
+  { condemned, quarantined }: TreeState,
+  hull: KeyRange,
+): readonly KeyRange[] {
   let ranges = NO_RANGE_TOMBSTONES;
   for (const [region, range] of condemned) {
     if (range === undefined || !quarantined.has(region) || !rangesMeet(range, hull)) continue;

@@ -7,7 +7,7 @@ import { readU32 } from "../../base/big-endian.ts";
 import { EMPTY_BYTES, keyFromRange } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { RESTARTS_AT, RESTART_BYTES } from "./block.ts";
-import type { Resident } from "./clock.ts";
+import type { Resident } from "./eviction.ts";
 import type { Copies } from "./copies.ts";
 import type { EntryHead } from "./entry-head.ts";
 

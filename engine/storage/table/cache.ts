@@ -8,7 +8,7 @@ import type { DiskReader } from "../disk.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { CORRUPT, blockWeight } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
-import { Clock } from "./clock.ts";
+import { EvictionRing } from "./eviction.ts";
 import { Copies } from "./copies.ts";
 import { TableCursor } from "./cursor.ts";
 import type { BlockSource } from "./cursor.ts";
@@ -36,7 +36,7 @@ export class TableCache {
   readonly disk: DiskReader;
   private readonly capacityBytes: number;
   private readonly tables: Map<number, OpenTable> = new Map();
-  private readonly clock: Clock<OpenTable | Block> = new Clock();
+  private readonly ring: EvictionRing<OpenTable | Block> = new EvictionRing();
   private readonly head: EntryHead = new EntryHead();
   private readonly hash: KeyHash = new KeyHash();
   private readonly spares: Spares = new Spares();
@@ -53,7 +53,7 @@ export class TableCache {
   }
 
   get usedBytes(): number {
-    return this.clock.weight;
+    return this.ring.weight;
   }
 
   /**
@@ -116,7 +116,7 @@ export class TableCache {
   }
 
   get isNearlyFull(): boolean {
-    return this.clock.weight >= this.capacityBytes - this.capacityBytes / 16;
+    return this.ring.weight >= this.capacityBytes - this.capacityBytes / 16;
   }
 
   /**
@@ -160,7 +160,7 @@ export class TableCache {
     }
     const table = new OpenTable(meta, parts.value);
     this.tables.set(meta.number, table);
-    this.clock.add(table);
+    this.ring.add(table);
     this.shrink(0);
     return table;
   }
@@ -252,32 +252,32 @@ export class TableCache {
   private remember(table: OpenTable, block: Block): void {
     this.shrink(block.weight);
     // A cursor may outlive the place of its table; and there may be less room than this in all.
-    if (table.place < 0 || this.clock.weight + block.weight > this.capacityBytes) return;
+    if (table.place < 0 || this.ring.weight + block.weight > this.capacityBytes) return;
     table.blocks[block.ordinal] = block;
-    this.clock.add(block);
+    this.ring.add(block);
   }
 
   /** Drops things until there is room for `weight` more, or nothing left. */
   private shrink(weight: number): void {
-    while (this.clock.weight > 0 && this.clock.weight + weight > this.capacityBytes) {
-      const victim = this.clock.victim();
+    while (this.ring.weight > 0 && this.ring.weight + weight > this.capacityBytes) {
+      const victim = this.ring.victim();
       if (victim instanceof OpenTable) this.drop(victim);
       else this.dropBlock(victim);
     }
   }
 
   private dropBlock(block: Block): void {
-    this.clock.remove(block);
+    this.ring.remove(block);
     this.reuse(block);
     this.tables.get(block.table)!.blocks[block.ordinal] = undefined;
   }
 
   private drop(table: OpenTable): void {
     this.tables.delete(table.meta.number);
-    this.clock.remove(table);
+    this.ring.remove(table);
     for (const [ordinal, block] of table.blocks.entries()) {
       if (block === undefined) continue;
-      this.clock.remove(block);
+      this.ring.remove(block);
       this.reuse(block);
       table.blocks[ordinal] = undefined;
     }

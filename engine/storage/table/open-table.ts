@@ -4,7 +4,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { DiskFailure, DiskReader, FileName } from "../disk.ts";
 import { decodeBlock } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
-import type { Resident } from "./clock.ts";
+import type { Resident } from "./eviction.ts";
 import type { EntryHead } from "./entry-head.ts";
 import { tableFile } from "./file.ts";
 import { isFilter } from "./filter.ts";

@@ -13,7 +13,7 @@ import type { HibernationTurn } from "./turn.ts";
 /** True if ticks drive a snapshot, a repair, a merge or the removal of the replica. */
 export const hasBackgroundWork = (replica: Replica): boolean =>
   replica.outgoing.length > 0 ||
-  (replica.extraction ?? replica.incoming ?? replica.damaged ?? replica.merge) !== undefined ||
+  (replica.generation ?? replica.incoming ?? replica.damaged ?? replica.merge) !== undefined ||
   !isInitialized(replica.region) ||
   isStranger(replica);
 

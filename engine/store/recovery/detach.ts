@@ -21,7 +21,7 @@ import {
   withRaft,
   withReplica,
 } from "../../region/replica.ts";
-import { withoutExtraction } from "../../region/snapshot/extraction.ts";
+import { cancelGeneration } from "../../region/snapshot/generation.ts";
 import { withoutIncoming } from "../../region/snapshot/receive.ts";
 import { wake } from "../../region/wake.ts";
 import type { RecoveryTurn } from "./turn.ts";
@@ -32,7 +32,7 @@ export function detach(turn: RecoveryTurn, found: Replica): void {
   if (!canLeave(turn, found)) return;
   const source = absorbedSource(turn, found);
   if (source !== undefined && !isDetached(source)) return detach(turn, source);
-  const replica = withoutIncoming(turn, withoutExtraction(turn, wake(turn, found)).replica);
+  const replica = withoutIncoming(turn, cancelGeneration(turn, wake(turn, found)).replica);
   const region = regionId(replica);
   abandon(turn, replica, "unsafe recovery has stopped the replica", regionNotFound(region));
   turn.records.push({ type: "append", region, hardState: detachedHardState(replica), entries: [] });

@@ -1,11 +1,11 @@
 /** Starts the generation and the transfer of snapshots. `region/snapshot/` has the protocol. */
 import { drive } from "../../region/drive.ts";
-import { type Sent, ordered } from "../../region/snapshot/extraction.ts";
+import { type Sent, withGenerationTicket } from "../../region/snapshot/generation.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { isLeader } from "../../raft/query.ts";
 import { freeSendSlots } from "../../region/snapshot/limit.ts";
-import { dropSilentFollowers, pursueSending } from "../../region/snapshot/send.ts";
+import { dropSilentFollowers, advanceSending } from "../../region/snapshot/send.ts";
 import { stepDisk } from "../disk/io.ts";
 import type { ReplicasTurn } from "./turn.ts";
 
@@ -21,7 +21,7 @@ export function applySendResult(turn: ReplicasTurn, { replica, inputs }: Sent): 
 /** When more snapshots wait than may be sent, the oldest go first. */
 export function startWaitingSnapshots(turn: ReplicasTurn, awake: readonly Replica[]): void {
   const waiting = awake.filter(
-    ({ outgoing, extraction }) => outgoing.length > 0 && extraction === undefined,
+    ({ outgoing, generation }) => outgoing.length > 0 && generation === undefined,
   );
   if (waiting.length <= freeSendSlots(turn)) return;
   const sinceOf = ({ outgoing }: Replica): number =>
@@ -31,7 +31,7 @@ export function startWaitingSnapshots(turn: ReplicasTurn, awake: readonly Replic
     const replica = turn.replicas.get(region);
     if (replica === undefined || !isLeader(replica.raft)) continue;
     const left = dropSilentFollowers(turn, replica);
-    const begun = pursueSending(turn, left.replica);
+    const begun = advanceSending(turn, left.replica);
     applySendResult(turn, { replica: begun.replica, inputs: [...left.inputs, ...begun.inputs] });
   }
 }
@@ -39,12 +39,12 @@ export function startWaitingSnapshots(turn: ReplicasTurn, awake: readonly Replic
 /** Starts generating the requested snapshots, now that the applied state is frozen. */
 export function generateSnapshots(turn: ReplicasTurn): void {
   for (const replica of turn.replicas.active()) {
-    const { extraction, region } = replica;
-    if (extraction === undefined || extraction.ticket !== undefined) continue;
+    const { generation, region } = replica;
+    if (generation === undefined || generation.ticket !== undefined) continue;
     const ticket = takeTicket(turn);
     const { startKey: start, endKey: end } = region;
     const roomBytes = turn.disk.freeBytes - turn.settings.throttle.reserveBytes;
     stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end, roomBytes });
-    turn.replicas.put(ordered(replica, ticket));
+    turn.replicas.put(withGenerationTicket(replica, ticket));
   }
 }

@@ -41,12 +41,12 @@ export function truncationIndex(
   replica: Replica,
   applied: LogIndex,
 ): LogIndex | undefined {
-  const { raft, flushed, extraction } = replica;
+  const { raft, flushed, generation } = replica;
   const isIdle = flushed === applied && replica.applied === applied;
   const isShort = isMemoryLow(turn);
   const kept = isIdle || isShort ? followerBacklog(turn, replica) : turn.config.retainedEntries;
   const tail = Math.min(applied, replica.applied) - kept;
-  const offered = isShort ? undefined : extraction?.index;
+  const offered = isShort ? undefined : generation?.index;
   const index = (offered === undefined ? tail : Math.min(tail, offered)) as LogIndex;
   if (index >= firstIndex(raft)) return index;
   // Truncating at the base releases the record of the snapshot that began the log.

@@ -15,12 +15,12 @@ import type { ReadCall, Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import { conflictWith } from "../../concurrency/concurrency.ts";
 import {
-  answer,
-  decodeQuestions,
-  encodeQuestions,
-  encodeVerdicts,
-  type Question,
-} from "../../concurrency/questions.ts";
+  checkLocks,
+  decodeLockChecks,
+  encodeLockChecks,
+  encodeFoundLocks,
+  type LockCheck,
+} from "../../concurrency/lock-checks.ts";
 import { verifyLater, isPlausible } from "./oracle.ts";
 import type { TimestampsTurn } from "./turn.ts";
 import { raiseMaxTs } from "./max-ts.ts";
@@ -46,10 +46,10 @@ export function lockChecksOf(
   calls: readonly ReadCall[],
 ): Uint8Array {
   if (isLeader(raft)) return EMPTY_BYTES;
-  return encodeQuestions(calls.map(lockCheckOf), turn.wire);
+  return encodeLockChecks(calls.map(lockCheckOf), turn.wire);
 }
 
-function lockCheckOf({ call }: ReadCall): Question | undefined {
+function lockCheckOf({ call }: ReadCall): LockCheck | undefined {
   if (!isMvccRead(call.method)) return undefined;
   const read = call as MvccRead;
   if (!isVersioned(read)) return undefined;
@@ -64,16 +64,16 @@ function lockCheckOf({ call }: ReadCall): Question | undefined {
  * oracle.
  */
 export function runLockChecks(turn: TimestampsTurn, note: Uint8Array): Uint8Array | undefined {
-  const questions = decodeQuestions(note, turn.wire);
-  if (questions === undefined) return undefined;
-  for (const question of questions) {
-    if (question === undefined || isPlausible(turn, question.readTs)) continue;
-    verifyLater(turn, question.readTs);
+  const checks = decodeLockChecks(note, turn.wire);
+  if (checks === undefined) return undefined;
+  for (const check of checks) {
+    if (check === undefined || isPlausible(turn, check.readTs)) continue;
+    verifyLater(turn, check.readTs);
     return undefined;
   }
-  const { concurrency, verdicts } = answer(turn.timestamps.concurrency, questions);
+  const { concurrency, locks } = checkLocks(turn.timestamps.concurrency, checks);
   turn.timestamps.concurrency = concurrency;
-  return encodeVerdicts(verdicts, turn.wire);
+  return encodeFoundLocks(locks, turn.wire);
 }
 
 export type VersionedRead = Extract<

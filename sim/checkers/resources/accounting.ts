@@ -22,12 +22,12 @@ export function checkAccounting(step: StoreStep): void {
 function registryProblem({ replicas }: StoreState): Problem {
   const { byId, byStart, activity } = replicas;
   let [logBytes, initialized, leaderless, sending] = [0, 0, 0, 0];
-  for (const [key, { raft, region, extraction, outgoing }] of tree.entries(byId)) {
+  for (const [key, { raft, region, generation, outgoing }] of tree.entries(byId)) {
     logBytes += raft.log.bytes;
     if (isInitialized(region)) initialized += 1;
     const isLeaderless = tree.get(activity.queued, key)?.reason === "election";
     if (isLeaderless) leaderless += 1;
-    if (extraction !== undefined && outgoing.length > 0) sending += 1;
+    if (generation !== undefined && outgoing.length > 0) sending += 1;
     const states = [
       tree.has(activity.awake, key),
       tree.has(activity.hibernating, key),

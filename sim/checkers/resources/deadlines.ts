@@ -106,7 +106,7 @@ function* overdueInReplica(
   replica: Replica,
   isAwake: boolean,
 ): Overdue {
-  const { raft, applied, reads, outgoing, incoming, extraction } = replica;
+  const { raft, applied, reads, outgoing, incoming, generation } = replica;
   const { readTimeoutMs, snapshotGiveUpMs, chunkRetryMs } = after.config.region;
   if (isAwake) yield* overdueInRaft(raft, nowMs);
   else if (
@@ -137,8 +137,8 @@ function* overdueInReplica(
   }
   if (incoming !== undefined && incoming.index < applied)
     yield `an obsolete snapshot at ${incoming.index}`;
-  if (extraction?.made !== undefined && nowMs > extraction.usedAt + UNUSED_SNAPSHOT_MS) {
-    yield `snapshot tables unused since ${extraction.usedAt}`;
+  if (generation?.made !== undefined && nowMs > generation.usedAt + UNUSED_SNAPSHOT_MS) {
+    yield `snapshot tables unused since ${generation.usedAt}`;
   }
 }
 

@@ -65,7 +65,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   const extractions = new Set(storage.tree.extractions.map(({ ticket }) => ticket));
   for (const [, replica] of tree.entries(state.replicas.byId)) {
     for (const item of replicaItems(replica)) yield `${item} in region ${replica.region.id}`;
-    const { ticket, made } = replica.extraction ?? {};
+    const { ticket, made } = replica.generation ?? {};
     if (ticket === undefined || made === undefined) continue;
     extractions.delete(ticket);
     tables.push(...made.tables.map(({ number }) => number));

@@ -14,7 +14,7 @@ export function checkLogRetention(step: StoreStep, before: Replica, after: Repli
   if (flushed <= before.flushed || (before.raft.restoring ?? raft.restoring) !== undefined) return;
   const needed = Math.min(
     Math.min(flushed, before.applied) - step.after.config.region.retainedEntries,
-    before.extraction?.index ?? Infinity,
+    before.generation?.index ?? Infinity,
     // A leader may keep as many flushed entries as a follower lacks.
     ...[...before.raft.peers, ...raft.peers].map(
       ({ matched }) => flushed - (after.applied - matched),

@@ -4,16 +4,16 @@ import { type LogIndex, type PeerId, Ticket } from "../../../engine/base/ids.ts"
 import { createWire } from "../../../engine/base/wire.ts";
 import { isLeader } from "../../../engine/raft/query.ts";
 import {
-  onExtracted,
-  onExtractFailed,
-  ordered,
+  onGenerated,
+  onGenerationFailed,
+  withGenerationTicket,
   type Sent,
-} from "../../../engine/region/snapshot/extraction.ts";
+} from "../../../engine/region/snapshot/generation.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { applyStateOf } from "../../../engine/region/snapshot/restore.ts";
 import {
   onAck,
-  pursueSending,
+  advanceSending,
   startSending,
   tickSending,
 } from "../../../engine/region/snapshot/send.ts";
@@ -52,7 +52,7 @@ class Sender {
     const { cluster, all } = GROWN;
     const found = all.find(({ raft }) => isLeader(raft) === (role === "leader"));
     if (found === undefined) throw new Error("a leader and a follower");
-    this.replica = { ...found, extraction: undefined, outgoing: [] };
+    this.replica = { ...found, generation: undefined, outgoing: [] };
     this.turn = {
       now: { ...cluster.now },
       config: { ...testConfig(1).region, chunkBytes: CHUNK },
@@ -85,11 +85,11 @@ class Sender {
 
   /** The store has frozen, flushed, and made tables of these sizes. */
   make(ticket: number, ...sizes: number[]): void {
-    this.replica = ordered(this.replica, Ticket(ticket));
+    this.replica = withGenerationTicket(this.replica, Ticket(ticket));
     this.finish(sizes);
   }
 
-  /** Tables that had been ordered are made of what the region is now. */
+  /** Tables that had been requested are made of what the region is now. */
   finish(sizes: readonly number[]): void {
     const tables = sizes.map((size, i): TableMeta => {
       const file = tableFile(i + 1);
@@ -101,8 +101,8 @@ class Sender {
       return { number: i + 1, cf: "default", size, ...bounds, ...counts };
     });
     const applyState = applyStateOf(this.turn, this.replica);
-    const made = onExtracted(this.turn, this.replica, applyState, tables);
-    this.hear(pursueSending(this.turn, made));
+    const made = onGenerated(this.turn, this.replica, applyState, tables);
+    this.hear(advanceSending(this.turn, made));
   }
 
   ack(chunk: SnapshotChunk | undefined, status: SnapshotAck["status"], next: number): void {
@@ -211,7 +211,7 @@ test("tables that nobody has used for a while are released", () => {
   assert.equal(sender.released, []);
   sender.tick(6000);
   assert.equal(sender.released, [5]);
-  assert.is(sender.replica.extraction, undefined);
+  assert.is(sender.replica.generation, undefined);
 });
 
 test("a follower that needs more than the tables hold waits for others", () => {
@@ -249,7 +249,7 @@ test("tables from before a split, or that a follower has refused, are of no use 
 test("tables that wait while their region is split are made anew: they hold what it has lost", () => {
   const sender = new Sender();
   sender.start(sender.peer(0));
-  sender.replica = ordered(sender.replica, Ticket(5));
+  sender.replica = withGenerationTicket(sender.replica, Ticket(5));
   const { region } = sender.replica;
   const regionEpoch = { ...region.regionEpoch!, version: region.regionEpoch!.version + 1 };
   const startKey = "m" as Key;
@@ -264,11 +264,13 @@ test("tables that wait while their region is split are made anew: they hold what
 test("tables that cannot be made or read end what waits for them", () => {
   const failing = new Sender();
   failing.start(failing.peer(0));
-  failing.replica = ordered(failing.replica, Ticket(5));
+  failing.replica = withGenerationTicket(failing.replica, Ticket(5));
   const failure = { reason: "io_error", file: "table", offset: 0, detail: "" } as const;
-  failing.hear(onExtractFailed(failing.turn, failing.replica, { ...failure, damage: undefined }));
+  failing.hear(
+    onGenerationFailed(failing.turn, failing.replica, { ...failure, damage: undefined }),
+  );
   assert.equal(failing.inputs, [`${failing.peer(0)} false`]);
-  assert.is(failing.replica.extraction, undefined);
+  assert.is(failing.replica.generation, undefined);
   const unread = new Sender();
   unread.start(unread.peer(0));
   unread.make(5, 4);

@@ -103,7 +103,7 @@ const compaction = (
   bottom: false,
   cuts: [],
   covered: [],
-  forsaken: [],
+  quarantinedRanges: [],
   filter: { type: "none" },
   ...changes,
 });

@@ -111,7 +111,7 @@ function compactionPart(job: CompactionJob, tables: TableCache, garbage: Garbage
     cursor,
     inputs,
     rangeTombstones: own,
-  } = mergeOf(job.runs, job.covered, job.forsaken, tables);
+  } = mergeOf(job.runs, job.covered, job.quarantinedRanges, tables);
   const rangeTombstones = bottom ? NO_RANGE_TOMBSTONES : own;
   return {
     cf,
@@ -157,12 +157,12 @@ function extractParts(job: ExtractJob, tables: TableCache): readonly Part[] {
 
 /**
  * One sequence of the runs, newest first; `covered` hides things in all of them, and what cannot be
- * read of `forsaken` is left out.
+ * read in `quarantinedRanges` is left out.
  */
 function mergeOf(
   runs: readonly (readonly TableMeta[])[],
   covered: readonly KeyRange[],
-  forsaken: readonly KeyRange[],
+  quarantinedRanges: readonly KeyRange[],
   tables: TableCache,
 ): Pick<Part, "cursor" | "inputs" | "rangeTombstones"> {
   const inputs: JobInput[] = [];
@@ -170,7 +170,7 @@ function mergeOf(
   let hidden = covered;
   let rangeTombstones = NO_RANGE_TOMBSTONES;
   for (const run of runs) {
-    const cursor = new JobInput(run, tables, unite(hidden, forsaken));
+    const cursor = new JobInput(run, tables, unite(hidden, quarantinedRanges));
     inputs.push(cursor);
     sources.push({ cursor, hidden });
     const own = run.flatMap((table) => table.rangeTombstones);

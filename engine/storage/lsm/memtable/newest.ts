@@ -1,13 +1,11 @@
 /**
- * Where the newest version of each key of a memtable's `write` family lies, by the key's hash. A
- * descent through the tree touches some twenty nodes and strings that lie anywhere, which no cache
- * of the processor has where the memtable is large; this touches a bucket, and the value with its
- * key before it.
+ * A hash index of the newest version of each key in a memtable's `write` family. In a large
+ * memtable a descent through the tree misses the processor's cache on some twenty nodes and
+ * strings; the index touches one bucket, and the value with its key before it.
  *
- * Shared by all memtables that come of one another, as their arena is, but true of one of them
- * only: the one whose `moment` is that of the index. An edit takes the index with it when it
- * begins; who reads the memtable that it began with asks the tree from then on, and so does every
- * memtable that comes of a second edit of the same one.
+ * All versions of a memtable share this index, like their arena. It is valid only for the version
+ * whose `moment` equals its own. An edit takes the index over when it begins. Readers of the
+ * earlier version then search the tree, as do the versions that a second edit of it produces.
  *
  * It has the smallest key of each filter key that was ever put or deleted. When that is deleted its
  * neighbour is not known: the index is unsure until a smaller key is put, or the same again.

@@ -2,9 +2,9 @@
  * Lock checks for follower reads. The leader raises `max_ts` and checks its in-memory locks for
  * each read. The checks and their results travel as the note of the read index messages:
  *
- *   questions   [question, …], one for each read of the follower; nil where a read has none
- *   question    [timestamp, 0, [key, …]]  or  [timestamp, 1, start, end]
- *   verdicts    [lock or nil, …] in the same order; a lock is a `LockInfo` in its bytes
+ *   checks  [check, …], one for each read of the follower; nil where a read has none
+ *   check   [timestamp, 0, [key, …]]  or  [timestamp, 1, start, end]
+ *   locks   [lock or nil, …] in the same order; a lock is a `LockInfo` in its bytes
  *
  * Timestamps are bigints, keys encoded ones as one-byte strings. No bytes at all are a list of
  * nothing but nil.
@@ -27,26 +27,26 @@ import { MAX_REQUEST_FIELDS } from "../protocol/reader.ts";
 import { type Concurrency, conflictWith, raise } from "./concurrency.ts";
 
 /** A read that a follower is about to answer. */
-export interface Question {
+export interface LockCheck {
   readonly readTs: Timestamp;
   readonly footprint: Footprint;
 }
 
-type Questions = readonly (Question | undefined)[];
+type LockChecks = readonly (LockCheck | undefined)[];
 /** The lock that each read has to wait for, where there is one. */
-export type Verdicts = readonly (LockInfo | undefined)[];
+export type FoundLocks = readonly (LockInfo | undefined)[];
 
 const NO_LOCKS: ReadonlySet<bigint> = new Set();
 
 /** Runs on the leader: raises `max_ts` for each read and checks it against the in-memory locks. */
-export function answer(
+export function checkLocks(
   concurrency: Concurrency,
-  questions: Questions,
-): { readonly concurrency: Concurrency; readonly verdicts: Verdicts } {
+  checks: LockChecks,
+): { readonly concurrency: Concurrency; readonly locks: FoundLocks } {
   let raised = concurrency;
-  const verdicts = questions.map((question) => {
-    if (question === undefined) return undefined;
-    const { readTs, footprint } = question;
+  const locks = checks.map((check) => {
+    if (check === undefined) return undefined;
+    const { readTs, footprint } = check;
     if (readTs !== MAX_TIMESTAMP) raised = raise(raised, readTs);
     const snapshot: Snapshot = {
       readTs,
@@ -57,15 +57,15 @@ export function answer(
     const refusal = conflictWith(raised, snapshot, footprint, true);
     return refusal?.type === "locked" ? refusal.info : undefined;
   });
-  return { concurrency: raised, verdicts };
+  return { concurrency: raised, locks };
 }
 
-export function encodeQuestions(questions: Questions, wire: Wire): Uint8Array {
-  if (questions.every((question) => question === undefined)) return EMPTY_BYTES;
+export function encodeLockChecks(checks: LockChecks, wire: Wire): Uint8Array {
+  if (checks.every((check) => check === undefined)) return EMPTY_BYTES;
   return wire.encode(
-    questions.map((question) => {
-      if (question === undefined) return null;
-      const { readTs, footprint } = question;
+    checks.map((check) => {
+      if (check === undefined) return null;
+      const { readTs, footprint } = check;
       return footprint.type === "keys"
         ? [readTs, 0, footprint.keys]
         : [readTs, 1, footprint.range.start, footprint.range.end];
@@ -74,15 +74,15 @@ export function encodeQuestions(questions: Questions, wire: Wire): Uint8Array {
 }
 
 /** Undefined if the bytes are malformed. */
-export function decodeQuestions(note: Uint8Array, wire: Wire): Questions | undefined {
+export function decodeLockChecks(note: Uint8Array, wire: Wire): LockChecks | undefined {
   if (note.length === 0) return [];
   const decoded = wire.decodeWith(note, (value) =>
-    expectList(value, (item, what) => expectOptional(item, questionOf, what), "questions"),
+    expectList(value, (item, what) => expectOptional(item, lockCheckOf, what), "checks"),
   );
   return decoded.ok ? decoded.value : undefined;
 }
 
-function questionOf(value: unknown, what: string): Question {
+function lockCheckOf(value: unknown, what: string): LockCheck {
   if (!Array.isArray(value)) return malformed(`${what}: not a tuple`);
   const [readTs, kind, first, second] = value as readonly unknown[];
   const timestamp = expectTimestamp(readTs, "timestamp");
@@ -95,18 +95,16 @@ function questionOf(value: unknown, what: string): Question {
   return { readTs: timestamp, footprint: { type: "range", range } };
 }
 
-export function encodeVerdicts(verdicts: Verdicts, wire: Wire): Uint8Array {
-  if (verdicts.every((verdict) => verdict === undefined)) return EMPTY_BYTES;
-  return wire.encode(
-    verdicts.map((verdict) => (verdict === undefined ? null : LockInfo.encode(verdict))),
-  );
+export function encodeFoundLocks(locks: FoundLocks, wire: Wire): Uint8Array {
+  if (locks.every((lock) => lock === undefined)) return EMPTY_BYTES;
+  return wire.encode(locks.map((lock) => (lock === undefined ? null : LockInfo.encode(lock))));
 }
 
 /** Undefined if the bytes are malformed. */
-export function decodeVerdicts(note: Uint8Array, wire: Wire): Verdicts | undefined {
+export function decodeFoundLocks(note: Uint8Array, wire: Wire): FoundLocks | undefined {
   if (note.length === 0) return [];
   const decoded = wire.decodeWith(note, (value) =>
-    expectList(value, (item, what) => expectOptional(item, lockOf, what), "verdicts"),
+    expectList(value, (item, what) => expectOptional(item, lockOf, what), "locks"),
   );
   return decoded.ok ? decoded.value : undefined;
 }

@@ -1,21 +1,21 @@
 /**
- * What stays in memory when there is not room for all: a clock. Everything remembered stands on a
- * ring; a hand goes around, spares once what was used since it last came by, and takes the rest.
- * What was read only once, as by a long scan, is taken first.
+ * Cache eviction by the CLOCK algorithm. Entries form a ring; a hand goes around it, skips an entry
+ * once if it was used since the last pass, and evicts the others. Entries that were read only once,
+ * as by a long scan, go first.
  */
 import { assert } from "../../base/assert.ts";
 
-/** Something remembered. */
+/** A cache entry. */
 export interface Resident {
   /** Bytes of memory it takes. */
   readonly weight: number;
-  /** Set by whoever uses it again. */
+  /** Set on a cache hit. */
   used: boolean;
-  /** Its place on the ring, or -1. The clock's own. */
+  /** Its place on the ring, or -1. Only the ring writes it. */
   place: number;
 }
 
-export class Clock<R extends Resident> {
+export class EvictionRing<R extends Resident> {
   /** The sum of all weights. */
   weight = 0;
   private readonly ring: R[] = [];
@@ -23,7 +23,7 @@ export class Clock<R extends Resident> {
 
   add(resident: R): void {
     assert(resident.place < 0, "a resident enters once");
-    // At its end the hand has come around: who enters stands behind all others, not under it.
+    // Wrap the hand first, or the new entry would be the next victim.
     if (this.hand >= this.ring.length) this.hand = 0;
     resident.place = this.ring.length;
     this.ring.push(resident);
@@ -32,21 +32,21 @@ export class Clock<R extends Resident> {
 
   remove(resident: R): void {
     const { place } = resident;
-    assert(this.ring[place] === resident, "a resident stands where it believes to");
+    assert(this.ring[place] === resident, "a resident is at its recorded place");
     const last = this.ring.pop()!;
     if (last !== resident) {
       this.ring[place] = last;
       last.place = place;
     }
-    // The last has often just entered: behind the hand it has a whole round before it.
+    // The moved entry is often new. Behind the hand, it stays for a whole round.
     if (place === this.hand) this.hand += 1;
     resident.place = -1;
     this.weight -= resident.weight;
   }
 
-  /** The next one to go, which the caller removes. There is one. */
+  /** The next entry to evict; the caller removes it. */
   victim(): R {
-    assert(this.ring.length > 0, "only what stands on the ring can go");
+    assert(this.ring.length > 0, "the ring is not empty");
     for (;;) {
       if (this.hand >= this.ring.length) this.hand = 0;
       const resident = this.ring[this.hand]!;

@@ -1,9 +1,9 @@
 /**
- * The tables made of a region for followers that need a snapshot: of one instant, shared by all who
- * ask while they are new enough, and released when nobody does any more.
+ * Generates a region's snapshot: tables of one applied index, shared by all followers that need a
+ * snapshot while it is recent enough, and released when none does.
  *
- * They are ordered behind a freeze, so that what is applied by then is in them; the store does both
- * at the end of a turn.
+ * At the end of a step the store freezes the memtable and then starts the storage's `extract` job,
+ * so the tables hold everything that was applied by then.
  */
 import { assert } from "../../base/assert.ts";
 import type { LogIndex, Ticket } from "../../base/ids.ts";
@@ -14,19 +14,24 @@ import type { ApplyState, ExtractJob, JobFailure } from "../../storage/lsm/types
 import type { TableMeta } from "../../storage/table/types.ts";
 import { configurationOf, epochOf, peerById } from "../descriptor.ts";
 import { decodeMeta } from "../meta.ts";
-import { type Extraction, type OutgoingSnapshot, type Replica, withReplica } from "../replica.ts";
+import {
+  type SnapshotGeneration,
+  type OutgoingSnapshot,
+  type Replica,
+  withReplica,
+} from "../replica.ts";
 import { holdsOwnRange, type SnapshotHead } from "./head.ts";
 import { freeSendSlots } from "./limit.ts";
 import type { Turn } from "../turn.ts";
 import { noteSnapshotFailure } from "./failure.ts";
 
-/** A replica, and what its Raft group must hear of transfers that have ended. */
+/** A replica, and the Raft inputs that report its finished transfers. */
 export interface Sent {
   readonly replica: Replica;
   readonly inputs: readonly RaftInput[];
 }
 
-/** What Raft hears of a transfer that has ended. */
+/** Reports the end of a transfer to Raft. */
 export const ended = ({ to, atLeast, sending }: OutgoingSnapshot, ok: boolean): RaftInput => ({
   type: "snapshot_sent",
   peer: to,
@@ -37,41 +42,41 @@ export const ended = ({ to, atLeast, sending }: OutgoingSnapshot, ok: boolean): 
 /** How long made tables are kept for the next follower, in milliseconds. */
 const KEPT_MS = 10_000;
 
-/** Wants tables where a transfer waits for some, and releases those that nobody needs. */
-export function pursueExtraction(turn: Turn, replica: Replica): Replica {
-  const { extraction, outgoing } = replica;
+/** Requests a snapshot if a transfer waits for one, and releases an unused one. */
+export function advanceGeneration(turn: Turn, replica: Replica): Replica {
+  const { generation, outgoing } = replica;
   const now = turn.now.monotonicMs;
   const isUsed = outgoing.some(({ sending }) => sending !== undefined);
   const waiting = outgoing.filter(({ sending }) => sending === undefined);
-  if (extraction === undefined) {
+  if (generation === undefined) {
     const { region, applied } = replica;
     if (!waiting.some((snapshot) => isEnoughFor(snapshot, region, applied))) return replica;
     if (freeSendSlots(turn) <= 0) return replica;
     turn.wantsFreeze = true;
     const index = applied;
-    return withExtraction(replica, { ticket: undefined, index, made: undefined, usedAt: now });
+    return withGeneration(replica, { ticket: undefined, index, made: undefined, usedAt: now });
   }
-  const { made, ticket } = extraction;
+  const { made, ticket } = generation;
   if (made === undefined) {
     if (ticket === undefined) turn.wantsFreeze = true;
     return replica;
   }
-  if (isUsed) return extraction.usedAt === now ? replica : used(replica, extraction, now);
+  if (isUsed) return generation.usedAt === now ? replica : used(replica, generation, now);
   const { index } = made.metadata;
   const isRecent = isUsable(replica, made);
   if (isRecent && waiting.some((snapshot) => isEnoughFor(snapshot, made.region, index))) {
-    return used(replica, extraction, now);
+    return used(replica, generation, now);
   }
   // Kept tables keep the region awake, in a slot that a queued replica waits for.
   const keptMs = turn.replicas.activity.queued.size > 0 ? 0 : KEPT_MS;
-  if (isRecent && waiting.length === 0 && now - extraction.usedAt < keptMs) return replica;
+  if (isRecent && waiting.length === 0 && now - generation.usedAt < keptMs) return replica;
   if (ticket !== undefined) turn.tree.release(ticket);
-  return pursueExtraction(turn, withExtraction(replica, undefined));
+  return advanceGeneration(turn, withGeneration(replica, undefined));
 }
 
 /**
- * Whether tables made before are of use to a transfer that begins now: who takes them must be able
- * to go on with what is in the log, and may have the regions that were split off since.
+ * Whether a new transfer can use an earlier snapshot. The log must continue from its index, and the
+ * range must be unchanged: the receiver may have the regions that were split off since.
  */
 export const isUsable = ({ raft, region }: Replica, made: SnapshotHead): boolean =>
   made.metadata.index + 1 >= firstIndex(raft) &&
@@ -85,29 +90,29 @@ export const isEnoughFor = (
   index: LogIndex,
 ): boolean => index >= atLeast && peerById(region, to) !== undefined;
 
-const used = (replica: Replica, extraction: Extraction, now: number): Replica =>
-  withExtraction(replica, { ...extraction, usedAt: now });
+const used = (replica: Replica, generation: SnapshotGeneration, now: number): Replica =>
+  withGeneration(replica, { ...generation, usedAt: now });
 
-const withExtraction = (replica: Replica, extraction: Extraction | undefined): Replica =>
-  withReplica(replica, { extraction });
+const withGeneration = (replica: Replica, generation: SnapshotGeneration | undefined): Replica =>
+  withReplica(replica, { generation });
 
-/** The tables have been ordered under this ticket. */
-export function ordered(replica: Replica, ticket: Ticket): Replica {
-  const { extraction } = replica;
-  assert(extraction !== undefined && extraction.ticket === undefined, "tables are ordered once");
-  return withExtraction(replica, { ...extraction, ticket, index: replica.applied });
+/** Records the ticket of the job that generates the tables. */
+export function withGenerationTicket(replica: Replica, ticket: Ticket): Replica {
+  const { generation } = replica;
+  assert(generation !== undefined && generation.ticket === undefined, "a generation starts once");
+  return withGeneration(replica, { ...generation, ticket, index: replica.applied });
 }
 
-/** The tables are there, as of `applyState`. */
-export function onExtracted(
+/** The job has written the tables, as of `applyState`. */
+export function onGenerated(
   turn: Turn,
   replica: Replica,
   applyState: ApplyState,
   tables: readonly TableMeta[],
   source?: ExtractJob,
 ): Replica {
-  const { extraction } = replica;
-  assert(extraction?.ticket !== undefined, "what was made had been ordered");
+  const { generation } = replica;
+  assert(generation?.ticket !== undefined, "the generation was started");
   const meta = decodeMeta(applyState.meta, turn.wire);
   assert(meta.type === "replica", "tables are made of a region");
   const { region } = meta;
@@ -122,25 +127,25 @@ export function onExtracted(
     merge: meta.merge,
   };
   const usedAt = turn.now.monotonicMs;
-  return withExtraction(replica, { ...extraction, made, source, usedAt });
+  return withGeneration(replica, { ...generation, made, source, usedAt });
 }
 
-/** The tables could not be made: who waits for them asks again. */
-export function onExtractFailed(turn: Turn, replica: Replica, failure: JobFailure): Sent {
+/** Fails the waiting transfers; Raft requests them again. */
+export function onGenerationFailed(turn: Turn, replica: Replica, failure: JobFailure): Sent {
   if (failure.damage !== undefined) turn.damage.push(failure.damage);
   noteSnapshotFailure(
     turn,
     replica,
     `its tables cannot be made: ${failure.reason}, ${failure.detail}`,
   );
-  return endAll(withExtraction(replica, undefined));
+  return endAll(withGeneration(replica, undefined));
 }
 
-/** The tables are given up, and with them all transfers. */
-export function withoutExtraction(turn: Turn, replica: Replica): Sent {
-  const ticket = replica.extraction?.ticket;
+/** Releases the tables and fails all transfers. */
+export function cancelGeneration(turn: Turn, replica: Replica): Sent {
+  const ticket = replica.generation?.ticket;
   if (ticket !== undefined) turn.tree.release(ticket);
-  return endAll(withExtraction(replica, undefined));
+  return endAll(withGeneration(replica, undefined));
 }
 
 /** Ends all transfers without success. */
