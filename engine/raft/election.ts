@@ -94,8 +94,8 @@ function campaign(turn: Turn, transfer: number | undefined): void {
 /** A member without data leads only where no equal log is elsewhere. */
 const LAST_PRIORITY = -(2 ** 31);
 
-const ownPriority = ({ lacking, config }: Draft): number =>
-  lacking ? LAST_PRIORITY : config.priority;
+const ownPriority = ({ dataLost, config }: Draft): number =>
+  dataLost ? LAST_PRIORITY : config.priority;
 
 function voters(draft: Draft): readonly PeerId[] {
   const { configuration } = inForce(draft.history);

@@ -96,7 +96,7 @@ export function onHeartbeatRequest(turn: Turn, from: PeerId, m: HeartbeatRequest
   // A log from an older copy may end in entries of an earlier term that were overwritten since.
   if (draft.log.lastTerm === m.term) commitTo(turn, m.commit);
   send(turn, from, { type: "heartbeat_response", term: draft.term, sentAt, round });
-  if (draft.lacking) askForSnapshot(turn, from);
+  if (draft.dataLost) askForSnapshot(turn, from);
 }
 
 /**

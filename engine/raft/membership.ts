@@ -11,7 +11,7 @@ import { createWire } from "../base/wire.ts";
 import { encodeConfigurationEntry } from "./codec.ts";
 import { changed, inForce, isJoint, isVoter } from "./configuration.ts";
 import { sendStamp } from "./lease.ts";
-import { isLacking, type Progress } from "./progress.ts";
+import { hasLostData, type Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import { NOBODY, becomeFollower } from "./roles.ts";
 import { send } from "./turn.ts";
@@ -79,11 +79,11 @@ function isHeard({ draft, now }: Turn, next: Configuration): boolean {
  * may lead do, the group is out of service until a learner is promoted (`promoteHeir`).
  */
 function hasWhole({ draft, now }: Turn, next: Configuration): boolean {
-  const { config, lacking, peers } = draft;
+  const { config, dataLost, peers } = draft;
   const isWhole = (voter: PeerId): boolean => {
-    if (voter === config.id) return !lacking;
+    if (voter === config.id) return !dataLost;
     const known = peers.find(({ peer }) => peer === voter);
-    return known === undefined || !isLacking(known, now, config.electionMs);
+    return known === undefined || !hasLostData(known, now, config.electionMs);
   };
   return next.voters.some(isWhole);
 }
@@ -113,11 +113,11 @@ const isSettled = ({ commit, history, termStart }: Draft): boolean =>
  */
 export function promoteHeir(turn: Turn): void {
   const { draft, now } = turn;
-  if (!draft.lacking || draft.transfer !== undefined || !isSettled(draft)) return;
+  if (!draft.dataLost || draft.transfer !== undefined || !isSettled(draft)) return;
   const { electionMs } = draft.config;
   const { configuration } = inForce(draft.history);
   const isWhole = (peer: Progress): boolean =>
-    now - peer.heardMs < electionMs && !isLacking(peer, now, electionMs);
+    now - peer.heardMs < electionMs && !hasLostData(peer, now, electionMs);
   const whole = draft.peers.filter(isWhole);
   if (whole.some(({ peer }) => isVoter(configuration, peer))) return;
   const heir = whole.find(({ matched }) => matched >= draft.commit);

@@ -38,7 +38,7 @@ export interface Progress {
   /** The latest read-index round that the member has confirmed. */
   readonly round: number;
   /** When the member last said that it has lost its data, on the leader's clock. */
-  readonly lackingMs: number;
+  readonly dataLostMs: number;
 }
 
 /** A `Progress` that belongs to the current step alone. */
@@ -63,7 +63,7 @@ export function newProgress(peer: PeerId, next: LogIndex, nowMs: number): Mutabl
     heardMs: nowMs,
     echoedMs: NEVER_MS,
     round: 0,
-    lackingMs: NEVER_MS,
+    dataLostMs: NEVER_MS,
   };
 }
 
@@ -83,15 +83,15 @@ export function copyProgress(progress: Progress): MutableProgress {
     heardMs: progress.heardMs,
     echoedMs: progress.echoedMs,
     round: progress.round,
-    lackingMs: progress.lackingMs,
+    dataLostMs: progress.dataLostMs,
   };
 }
 
 /**
  * Whether the member has lost its data: it says so with every heartbeat, until it has a snapshot.
  */
-export const isLacking = ({ lackingMs }: Progress, nowMs: number, electionMs: number): boolean =>
-  nowMs - lackingMs < electionMs;
+export const hasLostData = ({ dataLostMs }: Progress, nowMs: number, electionMs: number): boolean =>
+  nowMs - dataLostMs < electionMs;
 
 /** Whether no append has yet told the member, which takes any, that entries up to there count. */
 export const lacksCommit = ({ state, commitSent }: Progress, commit: LogIndex): boolean =>

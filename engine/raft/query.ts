@@ -47,7 +47,7 @@ export const quorumActive = (state: RaftState, nowMs: number): boolean =>
   state.role === "leader" && nowMs - quorumHeardMs(state, nowMs) < state.config.electionMs;
 
 /** Whether the member's data is lost and a snapshot asked for. */
-export const isLacking = (state: RaftState): boolean => state.lacking;
+export const hasLostData = (state: RaftState): boolean => state.dataLost;
 
 /** What a leader knows of another member. */
 export interface PeerProgress {
@@ -59,16 +59,18 @@ export interface PeerProgress {
   /** Least index of the snapshot it is waiting for. */
   readonly pendingSnapshot: LogIndex | undefined;
   /** When it last said that it has lost its data, on the same clock. */
-  readonly lackingMs: number;
+  readonly dataLostMs: number;
 }
 
 /** Leader: all other members in ascending order. Else empty. */
 export function progress(state: RaftState): readonly PeerProgress[] {
-  return state.peers.map(({ peer, matched, heardMs, lackingMs, state: kind, pendingSnapshot }) => ({
-    peer,
-    matched,
-    heardMs,
-    pendingSnapshot: kind === "snapshot" ? pendingSnapshot : undefined,
-    lackingMs,
-  }));
+  return state.peers.map(
+    ({ peer, matched, heardMs, dataLostMs, state: kind, pendingSnapshot }) => ({
+      peer,
+      matched,
+      heardMs,
+      pendingSnapshot: kind === "snapshot" ? pendingSnapshot : undefined,
+      dataLostMs,
+    }),
+  );
 }

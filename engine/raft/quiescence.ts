@@ -17,7 +17,7 @@ export function isQuiescent(state: RaftState): boolean {
     reads.waiting.length + reads.rounds.length + reads.forwarded.length === 0 &&
     state.transfer === undefined &&
     state.restoring === undefined &&
-    !state.lacking
+    !state.dataLost
   );
 }
 

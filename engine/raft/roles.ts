@@ -61,7 +61,7 @@ export function heardLeader(turn: Turn, leader: PeerId, sentAt: number): void {
   if (draft.role !== "follower" || draft.leader !== leader) {
     becomeFollower(turn, draft.term, leader);
     // Before any other answer, so that a leader without data does not hand over to this member.
-    if (draft.lacking) askForSnapshot(turn, leader);
+    if (draft.dataLost) askForSnapshot(turn, leader);
   }
   draft.electionAtMs = now + draft.timeoutMs;
   draft.heardMs = now;

@@ -26,7 +26,7 @@ export function onSnapshot(turn: Turn, from: PeerId, m: SnapshotMessage): void {
   const { index, term } = metadata;
   // One at a time; the leader offers again what is still needed then.
   if (draft.restoring !== undefined) return;
-  if (draft.lacking && index >= draft.applied) {
+  if (draft.dataLost && index >= draft.applied) {
     install(turn, metadata);
     accept(turn, from, index, progress.NEVER_MS);
     return;
@@ -50,7 +50,7 @@ export function onSnapshotReceived(turn: Turn, metadata: SnapshotMetadata): void
   const { draft } = turn;
   const { index, term } = metadata;
   const isNews = index > draft.commit && logs.termAt(draft.log, index) !== term;
-  const isOfUse = draft.lacking ? index >= draft.applied : isNews;
+  const isOfUse = draft.dataLost ? index >= draft.applied : isNews;
   if (!isOfUse || draft.restoring !== undefined) return;
   if (conflictsWithCommitted(draft, metadata)) return;
   // It leads only because nobody else has the data either.
@@ -71,7 +71,7 @@ function install(turn: Turn, metadata: SnapshotMetadata): void {
   const later = agrees ? draft.history.filter((placed) => placed.index > index) : [];
   draft.history = [{ index, configuration }, ...later];
   draft.commit = maxIndex(draft.commit, index);
-  draft.lacking = false;
+  draft.dataLost = false;
   distrust(turn, draft.applied);
   const hardState = currentHardState(turn);
   const { last } = draft.log;
@@ -90,8 +90,8 @@ const NO_ENTRIES: readonly Entry[] = [];
  */
 export function onRequestSnapshot(turn: Turn): void {
   const { draft } = turn;
-  if (draft.lacking) return;
-  draft.lacking = true;
+  if (draft.dataLost) return;
+  draft.dataLost = true;
   // The snapshots that it was sending have ended with its data.
   for (const { peer } of draft.peers) onSnapshotSent(turn, peer, draft.log.base, false);
   if (draft.role === "leader") handOff(turn);
@@ -104,7 +104,7 @@ export function onSnapshotRequest(turn: Turn, from: PeerId, m: SnapshotRequest):
   if (draft.role !== "leader" || at < 0) return;
   const peer = editPeer(turn, at);
   peer.heardMs = now;
-  peer.lackingMs = now;
+  peer.dataLostMs = now;
   turn.effects.push({ type: "send_snapshot", to: from, atLeast: m.index });
 }
 
@@ -116,7 +116,7 @@ export function onSnapshotSent(turn: Turn, from: PeerId, index: LogIndex, ok: bo
   const peer = editPeer(turn, at);
   // A leader without data has no snapshot to offer, whose answer would tell it that the member has
   // got some elsewhere, from a split or an earlier leader. It asks with its first entry instead.
-  const assumed = draft.lacking ? draft.log.base : peer.matched;
+  const assumed = draft.dataLost ? draft.log.base : peer.matched;
   progress.becomeProbe(peer, nextIndex(ok ? index : assumed));
   // Not before the next heartbeat's answer: by then it has installed it, or can take another.
   peer.waiting = true;

@@ -148,7 +148,7 @@ function member(
     durableHardState: hardState,
     held: [],
     restoring: undefined,
-    lacking: false,
+    dataLost: false,
     prng: low.prng,
     electionAtMs: nowMs + (isAlone ? config.heartbeatMs : timeoutMs),
     timeoutMs,

@@ -59,7 +59,7 @@ export interface RaftState {
    * The state machine's data is lost, and a snapshot has been asked for. Log and votes are whole,
    * so the member still replicates and votes; but it applies nothing, and leads only if it must.
    */
-  readonly lacking: boolean;
+  readonly dataLost: boolean;
 
   /** Draws the election timeouts. */
   readonly prng: Prng;
@@ -195,7 +195,7 @@ export function draftOf(state: RaftState): Draft {
     durableHardState: state.durableHardState,
     held: state.held,
     restoring: state.restoring,
-    lacking: state.lacking,
+    dataLost: state.dataLost,
     prng: state.prng,
     electionAtMs: state.electionAtMs,
     timeoutMs: state.timeoutMs,

@@ -10,7 +10,7 @@ import type { TimeoutNow } from "./types.ts";
 import { assert } from "../base/assert.ts";
 import { inForce, isVoter } from "./configuration.ts";
 import { isQuiet } from "./lease.ts";
-import { NEVER_MS, isLacking } from "./progress.ts";
+import { NEVER_MS, hasLostData } from "./progress.ts";
 import { placeOf, send } from "./turn.ts";
 
 /** The driver wants `to` to lead. Ignored where it cannot, or leads already. */
@@ -20,7 +20,7 @@ export function onTransfer(turn: Turn, to: PeerId): void {
   if (!isVoter(inForce(draft.history).configuration, to)) return;
   if (draft.transfer?.to === to) return;
   // It could not serve anybody.
-  if (isLacking(draft.peers[placeOf(turn, to)]!, now, draft.config.electionMs)) return;
+  if (hasLostData(draft.peers[placeOf(turn, to)]!, now, draft.config.electionMs)) return;
   draft.transfer = { to, fencedMs: now };
   turn.flush = true;
   const target = draft.peers[placeOf(turn, to)]!;
@@ -37,7 +37,7 @@ export function handOff(turn: Turn): void {
   const { configuration } = inForce(draft.history);
   let best: Progress | undefined;
   for (const peer of draft.peers) {
-    if (!isVoter(configuration, peer.peer) || isLacking(peer, now, electionMs)) continue;
+    if (!isVoter(configuration, peer.peer) || hasLostData(peer, now, electionMs)) continue;
     // One that has answered this leader has also said whether it lacks its data.
     if (now - peer.heardMs >= electionMs || peer.echoedMs === NEVER_MS) continue;
     if (best === undefined || peer.matched > best.matched) best = peer;
@@ -64,7 +64,7 @@ export function continueTransfer(turn: Turn): void {
   }
   if (draft.transfer === undefined) {
     watchDisk(turn);
-    if (isHeldUp(turn) || draft.lacking) handOff(turn);
+    if (isHeldUp(turn) || draft.dataLost) handOff(turn);
     return;
   }
   const at = placeOf(turn, draft.transfer.to);
@@ -76,8 +76,8 @@ export function continueTransfer(turn: Turn): void {
  * read-index rounds must then not postpone it, or steady reads would do so forever.
  */
 export function needsHeartbeatTick(turn: Turn): boolean {
-  const { transfer, lacking, durable, commit } = turn.draft;
-  return transfer !== undefined || lacking || (durable < commit && isHeldUp(turn));
+  const { transfer, dataLost, durable, commit } = turn.draft;
+  return transfer !== undefined || dataLost || (durable < commit && isHeldUp(turn));
 }
 
 /** Keeps since when the disk has taken nothing, though others have more that is committed. */

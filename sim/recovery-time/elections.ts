@@ -98,7 +98,7 @@ const isRunning = ({ state }: Machine): boolean => state !== undefined;
 function lacksLeader(members: readonly RaftState[]): boolean {
   if (members.some((raft) => raft.role === "leader" && raft.commit >= raft.termStart)) return false;
   const hasMajority = (voters: readonly number[]): boolean =>
-    2 * members.filter(({ config, lacking }) => !lacking && voters.includes(config.id)).length >
+    2 * members.filter(({ config, dataLost }) => !dataLost && voters.includes(config.id)).length >
     voters.length;
   return (
     members.length > 0 &&

@@ -65,7 +65,7 @@ function memberCode({ machine }: Member, raft: RaftState, furthest: Furthest): n
     (raft.commit < furthest.commit ? 1 : 0) |
     (raft.transfer === undefined ? 0 : 2) |
     (raft.restoring === undefined ? 0 : 4) |
-    (raft.lacking ? 8 : 0) |
+    (raft.dataLost ? 8 : 0) |
     (isJoint(configuration) ? 16 : 0) |
     (configuration.learners.includes(raft.config.id) ? 32 : 0) |
     (configuration.voters.length << 6);

@@ -28,7 +28,7 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
   }),
   found("unprobed-copy", "a leader without data probes no member that has some", "lost-quorums", {
     file: "engine/raft/snapshot.ts",
-    find: "draft.lacking ? draft.log.base : peer.matched;",
+    find: "draft.dataLost ? draft.log.base : peer.matched;",
     replace: "peer.matched;",
   }),
   found("wide-snapshot", "a snapshot holds more than its region's range", "late-handovers", {

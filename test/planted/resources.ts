@@ -10,8 +10,8 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/raft/transfer.ts",
-        find: "return transfer !== undefined || lacking ||",
-        replace: "return (transfer === undefined && lacking) ||",
+        find: "return transfer !== undefined || dataLost ||",
+        replace: "return (transfer === undefined && dataLost) ||",
       },
     ],
     scenarios: ["steady-reads"],

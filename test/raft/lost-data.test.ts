@@ -67,7 +67,7 @@ test("a snapshot at what it has applied replaces the data and keeps the entries 
     order?.entries.map(({ index }) => index),
     [4, 5],
   );
-  is(member.state.lacking, false);
+  is(member.state.dataLost, false);
   member.finish();
   equal([member.state.log.base, member.state.log.last, member.state.durable], [3, 5, 5]);
   member.receive(2, append(1, [5, 1], [], 5));
@@ -89,7 +89,7 @@ test("a snapshot that is here is taken without being offered, but only by who ne
     order?.entries.map(({ index }) => index),
     [4, 5],
   );
-  is(member.state.lacking, false);
+  is(member.state.dataLost, false);
   const late = follower();
   late.input({ type: "snapshot_received", metadata: { ...at(9, 1), configuration } });
   is(late.took("restore").length, 1);
@@ -114,7 +114,7 @@ test("a snapshot before what it has applied is not enough", () => {
   const metadata = { ...at(2, 1), configuration };
   member.receive(2, { type: "snapshot", term: Term(1), metadata });
   is(member.took("restore").length, 0);
-  is(member.state.lacking, true);
+  is(member.state.dataLost, true);
 });
 
 test("a member that loses its data again while a snapshot is installed asks for another", () => {
@@ -204,12 +204,12 @@ test("a leader without data hands over to a voter that is to go, where nobody el
 });
 
 /** A leader without data, after so many heartbeats that all members have answered. */
-function afterLoss(members: Configuration, lacking: readonly number[], beats: number): Member {
+function afterLoss(members: Configuration, dataLost: readonly number[], beats: number): Member {
   const leader = leaderWith({ configuration: members, log: [[1, "a"]] });
   leader.input({ type: "request_snapshot" });
   for (let beat = 0; beat < beats; beat++) {
     const { term, peers, log, config } = leader.state;
-    for (const peer of lacking) {
+    for (const peer of dataLost) {
       leader.receive(peer, { type: "snapshot_request", term, index: LogIndex(1) });
     }
     for (const { peer } of peers) leader.receive(peer, accepted(term, log.last));
@@ -278,7 +278,7 @@ test("a member that lost its data and crashes asks again", () => {
   group.crash(1);
   group.restart(1);
   group.run(4000);
-  is(group.state(1).lacking, false);
+  is(group.state(1).dataLost, false);
   is(group.log(1), "0");
 });
 

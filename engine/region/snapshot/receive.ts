@@ -7,7 +7,7 @@
  */
 import { crc32 } from "../../base/checksum.ts";
 import type { LogIndex, PeerId, StoreId, Ticket } from "../../base/ids.ts";
-import { committed, isLacking } from "../../raft/query.ts";
+import { committed, hasLostData } from "../../raft/query.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
 import { tableFile } from "../../storage/table/file.ts";
 import { isWellFormed, peerById } from "../descriptor.ts";
@@ -31,7 +31,7 @@ export function onChunk(
     acknowledge(turn, replica, chunk, from, status, next);
   if (!isWanted(replica, chunk.index)) {
     // Who has taken a snapshot unasked must not be sent another one for ever.
-    answer(isLacking(replica.raft) ? "refused" : "done", 0);
+    answer(hasLostData(replica.raft) ? "refused" : "done", 0);
     return replica;
   }
   const { incoming } = replica;
@@ -79,7 +79,7 @@ function acknowledge(
 
 /** Whether the replica can use a snapshot at this index. One without data can use its own. */
 const isWanted = ({ raft, applied }: Replica, index: LogIndex): boolean =>
-  isLacking(raft) ? index >= applied : index > committed(raft);
+  hasLostData(raft) ? index >= applied : index > committed(raft);
 
 /** Whether all of the snapshot is here already, by whatever transfer. */
 const isComplete = (incoming: IncomingSnapshot, chunk: SnapshotChunk): boolean =>

@@ -5,7 +5,7 @@
 import { idKey } from "../../base/big-endian.ts";
 import type { PeerId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
-import { isLacking } from "../../raft/progress.ts";
+import { hasLostData } from "../../raft/progress.ts";
 import { configuration, isLeader, quorumActive } from "../../raft/query.ts";
 import { drive } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
@@ -69,7 +69,7 @@ function targetsOf({ now, config }: DrainTurn, { raft }: Replica): readonly Peer
       configuration(raft).voters.includes(peer.peer) &&
       peer.state === "replicate" &&
       now.monotonicMs - peer.heardMs < electionMs &&
-      !isLacking(peer, now.monotonicMs, electionMs),
+      !hasLostData(peer, now.monotonicMs, electionMs),
   );
   const current = live.filter(
     ({ peer, matched }) => matched >= raft.commit || peer === raft.transfer?.to,

@@ -141,9 +141,9 @@ export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
           ...(replica.damaged === undefined ? [] : [replica.peer]),
           ...others
             .filter(
-              ({ matched, lackingMs }) =>
+              ({ matched, dataLostMs }) =>
                 matched + 1 < firstIndex(replica.raft) ||
-                now - lackingMs < turn.config.raft.electionMs,
+                now - dataLostMs < turn.config.raft.electionMs,
             )
             .flatMap(({ peer }) => known(peer)),
         ],

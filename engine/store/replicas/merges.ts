@@ -55,10 +55,10 @@ const hasEpochOf = ({ region }: Replica, other: Region): boolean =>
 function arePeersCurrent({ now, config }: ReplicasTurn, { raft }: Replica): boolean {
   const needed = Math.max(lastIndex(raft) - MAX_LOG_GAP, firstIndex(raft) - 1);
   return progress(raft).every(
-    ({ matched, heardMs, lackingMs }) =>
+    ({ matched, heardMs, dataLostMs }) =>
       matched >= needed &&
       now.monotonicMs - heardMs < config.raft.electionMs &&
-      now.monotonicMs - lackingMs >= config.raft.electionMs,
+      now.monotonicMs - dataLostMs >= config.raft.electionMs,
   );
 }
 

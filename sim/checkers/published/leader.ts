@@ -99,11 +99,11 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
       return "restarts the timeout of a leader transfer";
   }
   if (transfer === undefined) return undefined;
-  const lackingMs = before.peers.find(({ peer }) => peer === transfer.to)?.lackingMs ?? -Infinity;
-  if (step.nowMs - lackingMs < config.electionMs)
+  const dataLostMs = before.peers.find(({ peer }) => peer === transfer.to)?.dataLostMs ?? -Infinity;
+  if (step.nowMs - dataLostMs < config.electionMs)
     return `transfers to peer ${transfer.to}, which has lost its data`;
   const [input] = step.inputs;
-  const isHealthy = !after.lacking && before.durable >= before.commit;
+  const isHealthy = !after.dataLost && before.durable >= before.commit;
   if (
     "pd" in step.after &&
     step.after.pd.stoppingSince === undefined &&

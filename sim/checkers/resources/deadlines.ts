@@ -112,7 +112,7 @@ function* overdueInReplica(
   else if (
     applied < raft.log.last ||
     raft.leader === 0 ||
-    raft.lacking ||
+    raft.dataLost ||
     raft.transfer !== undefined
   ) {
     yield `a hibernating peer with Raft work after entry ${applied}`;

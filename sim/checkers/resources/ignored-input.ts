@@ -58,7 +58,7 @@ function followerProblem(
     }
     case "snapshot": {
       const { index } = message.metadata;
-      const isNeeded = after.commit < index || (after.lacking && index >= after.applied);
+      const isNeeded = after.commit < index || (after.dataLost && index >= after.applied);
       return isNeeded && after.restoring === undefined
         ? "does not install a complete snapshot"
         : undefined;
@@ -78,7 +78,7 @@ function leaderProblem(peer: PeerStep, from: number, message: RaftMessage): Prob
   const progress = after.peers.find((one) => one.peer === from);
   if (old === undefined || progress === undefined) return undefined;
   if (message.type === "snapshot_request")
-    return progress.lackingMs < step.nowMs ? "does not note the loss of data" : undefined;
+    return progress.dataLostMs < step.nowMs ? "does not note the loss of data" : undefined;
   if (message.type !== "append_response" && message.type !== "heartbeat_response") return undefined;
   if (progress.heardMs < step.nowMs) return "does not note the contact";
   if (progress.echoedMs < message.sentAt && message.sentAt <= step.nowMs)
@@ -104,7 +104,7 @@ function responseProblem(
     if (!isCurrent)
       return progress.next < old.next ? "lowers its next index for an old probe" : undefined;
     const limit = Math.max(old.matched + 1, Math.min(index, hintIndex + 1));
-    return progress.next > limit && !after.lacking ? "does not lower its next index" : undefined;
+    return progress.next > limit && !after.dataLost ? "does not lower its next index" : undefined;
   }
   if (progress.matched < index) return "does not raise its match index";
   if (progress.state === "snapshot" && index >= after.log.base) return "still waits for a snapshot";
@@ -117,7 +117,7 @@ function responseProblem(
 /** At a heartbeat, a leader without data transfers to a live voter that has its own. */
 function handOverProblem({ step: { nowMs }, before, after }: PeerStep): Problem {
   if (
-    !before.lacking ||
+    !before.dataLost ||
     before.heartbeatAtMs === after.heartbeatAtMs ||
     nowMs < before.heartbeatAtMs
   )
@@ -126,8 +126,8 @@ function handOverProblem({ step: { nowMs }, before, after }: PeerStep): Problem 
   const { voters } = before.history.at(-1)!.configuration;
   const sinceMs = nowMs - after.config.electionMs;
   const successor = before.peers.find(
-    ({ peer, heardMs, echoedMs, lackingMs }) =>
-      voters.includes(peer) && Math.min(heardMs, echoedMs) > sinceMs && lackingMs < sinceMs,
+    ({ peer, heardMs, echoedMs, dataLostMs }) =>
+      voters.includes(peer) && Math.min(heardMs, echoedMs) > sinceMs && dataLostMs < sinceMs,
   );
   return successor && `leads without data although peer ${successor.peer} could`;
 }

@@ -77,7 +77,7 @@ function needlessRestore({ step, before, after }: PeerStep, index: LogIndex): Pr
   if (step.inputs.length > 1) return undefined;
   if (before.restoring !== undefined && before.restoring.ticket > after.durableTicket)
     return "installs two snapshots at once";
-  const hasEntry = !before.lacking && termAt(before.log, index) === after.log.baseTerm;
+  const hasEntry = !before.dataLost && termAt(before.log, index) === after.log.baseTerm;
   return hasEntry ? `installs a snapshot at entry ${index}, which its log has` : undefined;
 }
 
@@ -151,5 +151,5 @@ function transitionProblem(
     message?.type === "append_response" &&
     message.index <= old.matched &&
     old.matched >= after.log.base;
-  return isStale && !after.lacking ? "goes back to probing after a stale response" : undefined;
+  return isStale && !after.dataLost ? "goes back to probing after a stale response" : undefined;
 }

@@ -105,7 +105,7 @@ function receiverProblem(
     if (incoming.attempt === old?.attempt) return undefined;
     if (old?.complete === true && old.index === incoming.index)
       return "receives a complete snapshot again";
-    return !raft.lacking && incoming.index <= raft.commit
+    return !raft.dataLost && incoming.index <= raft.commit
       ? "receives a snapshot that it does not need"
       : undefined;
   }
