@@ -9,6 +9,7 @@ import {
 } from "../../engine/placement/recovery/consent.ts";
 import {
   type Survey,
+  heldAtLevel,
   joinPages,
   rebuildCatalog,
   surveyOf,
@@ -42,7 +43,7 @@ export function addRecoverPd(ctl: Command): void {
     .option("--allow-missing-stores", "continue although stores with replicas are not named")
     .option(
       "--raise-feature-level",
-      "accept stores at feature level 1; release 0.1.0 cannot run afterwards",
+      "accept a higher feature level than the stores had; older releases cannot join afterwards",
     )
     .option("--alloc-id <id>", "issue only ids above this one", below(52))
     .option("--min-timestamp <ts>", "issue only timestamps above this one", below(62))
@@ -77,7 +78,8 @@ async function recoverPd(flags: RecoverFlags): Promise<void> {
     const mismatch = identityProblem(sources, inventories);
     if (mismatch !== undefined) refuse(mismatch);
     const survey = surveyOf(inventories);
-    const risk = missingConsent(flags, inventories, survey);
+    const { level } = await pdRequest<{ level: number }>(connection, "/pd/api/v1/feature-level");
+    const risk = missingConsent(flags, inventories, survey, level);
     if (risk !== undefined) refuse(risk);
     if (!survey.isSynced) {
       process.stderr.write("scanning the stores for their newest timestamps\n");
@@ -91,7 +93,7 @@ async function recoverPd(flags: RecoverFlags): Promise<void> {
       id: Number(flags.allocId ?? 0n) + 1,
       ms: physicalOf(Timestamp(flags.minTimestamp ?? 0n)),
     };
-    const rebuilt = rebuildCatalog(inventories, survey, floor);
+    const rebuilt = heldAtLevel(rebuildCatalog(inventories, survey, floor), level);
     const body = { catalog: Buffer.from(RebuiltCatalog.encode(rebuilt)).toString("base64") };
     if (flags.dryRun !== true) await pdRequest(connection, PATH, { method: "POST", body });
     print(flags, rebuilt, survey);

@@ -28,7 +28,7 @@ const inventory = (id: number, fields: Partial<StoreInventory> = {}): StoreInven
   });
 
 const refusal = (consent: Consent, ...inventories: readonly StoreInventory[]): string =>
-  missingConsent(consent, inventories, surveyOf(inventories)) ?? "none";
+  missingConsent(consent, inventories, surveyOf(inventories), 2) ?? "none";
 
 test("the inventories must be of different stores of one cluster", () => {
   const problem = (second: StoreInventory): string | undefined =>

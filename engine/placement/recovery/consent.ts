@@ -1,8 +1,9 @@
 /** The checks of `recover-pd` before it changes anything. Each returns its refusal, if any. */
 import { escaped } from "../../base/bytes.ts";
-import { BASE_LEVEL } from "../../base/features.ts";
+import { BASE_LEVEL, type FeatureLevel, levelOfTag } from "../../base/features.ts";
 import type { StoreInventory } from "../../protocol/gen/recoverypb.ts";
 import type { Survey } from "./rebuild.ts";
+import { isUnregistered } from "./state.ts";
 
 /** The irreversible consequences that the operator has accepted. */
 export interface Consent {
@@ -31,8 +32,10 @@ export function identityProblem(
 export function missingConsent(
   consent: Consent,
   inventories: readonly StoreInventory[],
-  { missingStores, missingRanges }: Survey,
+  survey: Survey,
+  level: FeatureLevel,
 ): string | undefined {
+  const { missingStores, missingRanges } = survey;
   const [gap] = missingRanges;
   if (consent.allowMissingStores !== true) {
     const remedy = "Name all stores, or pass --allow-missing-stores if some are lost";
@@ -41,8 +44,34 @@ export function missingConsent(
     if (gap !== undefined)
       return `no named store has the keys from "${escaped(gap.start)}" to "${escaped(gap.end)}". ${remedy}`;
   }
-  const isBaseLevel = inventories.every(({ featureLevel }) => featureLevel === BASE_LEVEL);
-  return isBaseLevel && consent.raiseFeatureLevel !== true
-    ? "the stores are at feature level 1, and a recovered cluster is at level 2, which release 0.1.0 cannot join. Pass --raise-feature-level to accept that"
-    : undefined;
+  return levelProblem(inventories, survey, level, consent.raiseFeatureLevel === true);
+}
+
+/**
+ * Why a PD at `level` may not take over these stores, if so. The build of a stopped or missing store
+ * is unknown: it is only known to support the cluster's level.
+ */
+function levelProblem(
+  inventories: readonly StoreInventory[],
+  survey: Survey,
+  level: FeatureLevel,
+  mayRaise: boolean,
+): string | undefined {
+  const used = Math.max(...inventories.map(({ featureLevel }) => featureLevel));
+  if (level < used)
+    return `the stores are at feature level ${used}, and the placement driver is at level ${level}. Upgrade and start all its members, with a max-feature-level of at least ${used}`;
+  const stores = inventories.flatMap(({ store }) => store ?? []);
+  const keep = (kept: FeatureLevel): string =>
+    `start the placement members again with empty directories and max-feature-level = ${kept}`;
+  const old = stores.find((store) => !isUnregistered(store) && levelOfTag(store.gitHash) < level);
+  if (old !== undefined)
+    return `store ${old.id} supports only feature level ${levelOfTag(old.gitHash)}, and the placement driver is at level ${level}. Upgrade the store, or ${keep(levelOfTag(old.gitHash))}`;
+  if (mayRaise || level === used) return undefined;
+  const raise = `the stores are at feature level ${used}, and the recovered cluster would be at level ${level}`;
+  const consent = "Pass --raise-feature-level to accept that";
+  if (used === BASE_LEVEL) return `${raise}, which release 0.1.0 cannot join. ${consent}`;
+  const unknown = [...stores.filter(isUnregistered).map(({ id }) => id), ...survey.missingStores];
+  return unknown.length === 0
+    ? undefined
+    : `${raise}, so these stopped or missing stores could join only with a release that supports it: ${unknown.join(", ")}. ${consent}, or ${keep(used)}`;
 }

@@ -1,10 +1,12 @@
 /** Derives the catalog of a lost PD from the inventories of its stores, for `recover-pd`. */
 import { assert } from "../../base/assert.ts";
+import { buildTag, type FeatureLevel } from "../../base/features.ts";
 import { gapsIn, keyRangeOf } from "../../base/range-set.ts";
 import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import { PeerRole, Region, type Store } from "../../protocol/gen/metapb.ts";
 import type { RebuiltCatalog, StoreInventory } from "../../protocol/gen/recoverypb.ts";
+import { isUnregistered } from "./state.ts";
 import { confVerOf, emptyRegistry, unreported, all, put, versionOf } from "../catalog/registry.ts";
 
 /** For ids and timestamps that PD has issued and no store has seen. */
@@ -83,6 +85,14 @@ export function rebuildCatalog(
     maxReplicas: usualVoters(survey.regions),
   };
 }
+
+/** Stores of an unknown build keep the cluster at `level` until they register. */
+export const heldAtLevel = (rebuilt: RebuiltCatalog, level: FeatureLevel): RebuiltCatalog => ({
+  ...rebuilt,
+  stores: rebuilt.stores.map((store) =>
+    isUnregistered(store) ? { ...store, gitHash: buildTag(level) } : store,
+  ),
+});
 
 /** The record of a store that has yet to tell its addresses and labels. */
 export const unregistered = (store: Store): Store => ({

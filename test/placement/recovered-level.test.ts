@@ -1,0 +1,100 @@
+/** `recover-pd` raises the feature level past what a store may support only with consent. */
+import { is, match } from "uvu/assert";
+import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { missingConsent } from "../../engine/placement/recovery/consent.ts";
+import {
+  heldAtLevel,
+  rebuildCatalog,
+  surveyOf,
+  unregistered,
+} from "../../engine/placement/recovery/rebuild.ts";
+import type { Store } from "../../engine/protocol/gen/metapb.ts";
+import { RebuiltCatalog, StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
+import { suite } from "../harness.ts";
+import { Cluster } from "./cluster.ts";
+import { regionOf, storeOf, voter } from "./region-kit.ts";
+
+const test = suite("placement/recovered-level");
+
+const REGION = regionOf({ id: 3, peers: [voter(4, 1), voter(5, 2)] });
+const running = (id: number, supports: number): Store =>
+  storeOf(id, { gitHash: buildTag(supports) });
+/** Its directory is read by the command's build. */
+const stopped = (id: number): Store => unregistered(running(id, LATEST_LEVEL));
+
+const inventoriesOf = (featureLevel: number, stores: readonly Store[]): StoreInventory[] =>
+  stores.map((store) =>
+    StoreInventory.make({ clusterId: 7n, store, featureLevel, regions: [REGION], maxId: 5 }),
+  );
+
+const CASES: readonly (readonly [
+  title: string,
+  used: number,
+  pd: number,
+  stores: Store[],
+  refusal: string,
+  yieldsToConsent?: true,
+])[] = [
+  ["old stores, PD at their level", 2, 2, [running(1, 2), stopped(2)], ""],
+  ["upgraded stores that run", 2, 3, [running(1, 3), running(2, 3)], ""],
+  ["stopped stores at PD's level", 3, 3, [stopped(1)], ""],
+  [
+    "an old store that runs",
+    2,
+    3,
+    [running(1, 3), running(2, 2)],
+    "store 2 .*max-feature-level = 2",
+  ],
+  ["a stopped store", 2, 3, [running(1, 3), stopped(2)], "it: 2. .*max-feature-level = 2", true],
+  ["a missing store", 2, 3, [running(1, 3)], "it: 2. Pass --raise-feature-level", true],
+  [
+    "stores at level 1",
+    1,
+    3,
+    [running(1, 3), running(2, 3)],
+    "at level 3, which release 0.1.0",
+    true,
+  ],
+  ["PD below the stores' level", 3, 2, [running(1, 3), running(2, 3)], "at least 3"],
+];
+
+for (const [title, used, level, stores, refusal, yieldsToConsent] of CASES) {
+  test(`${title}: ${refusal === "" ? "accepted" : "refused"}`, () => {
+    const inventories = inventoriesOf(used, stores);
+    const problem = (mayRaise: boolean): string | undefined =>
+      missingConsent(
+        { allowMissingStores: true, ...(mayRaise && { raiseFeatureLevel: true }) },
+        inventories,
+        surveyOf(inventories),
+        level,
+      );
+    match(problem(false) ?? "", new RegExp(refusal || "^$"));
+    is(problem(true), yieldsToConsent ? undefined : problem(false));
+  });
+}
+
+test("stopped and missing stores hold the level until they register, and old builds can join", () => {
+  const cluster = new Cluster(1, 1);
+  cluster.settings.set(1, { maxLevel: 2 });
+  cluster.wipe(1);
+  cluster.start(1);
+  const level = (): number => cluster.stateOf(cluster.leader()).catalog.level;
+  cluster.until(() => level() === 2);
+  const inventories = inventoriesOf(2, [stopped(1)]);
+  const rebuilt = rebuildCatalog(inventories, surveyOf(inventories), { id: 0, ms: 0 });
+  cluster.order(1, {
+    type: "rebuild_catalog",
+    encoded: RebuiltCatalog.encode(heldAtLevel(rebuilt, 2)),
+  });
+  cluster.settings.clear();
+  cluster.crash(1);
+  cluster.start(1);
+  for (const store of [running(1, LATEST_LEVEL), running(2, 2), running(2, LATEST_LEVEL)]) {
+    cluster.run(2000);
+    is(level(), 2);
+    is(cluster.call("PutStore", { store }).header?.error, undefined);
+  }
+  cluster.until(() => level() === LATEST_LEVEL);
+});
+
+test.run();
