@@ -35,6 +35,7 @@ const FEATURES = {
   destroy_range_forwarding: 3,
   directory_marks: 3,
   store_problems: 3,
+  full_store_reports: 3,
   keyspace_safe_point_keys: 3,
 } as const;
 

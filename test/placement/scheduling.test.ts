@@ -96,6 +96,20 @@ test("replicas follow capacity and weight", () => {
   assert.equal(model.loads().peers, [9, 9, 9, 9, 18, 18]);
 });
 
+test("full stores give their only region to new stores that accept replicas", () => {
+  const model = modelOf(6, 1);
+  const leave = (old: number, added: number): number[] => {
+    for (const [i, store] of model.stores.entries())
+      store.stats = () => ({ capacity: 100 << 20, available: (i < 3 ? old : added) << 20 });
+    model.settle(20_000, 180_000);
+    return [...model.loads().peers];
+  };
+  assert.equal(leave(40, 25), [1, 1, 1, 0, 0, 0]);
+  assert.equal(leave(40, 10), [1, 1, 1, 0, 0, 0]);
+  assert.equal(leave(0, 10), [1, 1, 1, 0, 0, 0]);
+  assert.equal(leave(0, 25), [0, 0, 0, 1, 1, 1]);
+});
+
 test("stores on one host do not share a region where another host is available", () => {
   const model = new Model();
   for (const host of ["a", "a", "b", "c"]) model.addStore({}, host);

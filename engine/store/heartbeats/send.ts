@@ -1,4 +1,5 @@
 /** Sends store and region heartbeats. */
+import { allows } from "../../base/features.ts";
 import type { PeerId, RegionId } from "../../base/ids.ts";
 import { type Peer, PeerRole } from "../../protocol/gen/metapb.ts";
 import {
@@ -11,6 +12,7 @@ import {
 import { firstIndex, isLeader, progress, quorumActive, term } from "../../raft/query.ts";
 import { isInitialized, peerById } from "../../region/descriptor.ts";
 import { type Replica, regionId, withReplica } from "../../region/replica.ts";
+import { isDiskFull } from "../flow/disk-full.ts";
 import { header } from "../pd/header.ts";
 import { sizeOf } from "../split/checker.ts";
 import { callPd, isPdCallPending } from "../pd/calls.ts";
@@ -75,6 +77,8 @@ function heartbeatIntervalMs({ region }: Replica, usualMs: number): number {
 function reportStore(turn: HeartbeatsTurn, replicas: readonly Replica[]): void {
   const capacity = turn.settings.capacityBytes;
   const seconds = Math.floor(turn.now.wallMs / 1000);
+  // PD does not know the reserve, which can be any part of the disk.
+  const isReportedFull = isDiskFull(turn) && allows(turn.level, "full_store_reports");
   callPd(
     turn,
     { type: "store_heartbeat" },
@@ -89,7 +93,7 @@ function reportStore(turn: HeartbeatsTurn, replicas: readonly Replica[]): void {
           ...splitThresholds(turn),
           isStopping: turn.pd.stoppingSince !== undefined,
           capacity,
-          available: Math.min(capacity, turn.disk.freeBytes),
+          available: isReportedFull ? 0 : Math.min(capacity, turn.disk.freeBytes),
           regionCount: replicas.length,
           sendingSnapCount: replicas.reduce((sum, { outgoing }) => sum + outgoing.length, 0),
           damagedRegionsId: replicas.filter(({ damaged }) => damaged !== undefined).map(regionId),

@@ -7,7 +7,7 @@ import { loadOf, sizeOf } from "../../catalog/registry.ts";
 import { type StoreInfo, viewOf } from "../cluster/view.ts";
 import { acceptsPeers } from "../filters/filters.ts";
 import { canMove, movableFit, planMove } from "../filters/moves.ts";
-import { AMPLE_SPACE, LOW_SPACE, regionScore, spaceLevel } from "../filters/scores.ts";
+import { AMPLE_SPACE, LOW_SPACE, regionScore, spaceLevel, statsOf } from "../filters/scores.ts";
 import { createsHotSpot } from "../hot-cache.ts";
 import { addOperator, hasRoom } from "../operators/controller.ts";
 import { withPeerMoved } from "../operators/operator.ts";
@@ -76,8 +76,11 @@ function moveFrom(
   open: readonly Ranked[],
 ): Ranked | undefined {
   const space = spaceLevel(context, from);
+  // A full store rejects writes, so any store that accepts peers is a better place.
+  const isFull = space === LOW_SPACE && statsOf(context, from)?.available === 0;
   const isForced = (to: StoreInfo): boolean =>
     from.policy.regionWeight === 0 ||
+    isFull ||
     (space === LOW_SPACE && spaceLevel(context, to) === AMPLE_SPACE);
   const { size, peers } = loadOf(context.leadership.registry, from.id);
   const ratio = Math.max(viewOf(context).settings["tolerant-size-ratio"], 1);
