@@ -63,12 +63,7 @@ export function createWire(maxItems: number = Number.POSITIVE_INFINITY): Wire {
     } catch (error) {
       return { ok: false, reason: `not wire data: ${messageOf(error)}` };
     }
-    try {
-      return { ok: true, value: read(value) };
-    } catch (error) {
-      if (error instanceof Malformed) return { ok: false, reason: error.message };
-      throw error;
-    }
+    return readChecked(value, read);
   };
   return {
     encode: (value) => encoder.encode(value),
@@ -78,7 +73,17 @@ export function createWire(maxItems: number = Number.POSITIVE_INFINITY): Wire {
   };
 }
 
-/** Ends the reading of a malformed message with this reason. For use within `decodeWith` only. */
+/** What `read` makes of `input`, or the reason that it gives to `malformed`. */
+export function readChecked<Input, T>(input: Input, read: (input: Input) => T): Decoded<T> {
+  try {
+    return { ok: true, value: read(input) };
+  } catch (error) {
+    if (error instanceof Malformed) return { ok: false, reason: error.message };
+    throw error;
+  }
+}
+
+/** Ends the reading of a malformed message. For use within `decodeWith` and `readChecked` only. */
 export function malformed(reason: string): never {
   throw new Malformed(reason);
 }

@@ -105,25 +105,36 @@ function applyEntries(turn: Turn, entries: readonly Entry[]): void {
   const { draft } = turn;
   for (const { index, term, type, data } of entries) {
     assert(index === nextIndex(draft.applied.index), "entries are applied in order");
-    draft.applied = { index, term };
     if (type === "configuration") {
       const peers = peersAfter(draft.catalog.peers, data, draft.wire);
+      if (peers === undefined) return stopAtEntry(turn, index, "not a change of one member");
+      draft.applied = { index, term };
       draft.catalog = withPeers(draft.catalog, peers);
       onApplied(turn, index, term, { type: "done" });
       continue;
     }
     if (data.length === 0) {
+      draft.applied = { index, term };
       onApplied(turn, index, term, undefined);
       continue;
     }
     const command = decodeCommand(data, draft.wire);
-    assert(command.ok, () => `entry ${index} is a command: ${command.ok ? "" : command.reason}`);
+    if (!command.ok) return stopAtEntry(turn, index, command.reason);
+    draft.applied = { index, term };
     const { catalog, outcome } = apply(draft.catalog, command.value);
     draft.catalog = catalog;
     recordEvents(turn);
     onApplied(turn, index, term, outcome);
   }
   turn.raftInputs.push({ type: "applied", index: draft.applied.index });
+}
+
+/** To skip the entry would make this member's catalog differ from the others'. */
+function stopAtEntry(turn: Turn, index: LogIndex, cause: string): void {
+  turn.draft.stopped = true;
+  abdicate(turn);
+  const reason = `Raft entry ${index} is malformed (${cause}). Remove this member, and start it with an empty directory. If a majority of the members stops like this, run rutile ctl recover-pd`;
+  turn.effects.push({ type: "stop", reason });
 }
 
 function sendSnapshot(turn: Turn, to: PeerId, atLeast: LogIndex): void {

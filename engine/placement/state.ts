@@ -308,7 +308,9 @@ function peersInLog(
 ): readonly MemberPeer[] {
   let known = peers;
   for (const { index, type, data } of entries) {
-    if (type === "configuration" && index > applied.index) known = peersAfter(known, data, wire);
+    // A malformed entry stops the member when it is applied.
+    if (type === "configuration" && index > applied.index)
+      known = peersAfter(known, data, wire) ?? known;
   }
   return known;
 }

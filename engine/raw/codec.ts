@@ -12,6 +12,7 @@
  * size and its bytes; `expected` and `replacement` are 0 for none, else the value's size and one.
  */
 import { assert, fail, unreachable } from "../base/assert.ts";
+import { malformed } from "../base/wire.ts";
 import { writeKey } from "../base/bytes.ts";
 import type { Key } from "../base/bytes.ts";
 import { varintSize, writeVarint } from "../base/varint.ts";
@@ -139,16 +140,15 @@ export function readCommands(bytes: Uint8Array, offset: number): RawCommand[] {
   const end = heads.at + size;
   const values = new Values(bytes, end);
   const commands: RawCommand[] = [];
-  while (heads.at < end) commands.push(readCommand(heads, values));
-  assert(heads.failure === undefined && heads.at === end, "the heads end where the values begin");
-  assert(values.at === bytes.length, "every value belongs to a command");
+  while (heads.at < end && heads.failure === undefined) commands.push(readCommand(heads, values));
+  if (heads.failure !== undefined || heads.at !== end) malformed("commands: wrong length");
+  if (values.at !== bytes.length) malformed("values: wrong length");
   return commands;
 }
 
 function readCommand(heads: Reader, values: Values): RawCommand {
   const head = uint32(heads);
-  const cf = familyOf(head >>> 2);
-  assert(cf !== undefined, "a raw command names a column family");
+  const cf = familyOf(head >>> 2) ?? malformed("command: unknown column family");
   switch (head & 3) {
     case PUT: {
       const of = key(heads);
@@ -196,7 +196,7 @@ class Values {
   take(size: number): Uint8Array {
     const { at, bytes } = this;
     this.at += size;
-    assert(this.at <= bytes.length, "a value lies within its entry");
+    if (this.at > bytes.length) malformed("value: past the end of the entry");
     return new Uint8Array(bytes.buffer, bytes.byteOffset + at, size);
   }
 }

@@ -5,23 +5,23 @@
 import { fail as failProgram } from "../base/assert.ts";
 import type { Entry } from "../raft/types.ts";
 import { evaluate, type RawResult } from "../raw/command.ts";
-import { decodeEntry, type RawEntry, type WriteEntry, type RegionEntry } from "./command.ts";
+import { readEntry, type RawEntry, type WriteEntry, type RegionEntry } from "./command.ts";
 import { isSound } from "./damage.ts";
 import { epochOf } from "./descriptor.ts";
 import { applyFlashback } from "./flashback.ts";
-import { applyMembers } from "./members.ts";
+import { applyMembers, readMembers } from "./members.ts";
 import { type Outcome, settle } from "./propose.ts";
-import { quarantine } from "./quarantine.ts";
+import { quarantine, quarantineForEntry } from "./quarantine.ts";
 import { type Replica, withApplied, regionId } from "./replica.ts";
-import { applySplit } from "./split.ts";
+import { applySplit, isValidSplit } from "./split.ts";
 import type { Turn } from "./turn.ts";
 import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
 import { isMergeSource } from "./merge/state.ts";
 
 /**
- * Applies `entries`, which follow `replica.applied`, or those of them before one that reads damaged
- * data or waits for the source of a merge. Returns undefined where one of them destroyed the
- * replica.
+ * Applies `entries`, which follow `replica.applied`, or those of them before one that is malformed,
+ * reads damaged data or waits for the source of a merge. Returns undefined where one of them
+ * destroyed the replica.
  */
 export function applyEntries(
   turn: Turn,
@@ -46,10 +46,14 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
   let outcome: Outcome | undefined;
   let operations: WriteEntry["operations"] | undefined;
   if (entry.type === "configuration") {
-    return applyMembers(turn, next, entry);
+    const members = readMembers(turn, entry);
+    if (!members.ok) return quarantineForEntry(turn, replica, members.reason);
+    return applyMembers(turn, next, entry, members.value);
   }
   if (entry.data.length > 0) {
-    const command = decodeEntry(entry.data, turn.wire);
+    const read = readEntry(entry.data, turn.wire);
+    if (!read.ok) return quarantineForEntry(turn, replica, read.reason);
+    const command = read.value;
     if (command.type === "merge") {
       if (mustAwaitSource(turn, replica, command)) return replica;
       next = applyMerge(turn, next, command);
@@ -71,6 +75,8 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
       next = result.replica;
       outcome = result.outcome;
     } else {
+      if (!isValidSplit(next.region, command))
+        return quarantineForEntry(turn, replica, "split: does not fit the region");
       const result = applySplit(turn, next, command);
       next = result.replica;
       outcome = result.outcome;

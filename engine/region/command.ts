@@ -17,14 +17,26 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
-import { Timestamp } from "../base/timestamp.ts";
+import type { Timestamp } from "../base/timestamp.ts";
 import { varintSize, writeVarint } from "../base/varint.ts";
-import type { Wire } from "../base/wire.ts";
+import {
+  type Decoded,
+  expectBytes,
+  expectCount,
+  expectKeyText,
+  expectList,
+  expectTimestamp,
+  expectTuple,
+  malformed,
+  readChecked,
+  type Wire,
+} from "../base/wire.ts";
 import { Peer, Region } from "../protocol/gen/metapb.ts";
 import { createReader, safeUint64 } from "../protocol/reader.ts";
 import { commandsSize, measureCommands, readCommands, writeCommands } from "../raw/codec.ts";
 import type { RawCommand } from "../raw/command.ts";
 import type { KvOperation } from "../storage/types.ts";
+import { isWellFormed } from "./descriptor.ts";
 
 export interface RawEntry {
   readonly type: "raw";
@@ -84,8 +96,12 @@ const WRITE = 3;
 const FLASHBACK = 4;
 const MERGE = 5;
 
-export const isMergeEntry = (data: Uint8Array, wire: Wire): boolean =>
-  data.length > 0 && data[0] !== RAW && data[0] !== WRITE && tupleOf(data, wire)[0] === MERGE;
+/** Undefined for any other entry, also a malformed one. */
+export function mergeEntryIn(data: Uint8Array, wire: Wire): MergeEntry | undefined {
+  if (data.length === 0 || data[0] === RAW || data[0] === WRITE) return undefined;
+  const read = wire.decodeWith(data, readTupleEntry);
+  return read.ok && read.value.type === "merge" ? read.value : undefined;
+}
 
 export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
   if (entry.type === "raw") return encodeRaw(entry);
@@ -124,63 +140,79 @@ const commandOf = (operation: KvOperation): RawCommand =>
     ? { type: "put", cf: operation.cf, key: operation.key, value: operation.value, expiresAt: 0 }
     : operation;
 
-function operationOf(command: RawCommand): KvOperation {
-  assert(command.type !== "compare_and_swap", "what was evaluated asks nothing any more");
-  return command;
+const operationOf = (command: RawCommand): KvOperation =>
+  command.type === "compare_and_swap" ? malformed("write: has a compare-and-swap") : command;
+
+/** A checksum does not show that a peer has sent well-formed data, so this checks every field. */
+export function readEntry(data: Uint8Array, wire: Wire): Decoded<RegionEntry> {
+  if (data[0] === RAW) return readChecked(data, readRaw);
+  if (data[0] === WRITE) return readChecked(data, readWrite);
+  return wire.decodeWith(data, readTupleEntry);
 }
 
-/**
- * Decodes what came out of a replicated, checksummed log; anything malformed is a wrong program.
- */
+/** For data that is known to be well formed. */
 export function decodeEntry(data: Uint8Array, wire: Wire): RegionEntry {
-  if (data[0] === RAW) return decodeRaw(data);
-  if (data[0] === WRITE) return decodeWrite(data);
-  const tuple = tupleOf(data, wire);
-  if (tuple[0] === MERGE) return decodeMerge(tuple);
-  if (tuple[0] === FLASHBACK) {
-    const [, version, startTs] = tuple;
-    assert(typeof startTs === "bigint", "a flashback has a timestamp");
-    return { type: "flashback", version: version as number, startTs: Timestamp(startTs) };
+  const read = readEntry(data, wire);
+  assert(read.ok, "a region entry is well formed");
+  return read.value;
+}
+
+function readTupleEntry(value: unknown): RegionEntry {
+  const kind: unknown = Array.isArray(value) ? value[0] : undefined;
+  if (kind === MERGE) return readMerge(expectTuple(value, 5, "merge"));
+  if (kind === FLASHBACK) {
+    const [, version, startTs] = expectTuple(value, 3, "flashback");
+    return {
+      type: "flashback",
+      version: expectCount(version, "version"),
+      startTs: expectTimestamp(startTs, "start"),
+    };
   }
-  const [kind, version, confVer, parts] = tuple;
-  assert(kind === SPLIT, "a region entry is of a known kind");
-  assert(Array.isArray(parts), "a split ends in a list");
+  if (kind !== SPLIT) return malformed("entry: unknown kind");
+  const [, version, confVer, parts] = expectTuple(value, 4, "split");
   return {
     type: "split",
-    version: version as number,
-    confVer: confVer as number,
-    parts: parts.map(([key, region, peers]) => ({ key, region, peers })),
+    version: expectCount(version, "version"),
+    confVer: expectCount(confVer, "conf_ver"),
+    parts: expectList(parts, readSplitPart, "parts"),
   };
 }
 
-function decodeMerge([, position, version, confVer, bytes]: readonly unknown[]): MergeEntry {
-  const step = MERGE_STEPS[position as number];
-  assert(step !== undefined, "a merge entry has a known step");
-  const other = Region.decode(bytes as Uint8Array);
-  assert(other.ok, "a merge entry names the other region");
+function readSplitPart(value: unknown): SplitPart {
+  const [key, region, peers] = expectTuple(value, 3, "part");
+  return {
+    key: expectKeyText(key, "split key"),
+    region: expectCount(region, "region"),
+    peers: expectList(peers, expectCount, "peers"),
+  };
+}
+
+function readMerge([, position, version, confVer, bytes]: readonly unknown[]): MergeEntry {
+  const other = Region.decode(expectBytes(bytes, "other region"));
+  if (!other.ok || !isWellFormed(other.value)) return malformed("other region: not a region");
   return {
     type: "merge",
-    step,
-    version: version as number,
-    confVer: confVer as number,
+    step: MERGE_STEPS[expectCount(position, "step")] ?? malformed("step: unknown"),
+    version: expectCount(version, "version"),
+    confVer: expectCount(confVer, "conf_ver"),
     other: other.value,
   };
 }
 
-function decodeWrite(data: Uint8Array): WriteEntry {
+function readWrite(data: Uint8Array): WriteEntry {
   const head = createReader(data);
   head.at = 1;
   const version = safeUint64(head);
-  assert(head.failure === undefined, "writes begin with their version");
+  if (head.failure !== undefined) malformed("write: no version");
   return { type: "write", version, operations: readCommands(data, head.at).map(operationOf) };
 }
 
-function decodeRaw(data: Uint8Array): RawEntry {
+function readRaw(data: Uint8Array): RawEntry {
   const head = createReader(data);
   head.at = 1;
   const version = safeUint64(head);
   const nowSeconds = safeUint64(head);
-  assert(head.failure === undefined, "raw writes begin with version and time");
+  if (head.failure !== undefined) malformed("raw write: no version and time");
   return { type: "raw", version, nowSeconds, commands: readCommands(data, head.at) };
 }
 
@@ -193,17 +225,15 @@ export interface MemberContext {
 export const encodeMemberContext = (context: MemberContext, wire: Wire): Uint8Array =>
   wire.encode([context.confVer, context.peers.map((peer) => [peer.id, peer.storeId])]);
 
-export function decodeMemberContext(data: Uint8Array, wire: Wire): MemberContext {
-  const [confVer, peers] = tupleOf(data, wire);
-  assert(Array.isArray(peers), "a change of members names its peers");
-  return {
-    confVer: confVer as number,
-    peers: peers.map(([id, storeId]) => Peer.make({ id, storeId })),
-  };
-}
+/** The peers in a context. What Raft proposes itself, as leaving a joint configuration, has none. */
+export const readContextPeers = (context: Uint8Array, wire: Wire): Decoded<readonly Peer[]> =>
+  context.length === 0
+    ? { ok: true, value: [] }
+    : wire.decodeWith(context, (value) =>
+        expectList(expectTuple(value, 2, "context")[1], readPeer, "peers"),
+      );
 
-function tupleOf(data: Uint8Array, wire: Wire): readonly unknown[] {
-  const decoded = wire.decode(data);
-  assert(decoded.ok && Array.isArray(decoded.value), "an entry's data is a tuple");
-  return decoded.value;
+function readPeer(value: unknown): Peer {
+  const [id, storeId] = expectTuple(value, 2, "peer");
+  return Peer.make({ id: expectCount(id, "peer"), storeId: expectCount(storeId, "store") });
 }

@@ -1,12 +1,12 @@
 /**
  * Changes of a region's members: proposing what the placement driver orders, and applying it.
  */
-import { assert } from "../base/assert.ts";
 import type { PeerId } from "../base/ids.ts";
+import type { Decoded } from "../base/wire.ts";
 import { type Peer, PeerRole, Region, RegionEpoch } from "../protocol/gen/metapb.ts";
 import { decodeConfigurationEntry } from "../raft/codec.ts";
-import type { ConfigurationChange, Entry, MemberChange } from "../raft/types.ts";
-import { decodeMemberContext, encodeMemberContext } from "./command.ts";
+import type { Configuration, ConfigurationChange, Entry, MemberChange } from "../raft/types.ts";
+import { encodeMemberContext, readContextPeers } from "./command.ts";
 import { canLeave, destroy } from "./destroy.ts";
 import { epochOf, isInitialized, peerById, peerIdOf, peersUnder } from "./descriptor.ts";
 import { settle } from "./propose.ts";
@@ -50,17 +50,30 @@ export function configurationChange(
   };
 }
 
+export interface MembersEntry {
+  readonly change: ConfigurationChange;
+  readonly configuration: Configuration;
+  /** The peers that the change concerns, with their stores. */
+  readonly named: readonly Peer[];
+}
+
+export function readMembers(turn: Turn, { data }: Entry): Decoded<MembersEntry> {
+  const decoded = decodeConfigurationEntry(data, turn.wire);
+  if (decoded === undefined) return { ok: false, reason: "not a configuration" };
+  const named = readContextPeers(decoded.change.context, turn.wire);
+  return named.ok ? { ok: true, value: { ...decoded, named: named.value } } : named;
+}
+
 /**
  * Applies a configuration entry: the region's peers and its `conf_ver` follow the new
  * configuration.
  */
-export function applyMembers(turn: Turn, replica: Replica, entry: Entry): Replica | undefined {
-  const decoded = decodeConfigurationEntry(entry.data, turn.wire);
-  assert(decoded !== undefined, "a configuration entry is well formed");
-  const { change, configuration } = decoded;
-  // What Raft proposes itself, as leaving a joint configuration, names nobody new.
-  const named =
-    change.context.length === 0 ? [] : decodeMemberContext(change.context, turn.wire).peers;
+export function applyMembers(
+  turn: Turn,
+  replica: Replica,
+  entry: Entry,
+  { change, configuration, named }: MembersEntry,
+): Replica | undefined {
   const known = [...replica.region.peers];
   for (const peer of named) {
     if (!known.some((other) => other.id === peer.id)) known.push(peer);

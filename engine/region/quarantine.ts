@@ -46,6 +46,16 @@ export function quarantine(
   return withReplica(idle, { damaged, pending: [], reads: [] });
 }
 
+/**
+ * Quarantines `replica` before its next entry, which it cannot apply. To skip the entry would make
+ * its data differ from that of replicas with an intact copy.
+ */
+export function quarantineForEntry(turn: Turn, replica: Replica, reason: string): Replica {
+  if (replica.damaged !== undefined) return replica;
+  const detail = `Raft entry ${replica.applied + 1} is malformed (${reason}). If no replica can apply it, restore the range from a backup`;
+  return quarantine(turn, replica, { file: "", offset: 0, detail });
+}
+
 /** A replica that was found to be damaged before the store was started. */
 export const quarantinedBefore = (replica: Replica, nowMs: number): Replica =>
   withReplica(replica, {

@@ -42,6 +42,18 @@ export function splitKeys(region: Region, keys: readonly Key[]): readonly Key[] 
   return sorted.filter((key, i) => i === 0 || key !== sorted[i - 1]);
 }
 
+/** False if `entry` is for this epoch, and its keys do not ascend or its parts lack peers. */
+export function isValidSplit(parent: Region, { version, confVer, parts }: SplitEntry): boolean {
+  const epoch = epochOf(parent);
+  if (version !== epoch.version || confVer !== epoch.confVer) return true;
+  return parts.every(
+    ({ key, peers }, i) =>
+      key > (parts[i - 1]?.key ?? parent.startKey) &&
+      containsKey(parent, key) &&
+      peers.length === parent.peers.length,
+  );
+}
+
 export function applySplit(
   turn: Turn,
   replica: Replica,

@@ -14,7 +14,7 @@ import { StoreInventory } from "../protocol/gen/recoverypb.ts";
 import { slice } from "../raft/log.ts";
 import { decodeWrite } from "../mvcc/record/write.ts";
 import { keyOfVersion, timestampOfVersion, decodeKey } from "../mvcc/keys.ts";
-import { decodeEntry } from "../region/command.ts";
+import { readEntry } from "../region/command.ts";
 import { isInitialized } from "../region/descriptor.ts";
 import type { TableReader } from "../storage/lsm/reading/stack.ts";
 import { stackView } from "../storage/lsm/reading/view.ts";
@@ -91,7 +91,8 @@ function replicaPage({ replicas, wire }: StoreState, from: Key): StoreInventory 
     );
     for (const { type, data } of slice(raft.log, nextIndex(applied), raft.log.last)) {
       work += data.length;
-      const entry = type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
+      const read = type === "normal" && data.length > 0 ? readEntry(data, wire) : undefined;
+      const entry = read?.ok === true ? read.value : undefined;
       for (const operation of entry?.type === "write" ? entry.operations : []) {
         if (operation.type === "put")
           latestMs = Math.max(latestMs, recordMs(operation.cf, operation.key, operation.value));

@@ -11,8 +11,7 @@ import { createWire } from "../base/wire.ts";
 import { Peer, type Region } from "../protocol/gen/metapb.ts";
 import { restore } from "../raft/start.ts";
 import type { Configuration, HardState } from "../raft/types.ts";
-import { decodeMemberContext } from "../region/command.ts";
-import { decodeConfigurationEntry } from "../raft/codec.ts";
+import { readMembers } from "../region/members.ts";
 import { configurationOf, isInitialized, peerById, peerIdOf } from "../region/descriptor.ts";
 import { quarantinedBefore } from "../region/quarantine.ts";
 import { clearRange } from "../region/destroy.ts";
@@ -334,9 +333,8 @@ function peersInLog(
   const peers: Peer[] = [];
   for (const entry of entries) {
     if (entry.type !== "configuration" || entry.index <= applied) continue;
-    const context = decodeConfigurationEntry(entry.data, turn.wire)?.change.context;
-    if (context === undefined || context.length === 0) continue;
-    peers.push(...decodeMemberContext(context, turn.wire).peers);
+    const members = readMembers(turn, entry);
+    if (members.ok) peers.push(...members.value.named);
   }
   return peers;
 }

@@ -1,14 +1,16 @@
 /** Stores that get wrong messages or answers, or that cannot make progress. */
+import { encode } from "@msgpack/msgpack";
 import fc from "fast-check";
 import { equal, is, match, ok } from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import type { PeerId, RegionId, StoreId } from "../../engine/base/ids.ts";
 import { describeProblems } from "../../engine/base/problems.ts";
+import { createWire } from "../../engine/base/wire.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
 import { GetRegionResponse, IsBootstrappedResponse } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
-import { encodeEntry } from "../../engine/region/command.ts";
+import { encodeEntry, readEntry } from "../../engine/region/command.ts";
 import { epochOf } from "../../engine/region/descriptor.ts";
 import { propose } from "../../engine/region/drive.ts";
 import { replicas, type StoreMessage } from "../../engine/store/index.ts";
@@ -84,6 +86,61 @@ test("a committed split with a reused id is skipped, also at a restart", () => {
     );
   ok(cluster.put([Key("a")], 10) && cluster.put([Key("h")], 10));
   equal(cluster.stopped, []);
+});
+
+const MALFORMED: Readonly<Record<string, (cluster: Cluster) => Uint8Array>> = {
+  "not wire data": () => Uint8Array.of(0xc1),
+  "a cut write": () => Uint8Array.of(3, 1, 200),
+  "a split without peers": (cluster) => {
+    const parts = [{ key: Key("m"), region: 900, peers: [] }];
+    const epoch = epochOf(cluster.leaderAt("").replica.region);
+    return encodeEntry({ type: "split", ...epoch, parts }, cluster.wire);
+  },
+};
+
+for (const [name, dataOf] of Object.entries(MALFORMED)) {
+  test(`an entry that is ${name} is not skipped, and a snapshot repairs the replica`, () => {
+    const cluster = new SpaceCluster(3);
+    const node = cluster.followers[0]!;
+    const data = dataOf(cluster);
+    const index = cluster.leaderAt("").replica.applied + 1;
+    node.misses = (envelope) => {
+      if (envelope.type === "raft" && envelope.message.type === "append_request") {
+        for (const entry of envelope.message.entries)
+          if (entry.index === index) Object.assign(entry, { data });
+      }
+      return envelope.type === "snapshot_chunk";
+    };
+    ok(cluster.put([Key("a")], 10) && cluster.put([Key("b")], 10));
+    cluster.run(1000);
+    match(cluster.replicaAt(node, "").damaged?.detail ?? "", `entry ${index} is malformed`);
+    restart(cluster, node);
+    cluster.run(1000);
+    ok(cluster.replicaAt(node, "").damaged);
+    is(cluster.replicaAt(node, "").applied, index - 1);
+    node.misses = () => false;
+    cluster.run(15_000);
+    restart(cluster, node);
+    cluster.run(1000);
+    is(cluster.replicaAt(node, "").damaged, undefined);
+    is(view(node.state!, node.tables).get("default", Key("a"))?.length, 10);
+    equal(cluster.stopped, []);
+  });
+}
+
+test("no bytes fail an assertion when they are read as an entry", () => {
+  const wire = createWire();
+  const tuples = fc
+    .tuple(fc.nat(6), fc.array(fc.oneof(fc.nat(7), fc.jsonValue({ maxDepth: 2 }), fc.uint8Array())))
+    .map(([kind, rest]) => encode([kind, ...rest.slice(0, 4)]));
+  const writes = fc
+    .tuple(fc.constantFrom(1, 3), fc.array(fc.oneof(fc.nat(8), fc.nat(255))))
+    .map(([kind, rest]) => Uint8Array.of(kind, ...rest));
+  const property = fc.property(fc.oneof(tuples, writes), (data) => {
+    const read = readEntry(data, wire);
+    if (read.ok) equal(readEntry(encodeEntry(read.value, wire), wire), read);
+  });
+  fc.assert(property, { numRuns: 1000, includeErrorInReport: true });
 });
 
 test("a store with data does not bootstrap a PD from before the bootstrap", () => {

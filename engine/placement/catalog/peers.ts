@@ -130,23 +130,23 @@ export const joinChange = (
   context: wire.encode(peers.map(peerTuple)),
 });
 
-/** What an entry that changes the configuration, by its bytes, makes of the peers. */
+/** What an entry that changes the configuration, by its bytes, makes of the peers, unless it is malformed. */
 export function peersAfter(
   peers: readonly MemberPeer[],
   entry: Uint8Array,
   wire: Wire,
-): readonly MemberPeer[] {
+): readonly MemberPeer[] | undefined {
   const decoded = decodeConfigurationEntry(entry, wire);
-  assert(decoded !== undefined, "a configuration entry holds a configuration");
+  if (decoded === undefined) return undefined;
   const { changes, context } = decoded.change;
   const [change] = changes;
-  assert(change !== undefined && changes.length === 1, "members change one at a time");
+  if (change === undefined || changes.length > 1) return undefined;
   if (context.length > 4) {
     const listed = wire.decodeWith(context, (value) => expectList(value, readPeer, "peers"));
-    assert(listed.ok, "the context of a join lists the peers");
-    return listed.value;
+    return listed.ok ? listed.value : undefined;
   }
   const { type, peer: id } = change;
+  if (type === "add_learner" && context.length < 4) return undefined;
   return peers.map((known): MemberPeer => {
     if (memberOf(known.id) !== memberOf(id)) return known;
     switch (type) {

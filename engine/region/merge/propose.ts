@@ -4,7 +4,7 @@ import type { Region } from "../../protocol/gen/metapb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { entryAt } from "../../raft/log.ts";
 import { isLeader } from "../../raft/query.ts";
-import { encodeEntry, isMergeEntry, type MergeEntry } from "../command.ts";
+import { encodeEntry, type MergeEntry, mergeEntryIn } from "../command.ts";
 import { epochOf } from "../descriptor.ts";
 import { propose } from "../drive.ts";
 import { proposalInMergingMode, type RegionError } from "../errors.ts";
@@ -35,7 +35,7 @@ export const isInMerge = (turn: Turn, replica: Replica): boolean =>
 function hasUnappliedStep({ wire }: Turn, { raft: { log }, applied }: Replica): boolean {
   for (let index = nextIndex(applied); index <= log.last; index = nextIndex(index)) {
     const { type, data } = entryAt(log, index);
-    if (type === "normal" && isMergeEntry(data, wire)) return true;
+    if (type === "normal" && mergeEntryIn(data, wire) !== undefined) return true;
   }
   return false;
 }

@@ -6,7 +6,7 @@ import { NOBODY } from "../../raft/roles.ts";
 import { restore } from "../../raft/start.ts";
 import type { HardState } from "../../raft/types.ts";
 import { applyEntries } from "../../region/apply.ts";
-import { decodeEntry, isMergeEntry } from "../../region/command.ts";
+import { mergeEntryIn } from "../../region/command.ts";
 import { abandon, canLeave } from "../../region/destroy.ts";
 import { DETACHED_TERM, isDetached } from "../../region/detached.ts";
 import { regionNotFound } from "../../region/errors.ts";
@@ -82,9 +82,8 @@ export function absorbedSource(turn: RecoveryTurn, target: Replica): Replica | u
   if (source === undefined || source.damaged !== undefined) return undefined;
   const { log } = target.raft;
   const hasCommit = slice(log, nextIndex(log.base), log.last).some(({ type, data }) => {
-    if (type !== "normal" || !isMergeEntry(data, turn.wire)) return false;
-    const entry = decodeEntry(data, turn.wire);
-    return entry.type === "merge" && entry.step === "commit" && isReservedFor(target, entry.other);
+    const entry = type === "normal" ? mergeEntryIn(data, turn.wire) : undefined;
+    return entry?.step === "commit" && isReservedFor(target, entry.other);
   });
   return hasCommit ? source : undefined;
 }
