@@ -1,20 +1,24 @@
 /** What PD stores is bounded, each item and in total, and a catalog above a limit can shrink. */
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { Ticket } from "../../engine/base/ids.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import { PeerId, Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { encodeChunk } from "../../engine/placement/catalog/catalog-codec.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import * as limits from "../../engine/placement/catalog/limits.ts";
+import { size } from "../../engine/placement/catalog/registry.ts";
 import { type Barrier, NEVER } from "../../engine/placement/catalog/safe-point.ts";
+import { withKeyspace } from "../../engine/placement/keyspaces/keyspaces.ts";
 import { applyPolicy } from "../../engine/placement/policy/apply.ts";
 import { policyTuple } from "../../engine/placement/policy/codec.ts";
 import type { PolicyChange } from "../../engine/placement/policy/policy.ts";
 import { policyBytes } from "../../engine/placement/policy/size.ts";
+import { KeyspaceMeta } from "../../engine/protocol/gen/keyspacepb.ts";
 import * as pd from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
 import { type Answer, bootstrapped, type Cluster } from "./cluster.ts";
-import { key, regionOf, storeOf } from "./region-kit.ts";
+import { key, regionOf, storeOf, voter } from "./region-kit.ts";
 
 const test = suite("placement/catalog limits");
 
@@ -88,6 +92,74 @@ test("concurrent calls do not pass the limit of barriers together", () => {
   const full = withBarriers(barriersOf(limits.MAX_GLOBAL_BARRIERS, { global: true }));
   const refused = full.ask(1, "SetGlobalGCBarrier", barrierRequest(full, "x"));
   assert.match(errorOf(refused), "at most 256 global");
+});
+
+test("the barriers of all keyspaces are limited in total", () => {
+  const cluster = withBarriers([]);
+  const barriers = barriersOf(limits.MAX_SCOPE_BARRIERS);
+  preload(cluster, (catalog) => {
+    let { keyspaces } = catalog;
+    for (const id of [1, 2, 3, 4]) {
+      const safePoints = { ...catalog.safePoints, barriers: barriers.slice(id === 1 ? 1 : 0) };
+      const meta = KeyspaceMeta.make({ name: `k${id}` });
+      keyspaces = withKeyspace(keyspaces, { id, meta, revision: 1, safePoints });
+    }
+    return { ...catalog, keyspaces };
+  });
+  assert.is(setBarrier(cluster, "last"), "");
+  assert.match(setBarrier(cluster, "more"), "at most 16384");
+});
+
+test("a member whose name and URLs are too long does not join", () => {
+  const cluster = bootstrapped();
+  preload(cluster, (catalog) => ({ ...catalog, level: LATEST_LEVEL }));
+  const peersAfterJoin = (bytes: number): number => {
+    const address = {
+      name: "n".repeat(bytes - limits.textBytes(["", "p", "c"])),
+      peerUrls: ["p"],
+      clientUrls: ["c"],
+      joined: true,
+    };
+    const message = { type: "hello", directory: 7, founder: 0, peers: [], address } as const;
+    cluster.node(1).inputs.push({ type: "received", from: PeerId(2), message });
+    cluster.isolated.add(2);
+    cluster.run(200);
+    return cluster.stateOf(1).catalog.peers.length;
+  };
+  assert.is(peersAfterJoin(limits.MAX_MEMBER_BYTES + 1), 1);
+  assert.match(cluster.logs.join(), "its name and URLs are too long");
+  assert.is(peersAfterJoin(limits.MAX_MEMBER_BYTES), 2);
+});
+
+test("no ids for a split are issued at the limit of regions", () => {
+  const cluster = bootstrapped();
+  const askAt = (size: number): string => {
+    const state = cluster.stateOf(1);
+    const { registry } = state.leadership!;
+    const counted = { ...registry, byStart: { ...registry.byStart, size } };
+    cluster.node(1).state = { ...state, leadership: { ...state.leadership!, registry: counted } };
+    const region = regionOf({ id: 2, peers: [voter(3, 1)] });
+    const request = pd.AskBatchSplitRequest.make({
+      header: cluster.header(),
+      region,
+      splitCount: 1,
+    });
+    return errorOf(cluster.ask(1, "AskBatchSplit", request));
+  };
+  assert.is(askAt(limits.MAX_REGIONS - 1), "");
+  assert.match(askAt(limits.MAX_REGIONS), "limit of 1048576 regions");
+});
+
+test("regions with large keys are recorded in entries of about 1 MiB", () => {
+  const cluster = bootstrapped();
+  const border = (i: number): string => String(i).padEnd(200_000, "k");
+  const regions = Array.from({ length: 8 }, (_, i) =>
+    regionOf({ id: 10 + i, start: border(i), end: border(i + 1), version: 2 }),
+  );
+  const recorded = new Set<number>();
+  cluster.send(1, "ReportBatchSplit", { header: cluster.header(), regions });
+  cluster.until(() => recorded.add(size(cluster.stateOf(1).catalog.regions)).has(8));
+  assert.equal([...recorded], [1, 3, 6, 8]);
 });
 
 test("expired barriers make room although no safe point advances", () => {

@@ -65,6 +65,25 @@ for (const fault of ["a lost chunk", "a crash of the follower", "a crash of the 
   });
 }
 
+test("a chunk is sent again half a second later for each MiB", () => {
+  const { cluster, leader, follower } = midTransfer();
+  cluster.isolated.add(follower);
+  const resendMs = (bytes: number): number => {
+    const state = cluster.stateOf(leader);
+    const old = state.snapshots.outgoing[0]!;
+    const lastSentMs = cluster.clock(cluster.node(leader)).monotonicMs;
+    const chunk = { ...old.chunk, bytes: new Uint8Array(bytes) };
+    const outgoing = [{ ...old, chunk, lastSentMs }];
+    cluster.node(leader).state = { ...state, snapshots: { ...state.snapshots, outgoing } };
+    const sentMs = (): number => cluster.stateOf(leader).snapshots.outgoing[0]!.lastSentMs;
+    cluster.until(() => sentMs() > lastSentMs);
+    return sentMs() - lastSentMs;
+  };
+  cluster.run(20);
+  resendMs(100);
+  assert.is(resendMs(2 << 20) - resendMs(100), 1000);
+});
+
 test("a damaged catalog file is refused by name", () => {
   const { cluster, leader } = midTransfer();
   const node = cluster.node(leader);

@@ -161,4 +161,17 @@ test("a region that reports no keys does not merge into one at the split thresho
   assert.is(new Fixture([380, 0.5, 383]).run(4500), "10+20 20+10");
 });
 
+test("a merge is cancelled when a replica's store is lost", () => {
+  const pd = new Fixture([100, 5, 200]);
+  pd.merge(20, 10);
+  assert.is(pd.report(pd.regions[1]!, 5), 10);
+  pd.order({ type: "set_store_state", store: 3, state: "offline", destroyed: true });
+  assert.is(pd.report(pd.regions[1]!, 5), undefined);
+  pd.report(pd.regions[1]!, 5);
+  const kinds = [...runningOperators(pd.context)]
+    .filter(({ region }) => region === 20)
+    .map(({ plan }) => plan.kind);
+  assert.equal(kinds, ["replica"]);
+});
+
 test.run();

@@ -1,6 +1,8 @@
 /** A repair that cannot be made is reported with the reason for each store. */
 import * as assert from "uvu/assert";
+import { describeProblems } from "../../engine/base/problems.ts";
 import type { Store } from "../../engine/protocol/gen/metapb.ts";
+import { StoreHeartbeatRequest, StoreStats } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, heartbeat } from "./cluster.ts";
 import { regionOf, storeOf, voter } from "./region-kit.ts";
@@ -34,6 +36,30 @@ test("the cause names each store and the filter that rejects it", () => {
       "store 3 is not isolated from the other replicas, " +
       "store 4 does not match the label constraints",
   );
+});
+
+test("a repair without an operator, and an operator that times out, are listed", () => {
+  const cluster = bootstrapped(1, 1, { maxReplicas: 2, operatorMs: 3000 });
+  const region = regionOf({ id: 2, version: 2, peers: [voter(3, 1), voter(4, 2)] });
+  const problemsAfter = (seconds: number): string => {
+    for (let i = 0; i <= seconds; i += 5) {
+      for (const storeId of [1, 2])
+        cluster.call(
+          "StoreHeartbeat",
+          StoreHeartbeatRequest.make({ stats: StoreStats.make({ storeId }) }),
+        );
+      heartbeat(cluster, { region });
+      cluster.run(5000);
+    }
+    return describeProblems(cluster.stateOf(1).problems, cluster.clock(cluster.node(1))).join("\n");
+  };
+  cluster.call("PutStore", { store: storeOf(2) });
+  assert.is(problemsAfter(0), "");
+  cluster.order(1, { type: "transfer_region_leader", region: 2, store: 2 });
+  assert.match(problemsAfter(5), /^an operator timed out: region 2: .* did not get past/);
+  cluster.order(1, { type: "set_store_state", store: 2, state: "offline" });
+  assert.not.match(problemsAfter(20), "no operator");
+  assert.match(problemsAfter(40), "no operator can be made: region 2: its replica must leave");
 });
 
 test.run();

@@ -1,0 +1,63 @@
+/** `rutile ctl health` against a real placement driver and store. */
+import { execFile } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { is, match, not } from "uvu/assert";
+import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { Store } from "../../engine/protocol/gen/metapb.ts";
+import * as pd from "../../engine/protocol/gen/pdpb.ts";
+import { PD_SERVICE } from "../../engine/protocol/services.ts";
+import { createGrpcClient } from "../../runtime/grpc/client.ts";
+import { suite } from "../harness.ts";
+import { eventually } from "./eventually.ts";
+import { startSmallCluster } from "./small-cluster.ts";
+
+const test = suite("runtime/ctl-health");
+
+const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
+const TEXT = "<b>\x1b[2J\nhealthy";
+
+test("the problems of PD and of stores are listed, without their control characters", async () => {
+  const cluster = await startSmallCluster({
+    pd: { "replication.max-replicas": 1 },
+    tikv: { "raftstore.pd-store-heartbeat-tick-interval": 600_000 },
+  });
+  const client = createGrpcClient(cluster.pd, undefined);
+  try {
+    const { GetMembers, GetAllStores, PutStore, StoreHeartbeat } = PD_SERVICE.methods;
+    const options = { timeoutMs: 10_000 };
+    let header: pd.RequestHeader | undefined;
+    let store: Store | undefined;
+    await eventually("the store's first heartbeat", async () => {
+      const members = await client.unary(GetMembers, pd.GetMembersRequest.make(), options);
+      if (!members.ok) return false;
+      header = pd.RequestHeader.make({ clusterId: members.response.header!.clusterId });
+      const all = await client.unary(
+        GetAllStores,
+        pd.GetAllStoresRequest.make({ header }),
+        options,
+      );
+      store = all.ok ? all.response.stores[0] : undefined;
+      return (store?.lastHeartbeat ?? 0n) > 0n;
+    });
+    const twin = Store.make({ ...store, id: 999, gitHash: buildTag(LATEST_LEVEL) });
+    await client.unary(PutStore, { header, store: twin }, options);
+    const stats = pd.StoreStats.make({ storeId: store!.id });
+    const heartbeat = pd.StoreHeartbeatRequest.make({ header, stats, problems: [TEXT] });
+    await client.unary(StoreHeartbeat, heartbeat, options);
+    const [status, out] = await new Promise<[unknown, string]>((resolve) => {
+      execFile(process.execPath, [CLI, "ctl", "health", "--pd", cluster.pd], (error, text) =>
+        resolve([error?.code, text]),
+      );
+    });
+    match(out, /^degraded\n/);
+    is(status, 1);
+    match(out, "\n  a store cannot register: store 999: duplicated store address");
+    match(out, new RegExp(`\n  store ${store!.id}: <b>.+\\[2J.+healthy\n`));
+    not.match(out, "\x1b");
+  } finally {
+    client.close();
+    await cluster.stop();
+  }
+});
+
+test.run();
