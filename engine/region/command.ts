@@ -225,7 +225,7 @@ export interface MemberContext {
 export const encodeMemberContext = (context: MemberContext, wire: Wire): Uint8Array =>
   wire.encode([context.confVer, context.peers.map((peer) => [peer.id, peer.storeId])]);
 
-/** The peers in a context. What Raft proposes itself, as leaving a joint configuration, has none. */
+/** The peers in a context. Raft's own proposals, such as leaving a joint state, have none. */
 export const readContextPeers = (context: Uint8Array, wire: Wire): Decoded<readonly Peer[]> =>
   context.length === 0
     ? { ok: true, value: [] }

@@ -130,7 +130,7 @@ export const joinChange = (
   context: wire.encode(peers.map(peerTuple)),
 });
 
-/** What an entry that changes the configuration, by its bytes, makes of the peers, unless it is malformed. */
+/** The peers after a configuration entry. Undefined if the entry is malformed. */
 export function peersAfter(
   peers: readonly MemberPeer[],
   entry: Uint8Array,

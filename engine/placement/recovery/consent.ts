@@ -48,8 +48,8 @@ export function missingConsent(
 }
 
 /**
- * Why a PD at `level` may not take over these stores, if so. The build of a stopped or missing store
- * is unknown: it is only known to support the cluster's level.
+ * Why a PD at `level` may not take over these stores, if so. The build of a stopped or missing
+ * store is unknown: it is only known to support the cluster's level.
  */
 function levelProblem(
   inventories: readonly StoreInventory[],
