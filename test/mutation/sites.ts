@@ -11,7 +11,14 @@ export const AREAS = {
   raft: ["engine/raft"],
   region: ["engine/region"],
   mvcc: ["engine/mvcc"],
-  scheduler: ["engine/store/scheduler", "engine/concurrency"],
+  scheduler: [
+    "engine/store/scheduler",
+    "engine/store/timestamps",
+    "engine/store/resolved-ts",
+    "engine/store/locks",
+    "engine/store/deadlock",
+    "engine/concurrency",
+  ],
 } as const;
 export type Area = keyof typeof AREAS;
 
