@@ -154,7 +154,7 @@ test("a batch that was written to another place, or over a later one, is refused
 test("a version that is not known is refused by name", () => {
   const { image } = store();
   for (const [file, kind, known] of [
-    [segment(2), "log", "2 to 3"],
+    [segment(2), "log", "2 to 4"],
     [MANIFEST, "manifest", 1],
   ] as const) {
     const bytes = image.get(file)!.slice();

@@ -142,7 +142,7 @@ test("every part of a server's state can be looked at, and compared", async () =
   );
   assert.is(await answer(debug, `node store 1 region.${id}.raft.term`), `${term}\n`);
   assert.match(await answer(debug, `node store 1 region ${id} raft`), /^role +(leader|follower)$/m);
-  assert.match(await answer(debug, "node store 1 state"), /^transactions +\{concurrency: \{/m);
+  assert.match(await answer(debug, "node store 1 state"), /^timestamps +\{concurrency: \{/m);
   assert.match(await answer(debug, "node pd 1 catalog stores 0"), /^address +"store\d:20160"$/m);
   let before = at;
   while (raftAt(before)?.electionAtMs === electionAtMs) before -= 1;
