@@ -3,19 +3,10 @@
  * of it any more. Soft state of the leader, which the stores tell again and again.
  */
 import { idKey } from "../base/big-endian.ts";
-import { EMPTY_KEY } from "../base/bytes.ts";
 import * as tree from "../base/tree.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
 import type { Catalog } from "./catalog/catalog.ts";
-import {
-  all,
-  allReported,
-  byId,
-  loadOf,
-  type RegionInfo,
-  type Registry,
-  scan,
-} from "./catalog/registry.ts";
+import { allReported, byId, loadOf, type RegionInfo, scan } from "./catalog/registry.ts";
 import type { Leadership } from "./leadership.ts";
 
 export interface Resolved {
@@ -38,17 +29,7 @@ export function resolvedOf({ resolved, registry }: Leadership, catalog: Catalog)
     const { leaders } = loadOf(registry, id);
     if (leaders > 0 && (least === undefined || ts < least)) least = ts;
   }
-  return { least: allReported(registry) && !hasHoles(registry) ? (least ?? 0n) : 0n, stores };
-}
-
-/** A new region is missing from the time its parent reports the split until it has a leader. */
-function hasHoles(registry: Registry): boolean {
-  let end = EMPTY_KEY;
-  for (const { region } of all(registry)) {
-    if (region.startKey !== end) return true;
-    end = region.endKey;
-  }
-  return end !== EMPTY_KEY;
+  return { least: allReported(registry) ? (least ?? 0n) : 0n, stores };
 }
 
 /**

@@ -3,7 +3,8 @@ import { ErrorType, ServiceMode, StoreStats } from "../../engine/protocol/gen/pd
 import { suite } from "../harness.ts";
 import { open, regions } from "../../engine/placement/index.ts";
 import { bootstrapped, Cluster, heartbeat } from "./cluster.ts";
-import { key, regionOf, storeOf, voter } from "./region-kit.ts";
+import { key, regionOf, type RegionShape, storeOf, voter } from "./region-kit.ts";
+import { StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { GetDCLocationInfoRequest } from "../../engine/protocol/gen/pdpb.ts";
 
 const test = suite("placement/conversation");
@@ -213,6 +214,22 @@ test("a store that still has peers is not buried", () => {
   const cluster = bootstrapped();
   const answer = cluster.order(1, { type: "set_store_state", store: 1, state: "tombstone" });
   assert.ok(answer.type === "admin_done" && !answer.ok);
+});
+
+test("a drained store is not buried while one half of a split is unknown", () => {
+  const cluster = bootstrapped();
+  cluster.call("PutStore", { store: storeOf(9) });
+  const stateOf = (): unknown => cluster.call("GetStore", { storeId: 9 }).store?.state;
+  const report = (shape: RegionShape): void => {
+    heartbeat(cluster, { region: regionOf({ version: 2, ...shape }) });
+    cluster.run(500);
+  };
+  report({ id: 4, end: "m", peers: [voter(5, 1)] });
+  cluster.order(1, { type: "set_store_state", store: 9, state: "offline" });
+  cluster.run(500);
+  assert.is(stateOf(), StoreState.Offline);
+  report({ id: 2, start: "m", peers: [voter(3, 1)] });
+  assert.is(stateOf(), StoreState.Tombstone);
 });
 
 test("safe points survive a restart, and a service holds the collector", () => {

@@ -204,9 +204,19 @@ export function* all(registry: Registry): IterableIterator<RegionInfo> {
 
 export const size = (registry: Registry): number => registry.byStart.size;
 
-/** Whether the leader of every region has been heard of. */
+/** Whether every key is in a known region, whose leader has reported. */
 export const allReported = (registry: Registry): boolean =>
-  reportedCount(registry) === size(registry);
+  reportedCount(registry) === size(registry) && !hasHoles(registry);
+
+/** A new region is missing from the time its parent reports the split until it has a leader. */
+function hasHoles(registry: Registry): boolean {
+  let end = EMPTY_KEY;
+  for (const { region } of all(registry)) {
+    if (region.startKey !== end) return true;
+    end = region.endKey;
+  }
+  return end !== EMPTY_KEY;
+}
 
 export const reportedCount = ({ loads }: Registry): number =>
   idMap.values(loads).reduce((sum, { leaders }) => sum + leaders, 0);
