@@ -12,6 +12,7 @@ import {
 } from "../../../engine/placement/schedule/operators/controller.ts";
 import type { OperatorPlan } from "../../../engine/placement/schedule/operators/operator.ts";
 import type { AdminOrder, PlacementEffect } from "../../../engine/placement/types.ts";
+import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { readClock } from "../../clock/clock.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
@@ -43,6 +44,8 @@ export class AdminWorkload {
   readonly #world: World;
   readonly #random: Random;
   #pending: Pending | undefined;
+  /** Stores that have become tombstones: `remove_tombstones` deletes their policies. */
+  readonly #tombstones = new Set<string>();
   /** What the policy may be. A change that was not acknowledged may have been applied. */
   #possible: readonly PolicyValues[] = [];
   /** Accepted operators by region. */
@@ -164,6 +167,8 @@ export class AdminWorkload {
 
   #afterStep(member: PlacementMachine, effects: readonly PlacementEffect[]): void {
     const context = this.#inspect(member);
+    for (const { id, state } of member.state?.catalog.stores ?? [])
+      if (state === StoreState.Tombstone) this.#tombstones.add(String(id));
     const pending = this.#isWaiting() ? this.#pending : undefined;
     for (const effect of effects) {
       if (
@@ -198,9 +203,15 @@ export class AdminWorkload {
 
   #checkPolicy(context: CallContext, expected: readonly PolicyValues[]): void {
     const found = readPolicy(context);
+    const isRemoved = (name: string, value: PolicyValues[string]): boolean =>
+      name === "evicted"
+        ? found[name] === "" && this.#tombstones.has(String(value))
+        : found[name] === undefined && this.#tombstones.has(name.split("/")[1] ?? "");
     const differences = expected.map((values) =>
       Object.entries(values).flatMap(([name, value]) =>
-        found[name] === value ? [] : `${name} is "${found[name]}", not "${value}"`,
+        found[name] === value || isRemoved(name, value)
+          ? []
+          : `${name} is "${found[name]}", not "${value}"`,
       ),
     );
     this.#check(
