@@ -117,7 +117,12 @@ const FILE: ScheduleFile = {
 };
 
 test("a schedule is read from its file as it was written, strikes of all types among them", async () => {
-  assert.equal(decodeSchedule(encodeSchedule(FILE)), { ok: true, file: FILE, leftOut: 0 });
+  assert.equal(decodeSchedule(encodeSchedule(FILE)), {
+    ok: true,
+    file: FILE,
+    leftOut: 0,
+    hadStrategy: false,
+  });
   const types = new Set<string>();
   for (const { name } of SCENARIOS) {
     const decisionLog = createDecisionLog();
@@ -131,6 +136,7 @@ test("a schedule is read from its file as it was written, strikes of all types a
       ok: true,
       file: { ...FILE, schedule },
       leftOut: 0,
+      hadStrategy: false,
     });
   }
   assert.ok(types.size >= 8, [...types].join(" "));
