@@ -151,7 +151,9 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     fewestReplicas: Math.min(knobs.replicas, ...scenario.workload.replicaCounts),
     losesGroups: scenario.faults.some((fault) => "regardless" in fault && fault.regardless),
     operationsInFlight: 0,
-    isTransactional: scenario.workload.bank + scenario.workload.recorded > 0,
+    isTransactional:
+      scenario.workload.bank + scenario.workload.recorded > 0 ||
+      scenario.workload.keyspaces === true,
     splitKeys: undefined,
     loads: 0,
     allowedFaults: "all",

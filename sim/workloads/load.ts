@@ -4,6 +4,7 @@
  */
 import { Cluster } from "../../engine/client/cluster.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
+import { tidbPrefix } from "../keyspaces.ts";
 import type { World } from "../model.ts";
 import { MEDIAN } from "../random.ts";
 import { asyncClient, endpointsOf } from "./async-client.ts";
@@ -37,7 +38,9 @@ export function startLoad(world: World, kind: LoadKind, users: number, operation
   const runUser = async (api: BatchApi, user: number): Promise<void> => {
     world.operationsInFlight += 1;
     for (let i = 0; i < operations && !load.isStopped && world.phase === phase; i++) {
-      const failure = await failureOf(operate(api, kind, `load/${kind}/${user}/`));
+      const failure = await failureOf(
+        operate(api, kind, `${tidbPrefix(world)}load/${kind}/${user}/`),
+      );
       if (failure === undefined) load.succeeded += 1;
     }
     world.operationsInFlight -= 1;

@@ -47,7 +47,7 @@ export function keyspaceAudit(
     await each(tenants, (tenant) => tenant.commit(random, FIRST_NUMBER));
     audit.doing = "waits for GC in the keyspaces without a barrier";
     await untilItWorks(ports, async () => {
-      await each(others, (tenant) => tenant.deleteBarriers());
+      await each(others, (tenant) => tenant.deleteBarriers("all"));
       await untilItSucceeds(ports, () => collectAll(world, cluster));
       return (await each(others, versionCount)).every((count) => count === 1);
     });

@@ -125,7 +125,8 @@ export class Tenant {
     throw failure;
   }
 
-  async deleteBarriers(): Promise<void> {
+  /** The default keyspace shares its GC scope with TiDB's keys, whose clients have barriers too. */
+  async deleteBarriers(whose: "own" | "all"): Promise<void> {
     if (this.#past !== undefined) this.#past.isHeld = false;
     const { placement } = this.cluster;
     const keyspaceScope = await placement.gcScope(this.backoff());
@@ -134,6 +135,7 @@ export class Tenant {
       request: GetGCStateRequest.make({ header, keyspaceScope }),
     }));
     for (const { barrierId } of gcState?.gcBarriers ?? []) {
+      if (whose === "own" && !/^\d+$/.test(barrierId)) continue;
       await placement.call(this.backoff(), "DeleteGCBarrier", (header) => ({
         method: "DeleteGCBarrier",
         request: { header, keyspaceScope, barrierId },

@@ -74,7 +74,7 @@ function tenantClient(
       [2, ["delete ranges", () => tenant.deleteRanges()]],
       [8, ["commit", (random, number) => tenant.commit(random, number)]],
       [2, ["set barrier", (random) => tenant.holdSnapshot(random)]],
-      [2, ["delete barriers", () => tenant.deleteBarriers()]],
+      [2, ["delete barriers", () => tenant.deleteBarriers("own")]],
       [6, ["read the past", (random) => tenant.readPast(random)]],
       [2, ["collect", () => collectAll(world, cluster)]],
       [1, ["split", (random) => tenant.split(random)]],
