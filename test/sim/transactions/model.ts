@@ -35,6 +35,7 @@ export interface Shape {
 }
 
 interface Version {
+  readonly isLock: boolean;
   readonly commitTs: bigint;
   readonly content: readonly Value[];
 }
@@ -104,6 +105,16 @@ export function modelHistory(shape: Shape, choices: readonly number[]): History 
   };
   const write = (one: Open, key: string, removes: boolean): boolean => {
     if (!hold(one, key)) return false;
+    // A pessimistic write of a key that was read from the snapshot and has changed is a conflict.
+    const wasRead = one.accesses.some(
+      (access) => access.type === "read" && access.key === key && !access.locking,
+    );
+    if (one.pessimistic && wasRead && !one.buffer.has(key)) {
+      const changed = store
+        .get(key)
+        ?.some((version) => version.commitTs > one.startTs && !version.isLock);
+      if (changed === true) return false;
+    }
     lastValue += 1;
     if (removes) {
       one.buffer.set(key, []);
@@ -132,7 +143,7 @@ export function modelHistory(shape: Shape, choices: readonly number[]): History 
       const versions = store.get(key) ?? [];
       // A lock is a version too: who began before it and writes afterwards has a conflict.
       const content = one.buffer.get(key) ?? newest(key, commitTs);
-      store.set(key, [...versions, { commitTs: late, content }]);
+      store.set(key, [...versions, { commitTs: late, content, isLock: !one.buffer.has(key) }]);
       if (bug === "torn commit") late += 6n;
     }
   };
