@@ -67,8 +67,6 @@ function follows(rule: Rule | undefined, field: string, seeds: readonly Fields[]
   const positive = values.filter((value) => Number.isFinite(value) && Number(value) > 0).length;
   const defaults = seeds.filter((seed) => isDefault(seed, field)).length;
   switch (rule) {
-    case undefined:
-      return false;
     case "own":
       return true;
     case "fixed":
@@ -84,6 +82,9 @@ function follows(rule: Rule | undefined, field: string, seeds: readonly Fields[]
     case "switch":
     case "optimization":
       return defaults >= seeds.length / 4;
+    case undefined:
+    default:
+      return false;
   }
 }
 
