@@ -1,7 +1,7 @@
 /**
  * The lengths of runs. Most bugs need one or two faults at the right moment, and each seed has
- * another cluster, other settings and other faults, so many short runs with frequent faults cover
- * more than a few long ones. Some runs stay long, for what takes time to build up.
+ * another cluster, other settings and other faults, so short runs with frequent faults try more
+ * combinations. Some runs stay long, because they reach more states of a grown cluster.
  */
 import { type Decisions, seededDraws } from "../decisions/decisions.ts";
 import { type Knobs, settle } from "../knobs.ts";
