@@ -112,6 +112,7 @@ export const swarm: Scenario = {
     [1, "long"],
   ],
   scheduling: "balance",
+  restoresPlacement: true,
 };
 
 /** The same around transactions, whose isolation is judged. */
@@ -122,6 +123,8 @@ export const swarmTransactions: Scenario = {
   features: SWARM_FEATURES.filter((feature) => feature !== "keyspaces"),
   // Its features need the whole time to meet each other.
   lengths: undefined,
+  // A restore forgets barriers and etcd keys, and raises the safe point past running transactions.
+  restoresPlacement: false,
   workload: {
     ...WORKLOAD,
     registers: 0,

@@ -18,6 +18,7 @@ import { drawsOf } from "./decisions/decisions.ts";
 import { startDisaster } from "./disasters/disaster.ts";
 import { failStores } from "./disasters/failed-stores.ts";
 import { losePlacement } from "./disasters/lost-placement.ts";
+import { drawsRestore, unleashWithRestore } from "./disasters/swarm-restore.ts";
 import { unleash } from "./faults/nemesis.ts";
 import { drawLeftOut, EVERYBODY } from "./liveness/core.ts";
 import { drawLatecomer } from "./liveness/latecomer.ts";
@@ -101,7 +102,9 @@ async function runPhases(
   const { world, scenario } = built;
   startServers(world);
   if (driver !== undefined) await driver.start(world);
-  const faults = unleash(world, scenario);
+  const faults = drawsRestore(world, scenario)
+    ? unleashWithRestore(world, scenario)
+    : unleash(world, scenario);
   if (scenario.scheduling === "administrator") startAdministrator(world);
   const admin =
     scenario.scheduling === "checked-administrator" ? new AdminWorkload(world) : undefined;

@@ -65,6 +65,8 @@ export interface Scenario {
   readonly scheduling?: "balance" | "administrator" | "checked-administrator" | "data-centres";
   /** What is lost once in each run, and recovered by an operator. */
   readonly disaster?: "stores" | "placement" | "old-copies";
+  /** Some seeds restore PD from an older copy. The workload must use no GC, etcd or keyspaces. */
+  readonly restoresPlacement?: boolean;
   /** Faults with a chosen time or target. */
   readonly faultRules?: readonly FaultRule[];
   /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */

@@ -82,6 +82,8 @@ function eraseMembers(world: World, random: Random): void {
 export function forgetPlacementGroup(world: World): void {
   world.checks.groups.groups.delete(0);
   world.checks.published.groups.delete(0);
+  // Its terms are used again.
+  world.checks.peersAdded.clear();
   const { events } = world.queue;
   for (const [i, event] of events.entries()) {
     if (event.type === "message" && world.servers[event.to]?.kind === "placement")

@@ -30,23 +30,36 @@ export function* restoreOldCopies(world: World, random: Random): Script {
 function* restorePlacement(world: World, random: Random): Script {
   yield* waitMs(between(random, 500, 2000));
   const copies = world.members.map(copyOf);
-  // A new leader reserves ids that the copies know nothing of.
-  for (const machine of world.members) {
-    crash(world, machine, "process");
-    startLater(world, machine, between(random, 1, 200_000));
-  }
+  restartMembers(world, random);
   yield* allocateIds(world, between(random, 5000, 7000));
-  for (const [i, machine] of world.members.entries()) restore(world, machine, copies[i]!, random);
-  forgetPlacementGroup(world);
+  restoreMembers(world, copies, random);
   yield* allocateIds(world, 3000);
   while ((leaderCatalog(world)?.safePoints.transaction ?? -1n) < world.checks.replicas.safePoint)
     yield "PD's safe point to reach the one at which a store has collected";
   passed(world, "disaster recovery");
 }
 
+/** A new leader reserves ids that earlier copies know nothing of. */
+export function restartMembers(world: World, random: Random): void {
+  for (const machine of world.members) {
+    crash(world, machine, "process");
+    startLater(world, machine, between(random, 1, 200_000));
+  }
+}
+
+export function restoreMembers(
+  world: World,
+  copies: readonly SimulatedDisk[],
+  random: Random,
+): void {
+  for (const [i, machine] of world.members.entries()) restore(world, machine, copies[i]!, random);
+  forgetPlacementGroup(world);
+}
+
 /** Asks for an id at every step, so also before the first store has reported to a new leader. */
-function* allocateIds(world: World, ms: number): Script {
+export function* allocateIds(world: World, ms: number): Script {
   for (const awaited of waitMs(ms)) {
+    if (world.phase !== "safety") return;
     const leader = leaderOf(world);
     const clusterId = leaderCatalog(world)?.clusterId;
     if (leader !== undefined && clusterId !== undefined) {
@@ -107,7 +120,7 @@ function* restoreStore(world: World, random: Random): Script {
 const PROGRESS_CHECKS = ["Raft progress", "redundant work", "stalled work"] as const;
 
 /** What a volume snapshot holds. */
-function copyOf({ disk }: Machine): SimulatedDisk {
+export function copyOf({ disk }: Machine): SimulatedDisk {
   const copy = disk.clone();
   copy.crash("process", () => 0.5);
   return copy;

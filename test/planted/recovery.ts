@@ -42,6 +42,6 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
         replace: "IDS_PER_MS = 0",
       },
     ],
-    scenarios: ["old-copies"],
+    scenarios: ["swarm", "old-copies"],
   },
 ];
