@@ -47,6 +47,17 @@ test("idle regions send no Raft messages, and a twentieth of their heartbeats", 
   assert.not(cluster.pdCalls.includes("GetRegionByID"));
 });
 
+test("a follower that misses a leader check asks PD about its membership, and stays asleep", () => {
+  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 10_000 } }, 2);
+  cluster.run(12_000);
+  followerOf(cluster).misses = (message) =>
+    message.type === "hibernate_request" && message.regions.length > 0;
+  cluster.pdCalls.length = 0;
+  for (let s = 0; s < 30 && !cluster.pdCalls.includes("GetRegionByID"); s++) cluster.run(1000);
+  assert.ok(cluster.pdCalls.includes("GetRegionByID"));
+  assert.equal(awake(cluster), [0, 0, 0]);
+});
+
 test("nothing hibernates at feature level 1", () => {
   const cluster = idleCluster(1);
   const types = recordMessages(cluster);

@@ -10,6 +10,7 @@ import { isLeader } from "../../raft/query.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { isHibernating, isRequested, markBusy } from "../../region/wake.ts";
 import { reportRegion } from "../heartbeats/send.ts";
+import { askMembership } from "../replicas/membership.ts";
 import { mustWake, requiredFollowers } from "./idleness.ts";
 import { tickLiveness } from "./liveness.ts";
 import { expirePolls, isPolled, pollFollowers } from "./polls.ts";
@@ -29,6 +30,8 @@ const MAX_PD_CALLS = 128;
 const HEARTBEAT_INTERVALS = 20;
 /** A follower wakes when it has missed this many checks: it may have been removed. */
 const MISSED_CHECKS = 3;
+/** Before that it asks PD, once a check is this many election timeouts late. */
+const LATE_CHECK_TIMEOUTS = 5;
 
 export function tickHibernation(turn: HibernationTurn): void {
   const { hibernation: config, tickMs } = turn.settings;
@@ -83,6 +86,7 @@ function checkRegions(
   const now = turn.now.monotonicMs;
   const { check: pass, checkedTs } = turn.hibernation;
   const { ts } = turn.resolver;
+  const overdueMs = checkMs + LATE_CHECK_TIMEOUTS * turn.config.raft.electionMs;
   const leaders: Replica[] = [];
   let woken = 0;
   const check = advance(
@@ -99,6 +103,13 @@ function checkRegions(
         woken += 1;
       } else if (leads && !isPolled(turn, replica)) {
         leaders.push(replica);
+      } else if (
+        !leads &&
+        now - confirmedAt >= overdueMs &&
+        turn.pd.calls.byTicket.size < MAX_PD_CALLS
+      ) {
+        // A leader sends nothing to a peer that it removes.
+        askMembership(turn, regionId(replica));
       }
       return leaders.length < MAX_POLLS && woken < maxWakes(turn);
     },
