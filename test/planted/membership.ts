@@ -154,7 +154,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
         file: "engine/store/replicas/membership.ts",
         find: "  turn.replicas.put(withReplica(replica, { reportedAt: now }));\n  askMembership(turn, region);\n",
         replace:
-          "  turn.replicas.put(withReplica(replica, { reportedAt: now }));\n  if (isLeader(replica.raft)) askMembership(turn, region);\n",
+          '  turn.replicas.put(withReplica(replica, { reportedAt: now }));\n  if (replica.raft.role === "leader") askMembership(turn, region);\n',
       },
     ],
     scenarios: ["brief-stays", "rearrangements"],
