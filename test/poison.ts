@@ -26,6 +26,10 @@ export function withoutAmbience<T>(body: () => T): T {
 
 /** What runs here must not ask: frames of the project but for the runtime's own. */
 const WATCHED = /\/dist\/(?:bench|engine|scenarios|sim|test)\//;
+/**
+ * A real node or client, which another test file keeps running, has the engine on its stack too.
+ */
+const REAL = /\/dist\/runtime\/(?:driver\.|node\/|network\/|client\/transport\.)/;
 
 /**
  * Throws where watched code is on the stack. An asynchronous body leaves turns of the event loop to
@@ -33,7 +37,8 @@ const WATCHED = /\/dist\/(?:bench|engine|scenarios|sim|test)\//;
  * for.
  */
 function refuse(name: string): undefined {
-  if (WATCHED.test(wholeStack())) throw new Error(`nondeterminism: ${name}`);
+  const stack = wholeStack();
+  if (WATCHED.test(stack) && !REAL.test(stack)) throw new Error(`nondeterminism: ${name}`);
 }
 
 function wholeStack(): string {
