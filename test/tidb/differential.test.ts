@@ -13,6 +13,9 @@ import { freshDatabase, session } from "./fixture.ts";
 const test = suite("tidb/differential");
 
 const SESSIONS = 5;
+/** About 0.55 % of the queries meet a fault of TiDB. The base allows for chance in short runs. */
+const EXCLUDED_SHARE = 0.007;
+const EXCLUDED_BASE = 10;
 const OPERATORS = "TableRangeScan IndexRangeScan Selection Projection HashAgg StreamAgg TopN Limit";
 const AGGREGATES = "count sum min max firstrow bit_and bit_or bit_xor";
 
@@ -40,6 +43,11 @@ test("push-down changes no result, error code or warning code", async () => {
     (report.counts.get("same rows") ?? 0) >= Math.floor(queries * 0.8),
     "most queries succeed",
   );
+  const excluded = [...report.counts]
+    .filter(([verdict]) => verdict.startsWith("excluded"))
+    .reduce((sum, [, count]) => sum + count, 0);
+  const most = Math.floor(EXCLUDED_BASE + EXCLUDED_SHARE * queries);
+  assert.ok(excluded <= most, `${excluded} queries are excluded; at most ${most} may be`);
 
   if (queries < EXPLAINED_ROUNDS * QUERIES_PER_ROUND) return;
   const functions = new Set(TEMPLATES.map(({ name }) => name));

@@ -1,6 +1,7 @@
 /**
  * Differences for which TiDB is at fault: its two plans do not mean the same, or its request lacks
  * what a store would need. They are consulted only after a difference, and each is counted.
+ * Every rule examines the outcome, so that it hides no other wrong answer to the same query.
  */
 import type { Outcome } from "./outcome.ts";
 import type { Query } from "./queries.ts";
@@ -11,7 +12,11 @@ export interface Difference {
   readonly local: Outcome;
   /** Of the local form, with vectorized evaluation off. */
   readonly byRow: Outcome;
+  /** Whether another local query gives the outcome of the pushed one. `inexact` compares numbers by value. */
+  readonly matches: (local: string, inexact?: boolean) => Promise<boolean>;
 }
+
+type Rule = (difference: Difference) => boolean | Promise<boolean>;
 
 const fails = ({ error }: Outcome, message: RegExp): boolean => message.test(error?.message ?? "");
 
@@ -32,7 +37,13 @@ const withoutZeroClocks = (outcome: Outcome): string =>
 const countedRows = ({ rows }: Outcome): number =>
   rows.reduce((sum, row) => sum + Number(row[1]), 0);
 
-const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
+const YEAR_SUM = /(sum|avg)\((cast\(\w+ as year\))\)/;
+/** The column in the list of those that the local form fetches. */
+const FETCHED_0900_BIN = /(from \(select [\w, ]*)(c_utf8mb4_0900_bin)/;
+const INVALID_BOUND =
+  /where c_timestamp3? (\S+) '(?:2024-\d\d-00|2024-03-10 02|2024-10-06 02)[^']*'/;
+
+const FAULTS: Readonly<Record<string, Rule>> = {
   // ORDER BY a column and a vector distance. No request is sent.
   "TiDB fails to plan the query": ({ pushed }) => fails(pushed, /^Can't find column/),
 
@@ -56,8 +67,9 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
     fails(local, /%s value is out of range/) && query.pushed.includes("interval"),
 
   // The cast returns any integer but declares four digits, and only the local plan clips to them.
-  "TiDB clips a cast to YEAR in a sum": ({ query }) =>
-    /(sum|avg)\(cast\(\w+ as year/.test(query.pushed),
+  "TiDB clips a cast to YEAR in a sum": ({ query, matches }) =>
+    YEAR_SUM.test(query.local) &&
+    matches(query.local.replace(YEAR_SUM, "$1(cast(cast($2 as signed) as decimal(65, 30)))"), true),
 
   // Its group key holds each value's own scale, so 0.00 and 0.000 are two groups. In the pushed
   // plan they are one, as in MySQL.
@@ -72,8 +84,9 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
     local.rows.some((row) => row[2] === "0"),
 
   // A copy of this collator is the binary one, in which `_` matches a byte.
-  "TiDB's LIKE counts bytes in utf8mb4_0900_bin": ({ query }) =>
-    /0900_bin.* like '[^']*_/.test(query.pushed),
+  "TiDB's LIKE counts bytes in utf8mb4_0900_bin": ({ query, matches }) =>
+    /0900_bin.* like '[^']*_/.test(query.pushed) &&
+    matches(query.local.replace(FETCHED_0900_BIN, "$1concat($2 collate utf8mb4_bin) $2")),
 
   // 2^63 - 1 minutes become -60 seconds. The store returns NULL, as for any date out of range.
   "TiDB's intervals wrap around at 64 bits": ({ query, pushed, local }) =>
@@ -87,10 +100,17 @@ const FAULTS: Readonly<Record<string, (difference: Difference) => boolean>> = {
       withoutZeroFractions(pushed) === withoutZeroFractions(local)) ||
     withoutZeroClocks(pushed) === withoutZeroClocks(local),
 
-  // A bound such as '2024-02-00' has no UTC value, so TiDB scans another range than it compares.
-  "an index range on TIMESTAMP has an invalid bound": ({ query }) =>
-    /where c_timestamp3? \S+ '(2024-\d\d-00|2024-03-10 02|2024-10-06 02)/.test(query.pushed),
+  // A bound such as '2024-02-00' has no UTC value. TiDB encodes it as a key below all others, so
+  // it scans the whole index or nothing.
+  "an index range on TIMESTAMP has an invalid bound": ({ query, matches }) => {
+    const [comparison, operator] = INVALID_BOUND.exec(query.pushed) ?? [];
+    if (comparison === undefined) return false;
+    const scansAll = operator === ">=" || operator === "!=";
+    return matches(query.local.replace(comparison, `where ${scansAll}`));
+  },
 };
 
-export const knownFault = (difference: Difference): string | undefined =>
-  Object.entries(FAULTS).find(([, applies]) => applies(difference))?.[0];
+export async function knownFault(difference: Difference): Promise<string | undefined> {
+  for (const [name, applies] of Object.entries(FAULTS)) if (await applies(difference)) return name;
+  return undefined;
+}

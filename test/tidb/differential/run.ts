@@ -100,7 +100,9 @@ async function compare(sql: Session, query: Query, report: Report): Promise<stri
     if (alone.error !== undefined) break;
   }
 
-  const fault = knownFault({ query, pushed, local, byRow });
+  const matches = async (text: string, inexact = query.inexact): Promise<boolean> =>
+    agree({ ...query, inexact }, pushed, await run(text));
+  const fault = await knownFault({ query, pushed, local, byRow, matches });
   if (fault !== undefined) return `excluded: ${fault}`;
   const lines = [
     query.pushed,
