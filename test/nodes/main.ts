@@ -28,7 +28,7 @@ try {
   const browser = await inChromium();
   if (browser === undefined) {
     skipped += 1;
-    console.log("  skipped: Chromium is not installed");
+    console.log("skipped the comparison in a browser: Chromium is not installed");
   } else await compare(browser);
 } finally {
   rmSync(folder, { recursive: true, force: true });
