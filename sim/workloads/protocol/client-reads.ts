@@ -23,24 +23,40 @@ export const clientKeys = ({ prefix }: StoreRound): Key[] =>
 /** Tells a missing value from an empty one. */
 export const optional = <T>(value: T | undefined): T[] => (value === undefined ? [] : [value]);
 
-/** Returns the arguments for `Round.expect`. */
+/** Mutable: the keys of the round that reads have covered. */
+export interface ReadKeys {
+  /** The caller has learned their values, or that they are absent. */
+  readonly seen: Set<Key>;
+  /** Also those beyond the limit of a scan, which its last page may have covered. */
+  readonly requested: Set<Key>;
+}
+
+/** Returns the arguments for `Round.expect`, and adds to `read`. */
 export async function readThrough<Options>(
   round: StoreRound,
   client: Readable<Options>,
   contents: Contents,
   options: Options,
+  read?: ReadKeys,
 ): Promise<[what: unknown, actual: unknown, expected: unknown]> {
   const present = round.keys.filter((key) => contents.has(key));
   const pairsOf = (keys: Key[], keysOnly = false): Expected[] =>
     keys.map((key) => ({ key, value: keysOnly ? ANY : contents.get(key) }));
   const some = round.someOf(round.keys);
-  if (round.oneIn(4))
+  const record = (seen: readonly Key[], requested = seen): void => {
+    for (const key of seen) read?.seen.add(key);
+    for (const key of requested) read?.requested.add(key);
+  };
+  if (round.oneIn(4)) {
+    record([some[0]!]);
     return [
       { get: some[0] },
       optional(await client.get(some[0]!, options)),
       optional(contents.get(some[0]!)),
     ];
+  }
   if (round.oneIn(3)) {
+    record(some);
     const found = await client.batchGet([...some, keyToBytes(some[0]!)], options);
     return [
       { batchGet: some },
@@ -63,14 +79,14 @@ export async function readThrough<Options>(
   };
   const found: KeyValue[] = [];
   for await (const pair of client.scan({ ...options, ...scan })) found.push(pair);
-  const keys = present.filter((key) =>
+  const requested = round.keys.filter((key) =>
     inRange(key, range.start ?? EMPTY_KEY, range.end ?? EMPTY_KEY),
   );
-  return [
-    { scan },
-    found,
-    pairsOf((scan.reverse ? keys.reverse() : keys).slice(0, scan.limit), scan.keysOnly),
-  ];
+  if (scan.reverse) requested.reverse();
+  const keys = requested.filter((key) => contents.has(key)).slice(0, scan.limit);
+  const isCut = keys.length === scan.limit;
+  record(isCut ? requested.slice(0, requested.indexOf(keys.at(-1)!) + 1) : requested, requested);
+  return [{ scan }, found, pairsOf(keys, scan.keysOnly)];
 }
 
 /** Expects the reason of a failure, or none. Other reasons than these may come from faults. */

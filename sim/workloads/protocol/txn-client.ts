@@ -5,9 +5,9 @@ import type { ReplicaOptions } from "../../../engine/client/reading.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
-import { PATIENCE } from "../library.ts";
+import { failureOf, PATIENCE } from "../library.ts";
 import { clientKeys, expectFailure, optional, readThrough } from "./client-reads.ts";
-import type { Contents } from "./client-reads.ts";
+import type { Contents, ReadKeys } from "./client-reads.ts";
 import type { Round } from "./round.ts";
 import type { StoreRound } from "./store-round.ts";
 
@@ -83,11 +83,14 @@ async function runTransaction(round: StoreRound, database: Database): Promise<vo
   const latest = states.at(-1)!.contents;
   const writes = new Map<Key, string | undefined>();
   const keys = round.someOf(round.keys, 4);
+  const read: ReadKeys = { seen: new Set(), requested: new Set() };
+  const changed = pessimistic && isolation === "snapshot" ? contested : undefined;
   try {
     for (const key of [...keys, keys[0]!]) {
-      await writeKeyOf(round, txn, key, { writes, latest, pessimistic });
+      if (!(await writeKeyOf(round, txn, key, { writes, latest, pessimistic, changed, read })))
+        return;
       const visible = overlaid(isolation === "snapshot" ? atStart : latest, writes);
-      round.expect(...(await readThrough(round, txn, visible, PATIENCE)));
+      round.expect(...(await readThrough(round, txn, visible, PATIENCE, read)));
     }
     if (round.oneIn(5)) return;
     if (!pessimistic && contested !== undefined && keys.includes(contested)) {
@@ -118,34 +121,51 @@ async function commitRival(round: StoreRound, { client, states }: Database): Pro
   return key;
 }
 
+interface Model {
+  readonly writes: Map<Key, string | undefined>;
+  readonly latest: Contents;
+  readonly pessimistic: boolean;
+  /** The rival's key, if the transaction validates its reads. */
+  readonly changed: Key | undefined;
+  readonly read: ReadKeys;
+}
+
+/**
+ * False after a conflict. The first write of the rival's key must have one if the transaction has
+ * seen that key in its snapshot, and must not if no read has requested it.
+ */
 async function writeKeyOf(
   round: StoreRound,
   txn: Transaction,
   key: Key,
-  {
-    writes,
-    latest,
-    pessimistic,
-  }: { writes: Map<Key, string | undefined>; latest: Contents; pessimistic: boolean },
-): Promise<void> {
+  { writes, latest, pessimistic, changed, read }: Model,
+): Promise<boolean> {
   const value = keyFromBytes(round.value());
   const current = overlaid(latest, writes).get(key);
   const action = round.oneOf(["put", "insert", "delete", "lock"]);
-  if (action === "lock" && pessimistic) {
-    round.expect(
-      { getForUpdate: key },
-      optional(await txn.getForUpdate(key, PATIENCE)),
-      optional(current),
-    );
-  } else if (action === "lock") {
-    await txn.lockKeys([key], PATIENCE);
-  } else if (action === "delete") {
-    await txn.delete(key, PATIENCE);
-    writes.set(key, undefined);
-  } else if (action === "insert" && current !== undefined && (pessimistic || writes.has(key))) {
-    await expectFailure(round, `an insert of ${key}`, txn.insert(key, value, PATIENCE), "exists");
-  } else {
-    await txn[current === undefined ? action : "put"](key, value, PATIENCE);
-    writes.set(key, value);
+  if (action === "lock") {
+    if (!pessimistic) await txn.lockKeys([key], PATIENCE);
+    else {
+      const locked = await txn.getForUpdate(key, PATIENCE);
+      round.expect({ getForUpdate: key }, optional(locked), optional(current));
+    }
+    return true;
   }
+  const exists = action === "insert" && current !== undefined && (pessimistic || writes.has(key));
+  const writing =
+    action === "delete"
+      ? txn.delete(key, PATIENCE)
+      : txn[exists || current === undefined ? action : "put"](key, value, PATIENCE);
+  if (key === changed && !writes.has(key) && read.requested.has(key)) {
+    if (read.seen.has(key) || (await failureOf(writing))?.reason === "conflict") {
+      await expectFailure(round, `a write of ${key} after a rival's`, writing, "conflict");
+      return false;
+    }
+  }
+  if (exists) await expectFailure(round, `an insert of ${key}`, writing, "exists");
+  else {
+    await writing;
+    writes.set(key, action === "delete" ? undefined : value);
+  }
+  return true;
 }

@@ -7,6 +7,7 @@ import { pickNamed } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import type { Client, World } from "../../model.ts";
 import { AUDITOR } from "../../names.ts";
+import { replaysOldSchedule } from "../../old-schedules.ts";
 import type { Random } from "../../random.ts";
 import type { Scenario } from "../../scenario.ts";
 import { asyncClient } from "../async-client.ts";
@@ -31,6 +32,7 @@ import { importServiceRound } from "./txn/import-service.ts";
 import { handoverRound } from "./txn/leaders.ts";
 import { deadlineRound, limitsRound, memoryLockRound } from "./txn/limits.ts";
 import { deadlockRound, lockWaitRound } from "./txn/lock-waits.ts";
+import { destroyedRangeRound } from "./txn/maintenance.ts";
 import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
 import { safeTsRound } from "./txn/safe-ts.ts";
 import { TxnRound } from "./txn/txn-round.ts";
@@ -55,6 +57,9 @@ const CONTENTION = kind("contention", TxnRound, contentionRound);
 
 const TXN_CLIENT = kind("TxnClient calls", StoreRound, txnClientRound);
 
+/** Old schedules do not have it. */
+const DESTROYED_RANGE = kind("a destroyed range", TxnRound, destroyedRangeRound);
+
 /** The first kind of each is also the audit. */
 const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
   transactions: [
@@ -73,6 +78,7 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
     [5, kind("lock waits", TxnRound, lockWaitRound)],
     [2, kind("a deadlock", TxnRound, deadlockRound)],
     [4, kind("a handover", TxnRound, handoverRound)],
+    [2, DESTROYED_RANGE],
     [2, kind("safe timestamps", TxnRound, safeTsRound)],
     [2, kind("rejections", TxnRound, rejectionRound)],
     [2, kind("ImportSST calls", TxnRound, importServiceRound)],
@@ -105,14 +111,14 @@ export function protocolClient(
   name: string,
   scenario: Scenario,
 ): Client {
-  const workload = scenario.workload.protocol!;
+  const rounds = ROUNDS[scenario.workload.protocol!].filter(
+    ([, one]) => one !== DESTROYED_RANGE || !replaysOldSchedule(world.knobs),
+  );
   return asyncClient(world, node, name, async (ports, operate) => {
     const connection = new Connection(world, scenario, { node, name }, ports);
     await operate(scenario.workload.thinkMs * 1000, async (random, number) => {
       // A run begins with one round of each kind.
-      const drawn =
-        ROUNDS[workload][number]?.[1] ??
-        pickNamed(random, "kind", ROUNDS[workload], (one) => one.name);
+      const drawn = rounds[number]?.[1] ?? pickNamed(random, "kind", rounds, (one) => one.name);
       const { throttled } = connection;
       const failure = await failureOf(drawn.run(connection, random, number));
       countOutcome(world, name, `round of ${drawn.name}`, failure === undefined ? "ok" : "unknown");

@@ -1,15 +1,18 @@
 /** Ends a round, and then may delete, flash back, overwrite or collect what it has written. */
-import { inRange } from "../../../../engine/base/bytes.ts";
+import { inRange, keyAfter } from "../../../../engine/base/bytes.ts";
 import type { Key } from "../../../../engine/base/bytes.ts";
+import { allows } from "../../../../engine/base/features.ts";
 import { EVERYWHERE, within } from "../../../../engine/base/range.ts";
 import { Timestamp } from "../../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../../engine/client/errors.ts";
 import { Mutation, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { withoutGarbage } from "../../../checkers/protocol/txn/maintenance.ts";
-import { pickWeighted } from "../../../random.ts";
+import type { StoreMachine } from "../../../model.ts";
+import { pickWeighted, shuffled } from "../../../random.ts";
 import { untilItSucceeds } from "../../leftovers.ts";
 import { storeCall } from "../store-round.ts";
-import { lockPlain, prewritePlain } from "./plain.ts";
+import { moveLeader, peersOf, useZones } from "./leaders.ts";
+import { endPlain, lockPlain, prewritePlain } from "./plain.ts";
 import { readSnapshot } from "./readers.ts";
 import { settleAll } from "./resolver.ts";
 import type { TxnRound } from "./txn-round.ts";
@@ -66,8 +69,37 @@ function requireCalm({ connection }: TxnRound): void {
 
 async function destroySomeRange(round: TxnRound): Promise<void> {
   await leaveLocks(round);
-  const range = round.range();
-  for (const store of round.world.stores) {
+  await destroyRange(round, round.range(), round.world.stores);
+}
+
+/** `UnsafeDestroyRange` on all stores leaves nothing, even if none leads when it is called. */
+export async function destroyedRangeRound(round: TxnRound): Promise<void> {
+  await useZones(round);
+  const key = round.oneOf(round.keys);
+  round.keys = [key, keyAfter(key), keyAfter(keyAfter(key))];
+  await endPlain(round, await prewritePlain(round, round.keys, () => Op.Put), true);
+  await round.inspect();
+  if (!(await round.check(true)) || !round.connection.isCalm) return;
+  round.restart(round.rows!);
+  const { stores, knobs } = round.world;
+  // A single replica could move to a store that has already been called.
+  const movesLeader = knobs.replicas > 1 && allows(knobs.featureLevel, "destroy_range_forwarding");
+  const range = { startKey: key, endKey: round.keys.at(-1)! };
+  await destroyRange(round, range, shuffled(round.random, stores), async (store) => {
+    if (movesLeader && peersOf(round, key)[0].machine === store) await moveLeader(round, key);
+  });
+  await round.inspect();
+  await round.check(false);
+}
+
+async function destroyRange(
+  round: TxnRound,
+  range: { startKey: Key; endKey: Key },
+  stores: readonly StoreMachine[],
+  beforeCall?: (store: StoreMachine) => Promise<void>,
+): Promise<void> {
+  for (const store of stores) {
+    if (beforeCall !== undefined) await beforeCall(store);
     // It fails while the store's view of a leader or a range is out of date.
     await round.until(`UnsafeDestroyRange on ${store.name}`, 20_000, async () => {
       const { error } = await round.callStore(store, "UnsafeDestroyRange", range);
