@@ -9,6 +9,7 @@ export const INTERNAL_CHECKS = [
   "store reports",
   "resolved ts",
   "max_ts",
+  "pending commits",
   "latches",
   "GC bounds",
   "allocator bounds",

@@ -18,6 +18,7 @@ import { checkLeaseRead } from "./lease-reads.ts";
 import { checkLockWaits, checkLockReply } from "./lock-waits.ts";
 import { checkMemoryLocks } from "./memory-locks.ts";
 import { recordRaftMessage, checkRaftMessage } from "./raft-messages.ts";
+import { checkDuplicateDetection, checkPlacementReads } from "./read-floors.ts";
 import { checkRegion, checkStoreMessage, checkRegionHeartbeat } from "./regions.ts";
 import { recordRequests, checkReply, checkAllAnswered, isSingleRequest } from "./requests.ts";
 import { checkMinResolvedTs, recordMinResolvedTs } from "./min-resolved-ts.ts";
@@ -34,6 +35,7 @@ import {
   overdueOnStore,
 } from "../resources/deadlines.ts";
 import { checkInputIsHandled } from "../resources/ignored-input.ts";
+import { checkPlacementAccounting } from "../resources/placement-accounting.ts";
 import { checkRaftWork } from "../resources/raft-work.ts";
 import { checkLogRetention, checkEntrySizes } from "../resources/sizes.ts";
 import { checkPdCall, checkSnapshotWork } from "../resources/store-work.ts";
@@ -57,6 +59,7 @@ export function observeStore(
   const step: StoreStep = { world, machine, record, nowMs, before, after, inputs, effects };
   recordSyncs(step);
   recordRequests(step);
+  checkDuplicateDetection(step);
   checkScheduler(step);
   checkMemoryLocks(step);
   checkLockWaits(step);
@@ -138,6 +141,7 @@ export function observePlacement(
   checkAllocatorBounds(step);
   checkPlacementSafePoints(step);
   recordMinResolvedTs(step);
+  checkPlacementReads(step);
   for (const effect of effects) {
     if (effect.type === "reply") checkAllocation(step, effect.reply);
     if (effect.type !== "send" || effect.message.type !== "raft") continue;
@@ -158,6 +162,7 @@ export function observePlacement(
     isAuditDue(step, after.raft.config.heartbeatMs)
   ) {
     checkDeadlines(step, overdueOnPlacement(step));
+    checkPlacementAccounting(step);
   }
 }
 

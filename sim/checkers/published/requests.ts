@@ -2,20 +2,26 @@
  * A store answers each request once, and serves a read only within the bounds that it has learned.
  */
 import type { Ticket } from "../../../engine/base/ids.ts";
-import { IsolationLevel } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { type Context, IsolationLevel } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import { isRawOnly } from "../../../engine/raw/keys.ts";
 import { epochOf } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { checkLeaseRead } from "./lease-reads.ts";
+import {
+  checkPendingCommits,
+  isTimestamped,
+  type TimestampedRead,
+  timestampOf,
+} from "./pending-commits.ts";
+import { checkFloor } from "./read-floors.ts";
 import { checkRegionError } from "./region-errors.ts";
 import { safeTsIn } from "./resolved-ts.ts";
 import { checkMaxTsOfWrite } from "./scheduler.ts";
 import { type OpenRequest, groupRecord } from "./state.ts";
 import { type StoreStep, verify, replicaIn } from "./step.ts";
 import { checkPageSize } from "../resources/sizes.ts";
-
-type SnapshotRead = Extract<TikvCall, { method: "KvGet" | "KvBatchGet" | "KvScan" }>;
 
 /** Call before the step's commit indexes are recorded. */
 export function recordRequests({ world, record, nowMs, before, after, inputs }: StoreStep): void {
@@ -30,6 +36,7 @@ export function recordRequests({ world, record, nowMs, before, after, inputs }: 
       isAtLeader: [before, after].some(
         (state) => replicaIn(state, context?.regionId ?? 0)?.raft.role === "leader",
       ),
+      term: context && replicaIn(before, context.regionId)?.raft.term,
       commit,
       issuedTs,
       safePoint: safePointFor(before, context) ?? 0n,
@@ -53,24 +60,23 @@ export function checkReply(step: StoreStep, ticket: Ticket, reply: TikvReply | u
   }
   const context = contextOf(call);
   if (context === undefined || reply === undefined || !returnsData(reply)) return;
+  // A store without transactions has no locks, and says so without reading.
+  if (call.method === "KvScanLock" && isRawOnly(step.after.config.region.raw)) return;
   checkPageSize(step, call, reply);
   const replica = replicaIn(step.after, context.regionId);
   if (replica === undefined || epochOf(replica.region).version !== context.regionEpoch?.version)
     return;
   // Above its safe ts, a leader may serve a stale read by the rules of a normal one.
   const isStale =
-    context.staleRead && !(request.isAtLeader && readTsOf(call) > safeTsIn(step.after, replica));
+    context.staleRead &&
+    isTimestamped(call) &&
+    call.method !== "KvScanLock" &&
+    !(request.isAtLeader && timestampOf(call) > safeTsIn(step.after, replica));
   if (!isStale) {
-    const problem =
-      replica.applied < commit
-        ? `serves ${call.method} at entry ${replica.applied}; ${commit} was committed when it arrived`
-        : undefined;
-    verify(step, "read index", problem, context.regionId);
+    checkFloor(step, call.method, replica.applied, commit, context.regionId);
     if (isSingleRequest(step)) checkLeaseRead(step, replica, true);
   }
-  if (call.method === "KvGet" || call.method === "KvBatchGet" || call.method === "KvScan") {
-    checkReadTs(step, replica, call, request, isStale);
-  }
+  if (isTimestamped(call)) checkReadTs(step, replica, call, request, isStale);
 }
 
 /** A store whose disk has failed does nothing more, so no request may still wait. */
@@ -82,13 +88,15 @@ export function checkAllAnswered(step: StoreStep): void {
 function checkReadTs(
   step: StoreStep,
   replica: Replica,
-  { request }: SnapshotRead,
-  { safePoint, issuedTs }: OpenRequest,
+  call: TimestampedRead,
+  request: OpenRequest,
   isStale: boolean,
 ): void {
-  const { version: ts, context } = request;
+  const { safePoint, issuedTs } = request;
+  const { context } = call.request;
+  const ts = timestampOf(call);
   const { id } = replica.region;
-  if (ts < safePoint)
+  if (ts < safePoint && call.method !== "KvScanLock")
     return verify(
       step,
       "GC bounds",
@@ -104,7 +112,11 @@ function checkReadTs(
         : undefined;
     return verify(step, "resolved ts", problem, id);
   }
-  if (ts > issuedTs || context?.isolationLevel === IsolationLevel.RC) return;
+  if (context?.isolationLevel === IsolationLevel.RC) return;
+  // A stale read may have been served before its replica lost its safe ts.
+  if (context?.staleRead !== true || isSingleRequest(step))
+    checkPendingCommits(step, replica, call, request);
+  if (ts > issuedTs) return;
   const { readTs } = groupRecord(step.world, id);
   if (ts > (readTs.get(replica.raft.term) ?? 0n)) readTs.set(replica.raft.term, ts);
   if (context?.replicaRead === true) return;
@@ -112,22 +124,12 @@ function checkReadTs(
   verify(
     step,
     "max_ts",
-    maxTs < ts ? `serves a read at ${ts} with max_ts ${maxTs}` : undefined,
+    maxTs < ts ? `serves ${call.method} at ${ts} with max_ts ${maxTs}` : undefined,
     id,
   );
 }
 
-function readTsOf({ method, request }: TikvCall): bigint {
-  if (method === "Coprocessor") return request.startTs;
-  return method === "KvGet" || method === "KvBatchGet" || method === "KvScan"
-    ? request.version
-    : 0n;
-}
-
-function safePointFor(
-  state: StoreState,
-  context: SnapshotRead["request"]["context"],
-): bigint | undefined {
+function safePointFor(state: StoreState, context: Context | undefined): bigint | undefined {
   if (state.config.region.raw.apiV2 !== true) return state.safePoint;
   const keyspace = context?.keyspace;
   return keyspace?.case === "keyspaceId" ? state.keyspaceSafePoints.get(keyspace.value) : undefined;
@@ -136,14 +138,22 @@ function safePointFor(
 export const isSingleRequest = ({ inputs }: StoreStep): boolean =>
   inputs.length === 1 && inputs[0]?.type === "request";
 
-function contextOf(call: TikvCall): SnapshotRead["request"]["context"] {
+function contextOf(call: TikvCall): Context | undefined {
   switch (call.method) {
     case "RawGet":
     case "RawBatchGet":
     case "RawScan":
+    case "RawBatchScan":
+    case "RawGetKeyTTL":
+    case "RawChecksum":
     case "KvGet":
     case "KvBatchGet":
+    case "KvBufferBatchGet":
     case "KvScan":
+    case "KvScanLock":
+    case "Coprocessor":
+    case "MvccGetByKey":
+    case "MvccGetByStartTs":
       return call.request.context;
     default:
       return undefined;
@@ -153,5 +163,6 @@ function contextOf(call: TikvCall): SnapshotRead["request"]["context"] {
 function returnsData({ method, response }: TikvReply): boolean {
   if ("regionError" in response && response.regionError !== undefined) return false;
   if ("error" in response && response.error !== undefined && response.error !== "") return false;
+  if (method === "Coprocessor") return response.locked === undefined && response.otherError === "";
   return (method !== "KvBatchGet" && method !== "KvScan") || response.pairs[0]?.error === undefined;
 }

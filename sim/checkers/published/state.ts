@@ -2,6 +2,7 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
+import type { PlacementState } from "../../../engine/placement/state.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
 import type { World, Machine } from "../../model.ts";
@@ -70,6 +71,9 @@ export interface ProcessRecord {
   /** Monotonic time of the last audit, and what it found past its deadline. */
   auditedMs: number;
   overdue: ReadonlySet<string>;
+  auditedPlacement: PlacementState | undefined;
+  /** Open reads of PD and duplicate detections: their group's commit index when they arrived. */
+  readonly readFloors: Map<Ticket, { readonly region: number; readonly commit: number }>;
 }
 
 /** A request, and the state at its arrival. */
@@ -79,6 +83,8 @@ export interface OpenRequest {
   readonly arrivedMs: number;
   /** The store led the region at the start or the end of the step in which it arrived. */
   readonly isAtLeader: boolean;
+  /** Of the store's replica. */
+  readonly term: number | undefined;
   readonly commit: number;
   readonly issuedTs: bigint;
   readonly safePoint: bigint;
@@ -137,6 +143,8 @@ export function processRecord({ checks: { published } }: World, machine: Machine
       synced: undefined,
       auditedMs: 0,
       overdue: new Set(),
+      auditedPlacement: undefined,
+      readFloors: new Map(),
     };
     published.processes.set(machine, record);
   }

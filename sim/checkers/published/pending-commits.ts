@@ -1,0 +1,96 @@
+/**
+ * A read never passes an async commit that its leader has evaluated and not yet applied, if that
+ * may commit at or below the read's timestamp. Such a write either came before the read's lock
+ * check, and blocks it, or after it, and then commits above `max_ts`. The writes are taken from the
+ * scheduler's commands, not from the table that reads consult.
+ */
+import { inRange, type Key } from "../../../engine/base/bytes.ts";
+import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
+import * as tree from "../../../engine/base/tree.ts";
+import type { MemoryLock } from "../../../engine/mvcc/evaluation.ts";
+import { decodeKey } from "../../../engine/mvcc/keys.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
+import type { Replica } from "../../../engine/region/replica.ts";
+import type { StoreState } from "../../../engine/store/state.ts";
+import type { OpenRequest } from "./state.ts";
+import { replicaIn, type StoreStep, verify } from "./step.ts";
+
+/** The reads that must see every commit at or below their timestamp. */
+export type TimestampedRead = Extract<
+  TikvCall,
+  { method: "KvGet" | "KvBatchGet" | "KvScan" | "Coprocessor" | "KvScanLock" }
+>;
+
+export const isTimestamped = (call: TikvCall): call is TimestampedRead =>
+  call.method === "KvGet" ||
+  call.method === "KvBatchGet" ||
+  call.method === "KvScan" ||
+  call.method === "Coprocessor" ||
+  call.method === "KvScanLock";
+
+export function timestampOf({ method, request }: TimestampedRead): bigint {
+  if (method === "Coprocessor") return request.startTs;
+  return method === "KvScanLock" ? request.maxVersion : request.version;
+}
+
+/** For a read of `replica` that has returned data, and is neither stale nor without isolation. */
+export function checkPendingCommits(
+  step: StoreStep,
+  replica: Replica,
+  call: TimestampedRead,
+  request: OpenRequest,
+): void {
+  const ts = timestampOf(call);
+  if (replica.raft.term !== request.term) return;
+  const leader = leaderOf(step, replica);
+  if (leader === undefined) return;
+  // A read of the latest version raises no `max_ts`, so only earlier writes concern it.
+  const isLatest = ts === MAX_TIMESTAMP;
+  if (isLatest ? leader !== step.after || !hasArrivedIn(step, call) : ts > request.issuedTs) return;
+  const { id } = replica.region;
+  for (const [ticket, { region, memoryLocks }] of tree.entries(leader.scheduler.running)) {
+    if (region !== id || memoryLocks.length === 0) continue;
+    if (isLatest && tree.get(step.before.scheduler.running, ticket)?.memoryLocks !== memoryLocks)
+      continue;
+    const passed = memoryLocks.find((lock) => blocks(lock, call, step.after))?.lock;
+    const problem =
+      passed &&
+      `serves ${call.method} at ${ts} while transaction ${passed.startTs} is committing one of its keys at ${passed.minCommitTs}`;
+    verify(step, "pending commits", problem, id);
+  }
+}
+
+/** The state of the store that leads in the replica's term. */
+function leaderOf({ world, after }: StoreStep, { region, raft }: Replica): StoreState | undefined {
+  if (raft.role === "leader") return after;
+  return world.stores.find(({ state }) => {
+    const other = state && replicaIn(state, region.id)?.raft;
+    return other?.role === "leader" && other.term === raft.term;
+  })?.state;
+}
+
+const hasArrivedIn = ({ inputs }: StoreStep, call: TikvCall): boolean =>
+  inputs.some((input) => input.type === "request" && input.call === call);
+
+function blocks({ key, lock }: MemoryLock, call: TimestampedRead, state: StoreState): boolean {
+  if (lock.type !== "put" && lock.type !== "delete") return false;
+  if (lock.minCommitTs > timestampOf(call)) return false;
+  if (call.request.context?.resolvedLocks.includes(lock.startTs) === true) return false;
+  return covers(call, decodeKey(key)!, state.config.region.raw.apiV2 === true);
+}
+
+/** The mode and the id of a keyspace. */
+const KEYSPACE_PREFIX_BYTES = 4;
+
+function covers({ method, request }: TimestampedRead, key: Key, hasKeyspaces: boolean): boolean {
+  const isWithin = (start: Key, end: Key): boolean =>
+    inRange(key, start, end) &&
+    (!hasKeyspaces || key.startsWith((start || end).slice(0, KEYSPACE_PREFIX_BYTES)));
+  if (method === "KvGet") return request.key === key;
+  if (method === "KvBatchGet") return request.keys.includes(key);
+  if (method === "Coprocessor")
+    return request.ranges.some(({ start, end }) => isWithin(start, end));
+  return method === "KvScan" && request.reverse
+    ? isWithin(request.endKey, request.startKey)
+    : isWithin(request.startKey, request.endKey);
+}
