@@ -1,4 +1,5 @@
 import type { Fault, Scenario } from "../sim/scenario.ts";
+import type { RetriedOperation } from "../sim/faults/retries.ts";
 import { MOMENTS } from "../sim/faults/triggered.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 import { SWARM_FEATURES } from "../sim/swarm-features.ts";
@@ -8,6 +9,15 @@ import { SWARM_FEATURES } from "../sim/swarm-features.ts";
  * more than how hard it strikes, as most faults hide what others would show.
  */
 const chance = 300_000;
+
+const retry = (operation: RetriedOperation, its: number): Fault => ({
+  type: "retry",
+  operation,
+  chance: its,
+  steady: true,
+  every: [2000, 7000],
+  lasts: [3000, 7000],
+});
 
 /** Everything that there is. */
 const EVERYTHING: readonly Fault[] = [
@@ -86,6 +96,10 @@ const EVERYTHING: readonly Fault[] = [
   { type: "lagging_leader", chance: 500_000, every: [500, 4000], lasts: [2000, 5000] },
   { type: "overload", chance, every: [2000, 10_000], lasts: [300, 3000] },
   { type: "slow_cpu", chance, every: [1000, 8000], lasts: [300, 4000] },
+  retry("merge", chance),
+  retry("split", chance / 2),
+  retry("membership change", chance / 2),
+  retry("snapshot", chance / 2),
 ];
 
 /**
@@ -138,6 +152,8 @@ export const swarmTransactions: Scenario = {
   },
   faults: [
     ...EVERYTHING,
+    retry("flashback", chance),
+    retry("ingestion", chance),
     { type: "hold_transactions", chance, every: [500, 4000], lasts: [500, 4000] },
   ],
 };

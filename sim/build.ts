@@ -140,6 +140,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     members,
     clients,
     watchers: [],
+    stepWatchers: new Set(),
     successorWatchers: [],
     checks: checksOf(options.ignoredChecks),
     coverage: new Map(),

@@ -69,6 +69,8 @@ export interface World {
   readonly clients: Client[];
   /** Told of every server that stands or leads, or changes its members, in one of its groups. */
   readonly watchers: ((machine: Machine, moment: Moment) => void)[];
+  /** Called after each step of a store. */
+  readonly stepWatchers: Set<() => void>;
   /** Told of every leader that begins to hand over, and to whom. */
   readonly successorWatchers: ((leader: Machine, successor: Machine) => void)[];
   readonly checks: Checks;

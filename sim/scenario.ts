@@ -2,6 +2,7 @@
  * What a cluster lives through, as data: its possible shapes, what clients do, what may go wrong
  * and how long. A seed draws everything that is left open.
  */
+import type { RetriedOperation } from "./faults/retries.ts";
 import { assert } from "../engine/base/assert.ts";
 import type { Kind } from "./workloads/registers.ts";
 import type { TriggerEffect, Moment } from "./faults/triggered.ts";
@@ -289,6 +290,8 @@ export type Fault = FaultTiming &
     | { readonly type: "overload" }
     /** Steps of one server or of all take far longer; all may also restart. */
     | { readonly type: "slow_cpu" }
+    /** An operation is aborted and repeated while one replica is still at the first attempt. */
+    | { readonly type: "retry"; readonly operation: RetriedOperation }
     /** Syncs fail, and what they should have made durable is lost. The process stops. */
     | { readonly type: "failing_disk"; readonly of: Disks }
     /** There is hardly any room left, or none at moments, whatever is asked for. */

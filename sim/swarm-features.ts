@@ -139,7 +139,9 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     }),
     disable: (scenario) => ({
       ...scenario,
-      faults: scenario.faults.filter(({ type }) => type !== "merge_region"),
+      faults: scenario.faults.filter(
+        (one) => one.type !== "merge_region" && (one.type !== "retry" || one.operation !== "merge"),
+      ),
       knobs: { ...scenario.knobs, mergeIntervalMs: DEFAULT_SETTINGS["split-merge-interval"] },
     }),
     happened: hasReached("regions merged"),

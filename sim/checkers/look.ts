@@ -67,6 +67,7 @@ export function afterStoreStep(
   }
   const changes: ReplicaChange[] = [];
   lookAtStore(world, machine, changes);
+  if (world.stepWatchers.size > 0) for (const watcher of world.stepWatchers) watcher();
   return changes;
 }
 

@@ -157,6 +157,13 @@ const FAULT_EVENTS: Readonly<Record<FaultEvent["type"], Readonly<Record<string, 
   log_rot: DAMAGE,
   lagging_leader: { machine: "text", stallsUs: "list", splitKey: "text" },
   overload: { kind: "text", users: "number", times: "number" },
+  retry: {
+    operation: "text",
+    region: "number",
+    target: "number",
+    splitKey: "text",
+    voters: "list",
+  },
   slow_cpu: { machines: "list", times: "number", restarts: "flag" },
 };
 

@@ -68,11 +68,13 @@ import { drawMerge, type MergeOrder, orderMerge } from "./merges.ts";
 import { drawUpgrade, type Upgrade, upgrade } from "./upgrade.ts";
 import { drawLaggingLeader, type LaggingLeader, lagLeader } from "./lagging-leaders.ts";
 import { drawOverload, type Overload, overload } from "./overload.ts";
+import { drawRetry, type Retry, startRetry } from "./retries.ts";
 import { drawSlowCpu, type SlowCpu, slowCpus } from "./processors.ts";
 
 export type FaultEvent =
   | LaggingLeader
   | Overload
+  | Retry
   | SlowCpu
   | CutFaultEvent
   | ClogFaultEvent
@@ -168,6 +170,8 @@ export function drawFaultEvent(
       return drawLaggingLeader(world, random);
     case "overload":
       return drawOverload(random);
+    case "retry":
+      return drawRetry(world, fault.operation, random);
     case "slow_cpu":
       return drawSlowCpu(world, random);
     case "damage":
@@ -259,6 +263,8 @@ function affectedBy(
       return lagLeader(world, faultEvent);
     case "overload":
       return overload(world, faultEvent);
+    case "retry":
+      return startRetry(world, faultEvent);
     case "slow_cpu":
       return slowCpus(world, faultEvent);
     case "rot":

@@ -70,7 +70,7 @@ export function lagLeader(world: World, fault: LaggingLeader): InjectedFault | u
   };
 }
 
-const storedKey = ({ splitKeys }: World, key: Key): Key =>
+export const storedKey = ({ splitKeys }: World, key: Key): Key =>
   splitKeys?.isRaw === true ? key : encodeKey(key);
 
 function split(world: World, store: StoreMachine, key: Key): void {

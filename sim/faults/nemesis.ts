@@ -25,7 +25,12 @@ const HASTE: readonly (readonly [weight: number, quarters: number])[] = [
 ];
 
 /** A schedule in which work takes no time was saved before these faults existed. */
-const NEED_TIMING: ReadonlySet<Fault["type"]> = new Set(["lagging_leader", "overload", "slow_cpu"]);
+const NEED_TIMING: ReadonlySet<Fault["type"]> = new Set([
+  "lagging_leader",
+  "overload",
+  "slow_cpu",
+  "retry",
+]);
 
 /**
  * Schedules the faults of this seed, and those that are laid down. They strike until the world

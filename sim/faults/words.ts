@@ -113,6 +113,8 @@ export function wordsOf(faultEvent: FaultEvent, lastsUs: number): string {
       const slow = times === 1 ? "" : `, on processors that are ${times} times slower`;
       return `${users} users overload the cluster with ${kind} ${lasts}${slow}`;
     }
+    case "retry":
+      return `the next ${faultEvent.operation} is aborted and repeated, with a replica held back ${lasts}`;
     case "slow_cpu": {
       const { machines, times, restarts } = faultEvent;
       const restart = restarts ? ", after a loss of power" : "";

@@ -17,6 +17,9 @@ import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { RECOVERY_BUGS } from "./recovery.ts";
 import { RESOURCE_BUGS } from "./resources.ts";
+import { BOOKKEEPING_BUGS } from "./bookkeeping.ts";
+import { OPERATION_BUGS } from "./operations.ts";
+import { READ_BUGS } from "./reads.ts";
 import { PROTOCOL_BUGS } from "./protocol.ts";
 
 export const BUGS: readonly PlantedBug[] = [
@@ -233,4 +236,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...PUSH_DOWN_BUGS,
   ...BACKUP_BUGS,
   ...PROTOCOL_BUGS,
+  ...READ_BUGS,
+  ...BOOKKEEPING_BUGS,
+  ...OPERATION_BUGS,
 ];

@@ -98,6 +98,7 @@ async function destroyRange(
   stores: readonly StoreMachine[],
   beforeCall?: (store: StoreMachine) => Promise<void>,
 ): Promise<void> {
+  const start = round.connection.position();
   for (const store of stores) {
     if (beforeCall !== undefined) await beforeCall(store);
     // It fails while the store's view of a leader or a range is out of date.
@@ -110,7 +111,7 @@ async function destroyRange(
   requireCalm(round);
   // For the model, these calls together are one range deletion.
   const call = storeCall("KvDeleteRange", range);
-  const [start, end] = [round.connection.position(), round.connection.position()];
+  const end = round.connection.position();
   round.attempts.push({
     ...round.attempts.at(-1)!,
     call,

@@ -1,0 +1,33 @@
+/** Planted bugs of operations that take several steps on several stores. */
+import type { PlantedBug } from "./bug.ts";
+
+export const OPERATION_BUGS: readonly PlantedBug[] = [
+  {
+    id: "O01",
+    name: "a store confirms UnsafeDestroyRange for regions that it does not lead",
+    source: "Rutile 0.2.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/scheduler/destroying.ts",
+        find: 'allows(turn.level, "destroy_range_forwarding")',
+        replace: '!allows(turn.level, "destroy_range_forwarding")',
+      },
+    ],
+    scenarios: ["protocol-scheduler"],
+  },
+  {
+    id: "O02",
+    name: "a peer that is ready for a merge that was rolled back counts for the next attempt",
+    source: "design note 018",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/replicas/merges.ts",
+        find: "version !== epochOf(region).version) return;",
+        replace: "version > epochOf(region).version) return;",
+      },
+    ],
+    scenarios: ["swarm-transactions"],
+  },
+];

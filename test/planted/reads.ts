@@ -1,0 +1,58 @@
+/** Planted bugs of reads that miss a write in progress. */
+import type { PlantedBug } from "./bug.ts";
+
+export const READ_BUGS: readonly PlantedBug[] = [
+  {
+    id: "C08",
+    name: "a split resets the safe ts, stores skip zeros, and PD keeps their highest reports",
+    source: "Rutile 0.2.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/resolved-ts/safe-ts.ts",
+        find: "if (ts === ZERO_TIMESTAMP) return;",
+        replace: "if (ts >= ZERO_TIMESTAMP) return;",
+      },
+      {
+        file: "engine/store/resolved-ts/safe-ts.ts",
+        find: "if (safe === ZERO_TIMESTAMP && isBeingAdded(replica)) continue;",
+        replace: "if (safe === ZERO_TIMESTAMP) continue;",
+      },
+      {
+        file: "engine/placement/calls/cluster.ts",
+        find: "  context.leadership = { ...leadership, resolved };",
+        replace: `  if (minResolvedTs > (tree.get(leadership.resolved, idKey(storeId)) ?? 0n))
+    context.leadership = { ...leadership, resolved };`,
+      },
+    ],
+    scenarios: ["swarm-transactions"],
+  },
+  {
+    id: "C09",
+    name: "a coprocessor request does not check the in-memory locks of async commits",
+    source: "design note 024",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/timestamps/lock-checks.ts",
+        find: "for (const { start, end } of call.request.ranges) {",
+        replace: "for (const { start, end } of call.request.ranges.slice(0, 0)) {",
+      },
+    ],
+    scenarios: ["swarm-transactions"],
+  },
+  {
+    id: "C10",
+    name: "a scan for locks does not raise max_ts",
+    source: "design note 010",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/calls.ts",
+        find: "return greatest([call.request.maxVersion]);",
+        replace: "return greatest([]);",
+      },
+    ],
+    scenarios: ["swarm-transactions"],
+  },
+];
