@@ -4,6 +4,7 @@
  * them nobody waits for.
  */
 import type { Ticket } from "../../engine/base/ids.ts";
+import { runningOperators } from "../../engine/placement/admin/queries.ts";
 import type { AdminOrder } from "../../engine/placement/types.ts";
 import { PeerRole, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import type { PlacementMachine, World } from "../model.ts";
@@ -138,6 +139,24 @@ export function endDrains(world: World): void {
     } else if (world.knobs.productionTimers && state === StoreState.Up && wasLost(world, id)) {
       order(world, leader, { type: "set_store_state", store: id, state: "offline" });
     }
+  }
+}
+
+/**
+ * A rearrangement waits for its new voters to catch up, whatever their health. With production's
+ * timers the operator cancels one that waits for a store that is not healed, instead of waiting
+ * ten minutes for its timeout. Call it repeatedly.
+ */
+export function cancelStalledRearrangements(world: World): void {
+  const leader = leaderOf(world);
+  const leadership = leader?.state?.leadership;
+  if (!world.knobs.productionTimers || leader === undefined || leadership === undefined) return;
+  const isLeftOut = (id: number): boolean =>
+    world.stores.some((store) => store.id === id && world.leftOut.has(store));
+  for (const { region, plan, current, order: sent } of runningOperators(leadership)) {
+    const step = plan.steps[current];
+    if (plan.unchecked !== true || sent !== undefined || step?.type !== "change_roles") continue;
+    if (step.voters.some(isLeftOut)) order(world, leader, { type: "cancel_operator", region });
   }
 }
 

@@ -8,7 +8,7 @@ import { passed, violated } from "../checkers/verdict.ts";
 import { exemptionOf } from "../exemptions/exemption.ts";
 import { lostRanges } from "../exemptions/lost-ranges.ts";
 import { replaceLostMembers } from "../faults/lost-members.ts";
-import { endDrains } from "../faults/orders.ts";
+import { cancelStalledRearrangements, endDrains } from "../faults/orders.ts";
 import type { World } from "../model.ts";
 import { narrate } from "../trace/trace.ts";
 import type { Audit } from "../workloads/audit.ts";
@@ -83,6 +83,7 @@ export async function converge(
   while (!isOver(world) && lack !== undefined && world.timeUs < deadlineUs) {
     if (excused(world)) return;
     endDrains(world);
+    cancelStalledRearrangements(world);
     replaceLostMembers(world);
     await untilNextLook(world);
     lack = missing(world);

@@ -16,7 +16,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
       {
         file: "engine/store/resolved-ts/safe-ts.ts",
         find: "if (safe === ZERO_TIMESTAMP && isBeingAdded(replica)) continue;",
-        replace: "if (safe === ZERO_TIMESTAMP) continue;",
+        replace: "if (safe === ZERO_TIMESTAMP || isBeingAdded(replica)) continue;",
       },
       {
         file: "engine/placement/calls/cluster.ts",
