@@ -40,6 +40,14 @@ const FAULTS: readonly Fault[] = [
     lasts: [500, 4000],
   },
   { type: "damage", kinds: ["rot"], chance: 300_000, every: [500, 4000], lasts: [1, 1] },
+  {
+    type: "retry",
+    operation: "merge",
+    chance: 300_000,
+    every: [5000, 9000],
+    lasts: [5000, 8000],
+    steady: true,
+  },
 ];
 
 export const merges: Scenario = {

@@ -16,7 +16,8 @@ const retry = (operation: RetriedOperation, its: number): Fault => ({
   chance: its,
   steady: true,
   every: [2000, 7000],
-  lasts: [3000, 7000],
+  // A merge is rolled back after three election timeouts.
+  lasts: operation === "merge" ? [5000, 8000] : [3000, 7000],
 });
 
 /** Everything that there is. */

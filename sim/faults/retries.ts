@@ -108,18 +108,26 @@ export function startRetry(world: World, retry: Retry): InjectedFault {
   };
 }
 
-/** A follower is ready for the first attempt, and the leader hears that only during the second. */
+/**
+ * A follower is ready for the first attempt, and the leader hears that only during the second. Any
+ * merge will do, also one that PD has begun by itself.
+ */
 function* retryMerge(run: Run): Steps {
-  const { world, retry } = run;
-  const { region, target } = retry;
+  const { world } = run;
+  let { region, target } = run.retry;
   const start = (): unknown => orderMerge(world, { type: "merge_region", source: region, target });
   const release = hold(run, "merge_ready", undefined, undefined);
-  const isReady = (store: StoreMachine): boolean =>
-    replicaOn(store, region)?.merge?.phase === "prepared" &&
-    replicaOn(store, target)?.merge?.phase === "reserved" &&
-    [region, target].every((id) => replicaOn(store, id)?.raft.role !== "leader");
-  const lagging = yield* untilStore(world, isReady, start);
-  const first = versionOf(replicaOn(lagging, region));
+  const readySource = (store: StoreMachine): Replica | undefined =>
+    replicasOf(store).find(({ merge, raft }) => {
+      if (merge?.phase !== "prepared" || raft.role === "leader") return false;
+      const other = replicaOn(store, merge.other.id);
+      return other?.merge?.phase === "reserved" && other.raft.role !== "leader";
+    });
+  const lagging = yield* untilStore(world, (store) => readySource(store) !== undefined, start);
+  const source = readySource(lagging);
+  if (source?.merge === undefined) return;
+  [region, target] = [source.region.id, source.merge.other.id];
+  const first = versionOf(source);
   hold(run, "append_request", undefined, lagging);
   yield* untilStore(world, (store) => versionOf(replicaOn(store, region)) > first);
   release();

@@ -28,6 +28,6 @@ export const OPERATION_BUGS: readonly PlantedBug[] = [
         replace: "version > epochOf(region).version) return;",
       },
     ],
-    scenarios: ["swarm-transactions"],
+    scenarios: ["merges"],
   },
 ];

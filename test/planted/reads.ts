@@ -39,7 +39,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
         replace: "for (const { start, end } of call.request.ranges.slice(0, 0)) {",
       },
     ],
-    scenarios: ["swarm-transactions"],
+    scenarios: ["coprocessor"],
   },
   {
     id: "C10",

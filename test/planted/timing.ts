@@ -28,7 +28,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
         replace: "FROM_MEMORY.size === 0 && applied(raft) <",
       },
     ],
-    scenarios: ["etcd-watches"],
+    scenarios: ["etcd-watches", "swarm"],
   },
   {
     id: "D03",

@@ -5,8 +5,9 @@
 import type { PlacementCall } from "../../../engine/placement/types.ts";
 import { type PlacementStep, replicaIn, type StoreStep, verify } from "./step.ts";
 
-/** Reads of the catalog that only a leader answers. */
+/** Calls that only a leader answers, from the catalog. A store learns its state by heartbeats. */
 const CATALOG_READS: ReadonlySet<PlacementCall["method"]> = new Set([
+  "StoreHeartbeat",
   "GetStore",
   "GetAllStores",
   "GetRegion",
