@@ -235,12 +235,12 @@ function* untilStore(
   repeat?: () => unknown,
 ): Generator<() => boolean, StoreMachine, void> {
   let found = world.stores.find(test);
-  while (found === undefined) {
+  for (;;) {
+    if (found !== undefined) return found;
     repeat?.();
     const repeatUs = repeat === undefined ? Infinity : world.timeUs + REPEAT_US;
     yield () => (found = world.stores.find(test)) !== undefined || world.timeUs >= repeatUs;
   }
-  return found;
 }
 
 function move(world: World, region: number, voters: readonly string[]): void {
