@@ -12,7 +12,7 @@ export interface Difference {
   readonly local: Outcome;
   /** Of the local form, with vectorized evaluation off. */
   readonly byRow: Outcome;
-  /** Whether another local query gives the outcome of the pushed one. `inexact` compares numbers by value. */
+  /** Whether another local query gives the pushed outcome. `inexact` compares numbers by value. */
   readonly matches: (local: string, inexact?: boolean) => Promise<boolean>;
 }
 
