@@ -42,7 +42,9 @@ const WORDS: { readonly [What in Task]: string } = {
 };
 
 const NEXT = -1;
-const PAGE = 500;
+/** A page is halved after a scan that failed: a slow disk may not read it within the deadline. */
+const MAX_PAGE = 500;
+const MIN_PAGE = 30;
 const RETRY_US = 200_000;
 
 export function auditOf(world: World, node: number, random: Random): Audit {
@@ -61,6 +63,7 @@ export function auditOf(world: World, node: number, random: Random): Audit {
   const audit: Audit = { client, doing: "starts", done: false, seen: new Map() };
   let cursor: Key = EMPTY_KEY;
   let task: Task = "probe";
+  let page = MAX_PAGE;
   /** Of the pace: when it began, how many puts are done, and what was wrong with the one before. */
   let pacedSinceUs = 0;
   let puts = 0;
@@ -160,12 +163,15 @@ export function auditOf(world: World, node: number, random: Random): Audit {
           context,
           startKey: from,
           endKey: region.endKey,
-          limit: PAGE,
+          limit: page,
         });
         return { method: "RawScan", request };
       },
       done(result) {
-        if (result.type !== "reply" || asked === undefined) return again();
+        if (result.type !== "reply" || asked === undefined) {
+          page = Math.max(MIN_PAGE, page >> 1);
+          return again();
+        }
         const end = takePage(from, asked, result.reply, start);
         if (end === EMPTY_KEY) through("scan");
         else step(end, "scan");
@@ -176,7 +182,7 @@ export function auditOf(world: World, node: number, random: Random): Audit {
   /** Enters a page into the histories; returns where the next one begins. */
   const takePage = (from: Key, region: Region, reply: TikvReply, start: number): Key => {
     const pairs = reply.method === "RawScan" ? reply.response.kvs : [];
-    const last = pairs.length < PAGE ? undefined : pairs.at(-1)?.key;
+    const last = pairs.length < page ? undefined : pairs.at(-1)?.key;
     const end = last === undefined ? region.endKey : keyAfter(last);
     const found = new Map<Key, number>();
     for (const pair of pairs) {
