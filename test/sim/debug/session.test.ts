@@ -148,7 +148,7 @@ test("every part of a server's state can be looked at, and compared", async () =
   while (raftAt(before)?.electionAtMs === electionAtMs) before -= 1;
   const was = raftAt(before)?.electionAtMs;
   assert.match(
-    await answer(debug, `diff ${before} store 1 region ${id} raft`),
+    await answer(debug, `diff ${before} ${before + 1} store 1 region ${id} raft`),
     `region ${id} raft.electionAtMs: ${was} → ${electionAtMs}\n`,
   );
   assert.match(await answer(debug, `diff 0 store 1 region ${id}`), `region ${id}: undefined → {`);
