@@ -59,7 +59,7 @@ export function readPolicy(context: CallContext): PolicyValues {
 export function drawChanges(
   { stores }: World,
   random: Random,
-  wallMs: number,
+  { catalog, now }: CallContext,
 ): readonly ModelledChange[] {
   const store = pick(random, stores).id;
   const [number, flag] = [between(random, 30, 99), chance(random, 700_000)];
@@ -91,7 +91,8 @@ export function drawChanges(
     },
     {
       change: { type: "set_store_limit", store: 0, limit: "remove-peer", rate: number },
-      sets: Object.fromEntries(stores.map(({ id }) => [`limit/${id}`, number])),
+      // The catalog also lists the tombstones of replaced stores, which follow the new default too.
+      sets: Object.fromEntries(catalog.stores.map(({ id }) => [`limit/${id}`, number])),
     },
     {
       change: {
@@ -107,7 +108,7 @@ export function drawChanges(
       change: {
         type: "pause_scheduler",
         name: "balance-leader-scheduler",
-        untilMs: Math.floor(wallMs) + 2000,
+        untilMs: Math.floor(now.wallMs) + 2000,
       },
       sets: {},
     },

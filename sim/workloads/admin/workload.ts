@@ -96,11 +96,7 @@ export class AdminWorkload {
   #policyCommand(context: CallContext): Command {
     const random = this.#random;
     if (this.#possible.length === 0) this.#possible = [readPolicy(context)];
-    const drawn = sample(
-      random,
-      drawChanges(this.#world, random, context.now.wallMs),
-      between(random, 1, 3),
-    );
+    const drawn = sample(random, drawChanges(this.#world, random, context), between(random, 1, 3));
     const changes = drawn.map(({ change }) => change);
     if (chance(random, 150_000)) {
       const invalid = pick(random, INVALID_CHANGES);
