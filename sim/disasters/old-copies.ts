@@ -32,6 +32,8 @@ function* restorePlacement(world: World, random: Random): Script {
   const copies = world.members.map(copyOf);
   restartMembers(world, random);
   yield* allocateIds(world, between(random, 5000, 7000));
+  // The wait was cut short, so the clocks may not have passed the last timestamp yet.
+  if (world.phase !== "safety") return;
   restoreMembers(world, copies, random);
   yield* allocateIds(world, 3000);
   while ((leaderCatalog(world)?.safePoints.transaction ?? -1n) < world.checks.replicas.safePoint)
