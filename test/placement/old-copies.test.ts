@@ -200,4 +200,18 @@ test("recover-pd repeats no lease id and no revision", () => {
   equal([newLease(cluster) > lease, newRevision(cluster) > revision], [true, true]);
 });
 
+test("a store that recover-pd did not ask is not held to another store's mark", () => {
+  const store = { ...STORE, directoryMark: 2000 };
+  const regions = [regionOf({ id: 2, peers: [voter(3, 1), voter(5, 4)] })];
+  const inventories = [StoreInventory.make({ clusterId: 7n, store, regions, maxId: 5 })];
+  const { stores } = rebuildCatalog(inventories, surveyOf(inventories), { id: 0, ms: 0 });
+  equal(
+    stores.map(({ id, directoryMark }) => [id, directoryMark]),
+    [
+      [1, 2000],
+      [4, 0],
+    ],
+  );
+});
+
 test.run();

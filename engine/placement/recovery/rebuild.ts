@@ -101,6 +101,7 @@ export const unregistered = (store: Store): Store => ({
   statusAddress: "",
   labels: [],
   startTimestamp: 0,
+  directoryMark: 0,
 });
 
 /** The median, rounded down to an odd number: a region that is being moved has one voter more. */
