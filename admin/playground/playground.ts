@@ -11,6 +11,7 @@ import { startNode } from "./node-process.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
 import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";
+import { machineBytes } from "../../runtime/config/memory.ts";
 import { isApiV2Directory } from "../../runtime/files/raw-ttl.ts";
 
 export interface PlaygroundPlan {
@@ -45,6 +46,7 @@ export class PlaygroundFailure extends Error {}
 
 /** How many replicas a region gets, where there are enough stores. */
 const REPLICAS = 3;
+const MIN_STORE_MIB = 128;
 const READY_WITHIN_MS = 60_000;
 const TIDB = "tidb";
 const TIDB_READY_WITHIN_MS = 300_000;
@@ -94,11 +96,14 @@ export class Playground {
 
   /** Starts the placement driver and waits for its leader, then starts the stores. */
   async start(): Promise<void> {
-    const { directory, ports } = this.plan;
+    const { directory, ports, stores } = this.plan;
+    const isV2 = this.keyspaces !== undefined;
+    // The stores share half of the machine, and leave the rest to TiDB and the user's programs.
+    const memoryMib = Math.max(Math.floor(machineBytes() / 2 / stores / 2 ** 20), MIN_STORE_MIB);
     this.#start("pd", [
       "pd-server",
       "--name=pd",
-      ...this.#apiV2Config("pd", `keyspace.pre-alloc = ${JSON.stringify(this.keyspaces)}`),
+      ...this.#config("pd", isV2 ? [`keyspace.pre-alloc = ${JSON.stringify(this.keyspaces)}`] : []),
       `--data-dir=${join(directory, "pd")}`,
       `--client-urls=http://${this.pdAddress}`,
       `--peer-urls=http://127.0.0.1:${ports.peer}`,
@@ -111,7 +116,10 @@ export class Playground {
       const name = `store-${i + 1}`;
       this.#start(name, [
         "tikv-server",
-        ...this.#apiV2Config(name, "storage.api-version = 2"),
+        ...this.#config(name, [
+          `memory-usage-limit = "${memoryMib}MiB"`,
+          ...(isV2 ? ["storage.api-version = 2"] : []),
+        ]),
         `--pd-endpoints=${this.pdAddress}`,
         `--addr=${address}`,
         `--status-addr=${this.statusAddresses[i] ?? ""}`,
@@ -158,10 +166,10 @@ export class Playground {
   }
 
   /** Writes the node's configuration file, and returns the flag for it. */
-  #apiV2Config(node: string, setting: string): readonly string[] {
-    if (this.keyspaces === undefined) return [];
+  #config(node: string, settings: readonly string[]): readonly string[] {
+    if (settings.length === 0) return [];
     const file = join(this.plan.directory, `${node}.toml`);
-    writeFileSync(file, `${setting}\n`);
+    writeFileSync(file, `${settings.join("\n")}\n`);
     return [`--config=${file}`];
   }
 

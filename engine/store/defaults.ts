@@ -46,7 +46,7 @@ export interface BaseSettings {
   readonly electionMs: number;
 }
 
-/** On a machine with little memory the runtime lowers the first three. */
+/** The runtime derives the first three from the memory of the machine. */
 export const DEFAULT_BASE: BaseSettings = {
   memoryBytes: 4096 * MIB,
   cacheBytes: 128 * MIB,

@@ -1,4 +1,6 @@
 /** Running one node as the process's only work: its log, its signals, its exit status. */
+import { writeSync } from "node:fs";
+import { parentPort } from "node:worker_threads";
 import type { LogSettings } from "../config/log.ts";
 import { openLog } from "../log.ts";
 import type { Logger, NodeLogger } from "../log.ts";
@@ -6,12 +8,27 @@ import type { Failed, Started } from "../node/node.ts";
 import { RUTILE_VERSION } from "../version.ts";
 
 /** What the shell is told of a node that could not start or could not go on. */
-const FAILED_STATUS = 1;
+export const FAILED_STATUS = 1;
 export const USAGE_STATUS = 2;
+
+/** On a worker thread, `process.stderr` is asynchronous and would lose the text at an exit. */
+function printError(text: string): void {
+  try {
+    writeSync(2, text);
+  } catch {
+    // Standard error is closed or full.
+  }
+}
+
+/** Sends to the process that started this one with a channel, if there is one. */
+function tellParent(message: unknown): void {
+  if (parentPort === null) process.send?.(message);
+  else parentPort.postMessage(message);
+}
 
 /** Ends the process because of how it was called. */
 export function refuseUsage(detail: string): never {
-  process.stderr.write(`error: ${detail}\n`);
+  printError(`error: ${detail}\n`);
   process.exit(USAGE_STATUS);
 }
 
@@ -28,7 +45,7 @@ export async function serve(
   start: (logger: Logger, failed: Failed) => Promise<Started>,
 ): Promise<void> {
   if (process.platform === "win32") {
-    process.stderr.write(
+    printError(
       `error: ${name} runs on Linux and macOS. On Windows, run it in WSL 2 or in a container.\n`,
     );
     return process.exit(FAILED_STATUS);
@@ -41,15 +58,14 @@ export async function serve(
   const fail = (reason: string): never => {
     logger.log("error", `${name} stops`, { reason });
     // With a log file the operator's terminal would otherwise stay silent.
-    if (settings.logFile !== undefined) process.stderr.write(`error: ${reason}\n`);
+    if (settings.logFile !== undefined) printError(`error: ${reason}\n`);
     return end(FAILED_STATUS);
   };
   process.on("uncaughtException", (error) => fail(error.stack ?? error.message));
   process.on("unhandledRejection", (reason) => fail(String(reason)));
   logger.log("info", `${name} starts`, { version: RUTILE_VERSION, pid: process.pid });
   if (ignored.length > 0) {
-    if (settings.logLevel === "error")
-      process.stderr.write(`warning: ${describeIgnored(ignored)}\n`);
+    if (settings.logLevel === "error") printError(`warning: ${describeIgnored(ignored)}\n`);
     else logger.log("warn", IGNORED, { keys: ignored.join(", ") });
   }
   process.on("SIGHUP", () => {
@@ -71,7 +87,7 @@ export async function serve(
   process.on("SIGINT", stop);
   // Somebody who started this node with a channel waits for it to listen, and once they are gone
   // has no use for it any more.
-  process.send?.("listening");
+  tellParent("listening");
   process.on("disconnect", () => stop("SIGTERM"));
   return undefined;
 }
@@ -80,7 +96,7 @@ function openLogOrEnd({ logLevel, logFile, logFormat, logRotation }: LogSettings
   try {
     return openLog(logLevel, logFile, logFormat, logRotation);
   } catch (error) {
-    process.stderr.write(`error: cannot open the log file: ${(error as Error).message}\n`);
+    printError(`error: cannot open the log file: ${(error as Error).message}\n`);
     return process.exit(FAILED_STATUS);
   }
 }

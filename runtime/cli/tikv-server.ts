@@ -1,17 +1,14 @@
 /** `rutile tikv-server`: one store. Flags are those of tikv-server. */
-import { randomInt } from "node:crypto";
 import { Option } from "commander";
 import type { Command } from "commander";
-import { heapShortage } from "../config/memory.ts";
 import { TIKV_SCHEMA, tikvSettings } from "../config/tikv.ts";
 import type { TikvFlags } from "../config/tikv.ts";
 import { TIKV_UPSTREAM } from "../config/upstream.ts";
-import { startTikvServer } from "../node/tikv-server.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { configInfo, sampleConfig } from "./config-output.ts";
 import { as, loadConfig, reportCheck, withoutEmpty } from "./flags.ts";
 import type { ConfigFlags } from "./flags.ts";
-import { serve } from "./serve.ts";
+import { launchStore } from "./store-launch.ts";
 
 interface Options extends TikvFlags, ConfigFlags {
   readonly pd?: readonly string[];
@@ -77,19 +74,10 @@ function withAliases(options: Options): Options {
 async function run(options: Options): Promise<void> {
   if (options.printSampleConfig === true) return void process.stdout.write(sampleConfig());
   const { made, ignored } = loadConfig(options, TIKV_SCHEMA, TIKV_UPSTREAM, (file) =>
-    tikvSettings(options, file, randomInt(2 ** 32)),
+    tikvSettings(options, file, 0),
   );
   const { settings } = made;
   if (options.configInfo !== undefined) return void process.stdout.write(configInfo(settings));
   if (options.configCheck === true) return reportCheck(ignored);
-  return serve("the store", settings, ignored, (logger, failed) => {
-    const shortage = heapShortage(settings.file);
-    if (shortage !== undefined)
-      logger.log(
-        "warn",
-        "memory-usage-limit exceeds the heap: the store may run out of memory",
-        shortage,
-      );
-    return startTikvServer(settings, logger, failed);
-  });
+  return launchStore({ flags: options, file: settings.file, ignored });
 }

@@ -1,9 +1,11 @@
 /**
- * How a store parts its memory where the file does not say. What counts for the limit besides cache
- * and memtables (the logs' entries, waiting writes) gets what is left.
+ * How a store divides its memory where the file does not say, and how large its V8 heap should be.
+ * What counts for the limit besides cache and memtables (log entries, waiting writes) gets the
+ * rest.
  */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import type { ResourceLimits } from "node:worker_threads";
 import { DEFAULT_BASE } from "../../engine/store/defaults.ts";
 import type { Fields } from "../log.ts";
 
@@ -22,50 +24,85 @@ interface MemoryFile {
   readonly "rocksdb.defaultcf.write-buffer-size"?: number;
 }
 
-/**
- * Without a limit a store may have three quarters of the machine, as TiKV's may, but takes a cache
- * that leaves room for others: the kernel's page cache serves it well enough. Who sets a limit
- * means this store to use it.
- *
- * Keys and log entries live on V8's heap, and the process dies at the heap's limit. So the default
- * limit is at most that, plus a cache and memtables whose sizes the file sets.
- */
-export function memoryShares(file: MemoryFile): MemoryShares {
-  const said = file["memory-usage-limit"];
-  const heap = getHeapStatistics().heap_size_limit;
-  const configured =
-    (file["storage.block-cache.capacity"] ?? 0) +
-    5 * (file["rocksdb.defaultcf.write-buffer-size"] ?? 0);
-  const limit = said ?? Math.min(Math.floor((machineBytes() * 3) / 4), heap + configured);
-  const share = Math.floor((limit * 3) / 8);
+/** The calling thread's heap, and which of its sizes a flag of Node has fixed for all threads. */
+export interface Heap {
+  readonly limitBytes: number;
+  readonly isLimitFixed: boolean;
+  readonly isYoungFixed: boolean;
+}
+
+const MIB = 2 ** 20;
+/** V8 divides the young generation into two semi-spaces and as much again for large objects. */
+const YOUNG_SPACES = 3;
+const DEFAULT_SEMI_SPACE_MIB = 16;
+const MAX_SEMI_SPACE_MIB = 64;
+
+export function currentHeap(): Heap {
+  const flags = [...process.execArgv, process.env["NODE_OPTIONS"] ?? ""].join(" ");
   return {
-    limit,
-    cache:
-      file["storage.block-cache.capacity"] ??
-      (said === undefined ? Math.min(DEFAULT_BASE.cacheBytes, share) : share),
-    memtable:
-      file["rocksdb.defaultcf.write-buffer-size"] ??
-      Math.min(DEFAULT_BASE.memtableBytes, Math.floor(limit / 16), Math.floor(heap / 8)),
+    limitBytes: getHeapStatistics().heap_size_limit,
+    isLimitFixed: /max[-_](old[-_]space|heap)[-_]size/.test(flags),
+    isYoungFixed: /max[-_](semi[-_]space|heap)[-_]size/.test(flags),
   };
 }
 
 /**
- * The fields of a warning, if the limit allows more on V8's heap than that can hold. The block
- * cache is outside the heap.
+ * Without a limit a store may have three quarters of the machine, as TiKV's may. Keys and log
+ * entries live on V8's heap, and the process dies at the heap's limit. So if a flag fixes that, the
+ * default limit is at most the heap, plus the cache and memtables whose size the file sets.
  */
-export function heapShortage(
+export function memoryShares(
   file: MemoryFile,
-  heapBytes: number = getHeapStatistics().heap_size_limit,
-): Fields | undefined {
-  if (file["memory-usage-limit"] === undefined) return undefined;
-  const { limit, cache } = memoryShares(file);
-  if (limit - cache <= heapBytes) return undefined;
-  const neededMib = Math.ceil((limit - cache) / 2 ** 20);
+  heap: Heap = currentHeap(),
+  machine: number = machineBytes(),
+): MemoryShares {
+  const heapBytes = heap.isLimitFixed ? heap.limitBytes : Infinity;
+  const memtable = file["rocksdb.defaultcf.write-buffer-size"];
+  const allowed = file["memory-usage-limit"] ?? Math.floor((machine * 3) / 4);
+  const cache = file["storage.block-cache.capacity"] ?? Math.floor((allowed * 3) / 8);
+  const limit =
+    file["memory-usage-limit"] ?? Math.min(allowed, heapBytes + cache + 5 * (memtable ?? 0));
+  return {
+    limit,
+    cache,
+    memtable:
+      memtable ??
+      Math.min(DEFAULT_BASE.memtableBytes, Math.floor(limit / 16), Math.floor(heapBytes / 8)),
+  };
+}
+
+/**
+ * The heap for a store with this memory limit; undefined if `heap` is large enough. These are upper
+ * bounds: V8 grows both generations only under load. A larger young generation lets the objects of
+ * requests in flight die before they are copied.
+ */
+export function largerHeap(limitBytes: number, heap: Heap): ResourceLimits | undefined {
+  const semiSpaceMib = Math.min(
+    2 ** Math.floor(Math.log2(limitBytes / MIB / 32)),
+    MAX_SEMI_SPACE_MIB,
+  );
+  const needsYoung = !heap.isYoungFixed && semiSpaceMib > DEFAULT_SEMI_SPACE_MIB;
+  const needsOld = !heap.isLimitFixed && limitBytes > heap.limitBytes;
+  if (!needsYoung && !needsOld) return undefined;
+  return {
+    maxOldGenerationSizeMb: Math.ceil(Math.max(limitBytes, heap.limitBytes) / MIB),
+    maxYoungGenerationSizeMb: YOUNG_SPACES * Math.max(semiSpaceMib, DEFAULT_SEMI_SPACE_MIB),
+  };
+}
+
+/**
+ * The fields of a warning, if a flag has fixed a heap that cannot hold what the limit allows. The
+ * block cache is outside the heap.
+ */
+export function heapShortage(file: MemoryFile, heap: Heap = currentHeap()): Fields | undefined {
+  if (file["memory-usage-limit"] === undefined || !heap.isLimitFixed) return undefined;
+  const { limit, cache } = memoryShares(file, heap);
+  if (limit - cache <= heap.limitBytes) return undefined;
   return {
     memory_usage_limit: limit,
     block_cache: cache,
-    heap_limit: heapBytes,
-    remedy: `lower the limit, or set NODE_OPTIONS=--max-old-space-size=${neededMib}`,
+    heap_limit: heap.limitBytes,
+    remedy: "lower the limit, or run Node without --max-old-space-size",
   };
 }
 

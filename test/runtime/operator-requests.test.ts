@@ -6,7 +6,6 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE } from "../../engine/protocol/services.ts";
-import { heapShortage } from "../../runtime/config/memory.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { json } from "../../runtime/http/server.ts";
 import { openLog } from "../../runtime/log.ts";
@@ -113,14 +112,6 @@ test("log.level changes what is logged, unless the request is refused", async ()
   assert.is(await post({ "log.level": "DEBUG" }, "third"), 200);
   logger.close();
   assert.equal(readFileSync(path, "utf8").match(/first|second|third/g), ["third"]);
-});
-
-test("a memory limit that the heap cannot hold is a cause to warn", () => {
-  const GIB = 2 ** 30;
-  assert.is(heapShortage({}, GIB), undefined);
-  assert.is(heapShortage({ "memory-usage-limit": 6 * GIB }, 4 * GIB), undefined);
-  const shortage = heapShortage({ "memory-usage-limit": 16 * GIB }, 4 * GIB);
-  assert.match(String(shortage?.["remedy"]), "--max-old-space-size=10240");
 });
 
 test("a plugin worker keeps its heap limit when the store's heap is raised", () => {

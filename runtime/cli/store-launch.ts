@@ -1,0 +1,75 @@
+/**
+ * Runs one store in this process, on a heap that fits its memory limit. V8 sizes a heap when its
+ * thread starts, so a store that needs more than the main thread has runs on a worker thread. The
+ * main thread then only relays signals, the parent process's channel and the exit status.
+ */
+import { randomInt } from "node:crypto";
+import { getHeapStatistics } from "node:v8";
+import { Worker, type ResourceLimits } from "node:worker_threads";
+import { currentHeap, heapShortage, largerHeap, memoryShares } from "../config/memory.ts";
+import { tikvSettings, type TikvFile, type TikvFlags } from "../config/tikv.ts";
+import { describeError } from "../log.ts";
+import { FAILED_STATUS, refuseUsage, serve } from "./serve.ts";
+
+/** Plain data, so that it can be sent to a thread or a process. */
+export interface StoreLaunch {
+  readonly flags: TikvFlags;
+  readonly file: TikvFile;
+  /** Keys and flags without effect, for a warning. */
+  readonly ignored: readonly string[];
+}
+
+/** An event of `process` and its argument. */
+export type RelayedEvent = readonly [name: string, argument: unknown];
+
+export async function launchStore(launch: StoreLaunch): Promise<void> {
+  const limits = largerHeap(memoryShares(launch.file).limit, currentHeap());
+  return limits === undefined ? serveStore(launch) : serveOnThread(launch, limits);
+}
+
+/** Runs the store on the calling thread. */
+export async function serveStore({ flags, file, ignored }: StoreLaunch): Promise<void> {
+  const made = tikvSettings(flags, file, randomInt(2 ** 32));
+  if (!made.ok) return refuseUsage(made.detail);
+  const { startTikvServer } = await import("../node/tikv-server.ts");
+  return serve("the store", made.settings, ignored, (logger, failed) => {
+    const { limit, cache } = memoryShares(file);
+    logger.log("info", "memory limits", {
+      memory_usage_limit: limit,
+      block_cache: cache,
+      heap_limit: getHeapStatistics().heap_size_limit,
+    });
+    const shortage = heapShortage(file);
+    if (shortage !== undefined)
+      logger.log(
+        "warn",
+        "memory-usage-limit exceeds the heap: the store may run out of memory",
+        shortage,
+      );
+    return startTikvServer(made.settings, logger, failed);
+  });
+}
+
+function serveOnThread(launch: StoreLaunch, resourceLimits: ResourceLimits): void {
+  const worker = new Worker(new URL("./store-thread.js", import.meta.url), {
+    name: "rutile-store",
+    workerData: launch,
+    resourceLimits,
+    trackUnmanagedFds: false,
+  });
+  const relay = (name: string): void =>
+    void process.on(name, (argument: unknown) =>
+      worker.postMessage([name, argument] satisfies RelayedEvent),
+    );
+  relay("SIGHUP");
+  worker.on("message", (message: unknown) => {
+    // Until the store listens it has nothing to finish, and a signal ends the process.
+    if (message === "listening") ["SIGTERM", "SIGINT", "disconnect", "message"].forEach(relay);
+    process.send?.(message);
+  });
+  worker.on("error", (error) => {
+    process.stderr.write(`error: ${describeError(error)}\n`);
+    process.exit(FAILED_STATUS);
+  });
+  worker.on("exit", (status) => process.exit(status));
+}
