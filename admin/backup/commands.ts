@@ -27,8 +27,9 @@ import {
   readClusterFile,
   writeClusterFile,
 } from "./cluster-file.ts";
-import { FileDirectory } from "./directory.ts";
+import type { BackupDirectory } from "./directory.ts";
 import { type HostOptions, withRun } from "./host.ts";
+import { directoryAt, type LocationFlags } from "./locations.ts";
 import { PdAccess } from "./pd-access.ts";
 import {
   countsOf,
@@ -40,7 +41,7 @@ import {
 } from "./placement.ts";
 import { formatSize, plural } from "./progress.ts";
 
-interface CommonFlags extends ConnectionFlags, EncodingFlags {
+interface CommonFlags extends ConnectionFlags, EncodingFlags, LocationFlags {
   readonly keyspace?: string;
   readonly prefix?: string;
   readonly start?: string;
@@ -71,8 +72,8 @@ export interface RestoreFlags extends CommonFlags {
 const RESTORE_GC_TTL_SECONDS = 300;
 
 export async function backup(path: string, flags: BackupFlags): Promise<void> {
-  const directory = directoryAt(path);
   const options = hostOptions(flags, flags.gcTtl);
+  const [directory, ...bases] = directoriesOf(path, flags, options);
   const request: BackupRequest = {
     directory,
     mode: flags.raw && "raw",
@@ -80,7 +81,7 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
     cf: flags.cf,
     range: rangeOf(flags),
     timestamp: flags.timestamp,
-    bases: flags.base?.map(directoryAt) ?? [],
+    bases,
     resume: flags.resume === true,
     verify: flags.verify === true,
   };
@@ -110,8 +111,8 @@ async function saveCluster(run: Run, connection: Connection, plan: Stored): Prom
 }
 
 export async function restore(path: string, flags: RestoreFlags): Promise<void> {
-  const directory = directoryAt(path);
-  const bases = flags.base?.map(directoryAt) ?? [];
+  const options = hostOptions(flags, RESTORE_GC_TTL_SECONDS);
+  const [directory, ...bases] = directoriesOf(path, flags, options);
   const fields = {
     range: rangeOf(flags),
     addPrefix: keyOf(flags.addPrefix, flags, "--add-prefix"),
@@ -120,7 +121,6 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     verify: flags.verify === true,
   };
   const connection = await reachCluster(connectionOf(flags));
-  const options = hostOptions(flags, RESTORE_GC_TTL_SECONDS);
   const { result, leftOut, restored, problems } = await withRun(
     connection,
     options,
@@ -225,17 +225,24 @@ function printBackup(chain: Chain, file: ClusterFile | undefined, flags: BackupF
   console.log(lines.map(printable).join("\n"));
 }
 
-const hostOptions = ({ concurrency, quiet }: CommonFlags, gcTtlSeconds: number): HostOptions => ({
+const hostOptions = (
+  { concurrency, quiet }: CommonFlags,
+  gcTtlSeconds: number,
+): Required<HostOptions> => ({
   concurrency,
   gcTtlSeconds,
   quiet: quiet === true,
+  transfers: new AbortController(),
 });
 
-function directoryAt(path: string): FileDirectory {
-  if (path === "" || /^\w+:\/\//.test(path)) {
-    throw new CommandError(EXIT.usage, `"${path}" is not the path of a directory`);
-  }
-  return new FileDirectory(path);
+/** The backup, and then its bases. */
+function directoriesOf(
+  path: string,
+  flags: CommonFlags,
+  { transfers }: Required<HostOptions>,
+): [BackupDirectory, ...BackupDirectory[]] {
+  const at = (location: string): BackupDirectory => directoryAt(location, flags, transfers.signal);
+  return [at(path), ...(flags.base ?? []).map(at)];
 }
 
 function rangeOf(flags: CommonFlags): KeyRange | undefined {

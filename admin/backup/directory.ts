@@ -1,8 +1,9 @@
-/** A backup directory in the file system. */
+/** A backup directory, local or in S3. Every file of a backup is read and written here. */
 import { createHash } from "node:crypto";
-import { constants, existsSync, realpathSync } from "node:fs";
-import { mkdir, open, readdir, rename, rm, rmdir } from "node:fs/promises";
-import { dirname, join, relative, resolve } from "node:path";
+import { existsSync, realpathSync } from "node:fs";
+import { rmdir } from "node:fs/promises";
+import { isAbsolute, posix, relative, resolve } from "node:path";
+import { assert } from "../../engine/base/assert.ts";
 import {
   BackupError,
   type Digest,
@@ -10,118 +11,103 @@ import {
   refuse,
 } from "../../engine/client/backup/ports.ts";
 import { lockDirectory } from "../../runtime/files/lock.ts";
+import { createDirectory, LocalStorage } from "../../runtime/objects/local.ts";
+import { type ObjectStorage, StorageError } from "../../runtime/objects/storage.ts";
 import { problemOf } from "../../runtime/problem.ts";
 
+export type OpenBucket = (bucket: string, prefix: string) => ObjectStorage;
+
+export const S3_URL: RegExp = /^s3:\/\/([^/]*)(.*)$/s;
 const TEMPORARY = /^(\d{6,}\.data|(plan|manifest|cluster)\.json)\.tmp$/;
 const IGNORED = /^(lock\.[0-9a-z]+\.\d+\.\d+(\.\w+)?|lost\+found)$/;
+/** The only file that a resumed backup writes again. */
+const REPLACED = "cluster.json";
 
 export const sha256: Digest = (bytes) => createHash("sha256").update(bytes).digest();
 
-export class FileDirectory implements Directory {
+export class BackupDirectory implements Directory {
   readonly path: string;
+  readonly #storage: ObjectStorage;
+  readonly #openBucket: OpenBucket | undefined;
+  /** Undefined for a local directory. */
+  readonly #bucket: string | undefined;
 
-  constructor(path: string) {
-    this.path = resolve(path);
+  constructor(location: string, openBucket?: OpenBucket) {
+    const [, bucket, prefix = ""] = S3_URL.exec(location) ?? [];
+    if (bucket === undefined) this.#storage = new LocalStorage(location);
+    else {
+      assert(openBucket !== undefined, "a directory in S3 needs a way to open its bucket");
+      this.#storage = openBucket(bucket, prefix);
+    }
+    this.#bucket = bucket;
+    this.#openBucket = openBucket;
+    this.path = this.#storage.location;
   }
 
-  /** Creates the directory and locks it for `work`. Removes a new one again if it stays empty. */
+  /**
+   * Creates the directory and locks it for `work`. Removes a new one again if it stays empty. S3
+   * has no lock: there, a second run fails when it would replace a file.
+   */
   async whileLocked<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#bucket !== undefined) return work();
     const { path } = this;
-    const created = await attempt(`create ${path}`, async () => {
-      const first = await mkdir(path, { recursive: true });
-      if (first === undefined) return undefined;
-      for (let at = path; at.startsWith(first); at = dirname(at)) {
-        await syncDirectory(dirname(at));
-      }
-      return first;
-    });
+    const isNew = await attempt(`create ${path}`, () => createDirectory(path));
     const locked = await attempt(`lock ${path}`, () => lockDirectory(path));
     if (!locked.ok) refuse(locked.detail.replace("the data directory", "the directory"));
     try {
-      for (const name of await readdir(path)) if (TEMPORARY.test(name)) await this.remove(name);
+      for (const name of await this.list()) if (TEMPORARY.test(name)) await this.remove(name);
       return await work();
     } finally {
       locked.lock.release();
-      if (created !== undefined) await rmdir(path).catch(() => undefined);
+      if (isNew) await rmdir(path).catch(() => undefined);
     }
   }
 
   async list(): Promise<readonly string[]> {
-    const names = await attempt(`list ${this.path}`, () => readdir(this.path));
+    const names = await attempt("list", () => this.#storage.list());
     return names.filter((name) => !IGNORED.test(name));
   }
 
   read(name: string, maxBytes: number): Promise<Uint8Array | undefined> {
-    const path = join(this.path, name);
-    return attempt(`read ${path}`, () =>
-      readStart(path, maxBytes).catch((error: unknown) => {
-        if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-        throw error;
-      }),
-    );
+    return attempt("read", () => this.#storage.read(name, maxBytes));
   }
 
   write(name: string, bytes: Uint8Array): Promise<void> {
-    const path = join(this.path, name);
-    const temporary = `${path}.tmp`;
-    return attempt(`write ${path}`, async () => {
-      const file = await open(temporary, "wx");
-      try {
-        for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at)).bytesWritten;
-        await file.sync();
-        await rename(temporary, path);
-      } catch (error) {
-        await rm(temporary, { force: true });
-        throw error;
-      } finally {
-        await file.close();
-      }
-      await syncDirectory(this.path);
-    });
+    const options = { exclusive: name !== REPLACED };
+    return attempt("write", () => this.#storage.write(name, bytes, options));
   }
 
   remove(name: string): Promise<void> {
-    const path = join(this.path, name);
-    return attempt(`remove ${path}`, () => rm(path, { force: true }));
+    return attempt("remove", () => this.#storage.remove(name));
   }
 
-  pathTo(other: Directory): string {
-    return relative(withoutLinks(this.path), withoutLinks(other.path));
+  /** Not relative if the two lie in different storages. */
+  pathTo({ path }: Directory): string {
+    if (S3_URL.exec(path)?.[1] !== this.#bucket) return withoutLinks(path);
+    if (this.#bucket === undefined) return relative(withoutLinks(this.path), withoutLinks(path));
+    return posix.relative(prefixOf(this.path), prefixOf(path));
   }
 
-  resolve(path: string): Directory {
-    return new FileDirectory(resolve(withoutLinks(this.path), path));
+  resolve(path: string): BackupDirectory {
+    const at = (location: string): BackupDirectory =>
+      new BackupDirectory(location, this.#openBucket);
+    if (S3_URL.test(path) || isAbsolute(path)) return at(path);
+    if (this.#bucket === undefined) return at(resolve(withoutLinks(this.path), path));
+    return at(`s3://${this.#bucket}${posix.join(prefixOf(this.path), path)}`);
   }
 }
+
+const prefixOf = (url: string): string => S3_URL.exec(url)![2] || "/";
 
 /** A link such as `latest` will point elsewhere later. */
 const withoutLinks = (path: string): string => (existsSync(path) ? realpathSync(path) : path);
 
-async function readStart(path: string, maxBytes: number): Promise<Uint8Array> {
-  // Without O_NONBLOCK, opening a FIFO would wait for a writer.
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  try {
-    const bytes = new Uint8Array(Math.min((await file.stat()).size, maxBytes));
-    for (let at = 0; at < bytes.length;) {
-      const { bytesRead } = await file.read(bytes, at, bytes.length - at, at);
-      if (bytesRead === 0) return bytes.subarray(0, at);
-      at += bytesRead;
-    }
-    return bytes;
-  } finally {
-    await file.close();
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, "r");
-  await directory.sync().finally(() => directory.close());
-}
-
+/** A `StorageError` names its action itself. */
 async function attempt<T>(action: string, work: () => Promise<T> | T): Promise<T> {
   try {
     return await work();
   } catch (error) {
+    if (error instanceof StorageError) throw new BackupError("io", error.message);
     throw new BackupError("io", `cannot ${action}: ${problemOf(error)}`);
   }
 }

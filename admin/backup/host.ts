@@ -15,13 +15,16 @@ export interface HostOptions {
   readonly concurrency: number;
   readonly gcTtlSeconds: number;
   readonly quiet: boolean;
+  /** Aborted shortly after the run is stopped, to end the retries of requests to S3. */
+  readonly transfers?: AbortController;
 }
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
+const FINISH_TRANSFERS_MS = 3000;
 
 export async function withRun<T>(
   { endpoints, options, timeoutMs }: Connection,
-  { concurrency, gcTtlSeconds, quiet }: HostOptions,
+  { concurrency, gcTtlSeconds, quiet, transfers = new AbortController() }: HostOptions,
   work: (run: Run) => Promise<T>,
 ): Promise<T> {
   const [stop, closed] = [new Ending(), new Ending()];
@@ -34,6 +37,9 @@ export async function withRun<T>(
     received = signal;
     stop.abort();
   };
+  stop.addEventListener("abort", () => {
+    setTimeout(() => transfers.abort(), FINISH_TRANSFERS_MS).unref();
+  });
   // A second signal ends the process at once, which is as safe.
   for (const signal of SIGNALS) process.once(signal, interrupt);
   try {
@@ -52,12 +58,14 @@ export async function withRun<T>(
       },
     });
   } catch (error) {
-    if (received === undefined || !isCancellation(error)) throw commandError(error, advice);
+    const isStopped = isCancellation(error) || transfers.signal.aborted;
+    if (received === undefined || !isStopped) throw commandError(error, advice);
     throw new CommandError(128 + constants.signals[received], `interrupted${advice}`);
   } finally {
     printer?.end();
     for (const signal of SIGNALS) process.off(signal, interrupt);
     closed.abort();
+    transfers.abort();
     transport.close();
     clock.close();
   }

@@ -18,8 +18,8 @@ export function addBackup(program: Command): void {
   const selecting = ["raw", "cf", "timestamp", "resume", "keyspace", "prefix", "start", "end"];
   const command = program
     .command("backup")
-    .description("copy a snapshot of a running cluster into a directory")
-    .argument("<directory>", "new or empty")
+    .description("copy a snapshot of a running cluster into a directory or S3")
+    .argument("<directory>", "new or empty; a path or s3://BUCKET/PREFIX")
     .option("--raw", "back up raw data instead of transactional data")
     .addOption(cf.choices(["default", "lock", "write"]))
     .option("--keyspace <name>", "the keyspace to back up (API V2)")
@@ -38,7 +38,7 @@ export function addRestore(program: Command): void {
   const command = program
     .command("restore")
     .description("load a backup into an empty key range of a running cluster")
-    .argument("<directory>", "a full or incremental backup")
+    .argument("<directory>", "a full or incremental backup; a path or s3://BUCKET/PREFIX")
     .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
     .option("--add-prefix <key>", "put this before every restored key")
     .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
@@ -57,6 +57,9 @@ function addCommonFlags(command: Command): Command {
     .option("--start <key>", "only keys from it on")
     .option("--end <key>", "only keys before it")
     .addOption(encodingOption())
+    .option("--s3-endpoint <url>", "the S3 server (default: $AWS_ENDPOINT_URL)")
+    .option("--s3-region <name>", "its region (default: $AWS_REGION, or us-east-1)")
+    .option("--s3-virtual-host", "put the bucket into the host name instead of the path")
     .option("--concurrency <n>", "key ranges in progress at once", whole(1, 64), 4)
     .option("--json", "print the result as JSON")
     .option("--quiet", "print no progress");

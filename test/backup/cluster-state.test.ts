@@ -12,7 +12,7 @@ import {
   restore,
   type RestoreFlags,
 } from "../../admin/backup/commands.ts";
-import { FileDirectory } from "../../admin/backup/directory.ts";
+import { BackupDirectory } from "../../admin/backup/directory.ts";
 import { withRun } from "../../admin/backup/host.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";
@@ -162,7 +162,7 @@ test("the backup of a keyspace names its raw keys and the other keyspaces", asyn
 async function ingestBefore(pd: string, path: string): Promise<void> {
   const options = { concurrency: 1, gcTtlSeconds: 600, quiet: true };
   await withRun({ endpoints: [pd], options: {}, timeoutMs: 60_000 }, options, async (run) => {
-    const found = await openBackup(new FileDirectory(path), run.digest);
+    const found = await openBackup(new BackupDirectory(path), run.digest);
     await new ClusterData(run, found).ingest([entry("late", "1")], found.timestamp);
   });
 }

@@ -7,7 +7,7 @@ import { type Chain, openChain, readChain } from "../../engine/client/backup/cha
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { verifyRanges } from "../../engine/client/backup/verify.ts";
 import { Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { FileDirectory, sha256 } from "../../admin/backup/directory.ts";
+import { BackupDirectory, sha256 } from "../../admin/backup/directory.ts";
 import { suite } from "../harness.ts";
 import { DELETED, fixtureOf, PAIRS } from "../upgrade/fixture.ts";
 import { entry, GOLDEN, messageOf, pairsOf, writeBackup, YEAR_2200 } from "./fixtures.ts";
@@ -22,7 +22,7 @@ const v2 = new Site({
 });
 
 const golden = (name: string): Promise<Chain> =>
-  openChain(new FileDirectory(join(GOLDEN, name)), [], sha256);
+  openChain(new BackupDirectory(join(GOLDEN, name)), [], sha256);
 const rows = (prefix: string): string[] =>
   Array.from({ length: 20 }, (_, i) => `${prefix}${10 + i}=${i}`);
 const put = (key: string): Mutation =>
@@ -43,7 +43,7 @@ test("the full and the incremental backup of release 0.2.0 are restored", async 
     ["full", PAIRS],
     ["incremental", PAIRS.slice(DELETED)],
   ] as const) {
-    const directory = new FileDirectory(join(fixtureOf("0.2.0", "backups"), name));
+    const directory = new BackupDirectory(join(fixtureOf("0.2.0", "backups"), name));
     await site.restore(await openChain(directory, [], sha256), { addPrefix: Key(`${name}/`) });
     assert.equal(
       await site.read(`${name}/`),

@@ -1,24 +1,22 @@
 /**
  * `rutile backup` and `rutile restore` as processes. Later tests use the backups of earlier ones.
  */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
-import { once } from "node:events";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { type Cluster, startCluster } from "../../bench/cluster/rutile.ts";
 import { connectRaw, connectTxn, type TxnClient } from "../../runtime/client/index.ts";
 import { afterRun, skip, suite } from "../harness.ts";
 import { makeCertificates } from "../runtime/certificates.ts";
 import { startSmallCluster } from "../runtime/small-cluster.ts";
+import { CLI, type Running, startCommand, until } from "./backup-command.ts";
 
 const test = suite("backup and restore commands");
 
-const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
 const PATIENT = { timeoutMs: 120_000 };
 const root = fs.mkdtempSync(join(tmpdir(), "rutile-backup-"));
 afterRun(() => fs.rmSync(root, { recursive: true }));
@@ -27,29 +25,8 @@ type Site = Cluster & { readonly client: TxnClient };
 let source: Site;
 let target: Site;
 
-interface Running {
-  readonly child: ChildProcess;
-  /** Waits for the exit, checks status and output, and returns the output. */
-  ends(status: number | "SIGKILL", text?: string | RegExp): Promise<string>;
-}
-
-function rutile({ endpoints }: Pick<Site, "endpoints">, line: string, ...more: string[]): Running {
-  const args = [CLI, ...line.split(" "), ...more, "--pd", endpoints];
-  const child = spawn(process.execPath, args, { cwd: root });
-  afterRun(() => void child.kill("SIGKILL"));
-  let output = "";
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (data) => (output += data));
-  const closed = once(child, "close");
-  return {
-    child,
-    async ends(status, text = "") {
-      await closed;
-      assert.is(child.exitCode ?? child.signalCode, status, output);
-      assert.match(output, text, output);
-      return output;
-    },
-  };
-}
+const rutile = ({ endpoints }: Pick<Site, "endpoints">, line: string, ...more: string[]): Running =>
+  startCommand([...line.split(" "), ...more, "--pd", endpoints], root);
 
 async function start(name: string, stores: number): Promise<Site> {
   const directory = join(root, name);
@@ -61,13 +38,6 @@ async function start(name: string, stores: number): Promise<Site> {
     await Promise.all([...cluster.stores, ...cluster.pds].map((node) => node.kill()));
   });
   return { ...cluster, client };
-}
-
-async function until({ child }: Running, holds: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await holds())) {
-    assert.ok(child.exitCode === null, "the command ended too early");
-    await sleep(5);
-  }
 }
 
 async function digestOf({ client }: Site, timestamp?: bigint): Promise<string> {

@@ -1,0 +1,59 @@
+/** Turns the locations on a command line into backup directories. */
+import { findCredentials } from "../../runtime/objects/credentials.ts";
+import { S3Storage } from "../../runtime/objects/s3.ts";
+import { StorageError } from "../../runtime/objects/storage.ts";
+import type { ConnectionFlags } from "../cli/connection.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
+import { BackupDirectory, type OpenBucket, S3_URL } from "./directory.ts";
+
+export interface LocationFlags extends Pick<ConnectionFlags, "timeout"> {
+  readonly s3Endpoint?: string;
+  readonly s3Region?: string;
+  readonly s3VirtualHost?: true;
+}
+
+/** `signal` cancels requests to S3. */
+export function directoryAt(
+  location: string,
+  flags: LocationFlags,
+  signal: AbortSignal,
+): BackupDirectory {
+  // A URL is not quoted, because it may hold credentials.
+  if (location === "" || (/^\w+:\/\//.test(location) && !S3_URL.test(location))) {
+    usage("a backup is in a local directory or at s3://BUCKET/PREFIX");
+  }
+  if (S3_URL.test(location) && location.includes("?")) {
+    usage("an S3 URL takes no parameters: use --s3-endpoint, --s3-region and AWS's variables");
+  }
+  return new BackupDirectory(location, bucketOpener(flags, signal));
+}
+
+const bucketOpener =
+  (flags: LocationFlags, signal: AbortSignal): OpenBucket =>
+  (bucket, prefix) => {
+    const { env } = process;
+    const endpoint =
+      flags.s3Endpoint ||
+      env["AWS_ENDPOINT_URL_S3"] ||
+      env["AWS_ENDPOINT_URL"] ||
+      usage("S3 needs an endpoint: give its URL with --s3-endpoint or AWS_ENDPOINT_URL");
+    try {
+      return new S3Storage({
+        endpoint,
+        region: flags.s3Region || env["AWS_REGION"] || env["AWS_DEFAULT_REGION"],
+        bucket,
+        prefix,
+        forcePathStyle: flags.s3VirtualHost !== true,
+        credentials: findCredentials(),
+        timeoutMs: Number(flags.timeout),
+        signal,
+      });
+    } catch (error) {
+      if (!(error instanceof StorageError)) throw error;
+      return usage(error.message);
+    }
+  };
+
+function usage(message: string): never {
+  throw new CommandError(EXIT.usage, message);
+}

@@ -1,0 +1,187 @@
+/**
+ * Signed requests to one S3 bucket, with retries. They go only to the endpoint that was named:
+ * there is no default, and redirects are not followed. No error holds a credential.
+ */
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import { request as httpsRequest } from "node:https";
+import { isIP } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { AwsV4Signer } from "aws4fetch";
+import type { S3Credentials } from "./credentials.ts";
+import { StorageError } from "./storage.ts";
+
+export interface BucketOptions {
+  /** Such as `https://s3.eu-west-1.amazonaws.com`. */
+  readonly endpoint: string;
+  /** By default `us-east-1`. */
+  readonly region?: string | undefined;
+  readonly bucket: string;
+  /** False puts the bucket into the host name instead of the path. */
+  readonly forcePathStyle?: boolean | undefined;
+  readonly credentials: S3Credentials;
+  /** For each request, with its retries. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface S3Request {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  /** Empty for the bucket itself. */
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+  /** The reply is cut off after this many bytes, if they are more than a reply in XML may have. */
+  readonly maxBytes?: number;
+}
+
+export interface S3Reply {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
+  /** S3's error code, or the status if there is none; undefined for a success. */
+  readonly code: string | undefined;
+}
+
+const TIMEOUT_MS = 120_000;
+const MAX_IDLE_MS = 30_000;
+const FIRST_WAIT_MS = 100;
+const MAX_WAIT_MS = 5000;
+/** An endpoint that has never answered is probably wrong, so it is not retried for long. */
+const FIRST_CONTACT_ATTEMPTS = 3;
+const MAX_XML_BYTES = 8 << 20;
+const TRANSIENT = /^(RequestTimeout|InternalError|SlowDown|ConditionalRequestConflict)$/;
+
+export class S3Bucket {
+  readonly #options: BucketOptions;
+  readonly #url: string;
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  #hasAnswered = false;
+
+  constructor(options: BucketOptions) {
+    this.#options = options;
+    this.#url = bucketUrl(options);
+    // The error of an invalid header would quote it.
+    if (![...this.#secrets(), options.region ?? ""].every((text) => /^[ -~]*$/.test(text))) {
+      throw new StorageError("S3 credentials and regions must be printable ASCII");
+    }
+  }
+
+  /** Returns a success, or a reply with one of the `expected` error codes. */
+  async send(request: S3Request, ...expected: readonly string[]): Promise<S3Reply> {
+    const { timeoutMs = TIMEOUT_MS, signal } = this.#options;
+    const deadlineMs = performance.now() + timeoutMs;
+    for (let attempts = 1; ; attempts++) {
+      const reply = await this.#exchange(request).catch((error: unknown) => error as Error);
+      if (signal?.aborted) throw new StorageError("the request was cancelled");
+      let problem: string;
+      if (reply instanceof Error) {
+        const cause = reply.message || (reply as NodeJS.ErrnoException).code;
+        problem = `no reply from ${new URL(this.#url).origin}: ${cause}`;
+      } else {
+        this.#hasAnswered = true;
+        if (reply.code === undefined || expected.includes(reply.code)) return reply;
+        problem = this.#describe(reply);
+        if (!isTransient(reply)) throw new StorageError(problem);
+      }
+      const waitMs = Math.min(FIRST_WAIT_MS * 2 ** attempts, MAX_WAIT_MS) * (1 - Math.random() / 2);
+      const isUnknown = !this.#hasAnswered && attempts === FIRST_CONTACT_ATTEMPTS;
+      if (isUnknown || performance.now() + waitMs > deadlineMs) {
+        throw new StorageError(`${problem} (attempt ${attempts})`);
+      }
+      await sleep(waitMs, undefined, { signal });
+    }
+  }
+
+  async #exchange({ method, key, query = {}, body, ...rest }: S3Request): Promise<S3Reply> {
+    const { credentials, region, timeoutMs = TIMEOUT_MS, signal } = this.#options;
+    const search = Object.entries(query).map(([name, value]) => `${name}=${encode(value)}`);
+    const path = key.split("/").map(encode).join("/");
+    const payload = createHash("sha256").update(body ?? "");
+    const signed = await new AwsV4Signer({
+      method,
+      url: `${this.#url}/${path}${search.length === 0 ? "" : "?"}${search.join("&")}`,
+      headers: { ...rest.headers, "x-amz-content-sha256": payload.digest("hex") },
+      accessKeyId: credentials.accessKeyId,
+      secretAccessKey: credentials.secretAccessKey,
+      sessionToken: credentials.sessionToken ?? "",
+      service: "s3",
+      region: region || "us-east-1",
+      cache: this.#signingKeys,
+    }).sign();
+    const headers = Object.fromEntries(signed.headers);
+    const idleMs = Math.ceil(Math.min(timeoutMs / 4, MAX_IDLE_MS));
+    const open = signed.url.protocol === "https:" ? httpsRequest : httpRequest;
+    const request = open(signed.url, { method, headers, timeout: idleMs, signal });
+    request.on("timeout", () => request.destroy(new Error(`nothing arrived for ${idleMs} ms`)));
+    // An error after the reply has begun also ends its body.
+    request.on("error", () => undefined).end(body);
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    const bytes = await readBody(response, Math.max(rest.maxBytes ?? 0, MAX_XML_BYTES));
+    const status = response.statusCode!;
+    // The completion of a multipart upload can fail after its status was sent.
+    const isError = status >= 300 || (method === "POST" && bytes.includes("<Error>"));
+    const code = isError ? (elementsOf(bytes, "Code")[0] ?? `status ${status}`) : undefined;
+    return { status, headers: response.headers, body: bytes, code };
+  }
+
+  #describe({ code, body, headers }: S3Reply): string {
+    const region = headers["x-amz-bucket-region"];
+    const parts = [code, ...elementsOf(body, "Message").slice(0, 1)];
+    if (region !== undefined) parts.push(`the bucket is in region ${String(region)}`);
+    const hide = (text: string, secret: string): string => text.replaceAll(secret, "***");
+    return this.#secrets().reduce(hide, parts.join(": ")).slice(0, 500);
+  }
+
+  #secrets(): string[] {
+    const { accessKeyId, secretAccessKey, sessionToken = "" } = this.#options.credentials;
+    return [sessionToken, secretAccessKey, accessKeyId].filter((text) => text !== "");
+  }
+}
+
+/** The texts of all elements of that name. S3's replies need no more of XML. */
+export const elementsOf = (xml: Buffer | string, name: string): string[] =>
+  Array.from(xml.toString().matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text]) =>
+    text!.replace(/&(#?)(\w{1,7});/g, (entity, isNumber: string, body: string) =>
+      isNumber ? String.fromCodePoint(Number(`0${body}`)) : (ENTITIES.get(body) ?? entity),
+    ),
+  );
+
+const ENTITIES = new Map(Object.entries({ amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" }));
+
+const isTransient = ({ status, code = "" }: S3Reply): boolean =>
+  (status >= 500 && status !== 501) || status === 408 || status === 429 || TRANSIENT.test(code);
+
+/** As the signature encodes it (RFC 3986). */
+const encode = (text: string): string =>
+  encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+
+function bucketUrl({ endpoint, bucket, forcePathStyle }: BucketOptions): string {
+  const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
+  if (!url || !/^https?:$/.test(url.protocol) || url.href !== url.origin + url.pathname) {
+    throw new StorageError("an S3 endpoint must have the form http[s]://HOST[:PORT]");
+  }
+  if (!/^[a-z\d][\w.-]{1,254}$/i.test(bucket)) {
+    throw new StorageError("the name of the S3 bucket is not valid");
+  }
+  const path = url.pathname.replace(/\/$/, "");
+  const isAddress = isIP(url.hostname.replace(/^\[|\]$/g, "")) !== 0;
+  return forcePathStyle === false && !isAddress
+    ? `${url.protocol}//${bucket}.${url.host}${path}`
+    : `${url.origin}${path}/${bucket}`;
+}
+
+async function readBody(response: IncomingMessage, maxBytes: number): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    chunks.push(chunk);
+    if ((bytes += chunk.length) > maxBytes) break;
+  }
+  return Buffer.concat(chunks, Math.min(bytes, maxBytes));
+}
