@@ -1,7 +1,8 @@
 /**
- * `npm run test:nodes`: the smoke seeds of every scenario under other versions of Node and in
- * Chromium, which must leave the same traces as this one. The versions are installed from npm
- * (package `node`) into a folder of their own; a machine without Chromium says so.
+ * `npm run test:nodes`: the smoke seeds of every scenario must pass in this process, and leave the
+ * same traces in Chromium and under other versions of Node, where they run in reverse order. The
+ * versions are installed from npm (package `node`) into a folder of their own; a machine without
+ * Chromium says so.
  */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,6 +12,7 @@ import { SMOKES } from "../sim/smoke.ts";
 import { inChromium } from "./chromium.ts";
 import { underNode } from "./node.ts";
 import { differenceOf, type Place } from "./place.ts";
+import { inThisProcess } from "./this-process.ts";
 
 /** Pinned: what is compared must not change by itself. */
 const VERSIONS: readonly string[] = ["20.20.2", "22.23.3", "24.9.0"];
@@ -18,7 +20,7 @@ const VERSIONS: readonly string[] = ["20.20.2", "22.23.3", "24.9.0"];
 let passed = 0;
 let failed = 0;
 let skipped = 0;
-const here = underNode(process.version, process.execPath);
+const here = await inThisProcess(SMOKES);
 const folder = mkdtempSync(join(tmpdir(), "rutile-nodes-"));
 try {
   console.log(`${(await here.traces()).size} seeds ${here.name}`);

@@ -1,6 +1,4 @@
-import { execFileSync } from "node:child_process";
 import { setImmediate as drain } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -12,41 +10,24 @@ import { close, traceOf, traceText } from "../../sim/trace/trace.ts";
 import { beginCall, sendAnswer } from "../../sim/transport.ts";
 import { runUntil } from "../../sim/world.ts";
 import { suite } from "../harness.ts";
+import { underNode } from "../nodes/node.ts";
+import { nameOf } from "../nodes/place.ts";
 import { withoutAmbience } from "../poison.ts";
 import { QUICK, THREE } from "./running.ts";
 import { runSmoke, SMOKES } from "./smoke.ts";
 
 const test = suite("sim/determinism");
 
-const traces = new Map<string, string>();
+/** The last has asynchronous clients. `npm run test:nodes` compares all smoke seeds. */
+const SAMPLE = [...SMOKES.slice(0, 6), ...SMOKES.slice(-1)];
 
-test("every smoke seed passes, without reading a real clock or a real random number", async () => {
-  for (const smoke of SMOKES) {
-    const { violation, trace } = await withoutAmbience(() => runSmoke(smoke));
-    const name = `${smoke.scenario.name} ${smoke.seed}`;
-    if (violation !== undefined) throw new Error(`${name}: ${violation.check}: ${violation.text}`);
-    traces.set(name, trace);
-  }
-});
-
-test("a second run in the same process does the same, event by event", async () => {
-  // The last of them has asynchronous clients.
-  for (const smoke of [...SMOKES.slice(0, 6), ...SMOKES.slice(-1)]) {
-    const a = (await runSmoke(smoke)).recording?.hashes ?? [];
-    const b = (await runSmoke(smoke)).recording?.hashes ?? [];
+test("a second run does the same, event by event, in this process and in a fresh one", async () => {
+  const fresh = underNode(process.version, process.execPath);
+  for (const smoke of SAMPLE) {
+    const a = (await withoutAmbience(() => runSmoke(smoke))).recording?.hashes ?? [];
     assert.ok(a.length > 1000);
-    assert.is(firstDivergence(a, b), undefined, `${smoke.scenario.name} ${smoke.seed}`);
-  }
-});
-
-test("a fresh process does the same, whatever ran before", () => {
-  const script = fileURLToPath(new URL("smoke-fresh.js", import.meta.url));
-  const output = execFileSync(process.execPath, [script], { encoding: "utf8" });
-  const lines = output.trim().split("\n");
-  assert.is(lines.length, SMOKES.length);
-  for (const line of lines) {
-    const [scenario, seed, trace] = line.split(" ");
-    assert.is(trace, traces.get(`${scenario} ${seed}`), `${scenario} ${seed}`);
+    for (const b of [(await runSmoke(smoke)).recording, await fresh.recording(smoke)])
+      assert.is(firstDivergence(a, b?.hashes ?? []), undefined, nameOf(smoke));
   }
 });
 

@@ -52,20 +52,29 @@ test("every served RPC, and every request field that a server reads, is in a wor
       else if (names.has(field) && used.get(key) !== true) used.set(key, isSet(value));
     }
   };
-  const onCall = (call: unknown): void => {
+  const onCall = (call: unknown, called: Set<string>): void => {
     const { method, request } = call as { method: string; request: object };
     if (!used.has(method)) return;
+    called.add(method);
     used.set(method, true);
     noteFields(method, request);
   };
   const missing = (): string[] =>
     [...used.keys()].filter((key) => used.get(key) === false && !UNREAD_FIELDS.includes(key));
-  for (let seed = 1; seed <= MAX_SEEDS && missing().length > 0; seed++) {
-    for (const scenario of SCENARIOS.filter(({ name }) => NAMES.test(name))) {
-      if (missing().length === 0) break;
+  const calledBy = new Map(
+    SCENARIOS.filter(({ name }) => NAMES.test(name)).toReversed().map((one) => [one, new Set<string>()]),
+  );
+  /** A scenario runs again only for a field of a method that it calls, or for an unseen method. */
+  const mayCover = (called: ReadonlySet<string>, key: string): boolean => {
+    const method = key.split(".")[0]!;
+    return called.size === 0 || called.has(method) || used.get(method) !== true;
+  };
+  for (let seed = 1; seed <= MAX_SEEDS; seed++) {
+    for (const [scenario, called] of calledBy) {
+      if (!missing().some((key) => mayCover(called, key))) continue;
       const run = await runSeed(scenario, String(seed), setImmediate, {
         ...DEFAULT_OPTIONS,
-        onCall,
+        onCall: (call) => onCall(call, called),
       });
       assert.is(run.violation?.text, undefined, `${scenario.name} ${seed}`);
     }

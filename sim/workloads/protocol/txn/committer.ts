@@ -17,7 +17,7 @@ import { greatest } from "../../../checkers/protocol/txn/records.ts";
 import { below, shuffled } from "../../../random.ts";
 import { joinAll } from "../round.ts";
 import type { Fields } from "../store-round.ts";
-import { forceStatus, resolveErrors, resolveKeys } from "./resolver.ts";
+import { findStatus, forceStatus, resolveErrors, resolveKeys, statusFields } from "./resolver.ts";
 import type { Txn, TxnRound } from "./txn-round.ts";
 
 export interface PlannedWrite {
@@ -74,6 +74,11 @@ export async function commitWrites(
   if (onePcCommitTs > 0n) return void txn.statuses.add(onePcCommitTs);
   const bounds = responses.map(({ minCommitTs }) => minCommitTs);
   const isAsync = !bounds.includes(0n);
+  if (txn.useAsyncCommit && !isAsync && round.oneIn(2)) {
+    // A resolver has found a lock that fell back to two phases.
+    const status = statusFields(round, txn, round.oneOf(LOCK_TTLS));
+    await findStatus(round, txn, { ...status, forceSyncCommit: true });
+  }
   const commitVersion = isAsync ? greatest(...bounds) : await commitPrimary(round, txn);
   if (commitVersion === undefined) return abortTxn(round, txn);
   txn.statuses.add(commitVersion);
