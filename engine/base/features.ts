@@ -36,6 +36,7 @@ const FEATURES = {
   directory_marks: 3,
   store_problems: 3,
   full_store_reports: 3,
+  removal_notices: 3,
   keyspace_safe_point_keys: 3,
 } as const;
 

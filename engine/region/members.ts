@@ -1,10 +1,12 @@
 /**
  * Changes of a region's members: proposing what the placement driver orders, and applying it.
  */
-import type { PeerId } from "../base/ids.ts";
+import { allows } from "../base/features.ts";
+import type { PeerId, StoreId } from "../base/ids.ts";
 import type { Decoded } from "../base/wire.ts";
 import { type Peer, PeerRole, Region, RegionEpoch } from "../protocol/gen/metapb.ts";
 import { decodeConfigurationEntry } from "../raft/codec.ts";
+import { isLeader } from "../raft/query.ts";
 import type { Configuration, ConfigurationChange, Entry, MemberChange } from "../raft/types.ts";
 import { encodeMemberContext, readContextPeers } from "./command.ts";
 import { canLeave, destroy } from "./destroy.ts";
@@ -90,6 +92,13 @@ export function applyMembers(
   turn.events.push({ type: "epoch_changed", region: regionId(replica), cause: "members" });
   const pending = settle(turn, replica.pending, entry, undefined);
   const changed = withReplica(replica, { region, configuration, pending });
+  if (isLeader(replica.raft) && allows(turn.level, "removal_notices")) {
+    // The leader no longer replicates to them, so they would not learn that the entry is committed.
+    for (const { id, storeId } of replica.region.peers) {
+      if (id !== replica.peer.id && peerById(region, id as PeerId) === undefined)
+        tellRemoved(turn, changed, storeId as StoreId, id as PeerId);
+    }
+  }
   const self = peerById(region, replica.peer.id as PeerId);
   if (self !== undefined) return withReplica(changed, { peer: self });
   // It stays as a stranger until it may go; see `isStranger`.
@@ -98,6 +107,19 @@ export function applyMembers(
   logCommit(turn, changed);
   destroy(turn, changed, epochOf(region));
   return undefined;
+}
+
+/** Tells `peer` that the descriptor which `replica` has applied lacks it. */
+export function tellRemoved(
+  turn: Pick<Turn, "effects">,
+  replica: Replica,
+  store: StoreId,
+  peer: PeerId,
+): void {
+  const { confVer, version } = epochOf(replica.region);
+  const [region, from] = [regionId(replica), peerIdOf(replica.peer)];
+  const message = { type: "peer_removed", region, from, to: peer, confVer, version } as const;
+  turn.effects.push({ type: "send", to: store, message });
 }
 
 /** Whether the replica has applied its own removal. */

@@ -62,7 +62,9 @@ test("every served RPC, and every request field that a server reads, is in a wor
   const missing = (): string[] =>
     [...used.keys()].filter((key) => used.get(key) === false && !UNREAD_FIELDS.includes(key));
   const calledBy = new Map(
-    SCENARIOS.filter(({ name }) => NAMES.test(name)).toReversed().map((one) => [one, new Set<string>()]),
+    SCENARIOS.filter(({ name }) => NAMES.test(name))
+      .toReversed()
+      .map((one) => [one, new Set<string>()]),
   );
   /** A scenario runs again only for a field of a method that it calls, or for an unseen method. */
   const mayCover = (called: ReadonlySet<string>, key: string): boolean => {

@@ -139,6 +139,22 @@ test("a source that a snapshot of its target does not cover is removed", () => {
   assertWhole(follower);
 });
 
+test("the leader tells a peer of its removal, before the peer asks for votes", () => {
+  const cluster = new MergeCluster();
+  const follower = cluster.follower();
+  const { region, peer } = cluster.replicaAt(follower, "a");
+  let notices = 0;
+  follower.misses = (message) => {
+    if (message.type !== "peer_removed") return false;
+    notices += 1;
+    assert.is(cluster.replicaAt(follower, "a").raft.role, "follower");
+    return false;
+  };
+  cluster.placement.shunned.set(region.id, peer.storeId);
+  cluster.until("the peer is destroyed", () => rangesOn(follower) === "m-");
+  assert.is(notices, 1);
+});
+
 test("a peer that missed its removal is destroyed after its region is merged away", () => {
   const cluster = new MergeCluster();
   const follower = cluster.follower();

@@ -15,6 +15,7 @@ import {
 } from "../../region/descriptor.ts";
 import { canLeave, destroy } from "../../region/destroy.ts";
 import { drive } from "../../region/drive.ts";
+import { tellRemoved } from "../../region/members.ts";
 import { raftConfig } from "../../region/raft-config.ts";
 import { acquaint, newReplica, type Replica, withReplica } from "../../region/replica.ts";
 import { canRestore } from "../../region/snapshot/restore.ts";
@@ -41,7 +42,7 @@ export function onEnvelope(
   const replica = receiverOf(turn, from, envelope, existing);
   if (replica === undefined) return;
   if (isRequest(envelope.message) && isOutsider(replica, envelope)) {
-    tellRemoved(turn, from, replica, envelope);
+    tellRemoved(turn, replica, from, envelope.from);
     return;
   }
   const acquainted = withAcquaintance(withMessageEpoch(replica, envelope), envelope.from, from);
@@ -66,27 +67,6 @@ const isOutsider = ({ region }: Replica, envelope: RaftEnvelope): boolean =>
   isInitialized(region) &&
   peerById(region, envelope.from) === undefined &&
   envelope.confVer < epochOf(region).confVer;
-
-function tellRemoved(
-  turn: ReplicasTurn,
-  to: StoreId,
-  { region, peer }: Replica,
-  envelope: RaftEnvelope,
-): void {
-  const { confVer, version } = epochOf(region);
-  turn.effects.push({
-    type: "send",
-    to,
-    message: {
-      type: "peer_removed",
-      region: envelope.region,
-      from: peer.id as PeerId,
-      to: envelope.from,
-      confVer,
-      version,
-    },
-  });
-}
 
 /** Finds or creates the replica for `envelope`. Undefined if the message must be dropped. */
 function receiverOf(
