@@ -206,7 +206,7 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
         ...scenario,
         knobs: { ...scenario.knobs, rawBorders: false },
       }),
-    happened: hasSucceeded(/^plugin: increment$/),
+    happened: hasSucceeded(/^plugin: (increment|put and list)$/),
   },
   etcd: {
     chance: CLIENTS_CHANCE,

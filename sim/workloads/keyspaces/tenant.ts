@@ -15,6 +15,7 @@ import type { World } from "../../model.ts";
 import { chance, pick, type Random } from "../../random.ts";
 import { endpointsOf } from "../async-client.ts";
 import { failureOf, PATIENCE, readerOf } from "../library.ts";
+import { putAndList } from "./plugin.ts";
 
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
 const HALF = 500_000;
@@ -57,6 +58,13 @@ export class Tenant {
 
   async scanRaw(random: Random): Promise<void> {
     this.checker.checkRawScan(await scanAll(this.#raw, random));
+  }
+
+  async callPlugin(number: number): Promise<void> {
+    const key = `m/${number}`;
+    const pairs = await putAndList(this.#raw, key, this.checker.value("raw", key, number));
+    this.checker.keptKeys.add(key);
+    this.checker.checkRawScan(pairs);
   }
 
   /** Deletes the ends of the keyspace with unbounded ranges. */

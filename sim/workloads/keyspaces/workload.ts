@@ -8,11 +8,13 @@ import { KeyspaceChecker } from "../../checkers/keyspaces.ts";
 import { pickNamed } from "../../decisions/choices.ts";
 import { leaderOf, order } from "../../faults/orders.ts";
 import { useKeyspaces } from "../../keyspaces.ts";
+import { installPlugins } from "../../machines/plugins.ts";
 import type { Client, World } from "../../model.ts";
 import type { Random } from "../../random.ts";
 import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../history.ts";
 import { failureOf, libraryOf } from "../library.ts";
+import { TENANT_PLUGINS } from "./plugin.ts";
 import { Tenant } from "./tenant.ts";
 
 /** An administrator creates these with the ids 1 and 2, so they adjoin the default keyspace. */
@@ -27,6 +29,7 @@ type Operation = readonly [name: string, run: (random: Random, number: number) =
 /** Returns the checker of each of `KEYSPACES`. */
 export function addTenants(world: World, thinkUs: number): readonly KeyspaceChecker[] {
   useKeyspaces(world, [PRE_ALLOCATED]);
+  for (const store of world.stores) installPlugins(store, TENANT_PLUGINS);
   return KEYSPACES.map((keyspace) => {
     const checker = new KeyspaceChecker(world, keyspace);
     world.clients.push(tenantClient(world, keyspace, checker, thinkUs));
@@ -71,6 +74,7 @@ function tenantClient(
     const operations: readonly (readonly [weight: number, Operation])[] = [
       [6, ["raw put", (_, number) => tenant.putRaw(number)]],
       [4, ["raw scan", (random) => tenant.scanRaw(random)]],
+      [1, ["plugin: put and list", (_, number) => tenant.callPlugin(number)]],
       [2, ["delete ranges", () => tenant.deleteRanges()]],
       [8, ["commit", (random, number) => tenant.commit(random, number)]],
       [2, ["set barrier", (random) => tenant.holdSnapshot(random)]],
