@@ -22,6 +22,7 @@ import { lateCalls } from "./late-calls.ts";
 import { lateCollections } from "./late-collections.ts";
 import { lateHandovers } from "./late-handovers.ts";
 import { lateRemovals } from "./late-removals.ts";
+import { sharedHosts } from "./shared-hosts.ts";
 import { lostDisks } from "./lost-disks.ts";
 import { lostMembers } from "./lost-members.ts";
 import { lostQuorums } from "./lost-quorums.ts";
@@ -118,6 +119,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...PROTOCOL_SCENARIOS,
   balancing,
   dataCentres,
+  sharedHosts,
   administration,
   manyRegions,
   oneHour,

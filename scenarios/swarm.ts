@@ -110,7 +110,7 @@ const EVERYTHING: readonly Fault[] = [
 export const swarm: Scenario = {
   name: "swarm",
   summary: "any faults at once: each seed has a random subset",
-  cluster: ANY_CLUSTER,
+  cluster: { ...ANY_CLUSTER, hosts: [0, 3] },
   workload: { ...WORKLOAD, splits: 5, replicaCounts: [3, 3, 4, 5] },
   faults: EVERYTHING,
   network: "any",

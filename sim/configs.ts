@@ -3,6 +3,7 @@
  * switches. `test/sim/config-rules.ts` says how each field may differ from production.
  */
 import type { PeerId } from "../engine/base/ids.ts";
+import { nodeLabels } from "../engine/base/node-labels.ts";
 import { DEFAULT_CONFIG, type PlacementConfig } from "../engine/placement/config.ts";
 import type { Settings } from "../engine/placement/policy/settings.ts";
 import type { Member } from "../engine/placement/types.ts";
@@ -27,13 +28,25 @@ const rackOf = (i: number): { readonly key: string; readonly value: string } => 
   value: String(i % RACKS),
 });
 
+/** The host of the i-th store, from 0. */
+export const hostOf = ({ hosts }: Knobs, i: number): number => (hosts === 0 ? i : i % hosts);
+
+function labelsOf(knobs: Knobs, i: number): StoreConfig["labels"] {
+  const host = hostOf(knobs, i);
+  return [
+    { key: "host", value: `host${host + 1}` },
+    ...(knobs.spreadsReplicas ? [rackOf(host)] : []),
+    ...(knobs.hosts === 0 ? [] : nodeLabels(`store${host + 1}:20160`, Math.floor(i / knobs.hosts))),
+  ];
+}
+
 export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig {
   const settings = storeSettings(knobs);
   const config: StoreConfig = {
     ...(knobs.productionTimers ? settings : withShortTimers(settings, knobs)),
     address: `store${i + 1}:20160`,
     statusAddress: `store${i + 1}:20180`,
-    labels: [{ key: "host", value: `host${i + 1}` }, ...(knobs.spreadsReplicas ? [rackOf(i)] : [])],
+    labels: labelsOf(knobs, i),
     capacityBytes: 1 << 30,
     seed,
   };

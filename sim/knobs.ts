@@ -19,6 +19,8 @@ import { isOldSchedule, OLD_USUAL, oldKnobs } from "./old-schedules.ts";
 
 export interface Knobs {
   readonly stores: number;
+  /** How many hosts the stores are dealt to in turn; 0 if each store has its own. */
+  readonly hosts: number;
   readonly members: number;
   readonly replicas: number;
   /** Microseconds between the arrival of the first input and a turn, and how long a turn takes. */
@@ -225,11 +227,15 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     return settle(decisions, name, drawn, Math.min(...sizes));
   };
   const stores = sized("stores", shape.stores);
+  const drawnHosts = pick(seededDraws(decisions, "knob/hosts"), shape.hosts ?? [0]);
+  const wantedHosts = settle(decisions, "hosts", drawnHosts, Math.min(...(shape.hosts ?? [0])));
+  const hosts = wantedHosts < stores ? wantedHosts : 0;
   const electionMs = setting("electionMs", 1000, [600, 2000]);
   return {
     stores,
+    hosts,
     members: sized("members", shape.members),
-    replicas: Math.min(stores, sized("replicas", shape.replicas)),
+    replicas: Math.min(hosts || stores, sized("replicas", shape.replicas)),
     turnDelayUs: setting("turnDelayUs", 20, [1, 500, 3000]),
     turnUs: setting("turnUs", 20, [1, 400, 2000]),
     byReference,

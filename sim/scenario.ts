@@ -96,6 +96,8 @@ export interface WorkloadDriver {
 /** A seed has one number of each list. */
 export interface ClusterShape {
   readonly stores: readonly number[];
+  /** The hosts that the stores share, as with `tikv-server --stores`; 0 for one host each. */
+  readonly hosts?: readonly number[];
   readonly members: readonly number[];
   readonly replicas: readonly number[];
   /** How many members found the cluster. The others, and all that lose a disk, use `--join`. */
@@ -202,7 +204,7 @@ export type Fault = FaultTiming &
     | { readonly type: "flap"; readonly among: Among }
     /** Links stall one after another, and are freed in another order. */
     | { readonly type: "swizzle"; readonly among: Among }
-    /** A rack of servers loses power or network at once. */
+    /** A rack of servers, or a host if stores share them, loses power or network at once. */
     | { readonly type: "rack" }
     /** A server crashes between two effects of one step. */
     | { readonly type: "trap"; readonly of: Among }

@@ -177,7 +177,7 @@ export function addClients(
     }
   }
   if (workload.replicaCounts.length > 0) {
-    const counts = workload.replicaCounts.filter((count) => count <= knobs.stores);
+    const counts = workload.replicaCounts.filter((count) => count <= (knobs.hosts || knobs.stores));
     const options = { counts, thinkUs: 3_000_000 };
     add((node, name) => membershipClient(world, node, name, options));
   }

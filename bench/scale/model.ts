@@ -239,11 +239,24 @@ export class Model {
       model.term += 1;
       this.counts.transfers += 1;
     } else if (changePeer !== undefined) this.#change(model, changePeer);
-    else if (changePeerV2 !== undefined)
-      for (const change of changePeerV2.changes) this.#change(model, change);
+    else if (changePeerV2 !== undefined) this.#changeJointly(model, changePeerV2.changes);
     else if (splitRegion !== undefined) this.#split(model, splitRegion.keys);
     else return;
     this.#after(0, () => this.#report(model));
+  }
+
+  /** An only voter hands its leadership to the one that replaces it. */
+  #changeJointly(model: ModelRegion, changes: readonly ChangePeer[]): void {
+    const isOnlyVoter =
+      model.region.peers.filter(({ role }) => role === PeerRole.Voter).length === 1;
+    const promoted = changes.find(({ changeType }) => changeType === ConfChangeType.AddNode);
+    if (isOnlyVoter && promoted?.peer && changes.some(({ peer }) => peer?.id === model.leader.id)) {
+      this.#change(model, promoted);
+      model.leader = promoted.peer;
+      model.term += 1;
+      changes = changes.filter((change) => change !== promoted);
+    }
+    for (const change of changes) this.#change(model, change);
   }
 
   #change(model: ModelRegion, { peer, changeType }: ChangePeer): void {

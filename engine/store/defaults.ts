@@ -33,7 +33,7 @@ type Optional = "load" | "maxTombstones" | "reads";
 /** Everything that is not one store's own. */
 export type StoreSettings = Omit<
   StoreConfig,
-  "address" | "statusAddress" | "labels" | "capacityBytes" | "seed" | Optional
+  "address" | "statusAddress" | "labels" | "capacityBytes" | "storesOnDisk" | "seed" | Optional
 > &
   Required<Pick<StoreConfig, Optional>>;
 

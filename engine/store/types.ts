@@ -111,6 +111,8 @@ export interface StoreConfig {
   readonly labels: readonly { readonly key: string; readonly value: string }[];
   /** Bytes the store may use, as told to the placement driver. */
   readonly capacityBytes: number;
+  /** How many stores divide the free space of the file system; by default 1. */
+  readonly storesOnDisk?: number;
   /** Differs from start to start: seeds election timeouts. */
   readonly seed: number;
   readonly tickMs: number;

@@ -18,6 +18,7 @@ import { inForce, isJoint, isVoter } from "../../engine/raft/configuration.ts";
 import { configurationOf, isInitialized } from "../../engine/region/descriptor.ts";
 import { view as viewOf, isJoined } from "../../engine/store/query.ts";
 import { readClock } from "../clock/clock.ts";
+import { hostOf } from "../configs.ts";
 import { takesPart } from "../liveness/freeze.ts";
 import { aboutMembers, groupOf } from "./group.ts";
 import { type Placed, placedReplicas } from "./look.ts";
@@ -227,11 +228,15 @@ function* missingReplicas(
   }
 }
 
-/** Whether there is a store without a peer of this region, to which one could be added. */
-const hasRoom = (world: World, { peers }: Region): boolean =>
-  world.stores.some(
-    (store) => takesPart(world, store) && !peers.some(({ storeId }) => storeId === store.id),
+/** Whether a host without a peer of this region has a store to which one could be added. */
+function hasRoom(world: World, { peers }: Region): boolean {
+  const taken = world.stores
+    .filter(({ id }) => peers.some(({ storeId }) => storeId === id))
+    .map(({ node }) => hostOf(world.knobs, node));
+  return world.stores.some(
+    (store) => takesPart(world, store) && !taken.includes(hostOf(world.knobs, store.node)),
   );
+}
 
 /** The last entry that members of a region must have applied, whose leader has `last`. */
 const expectedOf = ({ checks }: World, region: number, last: number): number =>

@@ -15,6 +15,7 @@ import { view as viewOf } from "../../engine/store/query.ts";
 import { coverReplica } from "../search/store-coverage.ts";
 import { groupOf } from "./group.ts";
 import { lookAtMember, lookAtMessage } from "./groups.ts";
+import { checkHosts } from "./hosts.ts";
 import { checkMembers } from "./members.ts";
 import { noteSafePoint, noteKeyspaceSafePoints } from "./safe-points.ts";
 import { collectedAt, replicaApplied } from "./replicas.ts";
@@ -99,6 +100,7 @@ export function lookAtStore(world: World, machine: StoreMachine, changes?: Repli
     }
     checkMembers(world, machine, before, replica);
     if (replica.region !== before?.region) noteRange(world, replica);
+    if (replica.region.peers !== before?.region.peers) checkHosts(world, machine, replica.region);
     checkMergeState(world, machine, before, replica);
     if (replica.damaged !== before?.damaged) checkDamage(world, machine, replica);
     // What is damaged is out of service, and no state that anybody could have applied.

@@ -6,7 +6,7 @@
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { type Region, StoreState } from "../../engine/protocol/gen/metapb.ts";
-import { RACK } from "../configs.ts";
+import { hostOf, RACK } from "../configs.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { GEO_GROUP, geoProblem } from "../workloads/data-centres.ts";
 import { hasLearnerRule } from "../workloads/learner-rule.ts";
@@ -34,7 +34,7 @@ export function misplaced(
     return "it has a learner that does not become a voter";
   if (voters.length > wanted) return `it has ${voters.length} voters, and should have ${wanted}`;
   const hosts = staying.filter(({ id }) => voters.some(({ storeId }) => storeId === id));
-  const most = Math.min(wanted, staying.length);
+  const most = Math.min(wanted, new Set(staying.map(({ node }) => hostOf(world.knobs, node))).size);
   if (hosts.length < most) return `${hosts.length} of its voters will stay, and ${most} could`;
   if (!world.knobs.spreadsReplicas) return undefined;
   const racks = racksOf(hosts);

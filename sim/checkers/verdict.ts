@@ -29,6 +29,8 @@ export type CheckName =
   | "one change at a time"
   /** The region's peers and the configuration that Raft has in force are the same. */
   | "members"
+  /** No two voters of a region share a host. */
+  | "host isolation"
   | "disjoint leases"
   | "equal replicas"
   /** A merge commits or rolls back, never both, and only after every peer is prepared. */

@@ -25,7 +25,8 @@ export function tellStory(scenario: Scenario, result: RunResult, verbose: boolea
   const { knobs, progress } = result;
   const parts = [
     `${scenario.name}: ${scenario.summary}\n`,
-    `${counted(knobs.stores, "store")}, ${counted(knobs.members, "placement member")}, ` +
+    `${counted(knobs.stores, "store")}${knobs.hosts === 0 ? "" : ` on ${counted(knobs.hosts, "host")}`}, ` +
+      `${counted(knobs.members, "placement member")}, ` +
       `${counted(knobs.replicas, "replica")}; ` +
       `faults of this seed: ${[...new Set(result.faults.map(displayName))].join(", ") || "none"}\n`,
     featuresLine(result.features),

@@ -1,6 +1,7 @@
 /**
  * Servers that share a socket and a switch: the n-th store and the n-th member of the placement
- * driver stand in rack n of three. A rack loses its power or its links at once.
+ * driver stand in rack n of three. A rack loses its power or its links at once. Where stores share
+ * hosts, a host fails in the same way, with the member of its number.
  */
 import { RACKS } from "../configs.ts";
 import { isAlive } from "../machines/inbox.ts";
@@ -24,7 +25,8 @@ export interface RackFaultEvent {
 }
 
 export function drawRack(world: World, random: Random): RackFaultEvent {
-  const racks = Math.min(RACKS, Math.max(world.stores.length, world.members.length));
+  const { hosts } = world.knobs;
+  const racks = hosts || Math.min(RACKS, Math.max(world.stores.length, world.members.length));
   const number = pick(
     random,
     Array.from({ length: racks }, (_, i) => i),
@@ -33,7 +35,7 @@ export function drawRack(world: World, random: Random): RackFaultEvent {
     machines.filter((_, i) => i % racks === number);
   return {
     type: "rack",
-    rack: `rack ${number + 1}`,
+    rack: `${hosts === 0 ? "rack" : "host"} ${number + 1}`,
     loses: chance(random, 500_000) ? "power" : "network",
     servers: [...inRack(world.stores), ...inRack(world.members)].map(({ name }) => ({
       machine: name,

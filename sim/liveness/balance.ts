@@ -2,6 +2,7 @@
 import { storePolicy } from "../../engine/placement/policy/policy.ts";
 import { replicasOf } from "../checkers/look.ts";
 import { passed, violated } from "../checkers/verdict.ts";
+import { hostOf } from "../configs.ts";
 import { leaderOf } from "../faults/orders.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { runUntil } from "../world.ts";
@@ -75,7 +76,12 @@ function imbalance(world: World, stores: readonly StoreMachine[]): string | unde
       if (canTransfer && led(from).length > led(to).length + 1)
         return `${from.name} leads ${led(from).length} regions, ${to.name} ${led(to).length}`;
       const [more, fewer] = [replicasOf(from).length, replicasOf(to).length];
-      if (!world.knobs.spreadsReplicas && isWhole(from) && more > fewer + 1)
+      const { knobs } = world;
+      const canMove =
+        knobs.hosts === 0
+          ? !knobs.spreadsReplicas
+          : hostOf(knobs, from.node) === hostOf(knobs, to.node);
+      if (canMove && isWhole(from) && more > fewer + 1)
         return `${from.name} has ${more} replicas, ${to.name} ${fewer}`;
     }
   }

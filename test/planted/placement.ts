@@ -1,4 +1,4 @@
-/** The planted bugs of the placement driver's oracle. */
+/** The planted bugs of the placement driver's oracle and scheduling. */
 import type { PlantedBug } from "./bug.ts";
 
 export const PLACEMENT_BUGS: readonly PlantedBug[] = [
@@ -79,5 +79,19 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
       },
     ],
     scenarios: ["lost-members"],
+  },
+  {
+    id: "H01",
+    name: "a learner is promoted before the voter on its node is demoted",
+    source: "the guarantees of nodes with several stores",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/schedule/operators/progress.ts",
+        find: "if (replaced.length === 0) return",
+        replace: "if (replaced.length <= 1) return",
+      },
+    ],
+    scenarios: ["shared-hosts"],
   },
 ];

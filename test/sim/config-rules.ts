@@ -75,6 +75,7 @@ const STORE: Rules<StoreConfig> = {
   maxLevel: "own",
   labels: "own",
   capacityBytes: "own",
+  storesOnDisk: "own",
   seed: "own",
   tickMs: "time",
   storeHeartbeatMs: "time",

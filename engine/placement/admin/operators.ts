@@ -9,6 +9,7 @@ import { storeById } from "../catalog/stores.ts";
 import { MAX_REPLICAS } from "../policy/settings.ts";
 import { MAX_SPLIT_KEYS } from "../schedule/checkers/split-checker.ts";
 import { isDown, isPending } from "../schedule/cluster/health.ts";
+import { sharedNodeOf } from "../schedule/cluster/nodes.ts";
 import { canSchedule, viewOf, NEEDS_UPGRADE } from "../schedule/cluster/view.ts";
 import {
   addOperator,
@@ -129,7 +130,15 @@ function goalProblem(
   );
   if (2 * removed.length >= voters.length)
     return `the voters would have no quorum without the removed store ${removed.join(", ")}`;
-  const known = viewOf(context).stores;
+  const { stores: known, nodes } = viewOf(context);
+  const present = arrangementOf(info).voters;
+  const shared = sharedNodeOf(
+    nodes,
+    voters.filter((id) => !present.includes(id)),
+    voters,
+  );
+  if (shared !== undefined)
+    return `stores ${shared.join(" and ")} share a node, which can hold only one voter of a region`;
   const unfit = stores.find(
     (id) => peerOn(info, id) === undefined && known.get(id)?.health !== "up",
   );

@@ -76,6 +76,7 @@ function heartbeatIntervalMs({ region }: Replica, usualMs: number): number {
 
 function reportStore(turn: HeartbeatsTurn, replicas: readonly Replica[]): void {
   const capacity = turn.settings.capacityBytes;
+  const freeShare = Math.floor(turn.disk.freeBytes / (turn.settings.storesOnDisk ?? 1));
   const seconds = Math.floor(turn.now.wallMs / 1000);
   // PD does not know the reserve, which can be any part of the disk.
   const isReportedFull = isDiskFull(turn) && allows(turn.level, "full_store_reports");
@@ -93,7 +94,7 @@ function reportStore(turn: HeartbeatsTurn, replicas: readonly Replica[]): void {
           ...splitThresholds(turn),
           isStopping: turn.pd.stoppingSince !== undefined,
           capacity,
-          available: isReportedFull ? 0 : Math.min(capacity, turn.disk.freeBytes),
+          available: isReportedFull ? 0 : Math.min(capacity, freeShare),
           regionCount: replicas.length,
           sendingSnapCount: replicas.reduce((sum, { outgoing }) => sum + outgoing.length, 0),
           damagedRegionsId: replicas.filter(({ damaged }) => damaged !== undefined).map(regionId),

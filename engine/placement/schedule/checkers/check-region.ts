@@ -1,5 +1,5 @@
 /** Runs the checkers on one region, for its heartbeat or for the patrol. */
-import { PeerRole } from "../../../protocol/gen/metapb.ts";
+import { type Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
 import { isJoint, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import { nextStep, type StoreView } from "./replica-checker.ts";
@@ -9,6 +9,7 @@ import type { CheckerContext } from "./state.ts";
 import { noteUnrepaired } from "./unrepaired.ts";
 import { fitRegion, isSatisfied, type RegionFit } from "../cluster/fit.ts";
 import { stays } from "../cluster/health.ts";
+import { surplusOf } from "../cluster/nodes.ts";
 import { poolOf } from "../cluster/store-pool.ts";
 import { type ClusterView, rulesAt, viewOf } from "../cluster/view.ts";
 import { betterLocation, selectStore } from "../filters/filters.ts";
@@ -65,7 +66,7 @@ export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
     if (zone === undefined || role !== PeerRole.Voter || (taken & (1 << zone)) !== 0) return false;
     taken |= 1 << zone;
   }
-  return checkBoundaries(view, info) === undefined;
+  return surplusOf(view.nodes, peers).length === 0 && checkBoundaries(view, info) === undefined;
 }
 
 /**
@@ -82,17 +83,26 @@ function checkReplicas(
   const isComplete = isSatisfied(fit);
   let target = isComplete ? betterLocation(context, info, rule, peers)?.to : undefined;
   if (isComplete && target === undefined) return undefined;
-  const staying = peers.filter(
+  const allowed = peers.filter(
     ({ storeId }) => pool.locations.has(storeId) && stays(view.stores.get(storeId)?.health),
   );
+  // Of the peers on one node, the leader stays, or else a voter.
+  const rank = (peer: Peer): number => (peer.id === info.leader?.id ? 0 : isVoter(peer) ? 1 : 2);
+  const surplus = surplusOf(
+    view.nodes,
+    allowed.toSorted((a, b) => rank(a) - rank(b)),
+  );
+  const staying = allowed.filter((peer) => !surplus.includes(peer));
   if (staying.length < rule.count && peers.every(isVoter))
-    target = selectStore(context, info, rule, staying);
+    target = selectStore(context, info, rule, staying, staying);
   const stores = [...peers.map(({ storeId }) => view.stores.get(storeId)), target]
     .filter((store) => store !== undefined)
     .map((store): StoreView => {
       const location = pool.locations.get(store.id);
       // A store that the rule excludes is drained like an offline one.
-      const health = location === undefined ? "offline" : store.health;
+      const isExcluded =
+        location === undefined || surplus.some(({ storeId }) => storeId === store.id);
+      const health = isExcluded ? "offline" : store.health;
       return {
         id: store.id,
         health,

@@ -7,8 +7,9 @@ import { isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import type { CheckerContext } from "./state.ts";
 import { minBy } from "../choice.ts";
-import { hasWrongRole, type RegionFit, ruleFitOn } from "../cluster/fit.ts";
+import { hasWrongRole, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
 import { isDown, isPending } from "../cluster/health.ts";
+import { shareNode } from "../cluster/nodes.ts";
 import { type ClusterView, viewOf } from "../cluster/view.ts";
 import { betterLocation, isHealthy, selectStore } from "../filters/filters.ts";
 import { leaderCandidates, planMove } from "../filters/moves.ts";
@@ -107,11 +108,12 @@ const addPeer: Check = (context, info, fit) => {
     .filter(({ rule, peers }) => peers.length < rule.count)
     .sort((a, b) => Number(a.rule.role === "learner") - Number(b.rule.role === "learner"));
   for (const { rule, pool, peers } of incomplete) {
-    const store = selectStore(context, info, rule, peers);
+    const store = selectStore(context, info, rule, peers, rivalsOf(fit.rules, rule));
     if (store === undefined) continue;
-    const old = fit.orphans.find(
-      (peer) => !hasWrongRole(rule, peer) && pool.locations.has(peer.storeId),
-    );
+    const replaceable = fit.orphans.filter((peer) => !hasWrongRole(rule, peer));
+    const old =
+      replaceable.find(({ storeId }) => shareNode(view.nodes, storeId, store.id)) ??
+      replaceable.find(({ storeId }) => pool.locations.has(storeId));
     const goal =
       old === undefined
         ? withRole(arrangementOf(info), store.id, rule.role === "learner" ? "learner" : "voter")

@@ -1,7 +1,7 @@
 /** Reports a region that needs a repair for which no operator can be made, with the cause. */
 import { isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
-import { isSatisfied, type RegionFit } from "../cluster/fit.ts";
+import { isSatisfiedOnAllNodes, type RegionFit, rivalsOf } from "../cluster/fit.ts";
 import { stays } from "../cluster/health.ts";
 import { type StoreInfo, viewOf } from "../cluster/view.ts";
 import { noteProblem } from "../context.ts";
@@ -19,7 +19,7 @@ const GRACE_MS = 60_000;
 
 /** A cluster with fewer stores than replicas is not reported, unless a store is leaving. */
 export function noteUnrepaired(context: FilterContext, info: RegionInfo, fit: RegionFit): void {
-  if (isSatisfied(fit)) return;
+  if (isSatisfiedOnAllNodes(fit)) return;
   const { stores } = viewOf(context);
   const { id, peers } = info.region;
   const leaving = peers.find(({ storeId }) => !stays(stores.get(storeId)?.health));
@@ -49,7 +49,9 @@ function obstacleOf(context: FilterContext, info: RegionInfo, fit: RegionFit): s
       if (others.push(store) > MAX_STORES) break;
     }
     if (others.length === 0) return "there is no other store";
-    const causes = rejectionsOf(others, (store) => ruleRejection(pool, rule, store, peers));
+    const causes = rejectionsOf(others, (store) =>
+      ruleRejection(pool, rule, store, peers, rivalsOf(fit.rules, rule)),
+    );
     if (causes !== undefined)
       return `no store can take a replica of rule ${rule.group}/${rule.id}: ${causes}`;
   }

@@ -8,6 +8,7 @@ import { isLearner } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import type { Rule } from "../../policy/rules.ts";
 import { isDown, isPending, stays } from "./health.ts";
+import { sharesNodeWith, surplusOf } from "./nodes.ts";
 import { isolationOf, poolOf } from "./store-pool.ts";
 import { type ClusterView, rulesAt, type StorePool } from "./view.ts";
 
@@ -43,7 +44,8 @@ export function fitRegion(
   if (
     slots.length === 1 &&
     peers.length <= only!.rule.count &&
-    peers.every((peer) => matches(view, info, only!, peer))
+    peers.every((peer) => matches(view, info, only!, peer)) &&
+    surplusOf(view.nodes, peers).length === 0
   ) {
     return { rules: [{ rule: only!.rule, pool: only!.pool, peers }], orphans: [] };
   }
@@ -72,6 +74,11 @@ export function fitRegion(
     } else {
       for (const slot of choices[i]!) {
         if (slot.peers.length === slot.rule.count) continue;
+        if (
+          view.nodes.size > 0 &&
+          sharesNodeWith(view.nodes, peer.storeId, rivalsOf(slots, slot.rule))
+        )
+          continue;
         slot.peers.push(peer);
         search(i + 1, unplaced);
         slot.peers.pop();
@@ -131,6 +138,25 @@ export const isSatisfied = ({ rules, orphans }: RegionFit): boolean =>
   rules.every(
     ({ rule, peers }) =>
       peers.length === rule.count && !peers.some((peer) => hasWrongRole(rule, peer)),
+  );
+
+/**
+ * The same, but a single rule may have fewer peers than its count if every node has one. Regions
+ * can then still be balanced between the stores of those nodes.
+ */
+export function isSatisfiedOnAllNodes(fit: RegionFit): boolean {
+  if (isSatisfied(fit)) return true;
+  const { rule, pool, peers } = fit.rules[0]!;
+  if (pool.nodes.size === 0 || fit.rules.length > 1 || fit.orphans.length > 0) return false;
+  const isTaken = (store: number): boolean =>
+    peers.some(({ storeId }) => storeId === store) || sharesNodeWith(pool.nodes, store, peers);
+  return !peers.some((peer) => hasWrongRole(rule, peer)) && pool.up.every(({ id }) => isTaken(id));
+}
+
+/** The peers whose nodes a peer of `rule` must avoid: for a voter, those of all voting rules. */
+export const rivalsOf = (fits: readonly RuleFit[], rule: Rule): readonly Peer[] =>
+  fits.flatMap((fit) =>
+    fit.rule === rule || (rule.role !== "learner" && fit.rule.role !== "learner") ? fit.peers : [],
   );
 
 export const ruleFitOn = ({ rules }: RegionFit, store: number): RuleFit | undefined =>

@@ -7,6 +7,7 @@ import { matchesConstraints, type Rule } from "../../policy/rules.ts";
 import { sample } from "../choice.ts";
 import { stays } from "./health.ts";
 import { distance, locationOf } from "./location.ts";
+import { sharesNodeWith } from "./nodes.ts";
 import type { ClusterView, StoreInfo, StorePool } from "./view.ts";
 
 const SAMPLE_SIZE = 24;
@@ -38,6 +39,7 @@ export function poolOf(view: ClusterView, rule: Rule): StorePool {
   const pool = {
     locations,
     zones,
+    nodes: view.nodes,
     up,
     representatives: represent(up, locations, 0, rule.count + SPARE_PEERS),
   };
@@ -111,5 +113,6 @@ export const keepsIsolation = (
   others: readonly Placed[],
 ): boolean =>
   pool.locations.has(to) &&
+  !sharesNodeWith(pool.nodes, to, others) &&
   isolationOf(pool, to, others) >= isolationOf(pool, from, others) &&
   meetsIsolationLevel(pool, rule, to, others);

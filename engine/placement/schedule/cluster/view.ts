@@ -18,6 +18,7 @@ import { DEFAULT_RULE, isDefaultRule, type Rule } from "../../policy/rules.ts";
 import { DEFAULT_SETTINGS, type Settings } from "../../policy/settings.ts";
 import { type StoreHealth, healthOf, type Reports } from "./health.ts";
 import type { Location } from "./location.ts";
+import { type Nodes, nodesOf } from "./nodes.ts";
 import { log, type BaseContext, type Draft } from "../context.ts";
 
 export interface StoreInfo {
@@ -35,6 +36,8 @@ export interface StorePool {
   readonly locations: ReadonlyMap<number, Location>;
   /** The outermost location of those that keep their peers, if they have one, as a number. */
   readonly zones: ReadonlyMap<number, number>;
+  /** Of the whole cluster. */
+  readonly nodes: Nodes;
   /** Those that are up, in ascending order of id. */
   readonly up: readonly StoreInfo[];
   /** For any placement of the rule's peers, one of these is as far from them as any store is. */
@@ -53,6 +56,7 @@ export interface ClusterView {
   readonly defaultRule: Rule;
   /** In ascending order of id. */
   readonly stores: ReadonlyMap<number, StoreInfo>;
+  readonly nodes: Nodes;
   /** The mean capacity of the stores that have reported one. */
   readonly meanCapacity: number;
   /** A memo of `poolOf`: filled on demand from the fields above. */
@@ -177,6 +181,7 @@ function buildView(context: ClusterContext, old: ClusterView | undefined): Clust
     settings,
     defaultRule: withReplication(stored ?? DEFAULT_RULE, settings),
     stores,
+    nodes: old?.source.stores === catalog.stores ? old.nodes : nodesOf(catalog.stores),
     meanCapacity:
       capacities.reduce((sum, bytes) => sum + bytes, 0) / Math.max(capacities.length, 1),
     pools: isUnchanged && old !== undefined ? old.pools : new Map<string, StorePool>(),

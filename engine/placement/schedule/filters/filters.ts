@@ -5,6 +5,7 @@ import { isJoint } from "../../catalog/peer.ts";
 import { loadOf, type RegionInfo } from "../../catalog/registry.ts";
 import { labelsOf } from "../../policy/region-labels.ts";
 import type { Rule } from "../../policy/rules.ts";
+import { indexMismatches, sharesNodeWith } from "../cluster/nodes.ts";
 import { candidatesOf, isolationOf, meetsIsolationLevel, poolOf } from "../cluster/store-pool.ts";
 import {
   canSchedule,
@@ -43,6 +44,7 @@ export type Rejection =
   | "is low on space"
   | "has too many pending peers"
   | "does not match the label constraints"
+  | "shares a node with another replica"
   | "is not isolated from the other replicas";
 
 const UNHEALTHY = {
@@ -74,15 +76,17 @@ export function peerRejection(context: FilterContext, store: StoreInfo): Rejecti
   return pendingPeers > limit ? "has too many pending peers" : undefined;
 }
 
-/** Why even a repair may not put a peer of `rule` on the store, beside `others`. */
+/** Why even a repair may not put a peer of `rule` on the store, beside `others`. See `rivalsOf`. */
 export function ruleRejection(
   pool: StorePool,
   rule: Rule,
   store: StoreInfo,
   others: readonly Peer[],
+  rivals: readonly Peer[],
 ): Rejection | undefined {
   if (store.health !== "up") return UNHEALTHY[store.health];
   if (!pool.locations.has(store.id)) return "does not match the label constraints";
+  if (sharesNodeWith(pool.nodes, store.id, rivals)) return "shares a node with another replica";
   return meetsIsolationLevel(pool, rule, store.id, others)
     ? undefined
     : "is not isolated from the other replicas";
@@ -106,27 +110,31 @@ export function isDenied({ catalog, now }: FilterContext, info: RegionInfo, key:
   return labels.rules.length > 0 && labelsOf(labels, info.region, now.wallMs).get(key) === "deny";
 }
 
+const INDEX_PENALTY = 2 ** 38;
 const LIMITED_PENALTY = 2 ** 46;
 const UNFIT_PENALTY = 2 ** 47;
 
 /**
- * The store for a new peer of `rule` beside `others`: the best isolated, then the emptiest. Full
- * and slow stores come last but are not excluded, because a missing replica is worse.
+ * The store for a new peer of `rule` beside `others`: the best isolated, then one of their index,
+ * then the emptiest. Full and slow stores come last but are not excluded, because a missing replica
+ * is worse.
  */
 export function selectStore(
   context: FilterContext,
   info: RegionInfo,
   rule: Rule,
   others: readonly Peer[],
+  rivals: readonly Peer[],
 ): StoreInfo | undefined {
   const pool = poolOf(viewOf(context), rule);
   let best: { store: StoreInfo; isolation: number; score: number } | undefined;
   for (const store of candidatesOf(pool, info.region.id + context.now.monotonicMs)) {
     const isolation = isolationOf(pool, store.id, others);
     if (isolation < (best?.isolation ?? 0) || peerOn(info, store.id) !== undefined) continue;
-    if (ruleRejection(pool, rule, store, others) !== undefined) continue;
+    if (ruleRejection(pool, rule, store, others, rivals) !== undefined) continue;
     const toBeat = isolation === best?.isolation ? best.score : Infinity;
-    let score = checkerScore(context, store);
+    let score =
+      checkerScore(context, store) + INDEX_PENALTY * indexMismatches(pool.nodes, store.id, others);
     if (score >= toBeat) continue;
     if (!canAddPeer(context, store.id)) score += LIMITED_PENALTY;
     if (canSchedule(context) && !acceptsPeers(context, store)) score += UNFIT_PENALTY;
@@ -153,7 +161,7 @@ export function betterLocation(
     const isBetter = ({ id }: StoreInfo): boolean =>
       peerOn(info, id) === undefined && isolationOf(pool, id, others) > present;
     const to = pool.representatives.some(isBetter)
-      ? selectStore(context, info, rule, others)
+      ? selectStore(context, info, rule, others, info.region.peers)
       : undefined;
     if (to !== undefined && isBetter(to)) return { from, to };
   }

@@ -2,14 +2,33 @@
 import { isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import { minBy } from "../choice.ts";
-import { fitRegion, isSatisfied, type RegionFit, ruleFitOn } from "../cluster/fit.ts";
+import {
+  fitRegion,
+  isSatisfiedOnAllNodes,
+  type RegionFit,
+  rivalsOf,
+  ruleFitOn,
+} from "../cluster/fit.ts";
 import { isDown, isPending } from "../cluster/health.ts";
+import { sharesNodeWith, storeWithIndexOf } from "../cluster/nodes.ts";
 import { keepsIsolation, poolOf } from "../cluster/store-pool.ts";
 import { rulesAt, type StoreInfo, viewOf } from "../cluster/view.ts";
-import { acceptsLeaders, isDenied, isHealthy, type FilterContext } from "./filters.ts";
+import {
+  acceptsLeaders,
+  acceptsPeers,
+  isDenied,
+  isHealthy,
+  type FilterContext,
+} from "./filters.ts";
 import { leaderScore } from "./scores.ts";
 import { runningOperator } from "../operators/controller.ts";
-import { type Arrangement, type OperatorStep, stepsTo } from "../operators/operator.ts";
+import {
+  type Arrangement,
+  arrangementOf,
+  type OperatorStep,
+  stepsTo,
+  withPeerMoved,
+} from "../operators/operator.ts";
 
 /**
  * The stores that may lead the region, the present one included: those of a leader rule if one of
@@ -47,13 +66,17 @@ export function movableFit(context: FilterContext, info: RegionInfo): RegionFit 
   )
     return undefined;
   const fit = fitRegion(view, info);
-  return isSatisfied(fit) ? fit : undefined;
+  return isSatisfiedOnAllNodes(fit) ? fit : undefined;
 }
 
 /** Whether the peer on `from` can move to `to` and leave the rules as well satisfied. */
 export function canMove(fit: RegionFit, from: number, to: number): boolean {
   const own = ruleFitOn(fit, from);
   if (own === undefined || ruleFitOn(fit, to) !== undefined) return false;
+  if (own.pool.nodes.size > 0) {
+    const rivals = rivalsOf(fit.rules, own.rule).filter(({ storeId }) => storeId !== from);
+    if (sharesNodeWith(own.pool.nodes, to, rivals)) return false;
+  }
   return keepsIsolation(
     own.pool,
     own.rule,
@@ -61,6 +84,37 @@ export function canMove(fit: RegionFit, from: number, to: number): boolean {
     to,
     own.peers.filter(({ storeId }) => storeId !== from),
   );
+}
+
+/**
+ * The region's arrangement with the peer on `from` moved to `to`. Each other peer moves within its
+ * node to the store with the index of `to`, if the rules and `isAllowed` let it.
+ */
+export function withIndexFollowed(
+  context: FilterContext,
+  info: RegionInfo,
+  fit: RegionFit,
+  [from, to]: readonly [from: number, to: number],
+  isAllowed: (from: StoreInfo, to: StoreInfo) => boolean,
+): Arrangement {
+  const { nodes, stores } = viewOf(context);
+  const move = (store: number): number => {
+    if (store === from) return to;
+    const target = stores.get(storeWithIndexOf(nodes, store, to) ?? 0);
+    return target !== undefined &&
+      target.id !== to &&
+      target.policy.regionWeight > 0 &&
+      acceptsPeers(context, target) &&
+      canMove(fit, store, target.id) &&
+      isAllowed(stores.get(store)!, target)
+      ? target.id
+      : store;
+  };
+  const { voters, learners } = arrangementOf(info);
+  const goal = { voters: voters.map(move), learners: learners.map(move) };
+  // A voter and a learner may share a node, and would then both choose one store.
+  const isDistinct = new Set([...goal.voters, ...goal.learners]).size === info.region.peers.length;
+  return isDistinct ? goal : withPeerMoved(info, from, to);
 }
 
 /** The steps to `goal`. The leader stays if it can. Undefined if no store of `goal` can lead. */

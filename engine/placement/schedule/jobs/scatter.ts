@@ -7,7 +7,8 @@ import * as tree from "../../../base/tree.ts";
 import { byId, confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
 import type { RuleRole } from "../../policy/rules.ts";
 import { minBy } from "../choice.ts";
-import { fitRegion, isSatisfied, type RegionFit } from "../cluster/fit.ts";
+import { fitRegion, isSatisfiedOnAllNodes, type RegionFit } from "../cluster/fit.ts";
+import { indexMismatches, sharesNodeWith } from "../cluster/nodes.ts";
 import { candidatesOf, keepsIsolation } from "../cluster/store-pool.ts";
 import { type StoreInfo, viewOf } from "../cluster/view.ts";
 import { acceptsLeaders, acceptsPeers, isHealthy } from "../filters/filters.ts";
@@ -55,7 +56,7 @@ export function planScatter(context: JobContext, info: RegionInfo): void {
   const fit = fitRegion(view, info);
   // Repairs go first.
   if (
-    !isSatisfied(fit) ||
+    !isSatisfiedOnAllNodes(fit) ||
     region.peers.some(({ storeId }) => view.stores.get(storeId)?.health !== "up")
   ) {
     return finishOperator(context, region.id, "cancel");
@@ -109,7 +110,10 @@ interface Place {
   readonly role: RuleRole;
 }
 
-/** Moves each peer to the allowed store with the fewest peers of the group; on a tie it stays. */
+/**
+ * Moves each peer to the allowed store with the fewest peers of the group. On a tie it takes the
+ * index of the peers before it, or stays.
+ */
 function choosePlaces(
   context: JobContext,
   info: RegionInfo,
@@ -117,21 +121,32 @@ function choosePlaces(
   peersOn: (store: number) => number,
 ): readonly Place[] {
   const taken = new Set(info.region.peers.map(({ storeId }) => storeId));
-  return fit.rules.flatMap(({ rule, pool, peers }) => {
-    const places = peers
+  const byRule = fit.rules.map(({ rule, peers }) =>
+    peers
       .map(({ storeId }): Place => ({ storeId, role: rule.role }))
-      .sort((a, b) => peersOn(b.storeId) - peersOn(a.storeId));
+      .sort((a, b) => peersOn(b.storeId) - peersOn(a.storeId)),
+  );
+  const all = byRule.flat();
+  for (const [i, { rule, pool }] of fit.rules.entries()) {
     const stores = candidatesOf(pool, info.region.id)
       .filter((store) => acceptsPeers(context, store))
       .map(({ id }) => id);
-    for (const place of places) {
-      const others = places.filter((other) => other !== place);
+    for (const place of byRule[i]!) {
+      const others = byRule[i]!.filter((other) => other !== place);
+      const rivals = all.filter((other) => other !== place);
+      const before = all.slice(0, all.indexOf(place));
       const allowed = stores.filter(
-        (id) => !taken.has(id) && keepsIsolation(pool, rule, place.storeId, id, others),
+        (id) =>
+          !taken.has(id) &&
+          !sharesNodeWith(pool.nodes, id, rivals) &&
+          keepsIsolation(pool, rule, place.storeId, id, others),
       );
-      place.storeId = minBy([place.storeId, ...allowed], peersOn)!;
+      place.storeId = minBy(
+        [place.storeId, ...allowed],
+        (id) => peersOn(id) + indexMismatches(pool.nodes, id, before) / all.length,
+      )!;
       taken.add(place.storeId);
     }
-    return places;
-  });
+  }
+  return all;
 }

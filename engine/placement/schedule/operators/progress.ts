@@ -9,6 +9,7 @@ import type { ChangePeer } from "../../../protocol/gen/pdpb.ts";
 import { isJoint, isVoter } from "../../catalog/peer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
 import { isDown, isPending } from "../cluster/health.ts";
+import { type Nodes, sharedNodeOf, shareNode } from "../cluster/nodes.ts";
 import { viewOf } from "../cluster/view.ts";
 import { finishOperator, putOperator, runningOperator } from "./controller.ts";
 import {
@@ -62,7 +63,7 @@ export function advance(
     const step = plan.steps[current]!;
     const next =
       (plan.unchecked === true ? undefined : obstacle(context, info, step)) ??
-      orderOf(info, step, takeId);
+      orderOf(viewOf(context).nodes, info, step, takeId);
     if (next === "done") continue;
     if (next === "cancel") return end("cancel");
     const order = typeof next === "string" ? undefined : next;
@@ -183,9 +184,9 @@ function obstacle(context: OperatorContext, info: RegionInfo, step: OperatorStep
   }
 }
 
-type Next = Order | "done" | "wait" | "later" | "cancel";
+type Next = Order | "done" | "wait" | "later" | "cancel" | "move_leader";
 
-function orderOf(info: RegionInfo, step: OperatorStep, takeId: TakeId): Next {
+function orderOf(nodes: Nodes, info: RegionInfo, step: OperatorStep, takeId: TakeId): Next {
   const peer = "store" in step ? peerOn(info, step.store) : undefined;
   switch (step.type) {
     case "add_learner": {
@@ -202,14 +203,14 @@ function orderOf(info: RegionInfo, step: OperatorStep, takeId: TakeId): Next {
       return isPending(info, peer) ? "wait" : "done";
     case "promote":
       if (peer === undefined) return "cancel";
-      return isVoter(peer) ? "done" : { type: step.type, peer: { ...peer, role: PeerRole.Voter } };
+      return isVoter(peer) ? "done" : promotion(nodes, info, peer);
     case "remove":
       return peer === undefined ? "done" : { type: step.type, peer };
     case "transfer_leader":
       if (peer === undefined || !isVoter(peer)) return "cancel";
       return peer.id === info.leader?.id ? "done" : { type: step.type, peer };
     case "change_roles":
-      return roleChanges(info, step);
+      return roleChanges(nodes, info, step);
     case "split":
       return { type: "split", keys: step.keys, version: versionOf(info.region) };
     case "merge":
@@ -232,10 +233,29 @@ function mergeOutcome(before: RegionInfo["region"], { region }: RegionInfo): Nex
     : "cancel";
 }
 
-function roleChanges(info: RegionInfo, { voters, learners }: Arrangement): Next {
+/**
+ * A voter on the learner's node is demoted in the same joint change, so that neither half of any
+ * configuration has two voters on one node.
+ */
+function promotion(nodes: Nodes, info: RegionInfo, peer: Peer): Next {
+  const { voters, learners } = arrangementOf(info);
+  const replaced = voters.filter((store) => shareNode(nodes, store, peer.storeId));
+  if (replaced.length === 0) return { type: "promote", peer: { ...peer, role: PeerRole.Voter } };
+  const staying = voters.filter((store) => !replaced.includes(store));
+  // An only voter hands over its leadership when the change is committed.
+  if (staying.length > 0 && replaced.includes(info.leader?.storeId ?? 0)) return "move_leader";
+  return roleChanges(nodes, info, {
+    voters: [...staying, peer.storeId],
+    learners: [...learners, ...replaced],
+  });
+}
+
+function roleChanges(nodes: Nodes, info: RegionInfo, { voters, learners }: Arrangement): Next {
   if (voters.some((store) => peerOn(info, store) === undefined)) return "cancel";
   const { peers } = info.region;
   const isPromoted = (peer: Peer): boolean => voters.includes(peer.storeId) && !isVoter(peer);
+  const promoted = peers.filter(isPromoted).map(({ storeId }) => storeId);
+  if (sharedNodeOf(nodes, promoted, voters) !== undefined) return "cancel";
   if (peers.some((peer) => isPromoted(peer) && isPending(info, peer))) return "wait";
   const changes = peers.flatMap((peer): readonly ChangePeer[] => {
     if (isPromoted(peer))

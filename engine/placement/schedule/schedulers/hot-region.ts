@@ -9,7 +9,13 @@ import { ruleFitOn } from "../cluster/fit.ts";
 import { candidatesOf } from "../cluster/store-pool.ts";
 import type { StoreInfo } from "../cluster/view.ts";
 import { acceptsLeaders, acceptsPeers } from "../filters/filters.ts";
-import { canMove, isSchedulable, leaderCandidates, movableFit } from "../filters/moves.ts";
+import {
+  canMove,
+  isSchedulable,
+  leaderCandidates,
+  movableFit,
+  withIndexFollowed,
+} from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
 import {
   exceedsThreshold,
@@ -23,10 +29,10 @@ import {
 } from "../hot-cache.ts";
 import { addOperator, hasRoom } from "../operators/controller.ts";
 import {
+  arrangementOf,
   type OperatorPlan,
   type OperatorStep,
   stepsTo,
-  withPeerMoved,
 } from "../operators/operator.ts";
 import { canAddPeer } from "../operators/store-limit.ts";
 import { shortlist, type SchedulerContext } from "./selection.ts";
@@ -125,9 +131,22 @@ function movePeer(
         (!leads || (acceptsLeaders(context, store) && store.policy.leaderWeight > 0)),
     );
     if (to === undefined) continue;
+    const written = loadOfFlow(flow, "peer");
+    const goal = withIndexFollowed(
+      context,
+      info,
+      fit,
+      [from, to.id],
+      // The other peers follow unless that makes a store busier than theirs is.
+      (source, target) =>
+        (source.id !== leader ||
+          (acceptsLeaders(context, target) && target.policy.leaderWeight > 0)) &&
+        storeLoad(context, target.id, "peer") + written <= storeLoad(context, source.id, "peer"),
+    );
+    const moved = goal.voters[arrangementOf(info).voters.indexOf(leader)] ?? leader;
     return planOf(
       leads ? "move-hot-leader" : "move-hot-peer",
-      stepsTo(info, withPeerMoved(info, from, to.id), leads ? to.id : leader),
+      stepsTo(info, goal, leads ? to.id : moved),
     );
   }
   return undefined;
