@@ -4,7 +4,7 @@ import { parentPort } from "node:worker_threads";
 import type { LogSettings } from "../config/log.ts";
 import { openLog } from "../log.ts";
 import type { Logger, NodeLogger } from "../log.ts";
-import type { Failed, Started } from "../node/node.ts";
+import type { Failed, PageReply, PageRequest, Started } from "../node/node.ts";
 import { RUTILE_VERSION } from "../version.ts";
 
 /** What the shell is told of a node that could not start or could not go on. */
@@ -38,9 +38,14 @@ const IGNORED = "these settings have no effect in Rutile";
 export const describeIgnored = (keys: readonly string[]): string =>
   `${IGNORED}: ${JSON.stringify(keys.join(", ")).slice(1, -1)}`;
 
+export interface ServeSettings extends LogSettings {
+  /** Set for a store that has a supervisor. */
+  readonly storeIndex?: number | undefined;
+}
+
 export async function serve(
   name: string,
-  settings: LogSettings,
+  settings: ServeSettings,
   ignored: readonly string[],
   start: (logger: Logger, failed: Failed) => Promise<Started>,
 ): Promise<void> {
@@ -77,6 +82,8 @@ export async function serve(
 
   let stopping = false;
   const stop = (signal: NodeJS.Signals): void => {
+    // A service manager may signal a store as well as its supervisor, which does so again.
+    if (stopping && settings.storeIndex !== undefined) return;
     // A second signal does not wait for what is under way.
     if (stopping) end(FAILED_STATUS);
     stopping = true;
@@ -85,6 +92,11 @@ export async function serve(
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
+  process.on("message", ({ target }: PageRequest) => {
+    void started.node
+      .page?.(target)
+      .then((page) => tellParent({ target, page } satisfies PageReply));
+  });
   // Somebody who started this node with a channel waits for it to listen, and once they are gone
   // has no use for it any more.
   tellParent("listening");
@@ -92,9 +104,21 @@ export async function serve(
   return undefined;
 }
 
-function openLogOrEnd({ logLevel, logFile, logFormat, logRotation }: LogSettings): NodeLogger {
+function openLogOrEnd({
+  logLevel,
+  logFile,
+  logFormat,
+  logRotation,
+  storeIndex,
+}: ServeSettings): NodeLogger {
   try {
-    return openLog(logLevel, logFile, logFormat, logRotation);
+    const logger = openLog(logLevel, logFile, logFormat, logRotation);
+    if (storeIndex === undefined) return logger;
+    return {
+      ...logger,
+      log: (level, message, fields) =>
+        logger.log(level, message, { store_index: storeIndex, ...fields }),
+    };
   } catch (error) {
     printError(`error: cannot open the log file: ${(error as Error).message}\n`);
     return process.exit(FAILED_STATUS);

@@ -17,6 +17,8 @@ export interface StoreLaunch {
   readonly file: TikvFile;
   /** Keys and flags without effect, for a warning. */
   readonly ignored: readonly string[];
+  /** Set for a store that has a supervisor. */
+  readonly storeIndex?: number;
 }
 
 /** An event of `process` and its argument. */
@@ -28,11 +30,11 @@ export async function launchStore(launch: StoreLaunch): Promise<void> {
 }
 
 /** Runs the store on the calling thread. */
-export async function serveStore({ flags, file, ignored }: StoreLaunch): Promise<void> {
+export async function serveStore({ flags, file, ignored, storeIndex }: StoreLaunch): Promise<void> {
   const made = tikvSettings(flags, file, randomInt(2 ** 32));
   if (!made.ok) return refuseUsage(made.detail);
   const { startTikvServer } = await import("../node/tikv-server.ts");
-  return serve("the store", made.settings, ignored, (logger, failed) => {
+  return serve("the store", { ...made.settings, storeIndex }, ignored, (logger, failed) => {
     const { limit, cache } = memoryShares(file);
     logger.log("info", "memory limits", {
       memory_usage_limit: limit,

@@ -1,13 +1,20 @@
-/** `rutile tikv-server`: one store. Flags are those of tikv-server. */
-import { Option } from "commander";
+/** `rutile tikv-server`: one store, or a supervisor of several. Flags are those of tikv-server. */
+import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "commander";
 import { TIKV_SCHEMA, tikvSettings } from "../config/tikv.ts";
 import type { TikvFlags } from "../config/tikv.ts";
 import { TIKV_UPSTREAM } from "../config/upstream.ts";
+import {
+  layoutOf,
+  MAX_STORES,
+  missingStoresProblem,
+  type StoreCount,
+} from "../supervisor/layout.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { configInfo, sampleConfig } from "./config-output.ts";
 import { as, loadConfig, reportCheck, withoutEmpty } from "./flags.ts";
 import type { ConfigFlags } from "./flags.ts";
+import { refuseUsage, serve } from "./serve.ts";
 import { launchStore } from "./store-launch.ts";
 
 interface Options extends TikvFlags, ConfigFlags {
@@ -15,6 +22,7 @@ interface Options extends TikvFlags, ConfigFlags {
   readonly pdEndpoint?: readonly string[];
   readonly configInfo?: "json";
   readonly printSampleConfig?: true;
+  readonly stores?: StoreCount;
   readonly store?: string;
   readonly log?: TikvFlags["logLevel"];
   readonly label?: TikvFlags["labels"];
@@ -23,7 +31,7 @@ interface Options extends TikvFlags, ConfigFlags {
 export function addTikvServer(program: Command): void {
   program
     .command("tikv-server")
-    .description("run one store")
+    .description("run one store, or one for each core")
     .option("--pd-endpoints <list>", "client addresses of the placement driver", as("texts"))
     .option("--pd <list>", "the same as --pd-endpoints", as("texts"))
     .option("-A, --addr <address>", "where to listen (default 127.0.0.1:20160)", as("address"))
@@ -39,6 +47,11 @@ export function addTikvServer(program: Command): void {
       as("address"),
     )
     .option("-s, --data-dir <directory>", "data directory (default ./)")
+    .option(
+      "--stores <n>",
+      "run n stores on consecutive ports, each in its own process; or auto",
+      storeCount,
+    )
     .option("--capacity <size>", "capacity reported to PD (default: the whole disk)", as("size"))
     .option("--labels <labels>", 'location labels, such as "zone=a,host=b"', as("labels"))
     .option("-f, --log-file <file>", "log file (default: standard error)")
@@ -60,6 +73,12 @@ export function addTikvServer(program: Command): void {
     .action((options: Options) => run(withAliases(withoutEmpty(options))));
 }
 
+function storeCount(text: string): StoreCount | "" {
+  if (text === "auto" || text === "") return text;
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= MAX_STORES) return Number(text);
+  throw new InvalidArgumentError(`It must be "auto" or a number from 1 to ${MAX_STORES}.`);
+}
+
 function withAliases(options: Options): Options {
   const { pd, pdEndpoint: pdEndpoints = pd, store, log, label } = options;
   return {
@@ -78,6 +97,17 @@ async function run(options: Options): Promise<void> {
   );
   const { settings } = made;
   if (options.configInfo !== undefined) return void process.stdout.write(configInfo(settings));
+  if (options.stores === undefined) {
+    const problem = missingStoresProblem(settings.dataDir, 1);
+    if (problem !== undefined) refuseUsage(problem);
+    if (options.configCheck === true) return reportCheck(ignored);
+    return launchStore({ flags: options, file: settings.file, ignored });
+  }
+  const layout = layoutOf(options.stores, options, settings);
+  if (!layout.ok) return refuseUsage(layout.detail);
   if (options.configCheck === true) return reportCheck(ignored);
-  return launchStore({ flags: options, file: settings.file, ignored });
+  const { startSupervisor } = await import("../supervisor/supervisor.ts");
+  return serve("the node", settings, ignored, (logger, failed) =>
+    startSupervisor(settings, layout.stores, logger, failed),
+  );
 }

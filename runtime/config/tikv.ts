@@ -30,6 +30,8 @@ export interface TikvFlags extends LogFlags {
   readonly dataDir?: string;
   readonly labels?: readonly Label[];
   readonly capacity?: number;
+  /** Set by a supervisor, for stores that share a file system. */
+  readonly storesOnDisk?: number;
 }
 
 export interface TikvSettings extends LogSettings {
@@ -87,7 +89,9 @@ export function tikvSettings(
     address: formatAddress(advertised ?? taken),
     statusAddress: formatAddress(advertisedStatus ?? takenStatus),
     labels: flags.labels ?? file["server.labels"] ?? [],
-    capacityBytes: capacity === 0 ? diskBytes(dataDir) : capacity,
+    capacityBytes:
+      capacity === 0 ? Math.floor(diskBytes(dataDir) / (flags.storesOnDisk ?? 1)) : capacity,
+    ...(flags.storesOnDisk !== undefined && { storesOnDisk: flags.storesOnDisk }),
     seed,
   });
   return {

@@ -41,6 +41,8 @@ export type Routes = ReadonlyMap<string, Answer>;
 export interface HttpServer {
   /** Serves HTTP/1.1 on an accepted socket. */
   accept(socket: Socket): void;
+  /** Answers a GET that came by another way than a socket. */
+  get(target: string): Promise<Page>;
   /** Ends all connections. */
   close(): void;
 }
@@ -122,6 +124,7 @@ export function createHttpServer(
       });
       server.emit("connection", socket);
     },
+    get: (url) => answer(router, { url, headers: {} }, "").catch(errorPage),
     close() {
       for (const socket of connections.keys()) socket.destroy();
     },
@@ -141,7 +144,11 @@ async function readBody(request: AsyncIterable<Buffer>): Promise<string | undefi
 
 async function answer(
   router: Router<Answer>,
-  { method = "GET", url: target = "/", headers }: IncomingMessage,
+  {
+    method = "GET",
+    url: target = "/",
+    headers,
+  }: Pick<IncomingMessage, "method" | "url" | "headers">,
   body: string | undefined,
 ): Promise<Page> {
   if (!URL.canParse(target, BASE)) return text("bad request\n", 400);

@@ -3,6 +3,7 @@
  * stop.
  */
 import type { LogEffect } from "../../engine/base/log.ts";
+import type { Page } from "../http/server.ts";
 import type { Logger } from "../log.ts";
 
 /** A node that serves. */
@@ -11,6 +12,17 @@ export interface RunningNode {
   readonly endpoints: Readonly<Record<string, string>>;
   /** Takes no more calls, finishes those under way within a bound, and closes the disk. */
   stop(): Promise<void>;
+  /** Answers a GET of its status port, for a supervisor. */
+  readonly page?: (target: string) => Promise<Page>;
+}
+
+/** Messages between a supervisor and a store. `target` is a path and a query. */
+export interface PageRequest {
+  readonly target: string;
+}
+
+export interface PageReply extends PageRequest {
+  readonly page: Page;
 }
 
 export type Started =

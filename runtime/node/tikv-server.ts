@@ -140,7 +140,7 @@ async function startOnDisk(
     await disk.close();
     logger.log("info", "the store has stopped");
   };
-  return { ok: true, node: { endpoints, stop } };
+  return { ok: true, node: { endpoints, stop, page: (target) => running.http.get(target) } };
 }
 
 class Store {

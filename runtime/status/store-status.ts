@@ -134,11 +134,14 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
     name: "tikv_store_size_bytes",
     help: "Disk space; writes are refused while less is available than is reserved",
     type: "gauge",
-    read: () => [
-      { labels: { type: "capacity" }, value: driver.state.config.capacityBytes },
-      { labels: { type: "available" }, value: driver.state.disk.freeBytes },
-      { labels: { type: "reserved" }, value: driver.state.config.throttle.reserveBytes },
-    ],
+    read() {
+      const { capacityBytes, throttle, storesOnDisk = 1 } = driver.state.config;
+      return [
+        { labels: { type: "capacity" }, value: capacityBytes },
+        { labels: { type: "available" }, value: driver.state.disk.freeBytes / storesOnDisk },
+        { labels: { type: "reserved" }, value: throttle.reserveBytes / storesOnDisk },
+      ];
+    },
   });
   for (const [name, help, read] of [
     [
