@@ -18,6 +18,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   frames: () => import("./frames.ts"),
   storage: () => import("./storage.ts"),
   cluster: () => import("./cluster.ts"),
+  stores: () => import("./stores.ts"),
   churn: () => import("./churn.ts"),
   backup: () => import("./backup.ts"),
   scale: () => import("./scale.ts"),

@@ -18,6 +18,6 @@ RUN ln -s /opt/rutile/dist/runtime/cli.js /usr/local/bin/rutile \
 # Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 1000:1000
 WORKDIR /var/lib/rutile
-EXPOSE 2379 2380 20160 20180
+EXPOSE 2379 2380 20160-20175 20180-20196
 ENTRYPOINT ["rutile"]
 CMD ["--help"]

@@ -1,4 +1,5 @@
-# Three placement members and three stores on one Docker host. See docs/deployment.md.
+# Three placement members and three nodes of two stores on one Docker host.
+# See docs/deployment.md.
 name: rutile
 
 x-node: &node
@@ -23,7 +24,7 @@ x-pd: &pd
 
 x-store: &store
   <<: *node
-  mem_limit: 2g
+  mem_limit: 4g
   depends_on: [pd1, pd2, pd3]
   healthcheck:
     test:
@@ -77,6 +78,7 @@ services:
     <<: *store
     command:
       - tikv-server
+      - --stores=2
       - --data-dir=/var/lib/rutile/store
       - --pd-endpoints=pd1:2379,pd2:2379,pd3:2379
       - --addr=0.0.0.0:20160
@@ -88,6 +90,7 @@ services:
     <<: *store
     command:
       - tikv-server
+      - --stores=2
       - --data-dir=/var/lib/rutile/store
       - --pd-endpoints=pd1:2379,pd2:2379,pd3:2379
       - --addr=0.0.0.0:20160
@@ -99,6 +102,7 @@ services:
     <<: *store
     command:
       - tikv-server
+      - --stores=2
       - --data-dir=/var/lib/rutile/store
       - --pd-endpoints=pd1:2379,pd2:2379,pd3:2379
       - --addr=0.0.0.0:20160

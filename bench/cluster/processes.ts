@@ -129,6 +129,15 @@ export async function freePorts(count: number): Promise<number[]> {
   return [...found];
 }
 
+/** The first of `count` consecutive free ports. They lie above those of `freePorts`. */
+export async function freePortRange(count: number): Promise<number> {
+  for (;;) {
+    const first = 30_000 + Math.floor(Math.random() * (2700 - count));
+    const free = await Promise.all(Array.from({ length: count }, (_, i) => isFree(first + i)));
+    if (!free.includes(false)) return first;
+  }
+}
+
 function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();

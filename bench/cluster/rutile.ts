@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
-import { answersOk, flags, freePorts, startProcess, waitFor } from "./processes.ts";
+import { answersOk, flags, freePortRange, freePorts, startProcess, waitFor } from "./processes.ts";
 import type { ServerProcess } from "./processes.ts";
 import { regionOf } from "./region.ts";
 
@@ -21,6 +21,10 @@ export interface ClusterPlan {
   readonly directory: string;
   readonly pds: 1 | 3;
   readonly stores: number;
+  /** Makes each of `stores` a node with `--stores`. */
+  readonly storesPerNode?: number;
+  /** The first start of such a node is without `--stores`. */
+  readonly startsAlone?: boolean;
   /** Further stores, which are not started. */
   readonly spareStores?: number;
   /** A configuration file for the stores, as its text. */
@@ -87,8 +91,13 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
     config.config = join(plan.directory, "store.toml");
     writeFileSync(config.config, plan.storeConfig);
   }
-  const stores = numbered("store", storeCount).map((name) => {
-    const [address, status] = [take(), take()];
+  const { storesPerNode = 0 } = plan;
+  const span = 2 * storesPerNode + 1;
+  const first = storesPerNode === 0 ? 0 : await freePortRange(storeCount * span);
+  const stores = numbered("store", storeCount).map((name, i) => {
+    const at = (offset: number): string =>
+      storesPerNode === 0 ? take() : `127.0.0.1:${first + i * span + offset}`;
+    const [address, status] = [at(0), at(storesPerNode)];
     return node(plan, name, address, `http://${status}/status`, [
       "tikv-server",
       ...flags({
@@ -138,6 +147,10 @@ function node(
 ): Node {
   const log = join(plan.directory, `${name}.log`);
   let program = plan.firstCli ?? cli;
+  const { storesPerNode } = plan;
+  const several =
+    storesPerNode !== undefined && args[0] === "tikv-server" ? [`--stores=${storesPerNode}`] : [];
+  let more = plan.startsAlone === true ? [] : several;
   let running: ServerProcess | undefined;
   const end = async (how: "kill" | "stop"): Promise<void> => {
     const ending = running;
@@ -155,11 +168,12 @@ function node(
       running = startProcess({
         name,
         file: process.execPath,
-        args: [program, ...args],
+        args: [program, ...args, ...more],
         log,
         ...(plan.env === undefined ? {} : { env: plan.env }),
       });
       program = cli;
+      more = several;
       await waitFor(`${name} serves`, patienceMs, () => answersOk(statusUrl), [
         { process: running, log },
       ]);

@@ -1,4 +1,4 @@
-# The stores. Remove a store through the placement driver before you lower `replicas`.
+# The store nodes. Remove a node's stores through the placement driver before you lower `replicas`.
 # See docs/deployment.md.
 apiVersion: v1
 kind: Service
@@ -71,6 +71,8 @@ spec:
               value: $(POD).rutile-store.$(NAMESPACE).svc
           args:
             - tikv-server
+            # One for each requested core. It can be raised, but not lowered.
+            - --stores=2
             - --data-dir=/var/lib/rutile/store
             - --pd-endpoints=rutile-pd-0.$(PD):2379,rutile-pd-1.$(PD):2379,rutile-pd-2.$(PD):2379
             - --addr=0.0.0.0:20160
@@ -95,7 +97,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
-            requests: { cpu: 1, memory: 4Gi }
+            requests: { cpu: 2, memory: 4Gi }
             limits: { memory: 4Gi }
           securityContext:
             allowPrivilegeEscalation: false

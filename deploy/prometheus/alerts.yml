@@ -9,6 +9,14 @@ groups:
           summary: Node {{ $labels.instance }} does not answer.
           description: Start it, or replace it if its data is lost.
 
+      - alert: RutileStoreProcessDown
+        expr: tikv_node_store_up == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Store {{ $labels.store_index }} of node {{ $labels.instance }} does not start.
+          description: Its log has the cause. The node keeps restarting it.
+
       - alert: RutileNoPlacementLeader
         expr: absent(pd_server_is_leader == 1)
         for: 1m
@@ -29,7 +37,7 @@ groups:
         expr: tikv_store_disk_trouble > 0
         labels: { severity: critical }
         annotations:
-          summary: Store {{ $labels.instance }} stopped after a disk error.
+          summary: Store {{ $labels.instance }} {{ $labels.store_index }} stopped after a disk error.
           description: Its /status names the file. Check the disk and restart the store.
 
       - alert: RutileDiskFull
@@ -37,7 +45,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Store {{ $labels.instance }} refuses writes for lack of space.
+          summary: Store {{ $labels.instance }} {{ $labels.store_index }} refuses writes for lack of space.
           description: Delete data, enlarge the disk or add stores.
 
       - alert: RutileLowSpace
@@ -45,7 +53,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Store {{ $labels.instance }} has less than 20 % of its capacity free.
+          summary: Store {{ $labels.instance }} {{ $labels.store_index }} has less than 20 % of its capacity free.
           description: Enlarge the disk or add stores.
 
       - alert: RutileDamagedReplicas
@@ -53,7 +61,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Store {{ $labels.instance }} has {{ $value }} replicas with damaged data.
+          summary: Store {{ $labels.instance }} {{ $labels.store_index }} has {{ $value }} replicas with damaged data.
           description: They wait for a snapshot from a healthy replica. Check the disk.
 
       - alert: RutileUnderReplicated

@@ -58,6 +58,8 @@ export class StoreProcess {
     // The argument only names the store in process lists.
     const child = fork(ENTRY, [String(this.index)], {
       detached: true,
+      // With enough threads a store reads a slow disk without a helper process.
+      env: { UV_THREADPOOL_SIZE: "68", ...process.env },
       serialization: "advanced",
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
