@@ -5,6 +5,7 @@ import { bank } from "./bank.ts";
 import { bridgePartitions } from "./bridge-partitions.ts";
 import { briefStays } from "./brief-stays.ts";
 import { calm } from "./calm.ts";
+import { changeFeed } from "./change-feed.ts";
 import { churn, churnTransactions } from "./churn.ts";
 import { clockTrouble } from "./clock-trouble.ts";
 import { crashStorm } from "./crash-storm.ts";
@@ -103,6 +104,7 @@ export const SCENARIOS: readonly Scenario[] = [
   coprocessor,
   flashbacks,
   ingestion,
+  changeFeed,
   keyspaces,
   backups,
   sharedLocks,

@@ -47,6 +47,7 @@ import { protocolAudit, protocolClient } from "./workloads/protocol/workload.ts"
 import type { CheckName } from "./checkers/verdict.ts";
 import { addTenants } from "./workloads/keyspaces/workload.ts";
 import { keyspaceAudit } from "./workloads/keyspaces/audit.ts";
+import { FeedWorkload } from "./workloads/feed/workload.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -100,6 +101,7 @@ export interface Built {
   readonly inserts: Inserts;
   readonly audit: Audit;
   readonly etcd: EtcdWorkload | undefined;
+  readonly feed: FeedWorkload | undefined;
 }
 
 export function build(written: Scenario, seed: string, drain: Drain, options: Options): Built {
@@ -191,12 +193,14 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     scenario.workload.etcd === true
       ? new EtcdWorkload(world, scenario.workload.collectors > 0)
       : undefined;
+  const { watchers } = scenario.workload;
   return {
     world,
     features,
     scenario,
     inserts,
     etcd,
+    feed: watchers === undefined ? undefined : new FeedWorkload(world, watchers),
     audit: isProtocol
       ? protocolAudit(world, nodes - 1, scenario)
       : auditFor(world, nodes - 1, scenario, bank, workloadState),

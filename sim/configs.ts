@@ -90,6 +90,7 @@ function storeSettings(knobs: Knobs): StoreSettings {
       resumeWork: 2 * knobs.readSliceWork,
       replyBytes: 64 << 20,
     },
+    feed: { ...DEFAULT_STORE.feed, quotaBytes: knobs.memoryBytes / 128 },
     hibernation:
       hibernation && knobs.hibernates ? { ...hibernation, idleMs: knobs.hibernateMs } : undefined,
     region: {
@@ -115,6 +116,7 @@ function withShortTimers(settings: StoreSettings, knobs: Knobs): StoreSettings {
     split: { ...split, checkMs: 1000 },
     load: knobs.balances ? { ...load, detectMs: 3000, inspectMs: 40 } : load,
     throttle: { ...throttle, lineMs: 1000 },
+    feed: { ...settings.feed, resolveMs: Math.min(knobs.resolveMs, 1000), stallMs: 2000 },
     hibernation: hibernation && { ...hibernation, checkMs: 2 * knobs.electionMs },
     region: { ...region, downAfterMs: 5000 },
   };

@@ -132,6 +132,7 @@ async function runPhases(
     const latecomer = isScripted ? undefined : drawLatecomer(world, leftOut);
     await recover(world, built.audit, scenario.livenessMs, leftOut, latecomer);
   }
+  if (!over(world) && built.feed !== undefined) await built.feed.finish(scenario.livenessMs);
   const balances = world.knobs.balances && allows(world.knobs.featureLevel, "scheduling");
   // Waiting for the schedulers to rest would cost more than a short run itself.
   if (!over(world) && balances && scenario.length !== "short") {

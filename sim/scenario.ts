@@ -151,6 +151,8 @@ export interface Workload {
   /** Transactional clients that read behind a GC barrier, and by seldom used requests. */
   readonly barrierHolders?: number;
   readonly rareReaders?: number;
+  /** Clients that watch transactional keys. One more writes for them. */
+  readonly watchers?: number;
   /** Adds writers, lease holders and watchers of the etcd services. */
   readonly etcd?: boolean;
   /** Adds a protocol-level client and its audit. It must be the only client. */

@@ -32,6 +32,7 @@ export const SWARM_FEATURES = [
   "etcd",
   "GC barriers",
   "rare reads",
+  "change feed",
   "keyspaces",
 ] as const;
 
@@ -222,6 +223,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     chance: CLIENTS_CHANCE,
     enable: withWorkload({ rareReaders: 1 }),
     happened: hasSucceeded(/^rare read: (latest|MVCC) get$/),
+  },
+  "change feed": {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ watchers: 2 }),
+    happened: hasPassed("change feed"),
   },
   // Not drawn: API version 2 needs other clients, and has a swarm of its own.
   keyspaces: { chance: 0, happened: hasPassed("keyspaces") },

@@ -54,6 +54,7 @@ export function clientCount({ workload }: Scenario): number {
     workload.deleters +
     (workload.protocol === undefined ? 0 : 1) +
     (workload.etcd === true ? ETCD_CLIENTS : 0) +
+    (workload.watchers === undefined ? 0 : workload.watchers + 1) +
     (workload.queue === true ? 1 : 0) +
     (workload.limits === true ? 1 : 0) +
     (workload.churn === undefined ? 0 : 1) +

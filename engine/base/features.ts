@@ -38,6 +38,7 @@ const FEATURES = {
   full_store_reports: 3,
   removal_notices: 3,
   keyspace_safe_point_keys: 3,
+  change_feed: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -75,9 +75,9 @@ export class Cluster {
   readonly ports: Ports;
   readonly placement: Placement;
   readonly options: OptionChecker;
-  readonly #keys: KeyFormat;
-  readonly #regions = new RegionCache();
-  readonly #stores: StoreCache;
+  readonly keys: KeyFormat;
+  readonly regions: RegionCache = new RegionCache();
+  readonly stores: StoreCache;
 
   /** With the name of a `keyspace`, requests use API version 2. */
   constructor(ports: Ports, endpoints: readonly string[], space: KeySpace, keyspace?: string) {
@@ -87,23 +87,23 @@ export class Cluster {
       space === "raw" ? RAW_CLIENT_RULES : TXN_CLIENT_RULES,
       ports.warn,
     );
-    this.#stores = new StoreCache(ports, this.placement);
-    this.#keys = new KeyFormat(space, this.placement);
+    this.stores = new StoreCache(ports, this.placement);
+    this.keys = new KeyFormat(space, this.placement);
   }
 
   /** The region that holds `key`. */
   async locate(backoff: Backoff, key: Key): Promise<Located> {
-    if (!this.#keys.isLoaded) await this.#keys.load(backoff);
-    return this.locatePlace(backoff, this.#keys.regionKey(key));
+    if (!this.keys.isLoaded) await this.keys.load(backoff);
+    return this.locatePlace(backoff, this.keys.regionKey(key));
   }
 
   /** The region that holds `place`: a key, or a bound, as the placement driver knows it. */
   async locatePlace(backoff: Backoff, place: Key): Promise<Located> {
-    if (!this.#keys.isLoaded) await this.#keys.load(backoff);
-    let route = this.#regions.get(place);
+    if (!this.keys.isLoaded) await this.keys.load(backoff);
+    let route = this.regions.get(place);
     while (route === undefined) {
       const found = await this.placement.region(backoff, place);
-      if (found !== undefined) route = this.#regions.put(found);
+      if (found !== undefined) route = this.regions.put(found);
       if (route === undefined)
         await backoff.wait("region_miss", "PD has no region for the key: is a store running?");
     }
@@ -119,9 +119,9 @@ export class Cluster {
       const { startKey } = located.route.region;
       const found = await this.placement.previousRegion(backoff, startKey);
       // It may have been merged or split meanwhile: only a region that ends here will do.
-      const route = found?.region.endKey === startKey ? this.#regions.put(found) : undefined;
+      const route = found?.region.endKey === startKey ? this.regions.put(found) : undefined;
       if (route !== undefined) return this.#located(route);
-      this.#regions.forget(located.route);
+      this.regions.forget(located.route);
       await backoff.wait("region_miss", "PD has no region before the key");
     }
   }
@@ -130,6 +130,13 @@ export class Cluster {
     let located = await this.locate(backoff, LAST_KEY);
     while (located.end !== EMPTY_KEY) located = await this.locate(backoff, located.end);
     return located;
+  }
+
+  /** Undefined if the route's store was removed. */
+  async addressOf(backoff: Backoff, route: Route): Promise<string | undefined> {
+    const address = await this.stores.addressOf(backoff, route.peer.storeId);
+    if (address === undefined) this.regions.forget(route);
+    return address;
   }
 
   /** `keys` by the region that holds them, in the order of the first of each. */
@@ -179,32 +186,31 @@ export class Cluster {
         if (sent !== undefined) return sent;
         readFrom = undefined;
       }
-      const address = await this.#stores.addressOf(backoff, route.peer.storeId);
+      const address = await this.addressOf(backoff, route);
       if (address === undefined) {
-        this.#regions.forget(route);
         await backoff.wait("region_miss", `store ${route.peer.storeId} was removed`);
         return { type: "moved" };
       }
-      const call = this.#keys.call(make, await this.#context(backoff, route));
+      const call = this.keys.call(make, await this.#context(backoff, route));
       const timeoutMs = backoff.timeoutMs(options.timeoutMs);
       const { signal } = backoff;
       const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
       backoff.reached = true;
       if (answer.ok) {
-        this.#stores.noteReply(route.peer.storeId);
+        this.stores.noteReply(route.peer.storeId);
         assert(answer.reply.method === call.method, "an answer is to the call that was made");
-        const response = this.#keys.response(answer.reply) as ResponseOf<M>;
+        const response = this.keys.response(answer.reply) as ResponseOf<M>;
         const { regionError } = response as { readonly regionError?: RegionError | undefined };
         if (regionError === undefined) return { type: "reply", response };
         if (await this.#moved(backoff, route, regionError, options)) return { type: "moved" };
       } else {
         await this.#onFailure(backoff, route, answer, options);
       }
-      const next = this.#regions.get(route.region.startKey);
+      const next = this.regions.get(route.region.startKey);
       if (next === undefined || next.region !== route.region) return { type: "moved" };
       attempts = next.peer.id === route.peer.id ? attempts + 1 : 1;
       // Who cannot serve it may lead nobody any more, and not know it: others are asked meanwhile.
-      if (attempts % MOST_ATTEMPTS === 0) this.#regions.turnTo(next, undefined);
+      if (attempts % MOST_ATTEMPTS === 0) this.regions.turnTo(next, undefined);
       route = next;
     }
   }
@@ -225,17 +231,17 @@ export class Cluster {
     const near =
       labels === undefined
         ? undefined
-        : await this.#stores.matching(backoff, route.region.peers, labels);
+        : await this.stores.matching(backoff, route.region.peers, labels);
     const peer =
       near === undefined
         ? readerOf(route, readFrom, random)
         : nearestReader(near, route.peer, readFrom, random);
     if (peer === undefined) return undefined;
-    const address = await this.#stores.addressOf(backoff, peer.storeId);
+    const address = await this.stores.addressOf(backoff, peer.storeId);
     if (address === undefined) return undefined;
     const context = await this.#context(backoff, { region: route.region, peer });
     const { stale } = readFrom;
-    const call = this.#keys.call(make, {
+    const call = this.keys.call(make, {
       ...context,
       staleRead: stale,
       replicaRead: !stale && peer.id !== route.peer.id,
@@ -247,23 +253,22 @@ export class Cluster {
       if (answer.reason === "cancelled") throw new ClientError("cancelled", "cancelled");
       const final = finalFailure(answer);
       if (final instanceof MessageTooLarge) throw final;
-      this.#stores.avoid(peer.storeId);
+      this.stores.avoid(peer.storeId);
       return undefined;
     }
     assert(answer.reply.method === call.method, "an answer is to the call that was made");
-    const response = this.#keys.response(answer.reply) as ResponseOf<M>;
+    const response = this.keys.response(answer.reply) as ResponseOf<M>;
     const { regionError } = response as { readonly regionError?: RegionError | undefined };
     if (regionError?.raftEntryTooLarge !== undefined)
       throw new MessageTooLarge(regionError.message);
     // The nearby replica has moved away: without a new route every read would try it first.
-    if (near !== undefined && regionError?.regionNotFound !== undefined)
-      this.#regions.forget(route);
+    if (near !== undefined && regionError?.regionNotFound !== undefined) this.regions.forget(route);
     return regionError === undefined ? { type: "reply", response } : undefined;
   }
 
   #located(route: Route): Located {
     const { startKey, endKey } = route.region;
-    return { route, start: this.#keys.userKey(startKey), end: this.#keys.userKey(endKey) };
+    return { route, start: this.keys.userKey(startKey), end: this.keys.userKey(endKey) };
   }
 
   async #context(
@@ -292,8 +297,8 @@ export class Cluster {
     const final = finalFailure({ reason, code, message });
     if (final !== undefined) throw final;
     // Otherwise each region on a store that hangs would cost a timeout of its own.
-    if (reason === "lost" && this.#stores.noteLoss(route.peer.storeId, route.region.id)) {
-      this.#regions.turnFrom(route.peer.storeId);
+    if (reason === "lost" && this.stores.noteLoss(route.peer.storeId, route.region.id)) {
+      this.regions.turnFrom(route.peer.storeId);
     }
     if (reason === "lost" && !repeatable) {
       throw new ClientError(
@@ -303,8 +308,8 @@ export class Cluster {
     }
     if (reason === "lost") backoff.uncertain = true;
     // It may be gone for good, or have come back elsewhere: another member is asked meanwhile.
-    this.#stores.forgetAddress(route.peer.storeId);
-    this.#regions.turnTo(route, undefined);
+    this.stores.forgetAddress(route.peer.storeId);
+    this.regions.turnTo(route, undefined);
     await backoff.wait("store_rpc", `store ${route.peer.storeId}: ${message}`);
   }
 
@@ -318,7 +323,7 @@ export class Cluster {
     const because = error.message;
     if (error.notLeader !== undefined) {
       const { leader } = error.notLeader;
-      this.#regions.turnTo(route, leader);
+      this.regions.turnTo(route, leader);
       if (leader === undefined) await backoff.wait("region_scheduling", because);
       return false;
     }
@@ -352,8 +357,8 @@ export class Cluster {
       await backoff.wait("stale_command", because);
       return false;
     }
-    if (error.storeNotMatch !== undefined) this.#stores.forgetAddress(route.peer.storeId);
-    this.#regions.forget(route);
+    if (error.storeNotMatch !== undefined) this.stores.forgetAddress(route.peer.storeId);
+    this.regions.forget(route);
     await backoff.wait("region_miss", because);
     return true;
   }
@@ -376,11 +381,11 @@ export class Cluster {
       await backoff.wait("region_miss", because);
       return false;
     }
-    this.#regions.forget(route);
+    this.regions.forget(route);
     for (const region of regions) {
       // Whoever answered leads all of them: they were one region a moment ago.
       const leader = region.peers.find(({ storeId }) => storeId === route.peer.storeId);
-      this.#regions.put({ region, leader });
+      this.regions.put({ region, leader });
     }
     if (regions.length === 0) await backoff.wait("region_miss", because);
     return true;

@@ -21,6 +21,8 @@ export type FailureReason =
    * happened: do it again, in less time.
    */
   | "expired"
+  /** An ingestion or a range deletion has changed keys of a watch. Begin again with a snapshot. */
+  | "gap"
   /** The client was used in a way that it does not offer. */
   | "misuse";
 

@@ -12,6 +12,7 @@ import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import type { Backoff } from "./backoff.ts";
 import { KeyspaceCodec } from "./keyspace-codec.ts";
 import type { Placement } from "./placement.ts";
+import type { KeyRange } from "../base/range.ts";
 
 export class KeyFormat {
   /** While false, call `load` before anything else. */
@@ -37,6 +38,17 @@ export class KeyFormat {
   /** The key in the form of region borders. */
   regionKey(key: Key): Key {
     return this.#hasRawBorders ? key : encodeMemcomparable(this.#codec?.encode.key(key) ?? key);
+  }
+
+  /** A range of transactional keys in the form of region borders. */
+  regionRange(range: KeyRange): KeyRange {
+    const { start, end } = this.#codec?.encode.range(range) ?? range;
+    return { start: encodeMemcomparable(start), end: end && encodeMemcomparable(end) };
+  }
+
+  /** The user's form of a key in a response. */
+  withoutPrefix(key: Key): Key {
+    return this.#codec?.decode.key(key) ?? key;
   }
 
   /** The first user key that is not before `border`. Empty for a border outside the keyspace. */

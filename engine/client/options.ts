@@ -69,6 +69,20 @@ export const SCAN_RULES: OptionRules = {
   pageSize: number(""),
 };
 
+export const WATCH_RULES: OptionRules = {
+  ...RANGE_RULES,
+  start: key("startKey startAt begin gte min lower lowerBound range key"),
+  from: rule(
+    "a bigint, such as a commitTs",
+    (value) => typeof value === "bigint",
+    "since after commitTs startTs timestamp revision startRevision checkpoint resumeAfter cursor",
+  ),
+  snapshot: flag("initial withSnapshot"),
+  progress: flag("progressNotify heartbeat"),
+  holdMs: number("hold gcTtl"),
+  bufferBytes: number("buffer bufferSize"),
+};
+
 export const RAW_RULES: OptionRules = {
   ...CALL_RULES,
   columnFamily: rule('"default", "lock" or "write"', (value) => typeof value === "string", "cf"),

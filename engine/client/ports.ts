@@ -5,6 +5,7 @@
  */
 import type { ClientEvent } from "./events.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../protocol/services.ts";
+import type { ChangeDataEvent, ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
 
 export interface Ports {
   readonly transport: Transport;
@@ -23,6 +24,18 @@ export interface Transport {
   tikv(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>>;
   /** Calls the placement driver's member at `endpoint`. Never rejects. */
   pd(endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>>;
+  /** Opens an `EventFeedV2` stream to the store at `address`. */
+  readonly feed?: ((address: string) => FeedStream) | undefined;
+}
+
+export interface FeedStream {
+  send(request: ChangeDataRequest): void;
+  /**
+   * The next message, or why the stream has ended. One call at a time; never rejects. The store has
+   * to wait while nobody calls it.
+   */
+  receive(): Promise<Answer<ChangeDataEvent>>;
+  cancel(): void;
 }
 
 export interface CallOptions {

@@ -12,6 +12,7 @@ import type { ReplicaOptions } from "./reading.ts";
 import { LockResolver } from "./resolver.ts";
 import { type ReadOptions, Snapshot, type SnapshotOptions } from "./snapshot.ts";
 import { Transaction, type TransactionOptions } from "./transaction.ts";
+import { watch, type WatchEvent, type WatchOptions } from "./feed/watch.ts";
 
 /** For a transaction that is run again where others were in the way. */
 export interface RetryOptions extends TransactionOptions, ReplicaOptions {
@@ -66,6 +67,14 @@ export class TxnClient {
     }
     const at = timestamp === undefined ? await this.timestamp(options) : Timestamp(timestamp);
     return new Snapshot(this.#cluster, this.#resolver, at, options);
+  }
+
+  /**
+   * The transactions that change a range, each once and in commit order:
+   * `for await (const { commitTs, changes } of client.watch({ prefix }))`.
+   */
+  watch(options: WatchOptions = {}): AsyncGenerator<WatchEvent, void, undefined> {
+    return watch(this.#cluster, this.#resolver, options);
   }
 
   /**

@@ -25,7 +25,7 @@ export interface ResolvedTs {
 }
 
 /** The greatest timestamp at which the lock blocks no read. */
-const boundOf = ({ startTs, minCommitTs }: Lock): Timestamp =>
+export const boundOf = ({ startTs, minCommitTs }: Lock): Timestamp =>
   (maxTimestamp(startTs, minCommitTs) - 1n) as Timestamp;
 
 /** Only puts and deletes affect readers. */

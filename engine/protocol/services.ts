@@ -11,6 +11,7 @@ import type {
   MaintenanceMethods as EtcdMaintenanceMethods,
   WatchMethods as EtcdWatchMethods,
 } from "./gen/etcdserverpb.ts";
+import type { ChangeDataMethods } from "./gen/cdcpb.ts";
 import type { HealthMethods } from "./gen/health.ts";
 import { KEYSPACE_SERVICE, type KeyspaceMethods } from "./gen/keyspacepb.ts";
 import type { MetaStorageMethods } from "./gen/meta_storagepb.ts";
@@ -29,6 +30,7 @@ export {
   MAINTENANCE_SERVICE as ETCD_MAINTENANCE_SERVICE,
   WATCH_SERVICE as ETCD_WATCH_SERVICE,
 } from "./gen/etcdserverpb.ts";
+export { CHANGE_DATA_SERVICE } from "./gen/cdcpb.ts";
 export { HEALTH_SERVICE } from "./gen/health.ts";
 export { IMPORT_SST_SERVICE as IMPORT_SERVICE } from "./gen/import_sstpb.ts";
 export { KEYSPACE_SERVICE } from "./gen/keyspacepb.ts";
@@ -56,6 +58,10 @@ export type TikvCall = CallOf<TikvUnaryMethods>;
 export type TikvReply = ReplyOf<TikvUnaryMethods>;
 export type ImportCall = CallOf<ImportSstMethods>;
 export type ImportReply = ReplyOf<ImportSstMethods>;
+export type FeedCall = CallOf<ChangeDataMethods>;
+export type FeedReply = ReplyOf<ChangeDataMethods>;
+/** What reaches a store as a stream. */
+export type StoreStreamCall = ImportCall | FeedCall;
 
 /**
  * A call of the placement driver, or one message of a stream to it (`Tso`, `RegionHeartbeat`, ...).

@@ -17,6 +17,7 @@ import { applySplit, isValidSplit } from "./split.ts";
 import type { Turn } from "./turn.ts";
 import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
 import { isMergeSource } from "./merge/state.ts";
+import { applyGapTimestamp, recordGaps } from "./feed-gaps.ts";
 
 /**
  * Applies `entries`, which follow `replica.applied`, or those of them before one that is malformed,
@@ -70,6 +71,11 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
     } else if (command.type === "write") {
       outcome = applyWrite(turn, next, command);
       if (outcome.type === "write") ({ operations } = command);
+      if (operations !== undefined && command.hasGaps === true)
+        next = recordGaps(turn, next, operations);
+    } else if (command.type === "gap_timestamp") {
+      next = applyGapTimestamp(next, command);
+      outcome = { type: "write" };
     } else if (command.type === "flashback") {
       const result = applyFlashback(turn, next, command);
       next = result.replica;

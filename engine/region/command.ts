@@ -4,6 +4,8 @@
  *   a leader's no-op      no bytes
  *   raw writes            1 (one byte), version, seconds (varints), commands: see raw/codec.ts
  *   transactional writes  3 (one byte), version (varint), puts and deletes in the same form
+ *   the same, with gaps   8 (one byte), then as above: some operations ingest or delete a range
+ *   gap timestamp         [9, index, timestamp]
  *   split                 [2, version, confVer, [[key, region, [peer, …]], …]]
  *   flashback             [4, version, start]       begins, or is over where `start` is 0
  *   merge                 [5, step, version, confVer, other region (metapb.Region bytes)]
@@ -12,7 +14,7 @@
  *
  *   change of members     [confVer, [[peer, store], …]]           stores of all peers concerned
  *
- * A list is a msgpack tuple, whose first byte is neither 1 nor 3. `version` is the region's when
+ * A list is a msgpack tuple, whose first byte is not 1, 3 or 8. `version` is the region's when
  * the entry was proposed: where a split came between, the entry is void on every replica alike.
  */
 import { assert } from "../base/assert.ts";
@@ -51,6 +53,15 @@ export interface WriteEntry {
   readonly type: "write";
   readonly version: number;
   readonly operations: readonly KvOperation[];
+  /** True if some of them may be gaps of the change feed (`feed-gaps.ts`). */
+  readonly hasGaps?: boolean;
+}
+
+/** `ts` was drawn after the entries up to `index` were applied. */
+export interface GapTimestampEntry {
+  readonly type: "gap_timestamp";
+  readonly index: number;
+  readonly ts: Timestamp;
 }
 
 export interface SplitEntry {
@@ -88,17 +99,22 @@ export interface MergeEntry {
   readonly other: Region;
 }
 
-export type RegionEntry = MergeEntry | RawEntry | WriteEntry | SplitEntry | FlashbackEntry;
+export type RegionEntry =
+  MergeEntry | RawEntry | WriteEntry | SplitEntry | FlashbackEntry | GapTimestampEntry;
 
 const RAW = 1;
 const SPLIT = 2;
 const WRITE = 3;
 const FLASHBACK = 4;
 const MERGE = 5;
+const WRITE_WITH_GAPS = 8;
+const GAP_TIMESTAMP = 9;
+
+const isWrite = (data: Uint8Array): boolean => data[0] === WRITE || data[0] === WRITE_WITH_GAPS;
 
 /** Undefined for any other entry, also a malformed one. */
 export function mergeEntryIn(data: Uint8Array, wire: Wire): MergeEntry | undefined {
-  if (data.length === 0 || data[0] === RAW || data[0] === WRITE) return undefined;
+  if (data.length === 0 || data[0] === RAW || isWrite(data)) return undefined;
   const read = wire.decodeWith(data, readTupleEntry);
   return read.ok && read.value.type === "merge" ? read.value : undefined;
 }
@@ -107,6 +123,7 @@ export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
   if (entry.type === "raw") return encodeRaw(entry);
   if (entry.type === "write") return encodeWrite(entry);
   if (entry.type === "flashback") return wire.encode([FLASHBACK, entry.version, entry.startTs]);
+  if (entry.type === "gap_timestamp") return wire.encode([GAP_TIMESTAMP, entry.index, entry.ts]);
   if (entry.type === "merge") {
     const { step, version, confVer, other } = entry;
     return wire.encode([MERGE, MERGE_STEPS.indexOf(step), version, confVer, Region.encode(other)]);
@@ -125,11 +142,11 @@ function encodeRaw({ version, nowSeconds, commands }: RawEntry): Uint8Array {
   return data;
 }
 
-function encodeWrite({ version, operations }: WriteEntry): Uint8Array {
+function encodeWrite({ version, operations, hasGaps }: WriteEntry): Uint8Array {
   const commands = operations.map(commandOf);
   const sizes = measureCommands(commands);
   const data = new Uint8Array(1 + varintSize(version) + commandsSize(sizes));
-  data[0] = WRITE;
+  data[0] = hasGaps === true ? WRITE_WITH_GAPS : WRITE;
   writeCommands(commands, sizes, data, writeVarint(version, data, 1));
   return data;
 }
@@ -146,7 +163,7 @@ const operationOf = (command: RawCommand): KvOperation =>
 /** A checksum does not show that a peer has sent well-formed data, so this checks every field. */
 export function readEntry(data: Uint8Array, wire: Wire): Decoded<RegionEntry> {
   if (data[0] === RAW) return readChecked(data, readRaw);
-  if (data[0] === WRITE) return readChecked(data, readWrite);
+  if (isWrite(data)) return readChecked(data, readWrite);
   return wire.decodeWith(data, readTupleEntry);
 }
 
@@ -166,6 +183,14 @@ function readTupleEntry(value: unknown): RegionEntry {
       type: "flashback",
       version: expectCount(version, "version"),
       startTs: expectTimestamp(startTs, "start"),
+    };
+  }
+  if (kind === GAP_TIMESTAMP) {
+    const [, index, ts] = expectTuple(value, 3, "gap timestamp");
+    return {
+      type: "gap_timestamp",
+      index: expectCount(index, "index"),
+      ts: expectTimestamp(ts, "timestamp"),
     };
   }
   if (kind !== SPLIT) return malformed("entry: unknown kind");
@@ -204,7 +229,9 @@ function readWrite(data: Uint8Array): WriteEntry {
   head.at = 1;
   const version = safeUint64(head);
   if (head.failure !== undefined) malformed("write: no version");
-  return { type: "write", version, operations: readCommands(data, head.at).map(operationOf) };
+  const operations = readCommands(data, head.at).map(operationOf);
+  if (data[0] === WRITE) return { type: "write", version, operations };
+  return { type: "write", version, operations, hasGaps: true };
 }
 
 function readRaw(data: Uint8Array): RawEntry {

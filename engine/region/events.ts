@@ -4,6 +4,8 @@
  */
 import type { LogIndex, RegionId } from "../base/ids.ts";
 import type { KvOperation } from "../storage/types.ts";
+import type { Timestamp } from "../base/timestamp.ts";
+import type { FeedGap } from "../protocol/gen/metapb.ts";
 
 export type RegionEvent =
   /**
@@ -17,6 +19,10 @@ export type RegionEvent =
       readonly operations: readonly KvOperation[];
       readonly hasRequests: boolean;
     }
+  /** Data has changed without a commit (`feed-gaps.ts`). */
+  | { readonly type: "gap"; readonly region: RegionId; readonly gap: FeedGap }
+  /** The region had no later leader than this store's replica when `ts` was drawn. */
+  | { readonly type: "confirmed"; readonly region: RegionId; readonly ts: Timestamp }
   | { readonly type: "role_changed"; readonly region: RegionId }
   | { readonly type: "epoch_changed"; readonly region: RegionId; readonly cause: EpochChange }
   /** A split or an unsafe recovery has made a replica. The store starts it. */
@@ -29,6 +35,7 @@ export type EpochChange = "split" | "merge" | "members" | "flashback" | "snapsho
 export function changedRegions(events: readonly RegionEvent[]): ReadonlySet<RegionId> | undefined {
   let changed: Set<RegionId> | undefined;
   for (const { type, region } of events)
-    if (type !== "written") (changed ??= new Set()).add(region);
+    if (type !== "written" && type !== "gap" && type !== "confirmed")
+      (changed ??= new Set()).add(region);
   return changed;
 }

@@ -27,6 +27,7 @@ import { newReplica, type Replica, regionId, withReplica } from "./replica.ts";
 import { noteProblem, type Turn } from "./turn.ts";
 import { withoutIncoming } from "./snapshot/receive.ts";
 import { inconsistency } from "../base/problems.ts";
+import { gapsWithin, inheritGaps } from "./feed-gaps.ts";
 
 /**
  * A region that was not grown from index 1 begins behind this one (TiKV's initial log position).
@@ -78,7 +79,8 @@ export function applySplit(
   if (regions.some((region) => rejectsReusedId(turn, region))) {
     return { replica, outcome: { type: "void", currentRegions: [parent] } };
   }
-  const derived = Region.make({ ...parent, startKey, regionEpoch: newEpoch });
+  const feedGaps = gapsWithin(parent.feedGaps, { start: startKey, end: parent.endKey });
+  const derived = Region.make({ ...parent, startKey, regionEpoch: newEpoch, feedGaps });
   const changed = withReplica(replica, { region: derived, splitAt: replica.applied });
   // The parent first: its start key passes to a new region.
   turn.replicas.put(changed);
@@ -129,7 +131,9 @@ function partOf(parent: Region, part: SplitPart, startKey: Key, epoch: RegionEpo
     part.peers.length === parent.peers.length,
     "a new region has a peer for each of its parent's",
   );
+  const gaps = gapsWithin(parent.feedGaps, { start: startKey, end: part.key });
   return Region.make({
+    feedGaps: inheritGaps([], gaps, INITIAL_INDEX),
     id: part.region,
     startKey,
     endKey: part.key,

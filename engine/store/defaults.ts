@@ -120,6 +120,11 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     reads: defaultReads(memoryBytes),
     hibernation: { idleMs: 2 * electionMs, checkMs: 30 * electionMs },
     maxElections: DEFAULT_MAX_ELECTIONS,
+    feed: {
+      resolveMs: 1000,
+      quotaBytes: Math.min(512 * MIB, Math.floor(memoryBytes / 8)),
+      stallMs: 10_000,
+    },
     maxTs: { action: "error", syncMs: 15_000, driftMs: 60_000 },
     region: {
       raft: {

@@ -17,6 +17,8 @@ import { itemsOf, queueOf } from "../base/queue.ts";
 import { noPdCalls } from "./pd/state.ts";
 import { failImports } from "./import/service.ts";
 import { NO_IMPORTS } from "./import/state.ts";
+import { failFeeds } from "./feed/service.ts";
+import { NO_FEEDS } from "./feed/state.ts";
 
 /** Fails all pending requests. Returns the state before the step, without them. */
 export function failAllRequests(turn: StoreTurn): StoreState {
@@ -36,6 +38,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   for (const replica of turn.replicas.all()) abandon(turn, replica, reason, error);
   abandonWrites(turn, error);
   failImports(turn);
+  failFeeds(turn);
   const replicas = new Registry(before.replicas);
   for (const replica of replicas.all()) replicas.put({ ...replica, pending: [], reads: [] });
   return {
@@ -45,6 +48,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     pd: { ...before.pd, calls: noPdCalls() },
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,
+    feeds: NO_FEEDS,
     replicas: replicas.done(),
     timestamps: turn.timestamps,
     locks: turn.locks,

@@ -51,6 +51,7 @@ import { newResolver } from "./resolved-ts/state.ts";
 import { noLocks } from "./locks/state.ts";
 import { emptyScheduler } from "./scheduler/state.ts";
 import { noDeadlocks } from "./deadlock/state.ts";
+import { NO_FEEDS } from "./feed/state.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -98,6 +99,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     hibernation: initialHibernation(),
     readPool: EMPTY_POOL,
     imports: NO_IMPORTS,
+    feeds: NO_FEEDS,
     drain: undefined,
     recovery: undefined,
     problems: NO_PROBLEMS,

@@ -25,6 +25,8 @@ import { noteProblem } from "../region/turn.ts";
 import { onMark } from "./pd/directory-marks.ts";
 import { checkedAnswer } from "./pd/response-checks.ts";
 import { requestFullReport } from "./hibernation/tick.ts";
+import { onGapTimestamp } from "./feed/gaps.ts";
+import { onFeedTimestamp } from "./feed/resolve.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: PlacementAnswer): void {
   const pending = takePdCall(turn, ticket);
@@ -82,6 +84,12 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
       return;
     case "resolved_timestamp":
       onResolvedTimestamp(turn, reply?.method === "Tso" ? reply.response : undefined);
+      return;
+    case "feed_timestamp":
+      onFeedTimestamp(turn, reply?.method === "Tso" ? reply.response : undefined);
+      return;
+    case "gap_timestamp":
+      onGapTimestamp(turn, purpose, reply?.method === "Tso" ? reply.response : undefined);
       return;
     case "oracle":
     case "resolved_report":

@@ -25,6 +25,7 @@ import type { Resolver } from "./resolved-ts/state.ts";
 import type { Locks } from "./locks/state.ts";
 import type { Scheduler } from "./scheduler/state.ts";
 import type { DeadlockState } from "./deadlock/state.ts";
+import type { Feeds } from "./feed/state.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -52,6 +53,7 @@ export interface StoreState {
   readonly hibernation: HibernationState;
   readonly readPool: ReadPool;
   readonly imports: Imports;
+  readonly feeds: Feeds;
   readonly drain: Drain | undefined;
   readonly recovery: StoreRecovery | undefined;
   readonly problems: Problems;

@@ -39,6 +39,10 @@ import {
   failWaitersOfFormerLeaders,
   reportChangesToPd,
 } from "./region-events.ts";
+import { serveFeeds } from "./feed/send.ts";
+import { finishFeeds, isFeedInput, onFeedStream } from "./feed/service.ts";
+import type { ImportCall } from "../protocol/services.ts";
+import type { StreamInput } from "../protocol/stream.ts";
 
 export interface StoreStep {
   readonly state: StoreState;
@@ -70,6 +74,7 @@ export function step(
   splitMemoryLocks(turn, splitOff);
   if (resumeWrites(turn)) runScheduler(turn);
   resumeReads(turn);
+  serveFeeds(turn);
   while (quarantineDamaged(turn)) runScheduler(turn);
   const changed = changedRegions(turn.events);
   if (changed !== undefined) failWaitersOfFormerLeaders(turn, changed);
@@ -77,6 +82,7 @@ export function step(
   if (changed !== undefined) reportChangesToPd(turn, changed);
   yieldIfSuspended(turn);
   collectBatchReplies(turn);
+  finishFeeds(turn);
   recordFlow(turn, inputs);
   const { state: next, effects } = closeTurn(turn);
   const { newReads, resumedReads, writes } = turn.work;
@@ -142,7 +148,8 @@ function handle(turn: StoreTurn, input: StoreInput): void {
       onRequest(turn, input.ticket, input.call);
       return;
     case "stream":
-      onImportStream(turn, input);
+      if (isFeedInput(turn, input)) onFeedStream(turn, input);
+      else onImportStream(turn, input as StreamInput<ImportCall>);
       return;
     case "cancelled":
       (turn.work.cancelled ??= new Set()).add(input.ticket);

@@ -41,6 +41,8 @@ import { sumFlow } from "./load/flow.ts";
 import { inspectDisk } from "./load/health.ts";
 import { expireImports } from "./import/service.ts";
 import { startWaitingSnapshots } from "./replicas/snapshots.ts";
+import { requestGapTimestamp } from "./feed/gaps.ts";
+import { tickFeeds } from "./feed/service.ts";
 
 export function onTick(turn: StoreTurn): void {
   const sinceTickMs = discountStall(turn);
@@ -70,6 +72,7 @@ export function onTick(turn: StoreTurn): void {
     continueRegistration(turn);
   }
   tickHibernation(turn);
+  tickFeeds(turn);
   tickGc(turn);
   tickSpace(turn);
 }
@@ -113,7 +116,9 @@ function tickReplica(turn: StoreTurn, replica: Replica): void {
   current = tickReceiving(turn, current);
   turn.replicas.put(current);
   current = useReceived(turn, current);
-  if (current !== undefined) syncMaxTs(turn, current);
+  if (current === undefined) return;
+  syncMaxTs(turn, current);
+  requestGapTimestamp(turn, current);
 }
 
 /** Installs a complete snapshot whose Raft message has not arrived, and may never do so. */

@@ -20,6 +20,7 @@ import type { GcTurn } from "./gc/turn.ts";
 import type { HibernationTurn } from "./hibernation/turn.ts";
 import type { DrainTurn } from "./drain/turn.ts";
 import type { RecoveryTurn } from "./recovery/turn.ts";
+import type { FeedTurn } from "./feed/turn.ts";
 
 export type StoreTurn = { readonly before: StoreState } & DiskTurn &
   PdTurn &
@@ -36,5 +37,6 @@ export type StoreTurn = { readonly before: StoreState } & DiskTurn &
   SpaceTurn &
   GcTurn &
   HibernationTurn &
+  FeedTurn &
   DrainTurn &
   RecoveryTurn;

@@ -1,6 +1,7 @@
 /** The inputs, effects and settings of a store: one server with one disk and many replicas. */
 import type { StoreId, Ticket } from "../base/ids.ts";
-import type { ImportCall, ImportReply, PdCall, PdReply, TikvCall } from "../protocol/services.ts";
+import type { FeedReply, ImportReply, PdCall, PdReply } from "../protocol/services.ts";
+import type { StoreStreamCall, TikvCall } from "../protocol/services.ts";
 import type { RegionConfig, RegionEffect, StoreMessage } from "../region/types.ts";
 import type { DiskFailure, DiskInput, FileName, WriteEffect } from "../storage/disk.ts";
 import type { TreeEffect, TreeInput } from "../storage/lsm/types.ts";
@@ -35,7 +36,7 @@ export type StoreInput =
   | { readonly type: "unreachable"; readonly store: StoreId }
   | { readonly type: "placement_answer"; readonly ticket: Ticket; readonly answer: PlacementAnswer }
   | Extract<TreeInput, { readonly type: "job_done" | "job_failed" }>
-  | StreamInput<ImportCall>
+  | StreamInput<StoreStreamCall>
   | DiskInput;
 
 /** `unavailable`: no PD leader responded in time. The call may have taken effect. */
@@ -46,7 +47,7 @@ export type PlacementAnswer =
 export type StoreEffect =
   | RegionEffect
   | WriteEffect
-  | StreamEffect<ImportReply>
+  | StreamEffect<ImportReply | FeedReply>
   | Extract<TreeEffect, { readonly type: "job" }>
   /**
    * Ask the leader of the placement driver, then input `placement_answer`. The driver finds the
@@ -144,9 +145,20 @@ export interface StoreConfig {
   readonly maxElections?: number;
   /** The names of the coprocessor plugins that the driver can run. */
   readonly plugins?: readonly string[];
+  readonly feed: FeedConfig;
   readonly maxTs: MaxTsConfig;
   readonly region: RegionConfig;
   readonly storage: StorageConfig;
+}
+
+/** Settings of the change feed. */
+export interface FeedConfig {
+  /** The interval at which the resolved ts of a subscription advances. */
+  readonly resolveMs: number;
+  /** Memory for the unsent rows and the tracked locks of all subscriptions. */
+  readonly quotaBytes: number;
+  /** A stream that accepts no message for this long loses its subscriptions. */
+  readonly stallMs: number;
 }
 
 /** Handling of timestamps ahead of the oracle. */

@@ -29,6 +29,7 @@ export type {
 } from "../../engine/client/raw-client.ts";
 
 export type { RetryOptions } from "../../engine/client/txn-client.ts";
+export type { Change, WatchEvent, WatchOptions } from "../../engine/client/feed/watch.ts";
 export type { Transaction, TransactionOptions } from "../../engine/client/transaction.ts";
 export type {
   Isolation,

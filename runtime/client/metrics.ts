@@ -69,6 +69,7 @@ export class ClientMetrics {
         measure(call.method, transport.tikv(address, call, options)),
       pd: (endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> =>
         measure(call.method, transport.pd(endpoint, call, options)),
+      feed: transport.feed,
     };
   }
 }

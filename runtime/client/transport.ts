@@ -4,7 +4,7 @@
  */
 import { afterStreamFailure, commandOf } from "../../engine/client/batch-commands.ts";
 import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
-import type { CallOptions, Clock, Transport } from "../../engine/client/ports.ts";
+import type { CallOptions, Clock, FeedStream, Transport } from "../../engine/client/ports.ts";
 import type { Answer, Random, Signal } from "../../engine/client/ports.ts";
 import type { BatchCommandsRequest_Request } from "../../engine/protocol/gen/tikvpb.ts";
 import { PD_METHODS, replyOfBatchResponse, TIKV_SERVICE } from "../../engine/protocol/services.ts";
@@ -16,6 +16,7 @@ import * as status from "../grpc/status.ts";
 import { CommandStream } from "./commands.ts";
 import { TimestampStream } from "./timestamps.ts";
 import { CANCELLED, failed } from "./failures.ts";
+import { openFeedStream } from "./feed-stream.ts";
 
 /** Connections to all addresses that were ever called, one each. */
 export class GrpcTransport implements Transport {
@@ -23,6 +24,7 @@ export class GrpcTransport implements Transport {
   readonly #clients = new Map<string, GrpcClient>();
   readonly #timestamps = new Map<string, TimestampStream>();
   readonly #commands = new Map<string, CommandStream>();
+  readonly #feeds = new Set<FeedStream>();
   #closed = false;
 
   /** Everything is encrypted where `tls` is given, and nothing where it is not. */
@@ -47,11 +49,20 @@ export class GrpcTransport implements Transport {
     return this.#unary(endpoint, method, call, options) as Promise<Answer<PdReply>>;
   }
 
+  readonly feed: (address: string) => FeedStream = (address) => {
+    const client = createGrpcClient(address, this.#tls);
+    const stream = openFeedStream(client, () => this.#feeds.delete(stream));
+    this.#feeds.add(stream);
+    if (this.#closed) stream.cancel();
+    return stream;
+  };
+
   /** Ends what is under way. Every later call is answered as cancelled. */
   close(): void {
     this.#closed = true;
     for (const stream of this.#timestamps.values()) stream.close();
     for (const stream of this.#commands.values()) stream.close();
+    for (const stream of this.#feeds) stream.cancel();
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
   }

@@ -132,7 +132,10 @@ const transactionValues = ({
   pessimistic,
   maxTs,
   resolveMs,
+  feed,
 }: StoreConfig): KeyValues => ({
+  "cdc.min-ts-interval": feed.resolveMs,
+  "cdc.sink-memory-quota": feed.quotaBytes,
   "gc.batch-keys": collection.sweepRecords,
   "gc.enable-compaction-filter": collection.inCompactions,
   "pessimistic-txn.pipelined": pessimistic.pipelined,

@@ -43,6 +43,8 @@ const BOUNDS: readonly Bound<keyof TikvFile>[] = [
   ["raftstore.raft-entry-max-size", MIB, MAX_FRAME_BYTES / 2, "from 1MiB to 32MiB"],
   ["raftstore.max-peer-down-duration", 10_000, Infinity, "at least 10s"],
   ["raftstore.region-compact-check-interval", 100, Infinity, "at least 100ms"],
+  ["cdc.min-ts-interval", 10, Infinity, "at least 10ms"],
+  ["cdc.sink-memory-quota", MIB, Infinity, "at least 1MiB"],
   ["raft-engine.target-file-size", 64 * KIB, 1024 * MIB, "from 64KiB to 1GiB"],
   ["raft-engine.purge-threshold", MIB, Infinity, "at least 1MiB"],
 ];
@@ -140,6 +142,11 @@ export function storeSettings(file: TikvFile): StoreSettings {
     space: { ...space, checkMs: file["raftstore.region-compact-check-interval"] ?? space.checkMs },
     pessimistic: pessimisticSettings(file, defaults.pessimistic),
     hibernation: file["raftstore.hibernate-regions"] === false ? undefined : defaults.hibernation,
+    feed: {
+      ...defaults.feed,
+      resolveMs: file["cdc.min-ts-interval"] ?? defaults.feed.resolveMs,
+      quotaBytes: file["cdc.sink-memory-quota"] ?? defaults.feed.quotaBytes,
+    },
     maxTs: {
       action: file["storage.max-ts.action-on-invalid-update"] ?? maxTs.action,
       syncMs: file["storage.max-ts.cache-sync-interval"] ?? maxTs.syncMs,

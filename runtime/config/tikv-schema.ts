@@ -48,6 +48,8 @@ const STORE_SCHEMA = {
   "pessimistic-txn.pipelined": "flag",
   "pessimistic-txn.wait-for-lock-timeout": "duration",
   "pessimistic-txn.wake-up-delay-duration": "duration",
+  "cdc.min-ts-interval": "duration",
+  "cdc.sink-memory-quota": "size",
   "resolved-ts.enable": "flag",
   "resolved-ts.advance-ts-interval": "duration",
   "raftstore.region-compact-check-interval": "duration",

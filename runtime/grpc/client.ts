@@ -41,6 +41,8 @@ export interface ClientStream<Request> {
   send(message: Request): void;
   /** Bytes of earlier turns that wait for the server's window. */
   readonly unsentBytes?: number;
+  /** While paused, the server can send only what its window still allows. */
+  setPaused?(paused: boolean): void;
   halfClose(): void;
   cancel(): void;
 }
@@ -255,6 +257,11 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
 
   get unsentBytes(): number {
     return this.#stream?.writableLength ?? 0;
+  }
+
+  setPaused(paused: boolean): void {
+    if (paused) this.#stream?.pause();
+    else this.#stream?.resume();
   }
 
   halfClose(): void {

@@ -9,9 +9,10 @@ import { createWire, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
 import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import {
+  CHANGE_DATA_SERVICE,
   HEALTH_SERVICE,
   IMPORT_SERVICE,
-  type ImportCall,
+  type StoreStreamCall,
   TIKV_SERVICE,
   type TikvCall,
 } from "../../engine/protocol/services.ts";
@@ -54,6 +55,7 @@ import { pluginSettings } from "../config/plugins.ts";
 import { findPlugins } from "../plugins/directory.ts";
 import type { PluginFiles } from "../plugins/messages.ts";
 import { PluginPool } from "../plugins/pool.ts";
+import { checkingFeatures } from "../service/change-feed.ts";
 
 const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
@@ -152,7 +154,7 @@ class Store {
   readonly #failed: Failed;
   readonly #wire = createWire(MAX_PEER_ITEMS);
   readonly #requests: Requests;
-  readonly #imports = new Streams<ImportCall>((input) => this.#driver.push(input));
+  readonly #imports = new Streams<StoreStreamCall>((input) => this.#driver.push(input));
   readonly #driver: Driver<StoreState, StoreInput>;
   readonly #jobs: JobRunner;
   readonly #plugins: PluginPool;
@@ -276,6 +278,7 @@ class Store {
       services: [
         { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
         { service: IMPORT_SERVICE, handler: this.#imports },
+        { service: CHANGE_DATA_SERVICE, handler: checkingFeatures(this.#imports) },
         { service: BACKUP_SERVICE, handler: refuseBackup },
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ],

@@ -53,6 +53,8 @@ export interface Checks {
   keyspaceSafePoints: KeyspaceSafePoints;
   /** Set where GC runs beside recorded transactions. */
   versionArchive: VersionArchive | undefined;
+  /** Set where the change feed is checked. */
+  feedArchive: VersionArchive | undefined;
   /** What the placement driver had committed a moment ago (`convergence.ts`). */
   placementCommit: number;
   /** The most keys in one write, set by the workloads that send hundreds. */
@@ -86,6 +88,7 @@ export const checksOf = (ignored: readonly CheckName[] = []): Checks => ({
   safePoint: 0n,
   keyspaceSafePoints: new Map(),
   versionArchive: undefined,
+  feedArchive: undefined,
   placementCommit: 0,
   bulkWriteKeys: 0,
   regionLogs: undefined,

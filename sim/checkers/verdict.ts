@@ -61,6 +61,8 @@ export type CheckName =
   | "flashbacks"
   /** Reads and duplicate detection show exactly the acknowledged ingestions. */
   | "ingestion"
+  /** Subscriptions and watches deliver exactly what was committed. */
+  | "change feed"
   /** A keyspace shows its own data only, and its barriers hold its GC. */
   | "keyspaces"
   /** A backup and its restore hold what was committed at its timestamp. */

@@ -2,7 +2,7 @@
  * Keeps every version as it is first applied, so that the isolation checkers have the complete
  * history after GC. The archive replaces only those missing versions that GC may remove.
  */
-import type { Key } from "../../engine/base/bytes.ts";
+import { type Key, keyAfter } from "../../engine/base/bytes.ts";
 import type { LogIndex } from "../../engine/base/ids.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
 import { decodeWrite } from "../../engine/mvcc/record/write.ts";
@@ -13,6 +13,8 @@ import type { KvView } from "../../engine/storage/view.ts";
 import type { World } from "../model.ts";
 import { numbersIn } from "../workloads/isolation/cell.ts";
 import type { StoredVersion } from "./versions.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
+import type { KvOperation } from "../../engine/storage/types.ts";
 
 /** Mutable. */
 export interface VersionArchive {
@@ -21,23 +23,42 @@ export interface VersionArchive {
   /** Long values, by their key in the default family. */
   readonly values: Map<Key, Uint8Array>;
   /** By user key and commit timestamp. */
-  readonly versions: Map<string, Map<bigint, StoredVersion>>;
+  readonly versions: Map<string, Map<bigint, ArchivedVersion>>;
+  /** Ingestions and range deletions. */
+  readonly gaps: ArchivedGap[];
+}
+
+export interface ArchivedVersion extends StoredVersion {
+  readonly value: Uint8Array | undefined;
+}
+
+/** Of encoded keys. */
+export interface ArchivedGap extends KeyRange {
+  readonly atUs: number;
+  /** False if its entry may have been void. */
+  readonly isCertain: boolean;
 }
 
 export const emptyArchive = (): VersionArchive => ({
   applied: new Map(),
   values: new Map(),
   versions: new Map(),
+  gaps: [],
 });
 
 /** Call when a replica has applied entries. */
-export function archiveVersions(
-  { checks, wire }: World,
+export function archiveVersions(world: World, replica: Replica, view: KvView): void {
+  const { versionArchive, feedArchive } = world.checks;
+  if (versionArchive !== undefined) archiveEntries(versionArchive, world, replica, view);
+  if (feedArchive !== undefined) archiveEntries(feedArchive, world, replica, view);
+}
+
+function archiveEntries(
+  archive: VersionArchive,
+  { wire, timeUs }: World,
   { region, raft, applied }: Replica,
   view: KvView,
 ): void {
-  const archive = checks.versionArchive;
-  if (archive === undefined) return;
   for (
     let index = Math.max(archive.applied.get(region.id) ?? 0, raft.log.base) + 1;
     index <= applied;
@@ -50,7 +71,20 @@ export function archiveVersions(
     const puts = entry.operations.filter((operation) => operation.type === "put");
     for (const { cf, key, value } of puts) if (cf === "default") archive.values.set(key, value);
     for (const { cf, key } of puts) if (cf === "write") archiveRecord(archive, view, key);
+    const isCertain = entry.version === region.regionEpoch?.version;
+    for (const range of entry.operations.flatMap(gapOf))
+      archive.gaps.push({ ...range, atUs: timeUs, isCertain });
   }
+}
+
+function gapOf(operation: KvOperation): KeyRange[] {
+  if (operation.cf !== "write" || operation.type === "delete") return [];
+  if (operation.type === "delete_range") return [{ start: operation.start, end: operation.end }];
+  const decoded = decodeWrite(operation.value);
+  if (!decoded.ok || decoded.write.type === "rollback") return [];
+  if (decoded.write.startTs !== timestampOfVersion(operation.key)) return [];
+  const start = keyOfVersion(operation.key);
+  return [{ start, end: keyAfter(start) }];
 }
 
 /** Reads the record from the store, because an entry with an old epoch is not applied. */
@@ -65,10 +99,11 @@ function archiveRecord({ values, versions }: VersionArchive, view: KvView, store
   if (key === undefined || commitTs === undefined || decoded?.ok !== true) return;
   const { type, startTs, shortValue } = decoded.write;
   if (type === "rollback") return;
-  const numbers =
-    type === "put" ? numbersIn(shortValue ?? values.get(versionKey(encoded, startTs))) : [];
-  const known = versions.get(key) ?? new Map<bigint, StoredVersion>();
-  versions.set(key, known.set(commitTs, { key, type, startTs, commitTs, numbers }));
+  const value =
+    type === "put" ? (shortValue?.slice() ?? values.get(versionKey(encoded, startTs))) : undefined;
+  const numbers = type === "put" ? numbersIn(value) : [];
+  const known = versions.get(key) ?? new Map<bigint, ArchivedVersion>();
+  versions.set(key, known.set(commitTs, { key, type, startTs, commitTs, numbers, value }));
 }
 
 /** The `archived` versions of one key that are not `stored` and are garbage at `safePoint`. */

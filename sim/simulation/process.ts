@@ -120,6 +120,7 @@ function portsOf(world: World, client: Client, ports: Ports): Ports {
         call(storeAt(world, address), request, () => transport.tikv(address, request, options)),
       pd: (endpoint, request, options) =>
         call(memberAt(world, endpoint), request, () => transport.pd(endpoint, request, options)),
+      feed: transport.feed,
     },
     clock: {
       nowMs: () => clock.nowMs(),

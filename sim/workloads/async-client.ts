@@ -21,6 +21,7 @@ import { beginCall } from "../transport.ts";
 import { replaysFirstRelease } from "../knobs.ts";
 import { batchingTimestamps } from "./timestamp-batching.ts";
 import { noteRead } from "../checkers/merges.ts";
+import { simulatedFeed } from "./feed/stream.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */
 const SILENCE_MS = 1500;
@@ -101,6 +102,8 @@ export function asyncClient(
       },
       pd: (endpoint, request, options) =>
         call<PdReply>(memberAt(world, endpoint), request, options),
+      feed: (address) =>
+        simulatedFeed(world, node, storeAt(world, address), () => sleep(0, undefined)),
     },
     clock: {
       nowMs: () =>

@@ -7,6 +7,7 @@ import type { Arbitrary } from "fast-check";
 import protobuf from "protobufjs";
 import type { MessageCodec } from "../../engine/protocol/codec.ts";
 import * as apipb from "../../engine/protocol/gen/apipb.ts";
+import * as cdcpb from "../../engine/protocol/gen/cdcpb.ts";
 import * as coprocessor from "../../engine/protocol/gen/coprocessor.ts";
 import * as deadlock from "../../engine/protocol/gen/deadlock.ts";
 import * as errorpb from "../../engine/protocol/gen/errorpb.ts";
@@ -63,6 +64,7 @@ const messages = new Map(files.flatMap((file) => file.messages.map((m) => [m.id,
 const codecs = new Map(
   [
     apipb,
+    cdcpb,
     coprocessor,
     deadlock,
     errorpb,

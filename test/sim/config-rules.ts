@@ -126,6 +126,7 @@ const STORE: Rules<StoreConfig> = {
   hibernation: { idleMs: "time or off", checkMs: "time or off" },
   maxElections: "size",
   plugins: "own",
+  feed: { resolveMs: "time", quotaBytes: "size", stallMs: "time" },
   maxTs: { action: "fixed", syncMs: "time", driftMs: "time" },
   region: {
     raft: RAFT,

@@ -39,6 +39,7 @@ export const testConfig = (n: number): StoreConfig => ({
   storeHeartbeatMs: 1000,
   regionHeartbeatMs: 1000,
   resolveMs: 0,
+  feed: { resolveMs: 200, quotaBytes: 1 << 20, stallMs: 2000 },
   collection: { pollMs: 1000, sweepRecords: 64, inCompactions: true },
   space: { checkMs: 0, logBytes: 32_768, gcSpeedup: 1 },
   split: {

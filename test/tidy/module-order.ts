@@ -54,6 +54,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "replicas/",
       "heartbeats/",
       "hibernation/",
+      "feed/",
       "drain/",
       "recovery/",
       "state.ts",

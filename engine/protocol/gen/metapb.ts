@@ -29,6 +29,15 @@ export const NodeState = {
 export type NodeState = number;
 export const NodeStateName = (value: NodeState): string => enumName(NodeState, value);
 
+/** `metapb.FeedGap.Cause`. */
+export const FeedGap_Cause = {
+  Ingestion: 0,
+  RangeDeletion: 1,
+} as const;
+/** Open: values that are not listed may come from newer peers. */
+export type FeedGap_Cause = number;
+export const FeedGap_CauseName = (value: FeedGap_Cause): string => enumName(FeedGap_Cause, value);
+
 /** How a peer counts in its group. The last two exist only within a joint configuration. */
 export const PeerRole = {
   Voter: 0,
@@ -684,6 +693,8 @@ export interface Region {
   readonly isInFlashback: boolean;
   /** The timestamp of the flashback that is under way. */
   readonly flashbackStartTs: bigint;
+  /** Not in TiKV. Oldest first. Stores keep them, and do not send them to PD. */
+  readonly feedGaps: readonly FeedGap[];
 }
 
 export const Region: MessageCodec<Region> = messageCodec(
@@ -702,6 +713,7 @@ function makeRegion(partial: Partial<Region> = {}): Region {
     peers: partial.peers ?? NO_ITEMS,
     isInFlashback: partial.isInFlashback ?? false,
     flashbackStartTs: partial.flashbackStartTs ?? 0n,
+    feedGaps: partial.feedGaps ?? NO_ITEMS,
   };
 }
 
@@ -713,6 +725,7 @@ export function readRegion(r: Reader, end: number): Region {
   let peers: Peer[] | undefined;
   let isInFlashback: boolean = false;
   let flashbackStartTs: bigint = 0n;
+  let feedGaps: FeedGap[] | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -737,6 +750,9 @@ export function readRegion(r: Reader, end: number): Region {
       case 64:
         flashbackStartTs = reader.uint64(r);
         break;
+      case 8002:
+        (feedGaps ??= []).push(readFeedGap(r, reader.nestedEnd(r)));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -750,10 +766,16 @@ export function readRegion(r: Reader, end: number): Region {
     peers: peers ?? NO_ITEMS,
     isInFlashback,
     flashbackStartTs,
+    feedGaps: feedGaps ?? NO_ITEMS,
   };
 }
 
 export function writeRegion(w: Writer, m: Region): void {
+  for (let i = m.feedGaps.length - 1; i >= 0; i--) {
+    const before = w.size;
+    writeFeedGap(w, m.feedGaps[i]!);
+    writer.lengthPrefix(w, 8002, before);
+  }
   if (m.flashbackStartTs !== 0n) {
     writer.big64Field(w, 64, m.flashbackStartTs);
   }
@@ -778,6 +800,91 @@ export function writeRegion(w: Writer, m: Region): void {
   }
   if (m.id !== 0) {
     writer.safe64Field(w, 8, m.id);
+  }
+}
+
+/** Not in TiKV. A change that the change feed does not carry. */
+export interface FeedGap {
+  readonly cause: FeedGap_Cause;
+  /** Encoded keys. */
+  readonly startKey: Key;
+  readonly endKey: Key;
+  /** A timestamp that was drawn after the change; 0 until there is one. */
+  readonly ts: bigint;
+  /** The log index from which the region has the change. */
+  readonly index: number;
+}
+
+export const FeedGap: MessageCodec<FeedGap> = messageCodec(
+  "metapb.FeedGap",
+  makeFeedGap,
+  readFeedGap,
+  writeFeedGap,
+);
+
+function makeFeedGap(partial: Partial<FeedGap> = {}): FeedGap {
+  return {
+    cause: partial.cause ?? 0,
+    startKey: partial.startKey ?? EMPTY_KEY,
+    endKey: partial.endKey ?? EMPTY_KEY,
+    ts: partial.ts ?? 0n,
+    index: partial.index ?? 0,
+  };
+}
+
+export function readFeedGap(r: Reader, end: number): FeedGap {
+  let cause: FeedGap_Cause = 0;
+  let startKey: Key = EMPTY_KEY;
+  let endKey: Key = EMPTY_KEY;
+  let ts: bigint = 0n;
+  let index: number = 0;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 8:
+        cause = reader.int32(r);
+        break;
+      case 18:
+        startKey = reader.key(r);
+        break;
+      case 26:
+        endKey = reader.key(r);
+        break;
+      case 32:
+        ts = reader.uint64(r);
+        break;
+      case 40:
+        index = reader.safeUint64(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    cause,
+    startKey,
+    endKey,
+    ts,
+    index,
+  };
+}
+
+export function writeFeedGap(w: Writer, m: FeedGap): void {
+  if (m.index !== 0) {
+    writer.safe64Field(w, 40, m.index);
+  }
+  if (m.ts !== 0n) {
+    writer.big64Field(w, 32, m.ts);
+  }
+  if (m.endKey.length !== 0) {
+    writer.keyField(w, 26, m.endKey);
+  }
+  if (m.startKey.length !== 0) {
+    writer.keyField(w, 18, m.startKey);
+  }
+  if (m.cause !== 0) {
+    writer.int32Field(w, 8, m.cause);
   }
 }
 

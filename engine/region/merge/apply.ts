@@ -19,6 +19,8 @@ import {
   type MergeState,
   mergingFrom,
 } from "./state.ts";
+import { inheritGaps } from "../feed-gaps.ts";
+import type { LogIndex } from "../../base/ids.ts";
 
 /** Returns `replica` unchanged if the entry is void. */
 export function applyMerge(turn: Turn, replica: Replica, entry: MergeEntry): Replica {
@@ -84,7 +86,7 @@ function commit(turn: Turn, target: Replica, other: Region): Replica {
   const source = localSource(turn, target);
   assert(turn.replaying || source !== undefined, "a merge commits where its source is");
   const merged = withReplica(cancelPendingGeneration(turn, target), {
-    region: union(target.region, other),
+    region: union(target.region, other, target.applied),
     merge: undefined,
     mergedAt: target.applied,
     splitAt: target.applied,
@@ -100,13 +102,14 @@ function commit(turn: Turn, target: Replica, other: Region): Replica {
   return source?.damaged === undefined ? merged : quarantine(turn, merged, source.damaged);
 }
 
-function union(target: Region, source: Region): Region {
+function union(target: Region, source: Region, index: LogIndex): Region {
   const [left, right] = endsAtStartOf(source, target) ? [source, target] : [target, source];
   const { confVer, version } = epochOf(target);
   return Region.make({
     ...target,
     startKey: left.startKey,
     endKey: right.endKey,
+    feedGaps: inheritGaps(target.feedGaps, source.feedGaps, index),
     regionEpoch: RegionEpoch.make({
       confVer,
       version: Math.max(version, epochOf(source).version) + 1,

@@ -26,6 +26,7 @@ import type { HeartbeatsTurn } from "./turn.ts";
 import { takeDueHeartbeat, heartbeatWithin } from "../pd/heartbeat-timer.ts";
 import { checkMembership, askMembership } from "../replicas/membership.ts";
 import { assert } from "../../base/assert.ts";
+import { withoutGaps } from "../../region/feed-gaps.ts";
 
 /** Sends the heartbeats that are due. */
 export function report(turn: HeartbeatsTurn): void {
@@ -127,7 +128,7 @@ export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
       method: "RegionHeartbeat",
       request: RegionHeartbeatRequest.make({
         header: header(turn),
-        region: replica.region,
+        region: withoutGaps(replica.region),
         leader: replica.peer,
         term: term(replica.raft),
         // PD takes 0 for a size that is not known, and does not merge such a region.

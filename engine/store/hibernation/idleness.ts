@@ -9,6 +9,7 @@ import type { Replica } from "../../region/replica.ts";
 import { isLeaderSilent, raftWithContact } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
 import type { HibernationTurn } from "./turn.ts";
+import { lacksGapTimestamp } from "../../region/feed-gaps.ts";
 
 /** True if ticks drive a snapshot, a repair, a merge or the removal of the replica. */
 export const hasBackgroundWork = (replica: Replica): boolean =>
@@ -22,6 +23,7 @@ export const isIdle = (replica: Replica): boolean =>
   isQuiescent(replica.raft) &&
   replica.pending.length + replica.reads.length === 0 &&
   !hasBackgroundWork(replica) &&
+  !lacksGapTimestamp(replica.region) &&
   !isJoint(configuration(replica.raft));
 
 /**

@@ -143,7 +143,10 @@ function onResponse(
     else if (!isHibernating(turn, replica)) hibernateLeader(turn, replica, poll);
   }
   setHibernation(turn, { polls: polls.done() });
-  if (confirmed.length > 0) queueLockScans(turn, confirmed, ts);
+  for (const replica of confirmed)
+    turn.events.push({ type: "confirmed", region: regionId(replica), ts });
+  // A later timestamp is the change feed's.
+  if (confirmed.length > 0 && ts <= turn.resolver.ts) queueLockScans(turn, confirmed, ts);
   for (const region of rejected) {
     const replica = turn.replicas.get(region);
     if (replica !== undefined && isLeader(replica.raft) && isHibernating(turn, replica))

@@ -91,6 +91,10 @@ export type Purpose =
     }
   /** Gets the timestamp that the resolver advances to. */
   | { readonly type: "resolved_timestamp" }
+  /** Gets the timestamp that subscriptions advance to. */
+  | { readonly type: "feed_timestamp" }
+  /** Gets a timestamp for the feed gaps that are applied up to `index`. */
+  | { readonly type: "gap_timestamp"; readonly region: RegionId; readonly index: LogIndex }
   /** Reports the minimum resolved timestamp. */
   | { readonly type: "resolved_report" }
   /** Samples the oracle, to check clients' timestamps. */

@@ -75,7 +75,7 @@ export function onResolvedTimestamp(turn: ResolverTurn, response: TsoResponse | 
   continueScans(turn);
 }
 
-const hasLease = ({ now }: ResolverTurn, { damaged, raft }: Replica): boolean =>
+export const hasLease = ({ now }: ResolverTurn, { damaged, raft }: Replica): boolean =>
   damaged === undefined && leaseReadIndex(raft, now.monotonicMs) !== undefined;
 
 /**

@@ -10,6 +10,7 @@ import { runningOf } from "./state.ts";
 import type { RegionId } from "../../base/ids.ts";
 import { pack, type RawProposal } from "../../region/propose.ts";
 import { submitStagedReads } from "../reads/requests.ts";
+import { allows } from "../../base/features.ts";
 
 export function submitBatches(turn: SchedulerTurn): void {
   const { batches } = turn.staged;
@@ -22,14 +23,18 @@ export function submitBatches(turn: SchedulerTurn): void {
       for (const { ticket } of parts) turn.applyResults.push({ ticket, error });
       continue;
     }
-    const proposals = entries.map((entry) => ({
-      data: encodeEntry({ type: "write", version, operations: entry.operations }, turn.wire),
-      parts: entry.parts,
-    }));
+    const proposals = entries.map(({ operations, parts: own }) => {
+      const hasGaps = allows(turn.level, "change_feed") && own.some(makesGap);
+      const data = encodeEntry({ type: "write", version, operations, hasGaps }, turn.wire);
+      return { data, parts: own };
+    });
     propose(turn, replica, proposals);
     if (turn.settings.pessimistic.pipelined) answerLocks(turn, parts);
   }
 }
+
+const makesGap = ({ method }: PendingPart): boolean =>
+  method === "KvImport" || method === "KvDeleteRange";
 
 /**
  * Pipelined pessimistic locks are answered when they are proposed, since prewrite detects a lost

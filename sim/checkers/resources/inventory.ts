@@ -40,6 +40,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
     yield `an async-commit lock of ${lock.startTs}`;
   for (const { ticket } of readPool.tasks) yield `suspended read ${ticket}`;
   for (const { stream } of imports.jobs) yield `import stream ${stream}`;
+  if (state.feeds.count + state.feeds.scans + state.feeds.bytes > 0) yield "feed subscriptions";
   for (const { ticket } of [...disk.unsynced, ...disk.fileWrites]) yield `disk write ${ticket}`;
   for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket))
     yield `PD call ${ticket} (${purpose.type})`;

@@ -1,0 +1,168 @@
+/**
+ * Follows the change feed of a range across splits, merges and failovers. It delivers each commit
+ * once and in order, when all regions have resolved it. It reads only while its caller asks.
+ */
+import { inRange } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
+import {
+  composeTimestamp,
+  MAX_TIMESTAMP,
+  physicalOf,
+  type Timestamp,
+} from "../../base/timestamp.ts";
+import { Backoff, TIMEOUT_MS } from "../backoff.ts";
+import type { Cluster } from "../cluster.ts";
+import { clearLocks } from "../collector.ts";
+import { ClientError } from "../errors.ts";
+import type { Signal } from "../ports.ts";
+import { eitherOf, Ending } from "../signals.ts";
+import { Assembler, type GapEvent } from "./assembler.ts";
+import type { FeedCommit } from "./backlog.ts";
+import { Spans } from "./spans.ts";
+
+export type { FeedChange, FeedCommit } from "./backlog.ts";
+
+/** The range is in the user's keys, and must not be empty. */
+export interface FeedOptions extends KeyRange {
+  /** Commits above it are delivered. Below the GC safe point, the feed fails as `expired`. */
+  readonly from: Timestamp;
+  /** Whether stores read old values. */
+  readonly previous: boolean;
+  readonly signal?: Signal | undefined;
+  /** Memory for undelivered changes. A larger backlog is fetched in several passes. */
+  readonly bufferBytes?: number | undefined;
+  /** Fails if the position stands still for this long. By default only if no store has answered. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export type FeedEvent =
+  /** All commits since the previous one. It also comes while nothing changes. */
+  | { readonly type: "resolved"; readonly resolvedTs: Timestamp; readonly commits: FeedCommit[] }
+  /** It precedes every resolved ts that it affects, and may be repeated. */
+  | GapEvent;
+
+const BUFFER_BYTES = 256 << 20;
+/** When the position stands still for this long, locks are resolved and leaders are checked. */
+const STALL_MS = 2000;
+/** No stream is read during a call, so each gets little time. */
+const CALLS_MS = 3000;
+
+export async function* followChanges(
+  cluster: Cluster,
+  options: FeedOptions,
+): AsyncGenerator<FeedEvent, void, undefined> {
+  const consumer = new Consumer(cluster, options);
+  try {
+    for (;;) yield await consumer.next();
+  } finally {
+    consumer.close();
+  }
+}
+
+class Consumer {
+  readonly #cluster: Cluster;
+  readonly #options: FeedOptions;
+  readonly #spans: Spans;
+  readonly #assembler: Assembler;
+  /** Aborted when a stream has received something. */
+  #arrival = new Ending();
+
+  constructor(cluster: Cluster, options: FeedOptions) {
+    const { from, previous, bufferBytes = BUFFER_BYTES } = options;
+    this.#cluster = cluster;
+    this.#options = options;
+    this.#spans = new Spans(cluster, options, from, !previous, () => this.#arrival.abort());
+    this.#assembler = new Assembler(cluster, this.#spans, from, bufferBytes);
+  }
+
+  close(): void {
+    this.#spans.disconnectAll();
+  }
+
+  async next(): Promise<FeedEvent> {
+    const { ports } = this.#cluster;
+    const { signal, timeoutMs } = this.#options;
+    const [spans, assembler] = [this.#spans, this.#assembler];
+    const patience = new Backoff(ports, timeoutMs ?? Infinity, signal);
+    const first = new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
+    let checkAtMs = ports.clock.nowMs() + STALL_MS;
+    for (;;) {
+      const backoff = assembler.hasConnected ? patience : first;
+      backoff.noteFailure(assembler.problem || `the feed stands at ${assembler.position}`);
+      const leftMs = backoff.timeoutMs(STALL_MS);
+      this.#arrival = new Ending();
+      assembler.readStreams();
+      const event = assembler.gaps.shift() ?? this.#advance();
+      if (event !== undefined) return event;
+      const nowMs = ports.clock.nowMs();
+      const waitMs = Math.min(spans.retryAtMs, checkAtMs, nowMs + leftMs) - nowMs;
+      if (nowMs >= checkAtMs) {
+        await this.#attempt((calls) => this.#checkStalled(calls));
+        checkAtMs = ports.clock.nowMs() + STALL_MS;
+      } else if (nowMs >= spans.retryAtMs) await this.#attempt((calls) => spans.subscribe(calls));
+      else await ports.clock.sleep(waitMs, eitherOf(this.#arrival, signal));
+    }
+  }
+
+  #advance(): FeedEvent | undefined {
+    const assembler = this.#assembler;
+    const { backlog } = assembler;
+    const least = this.#spans.resolvedTs;
+    if (least <= assembler.position) return undefined;
+    const resolvedTs = least < backlog.horizon ? least : backlog.horizon;
+    assembler.position = resolvedTs;
+    assembler.problem = "";
+    if (resolvedTs === backlog.horizon) {
+      this.#spans.disconnectAll();
+      for (const span of this.#spans.all) span.resolvedTs = resolvedTs;
+      backlog.horizon = MAX_TIMESTAMP;
+    }
+    return { type: "resolved", resolvedTs, commits: backlog.take(resolvedTs) };
+  }
+
+  /** After a timeout, the main loop tries again. */
+  async #attempt(work: (backoff: Backoff) => Promise<void>): Promise<void> {
+    const { ports } = this.#cluster;
+    const { signal, timeoutMs = Infinity } = this.#options;
+    try {
+      await work(new Backoff(ports, Math.min(CALLS_MS, timeoutMs), signal));
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
+      this.#assembler.problem = error.message.replace(/^timed out after [^:]*: /, "");
+      await ports.clock.sleep(STALL_MS / 10, signal);
+    }
+  }
+
+  /**
+   * Clears the abandoned locks of spans that lag. Those calls also find the region's real leader:
+   * a store that hangs or is cut off ends no subscription by itself.
+   */
+  async #checkStalled(backoff: Backoff): Promise<void> {
+    const cluster = this.#cluster;
+    const now = await cluster.placement.timestamp(backoff);
+    const target = composeTimestamp(Math.max(0, physicalOf(now) - STALL_MS), 0);
+    const lagging = this.#spans.all.filter(({ resolvedTs }) => resolvedTs < target);
+    for (const span of lagging.sort((a, b) => Number(a.resolvedTs - b.resolvedTs))) {
+      const { subscription, start, end } = span;
+      if (subscription === undefined) continue;
+      const { region, peer } = subscription.route;
+      try {
+        const places = cluster.keys.regionRange(span);
+        await clearLocks(
+          cluster,
+          target,
+          () => backoff,
+          places,
+          ({ key }) => inRange(key, start, end),
+        );
+      } finally {
+        const route = cluster.regions.get(cluster.keys.regionKey(start));
+        if (
+          route?.peer.id !== peer.id ||
+          route.region.regionEpoch?.version !== region.regionEpoch?.version
+        )
+          this.#spans.disconnect(subscription.connection);
+      }
+    }
+  }
+}

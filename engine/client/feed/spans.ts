@@ -1,0 +1,204 @@
+/**
+ * Keeps a range subscribed. The range is divided into spans, each with its own resolved ts and at
+ * most one subscription. A span that loses it is located again and resumes at its resolved ts.
+ */
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { type KeyRange, within } from "../../base/range.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import { type ChangeDataEvent, ChangeDataRequest } from "../../protocol/gen/cdcpb.ts";
+import type { Backoff } from "../backoff.ts";
+import type { Cluster, Located } from "../cluster.ts";
+import { ClientError } from "../errors.ts";
+import type { Answer, FeedStream } from "../ports.ts";
+import type { Route } from "../regions.ts";
+import type { FeedChange } from "./backlog.ts";
+
+/** A version whose protocol has batched resolved timestamps and a checked cluster id. */
+const PROTOCOL_VERSION = "7.5.0";
+const SPANS_PER_PASS = 256;
+const FIRST_RETRY_MS = 5;
+const MAX_RETRY_MS = 500;
+
+export interface Span extends KeyRange {
+  resolvedTs: Timestamp;
+  subscription: Subscription | undefined;
+  /** Subscriptions that have ended since `resolvedTs` last advanced. */
+  failures: number;
+  retryAtMs: number;
+}
+
+export interface Subscription {
+  readonly span: Span;
+  readonly connection: Connection;
+  readonly route: Route;
+  readonly name: string;
+  /** By key: the prewrites that await their commit or rollback. */
+  readonly prewrites: Map<Key, { readonly startTs: bigint; readonly change: FeedChange }>;
+  prewriteBytes: number;
+}
+
+/** The stream to one store. */
+export interface Connection {
+  readonly store: number;
+  readonly stream: FeedStream;
+  /** By `nameOf`. */
+  readonly subscriptions: Map<string, Subscription>;
+  /** The stream is read on only when this has been taken. */
+  received: Answer<ChangeDataEvent> | undefined;
+}
+
+export const nameOf = (requestId: bigint, region: number): string => `${requestId}/${region}`;
+
+export class Spans {
+  /** In key order. */
+  all: Span[];
+  /** By store. */
+  readonly connections: Map<number, Connection> = new Map();
+  /** The sum over all subscriptions. */
+  prewriteBytes = 0;
+  readonly #cluster: Cluster;
+  readonly #omitsOldValues: boolean;
+  readonly #onReceived: () => void;
+
+  constructor(
+    cluster: Cluster,
+    { start, end }: KeyRange,
+    from: Timestamp,
+    omitsOldValues: boolean,
+    onReceived: () => void,
+  ) {
+    this.all = [spanOf({ start, end }, from)];
+    this.#cluster = cluster;
+    this.#omitsOldValues = omitsOldValues;
+    this.#onReceived = onReceived;
+  }
+
+  get resolvedTs(): Timestamp {
+    return this.all.reduce((a, b) => (b.resolvedTs < a.resolvedTs ? b : a)).resolvedTs;
+  }
+
+  /** When `subscribe` has something to do. */
+  get retryAtMs(): number {
+    const waiting = this.all.filter(({ subscription }) => subscription === undefined);
+    return waiting.reduce((at, { retryAtMs }) => Math.min(at, retryAtMs), Infinity);
+  }
+
+  /** Subscribes some of the spans that are due. */
+  async subscribe(backoff: Backoff): Promise<void> {
+    const cluster = this.#cluster;
+    let left = SPANS_PER_PASS;
+    for (let at = 0; at < this.all.length && left > 0; at++) {
+      const { subscription, retryAtMs, start } = this.all[at]!;
+      if (subscription !== undefined || retryAtMs > cluster.ports.clock.nowMs()) continue;
+      left -= 1;
+      const located = await cluster.locate(backoff, start);
+      const address = await cluster.addressOf(backoff, located.route);
+      const clusterId = await cluster.placement.clusterId(backoff);
+      const span = this.#fit(at, located);
+      if (address === undefined) this.#retryLater(span);
+      else this.#register(span, located.route, address, clusterId);
+    }
+  }
+
+  /** The store has ended `subscription`. */
+  forget({ span, connection, name, prewriteBytes }: Subscription): void {
+    connection.subscriptions.delete(name);
+    this.prewriteBytes -= prewriteBytes;
+    span.subscription = undefined;
+    this.#retryLater(span);
+  }
+
+  disconnect(connection: Connection): void {
+    connection.stream.cancel();
+    this.connections.delete(connection.store);
+    for (const subscription of connection.subscriptions.values()) this.forget(subscription);
+  }
+
+  disconnectAll(): void {
+    for (const connection of this.connections.values()) this.disconnect(connection);
+  }
+
+  /** Takes what `connection` has received, and reads on. */
+  take(connection: Connection): Answer<ChangeDataEvent> | undefined {
+    const { received } = connection;
+    connection.received = undefined;
+    if (received?.ok === true) this.#read(connection);
+    return received;
+  }
+
+  #read(connection: Connection): void {
+    void connection.stream.receive().then((answer) => {
+      connection.received = answer;
+      this.#onReceived();
+    });
+  }
+
+  /** Makes the span at `at` as long as `located` and the spans without a subscription allow. */
+  #fit(at: number, located: Located): Span {
+    const { all } = this;
+    const first = all[at]!;
+    let { resolvedTs } = first;
+    let last = at;
+    for (; within(all[last]!, located).end !== located.end; last++) {
+      const next = all[last + 1];
+      if (next === undefined || next.subscription !== undefined) break;
+      if (next.resolvedTs < resolvedTs) ({ resolvedTs } = next);
+    }
+    const { end } = within(all[last]!, located);
+    const span = { ...first, end, resolvedTs };
+    const isWhole = end === all[last]!.end || end === EMPTY_KEY;
+    all.splice(at, last - at + 1, span, ...(isWhole ? [] : [{ ...all[last]!, start: end }]));
+    return span;
+  }
+
+  #register(span: Span, route: Route, address: string, clusterId: bigint): void {
+    const connection = this.#connect(route.peer.storeId, address);
+    const { id: regionId, regionEpoch } = route.region;
+    // After a merge, two spans can lie in one region.
+    let requestId = 1n;
+    while (connection.subscriptions.has(nameOf(requestId, regionId))) requestId += 1n;
+    const name = nameOf(requestId, regionId);
+    span.subscription = { span, connection, route, name, prewrites: new Map(), prewriteBytes: 0 };
+    connection.subscriptions.set(name, span.subscription);
+    const { start: startKey, end: endKey } = this.#cluster.keys.regionRange(span);
+    connection.stream.send(
+      ChangeDataRequest.make({
+        header: { clusterId, ticdcVersion: PROTOCOL_VERSION },
+        regionId,
+        regionEpoch,
+        checkpointTs: span.resolvedTs,
+        startKey,
+        endKey,
+        requestId,
+        complete: true,
+        omitOldValues: this.#omitsOldValues,
+      }),
+    );
+  }
+
+  #connect(store: number, address: string): Connection {
+    const known = this.connections.get(store);
+    if (known !== undefined) return known;
+    const stream = this.#cluster.ports.transport.feed?.(address);
+    if (stream === undefined) throw new ClientError("misuse", "the transport has no change feed");
+    const connection: Connection = { store, stream, subscriptions: new Map(), received: undefined };
+    this.connections.set(store, connection);
+    this.#read(connection);
+    return connection;
+  }
+
+  #retryLater(span: Span): void {
+    const pauseMs = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** span.failures);
+    span.retryAtMs = this.#cluster.ports.clock.nowMs() + pauseMs;
+    span.failures += 1;
+  }
+}
+
+const spanOf = ({ start, end }: KeyRange, resolvedTs: Timestamp): Span => ({
+  start,
+  end,
+  resolvedTs,
+  subscription: undefined,
+  failures: 0,
+  retryAtMs: Number.NEGATIVE_INFINITY,
+});

@@ -1,0 +1,174 @@
+/** `TxnClient.watch`: the change feed as an application wants it. See docs/watch.md. */
+import { keyToBytes, prefixEnd } from "../../base/bytes.ts";
+import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
+import { misuse, whole } from "../arguments.ts";
+import { Backoff, TIMEOUT_MS } from "../backoff.ts";
+import { type BytesLike, keyOf, keyText } from "../bytes.ts";
+import type { Cluster } from "../cluster.ts";
+import { ClientError } from "../errors.ts";
+import { WATCH_RULES } from "../options.ts";
+import type { Signal } from "../ports.ts";
+import type { LockResolver } from "../resolver.ts";
+import { Snapshot } from "../snapshot.ts";
+import type { GapEvent } from "./assembler.ts";
+import { followChanges } from "./consumer.ts";
+import { GcHold } from "./gc-hold.ts";
+
+/** What a watch follows, and from when. */
+export interface WatchOptions {
+  /** Only keys that begin with it; `start` and `end` narrow the range further. */
+  readonly prefix?: BytesLike;
+  /** Inclusive; without it from the first key. */
+  readonly start?: BytesLike;
+  /** Exclusive; without it to the last key. */
+  readonly end?: BytesLike;
+  /** Commits above this timestamp are delivered; by default those after the call. */
+  readonly from?: bigint | undefined;
+  /** Begins with the content of the range at `from`. */
+  readonly snapshot?: boolean;
+  /** Also delivers events without changes, so that a saved position does not age. */
+  readonly progress?: boolean;
+  /** Garbage collection is held back for this long after the watch last advanced; 1 hour. */
+  readonly holdMs?: number;
+  /** Memory for changes that are not delivered yet; 256 MiB. It must hold any one transaction. */
+  readonly bufferBytes?: number;
+  /** Fails as `timeout` if the watch cannot advance for this long. By default it keeps trying. */
+  readonly timeoutMs?: number;
+  /** An `AbortSignal`: ends the watch as `cancelled`. */
+  readonly signal?: Signal;
+}
+
+/** What was committed at one timestamp. */
+export interface WatchEvent {
+  /** As `from`, it resumes the watch behind this event. */
+  readonly commitTs: bigint;
+  /** In key order. */
+  readonly changes: readonly Change[];
+  /** Set in all pages of a snapshot but the last. A watch cannot resume behind such an event. */
+  readonly partial?: true;
+}
+
+/** What a transaction did to one key. */
+export interface Change {
+  /** As it was given, never encoded. */
+  readonly key: Uint8Array;
+  /** Undefined if the key was deleted. */
+  readonly value: Uint8Array | undefined;
+  /** Undefined if the key did not exist, and in a snapshot. */
+  readonly previous: Uint8Array | undefined;
+}
+
+type Events = AsyncGenerator<WatchEvent, void, undefined>;
+
+const HOLD_MS = 3_600_000;
+const MAX_HOLD_MS = 24 * HOLD_MS;
+const PAGE_CHANGES = 4096;
+const PAGE_BYTES = 4 << 20;
+
+/** The position is taken at once. Errors are thrown when the events are read. */
+export function watch(cluster: Cluster, resolver: LockResolver, options: WatchOptions): Events {
+  const start = startOf(cluster, options);
+  start.catch(() => undefined);
+  return eventsOf(cluster, resolver, options, start);
+}
+
+interface Start {
+  readonly range: KeyRange;
+  readonly from: Timestamp;
+}
+
+async function startOf(cluster: Cluster, options: WatchOptions): Promise<Start> {
+  cluster.options.check(options, WATCH_RULES);
+  whole("holdMs", options.holdMs ?? HOLD_MS, 0, MAX_HOLD_MS);
+  whole("bufferBytes", options.bufferBytes ?? 1, 1);
+  const prefix = keyOf(options.prefix ?? "");
+  const range = within(
+    { start: keyOf(options.start ?? ""), end: keyOf(options.end ?? "") },
+    { start: prefix, end: prefixEnd(prefix) },
+  );
+  if (isEmptyRange(range)) throw new ClientError("misuse", "the range of the watch is empty");
+  const from = options.from ?? undefined;
+  if (from !== undefined && (from <= 0n || from >= MAX_TIMESTAMP))
+    misuse("from", "a positive 64-bit bigint, such as a commitTs", from);
+  const now = await cluster.placement.timestamp(backoffOf(cluster, options));
+  if (from !== undefined && from > now)
+    misuse("from", `at most the current timestamp ${now}`, from);
+  return { range, from: Timestamp(from ?? now) };
+}
+
+const backoffOf = ({ ports }: Cluster, { timeoutMs, signal }: WatchOptions): Backoff =>
+  new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
+
+async function* eventsOf(
+  cluster: Cluster,
+  resolver: LockResolver,
+  options: WatchOptions,
+  start: Promise<Start>,
+): Events {
+  const { range, from } = await start;
+  const { signal } = options;
+  const hold = new GcHold(cluster, options.holdMs ?? HOLD_MS, signal ?? undefined);
+  const running = new Backoff(cluster.ports, Infinity, signal);
+  try {
+    await hold.moveTo(from);
+    const { transaction } = await cluster.placement.safePoints(backoffOf(cluster, options));
+    if (from < transaction)
+      throw new ClientError(
+        "expired",
+        `position ${from} is below the GC safe point ${transaction}`,
+      );
+    const snapshot = new Snapshot(cluster, resolver, from, {});
+    for await (const page of options.snapshot === true ? pagesOf(snapshot, range, options) : []) {
+      yield page;
+      await hold.moveTo(from);
+    }
+    const feed = followChanges(cluster, {
+      ...range,
+      from,
+      previous: true,
+      signal: signal ?? undefined,
+      bufferBytes: options.bufferBytes ?? undefined,
+      timeoutMs: options.timeoutMs ?? undefined,
+    });
+    let position = from;
+    for await (const event of feed) {
+      if (event.type === "gap") throw gapError(event, position);
+      for (const { commitTs, changes } of event.commits) {
+        running.check();
+        yield { commitTs, changes: changes.map((one) => ({ ...one, key: keyToBytes(one.key) })) };
+        if (hold.isDue) await hold.moveTo(commitTs);
+      }
+      position = event.resolvedTs;
+      if (options.progress === true && event.commits.at(-1)?.commitTs !== position)
+        yield { commitTs: position, changes: [] };
+      await hold.moveTo(position);
+    }
+  } finally {
+    await hold.release();
+  }
+}
+
+async function* pagesOf(snapshot: Snapshot, range: KeyRange, options: WatchOptions): Events {
+  const commitTs = snapshot.timestamp;
+  const { timeoutMs = TIMEOUT_MS, signal } = options;
+  const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end) };
+  let changes: Change[] = [];
+  let bytes = 0;
+  for await (const pair of snapshot.scan({ ...bounds, timeoutMs, ...(signal && { signal }) })) {
+    if (changes.length === PAGE_CHANGES || bytes >= PAGE_BYTES) {
+      yield { commitTs, changes, partial: true };
+      [changes, bytes] = [[], 0];
+    }
+    changes.push({ ...pair, previous: undefined });
+    bytes += pair.key.length + pair.value.length;
+  }
+  yield { commitTs, changes };
+}
+
+function gapError({ start, end, cause }: GapEvent, position: Timestamp): ClientError {
+  const keys = `keys from "${keyText(start)}" to ${end === "" ? "the end" : `"${keyText(end)}"`}`;
+  const how = cause === "ingestion" ? "ingested" : "removed by a range deletion";
+  const text = `${keys} were ${how} after position ${position}, which a watch cannot follow`;
+  return new ClientError("gap", `${text}: watch again with a snapshot`);
+}

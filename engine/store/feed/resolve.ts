@@ -1,0 +1,94 @@
+/**
+ * The resolved timestamps of subscriptions, by the argument of `concurrency/resolved-ts.ts`. Unlike
+ * those of stale reads they scan no data: a subscription tracks the locks of its range.
+ */
+import * as idMap from "../../base/id-map.ts";
+import type { RegionId } from "../../base/ids.ts";
+import { composeTimestamp, type Timestamp } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
+import { boundInMemory } from "../../concurrency/resolved-ts.ts";
+import type { TsoResponse } from "../../protocol/gen/pdpb.ts";
+import { committed } from "../../raft/query.ts";
+import { isMergeSource } from "../../region/merge/state.ts";
+import type { Replica } from "../../region/replica.ts";
+import { isHibernating } from "../../region/wake.ts";
+import { isPolled, pollFollowers } from "../hibernation/polls.ts";
+import { isPdCallPending } from "../pd/calls.ts";
+import { hasLease } from "../resolved-ts/rounds.ts";
+import { raiseMaxTs } from "../timestamps/max-ts.ts";
+import { requestTimestamp } from "../timestamps/oracle.ts";
+import { Rows } from "./rows.ts";
+import type { Subscription } from "./state.ts";
+import { checkSubscriptions, setSubscription } from "./subscriptions.ts";
+import { type FeedTurn, setFeeds } from "./turn.ts";
+
+const REGIONS_PER_TICK = 1024;
+
+export function tickRound(turn: FeedTurn): void {
+  const { round, count } = turn.feeds;
+  const { monotonicMs } = turn.now;
+  if (round.next !== undefined) return continueRound(turn, round.next);
+  if (count === 0 || monotonicMs - round.askedAt < turn.settings.feed.resolveMs) return;
+  if (turn.pd.registration.type !== "joined") return;
+  if (isPdCallPending(turn, { type: "feed_timestamp" })) return;
+  setFeeds(turn, { round: { ...round, askedAt: monotonicMs } });
+  return requestTimestamp(turn, { type: "feed_timestamp" });
+}
+
+/** `response` is undefined if the call failed. */
+export function onFeedTimestamp(turn: FeedTurn, response: TsoResponse | undefined): void {
+  const drawn = response?.timestamp;
+  if (drawn === undefined) return;
+  const ts = composeTimestamp(drawn.physical, drawn.logical);
+  raiseMaxTs(turn, ts);
+  setFeeds(turn, { round: { ...turn.feeds.round, ts } });
+  continueRound(turn, 0);
+}
+
+/** A lease confirms leadership at once. Hibernating leaders have none, and ask their followers. */
+function continueRound(turn: FeedTurn, from: number): void {
+  const { round, subscriptions } = turn.feeds;
+  const hibernating: Replica[] = [];
+  let visits = 0;
+  const next = idMap.findId(subscriptions, from, ([first]) => {
+    if (visits++ === REGIONS_PER_TICK) return true;
+    const { region } = first as Subscription;
+    if (checkSubscriptions(turn, region).length === 0) return false;
+    const replica = turn.replicas.get(region) as Replica;
+    if (hasLease(turn, replica)) turn.events.push({ type: "confirmed", region, ts: round.ts });
+    else if (isHibernating(turn, replica) && !isPolled(turn, replica)) hibernating.push(replica);
+    return false;
+  });
+  setFeeds(turn, { round: { ...round, next } });
+  pollFollowers(turn, hibernating, round.ts);
+}
+
+/** The region had no later leader when `ts` was drawn. */
+export function onLeadershipConfirmed(turn: FeedTurn, region: RegionId, ts: Timestamp): void {
+  const replica = turn.replicas.get(region);
+  // The target of a merge may already commit to the source's keys. A flashback locks only one key.
+  if (replica === undefined || isMergeSource(replica) || replica.region.isInFlashback) return;
+  const index = committed(replica.raft);
+  for (const subscription of checkSubscriptions(turn, region)) {
+    const bound = boundInMemory(turn.timestamps.concurrency, subscription.range, ts);
+    setSubscription(turn, { ...subscription, confirmed: { index, ts: bound } });
+  }
+}
+
+/** Queues a resolved ts behind the rows that it covers. All events must have been handled. */
+export function resolveIfReady(turn: FeedTurn, subscription: Subscription): void {
+  const { confirmed, scanFrom, locks, region, request, resolvedTs } = subscription;
+  if (confirmed === undefined || scanFrom !== undefined) return;
+  const replica = turn.replicas.get(region);
+  if (replica === undefined || replica.applied < confirmed.index) return;
+  let { ts } = confirmed;
+  for (const [, { bound }] of tree.entries(locks)) if (bound < ts) ts = bound;
+  if (ts <= resolvedTs) return setSubscription(turn, { ...subscription, confirmed: undefined });
+  const rows = new Rows(subscription);
+  // As late as possible, so that a gap just before the checkpoint has got its timestamp.
+  if (resolvedTs === request.checkpointTs)
+    rows.gaps(replica.region.feedGaps.filter((gap) => gap.ts === 0n || gap.ts > resolvedTs));
+  rows.resolved(ts);
+  setSubscription(turn, { ...rows.done(), resolvedTs: ts, confirmed: undefined });
+  return setFeeds(turn, { isUrgent: true });
+}

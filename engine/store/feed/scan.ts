@@ -1,0 +1,73 @@
+/**
+ * The incremental scan: the locks of a subscription's range, and its commits above the checkpoint.
+ * It holds no snapshot, so a slow client pins no tables. Each slice reads the current data, and the
+ * keys that it has passed get live rows from then on.
+ */
+import type { Key } from "../../base/bytes.ts";
+import { isEmptyRange } from "../../base/range.ts";
+import { keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
+import { scanLocks } from "../../mvcc/read/locks.ts";
+import { MvccReader } from "../../mvcc/read/reader.ts";
+import type { Lock } from "../../mvcc/record/lock.ts";
+import { isChange, type Write } from "../../mvcc/record/write.ts";
+import type { Error as FeedError } from "../../protocol/gen/cdcpb.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
+import { ReadBudget } from "../../storage/read-budget.ts";
+import { chargeWork } from "../reads/work.ts";
+import { damageErrorOf, gcErrorOf } from "./errors.ts";
+import { Rows } from "./rows.ts";
+import type { Subscription } from "./state.ts";
+import type { FeedTurn } from "./turn.ts";
+
+export type Scanned =
+  | { readonly ok: true; readonly subscription: Subscription }
+  | { readonly ok: false; readonly error: FeedError };
+
+/** Queues the rows of one slice from the stored key `from` on. */
+export function scanSlice(turn: FeedTurn, subscription: Subscription, from: Key): Scanned {
+  const { range, request, region } = subscription;
+  const collected = gcErrorOf(turn, range, request.checkpointTs);
+  if (collected !== undefined) return { ok: false, error: collected };
+  const rows = new Rows(subscription, true);
+
+  const locks = readerOf(turn, "lock");
+  const found: [Key, Lock, Uint8Array | undefined][] = [];
+  const rest = { start: from, end: range.end };
+  for (const { key, lock } of isEmptyRange(rest) ? [] : scanLocks(locks.reader, rest, () => true))
+    found.push([key, lock, valueOf(locks.reader, key, lock)]);
+
+  const writes = readerOf(turn, "write");
+  const upper = locks.budget.stoppedAt ?? range.end;
+  const cursor = writes.reader.view.cursor("write", { lower: from, upper });
+  for (cursor.seek(from); cursor.valid; cursor.next()) {
+    const commitTs = timestampOfVersion(cursor.key);
+    if (commitTs === undefined || commitTs <= request.checkpointTs) continue;
+    const key = keyOfVersion(cursor.key);
+    const write = writes.reader.writeOf(cursor.key, new Uint8Array(cursor.value));
+    if (write !== undefined && isChange(write))
+      rows.committed(key, commitTs, write, valueOf(writes.reader, key, write));
+  }
+
+  chargeWork(turn, "resumedReads", locks.budget.used + writes.budget.used);
+  const error = damageErrorOf(turn, region, locks.reader.damage ?? writes.reader.damage);
+  if (error !== undefined) return { ok: false, error };
+  const scanFrom = writes.budget.stoppedAt ?? locks.budget.stoppedAt;
+  for (const [key, lock, value] of found)
+    if (scanFrom === undefined || key < scanFrom) rows.lock(key, lock, value);
+  if (scanFrom === undefined) rows.initialized();
+  return { ok: true, subscription: { ...rows.done(), scanFrom } };
+}
+
+function readerOf(
+  turn: FeedTurn,
+  cf: "lock" | "write",
+): { readonly reader: MvccReader; readonly budget: ReadBudget } {
+  const budget = new ReadBudget(turn.work.config.sliceWork, cf);
+  return { reader: new MvccReader(stackView(turn.data.current(), turn.tables, budget)), budget };
+}
+
+/** A copy, because later reads may reuse the block that a value lies in. */
+function valueOf(reader: MvccReader, key: Key, record: Lock | Write): Uint8Array | undefined {
+  const value = record.type === "put" ? reader.value(key, record) : undefined;
+  return value && new Uint8Array(value);
+}

@@ -1,0 +1,195 @@
+/**
+ * Sends one message on each writable stream, within the read budget of a step. Scans and old values
+ * are read only here, so they advance at the pace of the client.
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import * as idMap from "../../base/id-map.ts";
+import type { Ticket } from "../../base/ids.ts";
+import { itemsOf, queueOf } from "../../base/queue.ts";
+import { MvccReader } from "../../mvcc/read/reader.ts";
+import { ChangeDataEvent, Event, Event_Row } from "../../protocol/gen/cdcpb.ts";
+import { sendStream } from "../../protocol/stream.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
+import { ReadBudget } from "../../storage/read-budget.ts";
+import { chargeWork } from "../reads/work.ts";
+import { damageErrorOf, gcErrorOf } from "./errors.ts";
+import { handleFeedEvents } from "./live.ts";
+import { resolveIfReady } from "./resolve.ts";
+import { scanSlice } from "./scan.ts";
+import { bytesOfRow, type FeedStream, type OldValueRead } from "./state.ts";
+import type { Resolved, Subscription, SubscriptionRef } from "./state.ts";
+import { checkSubscription, endSubscription, enforceQuota } from "./subscriptions.ts";
+import { findSubscription, setStream, setSubscription, streamOf } from "./subscriptions.ts";
+import { type FeedTurn, setFeeds } from "./turn.ts";
+
+const MAX_ERRORS_PER_MESSAGE = 4096;
+/** The slowest regions share a resolved ts. Each further group is four times as large. */
+const FIRST_GROUP = 8;
+
+/** One message as it is put together. */
+interface Message {
+  readonly events: Event[];
+  /** They follow in messages of their own. */
+  readonly resolved: Resolved[];
+}
+
+export function serveFeeds(turn: FeedTurn): void {
+  handleFeedEvents(turn);
+  const { streams, isUrgent, served } = turn.feeds;
+  if (!isUrgent && (streams.size === 0 || !turn.work.resumes)) return;
+  const limit = turn.work.resumedReads + turn.work.config.resumeWork;
+  const due = idMap.values(streams).filter(canSend);
+  const tickets = due.map(({ ticket }) => ticket);
+  const inTurn = [...tickets.filter((t) => t > served), ...tickets.filter((t) => t <= served)];
+  for (const ticket of inTurn) {
+    if (turn.work.resumedReads >= limit) break;
+    if (!sendResolved(turn, ticket)) sendEvents(turn, ticket, limit);
+    setFeeds(turn, { served: ticket });
+  }
+  enforceQuota(turn);
+  setFeeds(turn, { isUrgent: idMap.findId(turn.feeds.streams, 0, canSend) !== undefined });
+}
+
+export const canSend = ({ blockedAt, resolved, errors, ready }: FeedStream): boolean =>
+  blockedAt === undefined && resolved.length + errors.length + ready.length > 0;
+
+function send(turn: FeedTurn, stream: FeedStream, fields: Partial<ChangeDataEvent>): void {
+  const reply = { method: stream.method, response: ChangeDataEvent.make(fields) };
+  turn.effects.push(sendStream(stream.ticket, reply));
+  setStream(turn, { ...stream, blockedAt: turn.now.monotonicMs });
+}
+
+/** False if the stream has no group of resolved timestamps. */
+function sendResolved(turn: FeedTurn, ticket: Ticket): boolean {
+  const [group, ...resolved] = streamOf(turn, ticket).resolved;
+  if (group === undefined) return false;
+  const stream = { ...streamOf(turn, ticket), resolved };
+  const members = group.filter((member) => findSubscription(turn, member) !== undefined);
+  const [slowest] = members;
+  if (slowest === undefined) setStream(turn, stream);
+  else {
+    const requestId = stream.method === "EventFeedV2" ? slowest.requestId : 0n;
+    const regions = members.map(({ region }) => region);
+    send(turn, stream, { resolvedTs: { regions, ts: slowest.ts, requestId } });
+  }
+  return true;
+}
+
+/** Subscriptions take turns until the read work of the step reaches `limit`. */
+function sendEvents(turn: FeedTurn, ticket: Ticket, limit: number): void {
+  const before = streamOf(turn, ticket);
+  const errors = itemsOf(before.errors);
+  const message: Message = { events: errors.slice(0, MAX_ERRORS_PER_MESSAGE), resolved: [] };
+  const laterErrors = errors.slice(MAX_ERRORS_PER_MESSAGE);
+  const ready = itemsOf(before.ready);
+  setStream(turn, { ...before, errors: queueOf(laterErrors), ready: queueOf() });
+  let at = 0;
+  // An error must precede the rows of a later subscription with the same ids.
+  while (at < ready.length && laterErrors.length === 0 && turn.work.resumedReads < limit)
+    if (takeTurn(turn, ready[at]!, message, limit)) at += 1;
+  const after = streamOf(turn, ticket);
+  const stream = {
+    ...after,
+    resolved: groupsOf(message.resolved),
+    ready: queueOf([...ready.slice(at), ...itemsOf(after.ready)]),
+  };
+  if (message.events.length === 0) setStream(turn, stream);
+  else send(turn, stream, { events: message.events });
+}
+
+/**
+ * Sends what is queued, and then scans one slice. False if the subscription keeps its turn, as it
+ * does until the rows of that slice are sent.
+ */
+function takeTurn(turn: FeedTurn, ref: SubscriptionRef, message: Message, limit: number): boolean {
+  const found = findSubscription(turn, ref);
+  if (found === undefined || !checkSubscription(turn, found)) return true;
+  if (found.queue.length > 0) takeItems(turn, found, message, limit);
+  if (!hasScanRows(found)) continueScan(turn, ref);
+  const rest = findSubscription(turn, ref);
+  if (rest !== undefined && hasScanRows(rest)) return false;
+  if (rest !== undefined) setSubscription(turn, { ...rest, isListed: false });
+  return true;
+}
+
+const hasScanRows = ({ queue }: Subscription): boolean => itemsOf(queue)[0]?.bytes === 0;
+
+/** Moves items of `given` into `message`. */
+function takeItems(turn: FeedTurn, given: Subscription, message: Message, limit: number): void {
+  const { region, id, request } = given;
+  const { requestId } = request;
+  const { batchesResolvedTs } = streamOf(turn, given.stream);
+  const items = itemsOf(given.queue);
+  const entries: Event_Row[] = [];
+  const budget = new ReadBudget(limit - turn.work.resumedReads, undefined, given.skipped);
+  const reader = new MvccReader(stackView(turn.data.current(), turn.tables, budget));
+  let { bytes } = given;
+  let resolved: Resolved | undefined;
+  let oldest: bigint | undefined;
+  let at = 0;
+  for (; at < items.length && !budget.isExhausted; at++) {
+    const item = items[at]!;
+    if (item.type === "resolved") resolved = { region, id, requestId, ts: item.ts };
+    else if (item.oldValue === undefined) entries.push(item.row);
+    else {
+      const row = withOldValue(reader, item.row, item.oldValue);
+      if (budget.interrupted) break;
+      if (oldest === undefined || item.oldValue.bound < oldest) oldest = item.oldValue.bound;
+      entries.push(row);
+    }
+    bytes -= item.bytes;
+    if (item.type === "row") budget.used += bytesOfRow(item.row);
+  }
+  chargeWork(turn, "resumedReads", budget.used);
+  const error =
+    damageErrorOf(turn, region, reader.damage) ??
+    (oldest === undefined ? undefined : gcErrorOf(turn, given.range, oldest));
+  if (error !== undefined) return endSubscription(turn, given, error);
+
+  const eventOf = (event: Event["event"]): Event =>
+    Event.make({ regionId: region, requestId, event });
+  if (entries.length > 0) message.events.push(eventOf({ case: "entries", value: { entries } }));
+  if (resolved !== undefined && batchesResolvedTs) message.resolved.push(resolved);
+  else if (resolved !== undefined)
+    message.events.push(eventOf({ case: "resolvedTs", value: resolved.ts }));
+  const queue = queueOf(items.slice(at));
+  const skipped = budget.interrupted ? budget.skipped : undefined;
+  return setSubscription(turn, { ...given, queue, bytes, skipped });
+}
+
+function continueScan(turn: FeedTurn, ref: SubscriptionRef): void {
+  const subscription = findSubscription(turn, ref);
+  if (subscription?.scanFrom === undefined || subscription.queue.length > 0) return;
+  const scanned = scanSlice(turn, subscription, subscription.scanFrom);
+  if (!scanned.ok) return endSubscription(turn, subscription, scanned.error);
+  setSubscription(turn, scanned.subscription);
+  return resolveIfReady(turn, findSubscription(turn, subscription) as Subscription);
+}
+
+function withOldValue(reader: MvccReader, row: Event_Row, read: OldValueRead): Event_Row {
+  const version = reader.versions(read.key).visibleAt(read.readTs, read.readTs);
+  const value = version && reader.value(read.key, version.write);
+  if (value === undefined) return row;
+  const isOldValueEmpty = value.length === 0;
+  const oldValue = isOldValueEmpty ? EMPTY_BYTES : new Uint8Array(value);
+  return Event_Row.make({ ...row, oldValue, isOldValueEmpty });
+}
+
+/** Groups of one request id, each with its least timestamp first. */
+function groupsOf(resolved: readonly Resolved[]): readonly (readonly Resolved[])[] {
+  const groups: Resolved[][] = [];
+  let room = FIRST_GROUP;
+  for (const member of resolved.toSorted((a, b) =>
+    Number(a.requestId - b.requestId || a.ts - b.ts),
+  )) {
+    const group = groups.at(-1);
+    const isSameRequest = group?.[0]?.requestId === member.requestId;
+    if (group !== undefined && isSameRequest && (group.length < room || group[0]?.ts === member.ts))
+      group.push(member);
+    else {
+      room = isSameRequest ? 4 * room : FIRST_GROUP;
+      groups.push([member]);
+    }
+  }
+  return groups;
+}

@@ -1,0 +1,131 @@
+/** The state of the change feed (docs/design/032-change-feed.md). None of it is durable. */
+import type { Key } from "../../base/bytes.ts";
+import * as idMap from "../../base/id-map.ts";
+import type { IdMap } from "../../base/id-map.ts";
+import type { LogIndex, RegionId, Term, Ticket } from "../../base/ids.ts";
+import type { Queue } from "../../base/queue.ts";
+import type { KeyRange } from "../../base/range.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import type { Tree } from "../../base/tree.ts";
+import type { ChangeDataRequest, Event, Event_Row } from "../../protocol/gen/cdcpb.ts";
+import type { FeedCall } from "../../protocol/services.ts";
+import type { TombstoneRuns } from "../../storage/read-budget.ts";
+
+export interface Feeds {
+  /** By ticket. */
+  readonly streams: IdMap<FeedStream>;
+  /** By region; no list is empty. */
+  readonly subscriptions: IdMap<readonly Subscription[]>;
+  /** Sums over all subscriptions. */
+  readonly count: number;
+  readonly scans: number;
+  readonly bytes: number;
+  /** True if a stream has something that does not wait for the next tick, as live rows do. */
+  readonly isUrgent: boolean;
+  /** The stream that was served last. */
+  readonly served: Ticket;
+  readonly round: Round;
+}
+
+/** Resolves one timestamp in all subscribed regions. */
+export interface Round {
+  /** Monotonic time. */
+  readonly askedAt: number;
+  readonly ts: Timestamp;
+  /** The region id at which the next tick continues; undefined when all are visited. */
+  readonly next: number | undefined;
+}
+
+export interface FeedStream {
+  readonly ticket: Ticket;
+  readonly method: FeedCall["method"];
+  /** From the version in its first request. */
+  readonly batchesResolvedTs: boolean;
+  readonly checksClusterId: boolean;
+  /** Monotonic time of the message that the client has not accepted yet. */
+  readonly blockedAt: number | undefined;
+  /** What is sent next, in this order. */
+  readonly resolved: readonly (readonly Resolved[])[];
+  readonly errors: Queue<Event>;
+  readonly ready: Queue<SubscriptionRef>;
+}
+
+export interface SubscriptionRef {
+  readonly region: RegionId;
+  /** Differs among registrations that the client names alike. */
+  readonly id: Ticket;
+}
+
+export interface Resolved extends SubscriptionRef {
+  readonly requestId: bigint;
+  readonly ts: Timestamp;
+}
+
+export interface Subscription extends SubscriptionRef {
+  readonly stream: Ticket;
+  readonly request: ChangeDataRequest;
+  /** It lasts while the replica leads in this term. */
+  readonly term: Term;
+  /** Encoded keys within the region. */
+  readonly range: KeyRange;
+  /**
+   * The stored key at which the incremental scan continues; undefined after its end. Keys below it
+   * get live rows. The scan will see what happens to the others.
+   */
+  readonly scanFrom: Key | undefined;
+  /** By encoded key: the locks that were sent as `PREWRITE` and have not ended. */
+  readonly locks: Tree<TrackedLock>;
+  readonly queue: Queue<Item>;
+  /** The memory of `locks` and `queue`. */
+  readonly bytes: number;
+  /** True while it is in the `ready` queue of its stream. */
+  readonly isListed: boolean;
+  /** Of an interrupted read of the first item's old value. */
+  readonly skipped: TombstoneRuns | undefined;
+  /** The last one that was queued, or the checkpoint. */
+  readonly resolvedTs: Timestamp;
+  /** Once `index` is applied, only tracked locks can still commit at or below `ts`. */
+  readonly confirmed: { readonly index: LogIndex; readonly ts: Timestamp } | undefined;
+}
+
+export interface TrackedLock {
+  readonly startTs: Timestamp;
+  /** It commits above this. */
+  readonly bound: Timestamp;
+}
+
+/** `bytes` count towards the quota. */
+export type Item = { readonly bytes: number } & (
+  | { readonly type: "row"; readonly row: Event_Row; readonly oldValue: OldValueRead | undefined }
+  | { readonly type: "resolved"; readonly ts: Timestamp }
+);
+
+/** Old values are read when their rows are sent. */
+export interface OldValueRead {
+  /** Encoded. */
+  readonly key: Key;
+  readonly readTs: Timestamp;
+  /** The row commits above it, so a GC safe point up to it has left the old value. */
+  readonly bound: Timestamp;
+}
+
+export const NO_FEEDS: Feeds = {
+  streams: idMap.empty(),
+  subscriptions: idMap.empty(),
+  count: 0,
+  scans: 0,
+  bytes: 0,
+  isUrgent: false,
+  served: 0 as Ticket,
+  round: { askedAt: Number.NEGATIVE_INFINITY, ts: ZERO_TIMESTAMP, next: undefined },
+};
+
+/** Estimates of the heap that objects take besides their keys and values. */
+export const RESOLVED_BYTES = 64;
+const ROW_BYTES = 512;
+const LOCK_BYTES = 160;
+
+export const bytesOfRow = ({ key, value }: Event_Row): number =>
+  ROW_BYTES + 2 * key.length + value.length;
+
+export const bytesOfLock = (key: Key): number => LOCK_BYTES + key.length;

@@ -1,0 +1,25 @@
+/** The part of a step that is visible to the change feed. */
+import type { Uses } from "../context.ts";
+import type { HibernationTurn } from "../hibernation/turn.ts";
+import type { ReadsTurn } from "../reads/turn.ts";
+import type { Feeds } from "./state.ts";
+
+export interface FeedTurn extends Uses<HibernationTurn & ReadsTurn> {
+  feeds: Feeds;
+  /** How many of the step's events the feed has handled. */
+  feedEventCount: number;
+}
+
+export function setFeeds(turn: FeedTurn, change: Partial<Feeds>): void {
+  const { feeds } = turn;
+  turn.feeds = {
+    streams: change.streams ?? feeds.streams,
+    subscriptions: change.subscriptions ?? feeds.subscriptions,
+    count: change.count ?? feeds.count,
+    scans: change.scans ?? feeds.scans,
+    bytes: change.bytes ?? feeds.bytes,
+    isUrgent: change.isUrgent ?? feeds.isUrgent,
+    served: change.served ?? feeds.served,
+    round: change.round ?? feeds.round,
+  };
+}

@@ -1,0 +1,112 @@
+/**
+ * Checks the messages of a change feed stream as its client receives them, by the rules in
+ * docs/design/032-change-feed.md. It shares no code with the client library's consumer.
+ */
+import { escaped, inRange, type Key } from "../../engine/base/bytes.ts";
+import type { FeedChange } from "../../engine/client/feed/consumer.ts";
+import type { FeedStream } from "../../engine/client/ports.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import type { ChangeDataEvent, Event_Row } from "../../engine/protocol/gen/cdcpb.ts";
+import { Event_LogType, Event_Row_OpType } from "../../engine/protocol/gen/cdcpb.ts";
+import type { World } from "../model.ts";
+import { deliver, type Delivery, type FeedChecker, feedViolated } from "./feed.ts";
+
+const { PREWRITE, COMMIT, ROLLBACK, COMMITTED, INITIALIZED } = Event_LogType;
+
+/** Mutable. */
+interface Subscription {
+  readonly delivery: Delivery;
+  isInitialized: boolean;
+  readonly prewrites: Map<Key, Event_Row>;
+}
+
+type Problem = [rule: number, text: string] | undefined;
+
+export function checkedStream(
+  world: World,
+  checker: FeedChecker,
+  client: string,
+  stream: FeedStream,
+): FeedStream {
+  const subscriptions = new Map<string, Subscription>();
+  return {
+    send(request) {
+      const { requestId, regionId, startKey: start, endKey: end, checkpointTs: from } = request;
+      const delivery: Delivery = {
+        client,
+        what: `the subscription of ${client} to region ${regionId} from ${from}`,
+        range: { start, end },
+        from,
+        resolvedTs: from,
+        changes: new Map(),
+        startedUs: undefined,
+      };
+      checker.deliveries.push(delivery);
+      const subscription = { delivery, isInitialized: false, prewrites: new Map() };
+      subscriptions.set(`${requestId}/${regionId}`, subscription);
+      stream.send(request);
+    },
+    async receive() {
+      const answer = await stream.receive();
+      const problem = answer.ok ? onMessage(subscriptions, answer.reply) : undefined;
+      if (problem !== undefined) feedViolated(world, client, ...problem);
+      return answer;
+    },
+    cancel: () => stream.cancel(),
+  };
+}
+
+function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Problem {
+  for (const { requestId, regionId, event } of message.events) {
+    const subscription = all.get(`${requestId}/${regionId}`);
+    if (subscription === undefined) return [6, `an event of region ${regionId} follows its error`];
+    if (event?.case === "error") all.delete(`${requestId}/${regionId}`);
+    for (const row of event?.case === "entries" ? event.value.entries : []) {
+      const problem = onRow(subscription, row);
+      if (problem !== undefined) return [problem[0], `${subscription.delivery.what} ${problem[1]}`];
+    }
+  }
+  const { regions = [], requestId, ts = 0n } = message.resolvedTs ?? {};
+  for (const region of regions) {
+    const subscription = all.get(`${requestId}/${region}`);
+    if (subscription === undefined)
+      return [6, `a resolved ts of region ${region} follows its error`];
+    const { delivery, isInitialized } = subscription;
+    if (!isInitialized) return [5, `${delivery.what} is resolved before it is initialized`];
+    if (ts > delivery.resolvedTs) delivery.resolvedTs = ts;
+  }
+  return undefined;
+}
+
+function onRow(subscription: Subscription, row: Event_Row): Problem {
+  const { delivery, prewrites } = subscription;
+  const { type, key, startTs, commitTs } = row;
+  if (row.gap !== undefined) return undefined;
+  if (type === INITIALIZED) {
+    if (subscription.isInitialized) return [5, "is initialized twice"];
+    subscription.isInitialized = true;
+    return undefined;
+  }
+  const what = `"${escaped(key)}" of transaction ${startTs}`;
+  if (!inRange(encodeKey(key), delivery.range.start, delivery.range.end))
+    return [6, `has a row outside its range: ${what}`];
+  const open = prewrites.get(key);
+  if (open !== undefined && open.startTs !== startTs && (type === PREWRITE || type === COMMIT))
+    return [8, `never ends the prewrite of ${open.startTs} before ${what}`];
+  if (type === PREWRITE) prewrites.set(key, row);
+  else if (type !== COMMITTED && open?.startTs === startTs) prewrites.delete(key);
+  if (type === PREWRITE || type === ROLLBACK) return undefined;
+  const source = type === COMMITTED ? row : open;
+  if (source === undefined) return [2, `commits ${what} without its prewrite`];
+  if (type === COMMIT && commitTs <= delivery.from) return undefined;
+  if (commitTs <= delivery.resolvedTs)
+    return [1, `commits ${what} at ${commitTs}, after it has resolved ${delivery.resolvedTs}`];
+  deliver(delivery, commitTs, changeOf(source));
+  return undefined;
+}
+
+const changeOf = ({ key, opType, value, oldValue, isOldValueEmpty }: Event_Row): FeedChange => ({
+  key,
+  value: opType === Event_Row_OpType.PUT ? value : undefined,
+  previous: oldValue.length === 0 && !isOldValueEmpty ? undefined : oldValue,
+});

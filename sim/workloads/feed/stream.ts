@@ -1,0 +1,44 @@
+/** The client library's change feed stream over the simulated network. */
+import { FeedInbox } from "../../../engine/client/feed/inbox.ts";
+import type { FeedStream } from "../../../engine/client/ports.ts";
+import type { FeedCall, FeedReply } from "../../../engine/protocol/services.ts";
+import { CANCELLED, UNAVAILABLE } from "../../../engine/protocol/status.ts";
+import type { Machine, World } from "../../model.ts";
+import { type ClientStream, openStream } from "../../streams.ts";
+
+/** `whenRunning` resolves when the client is neither paused nor gone. */
+export function simulatedFeed(
+  world: World,
+  node: number,
+  store: Machine | undefined,
+  whenRunning: () => Promise<void>,
+): FeedStream {
+  const inbox = new FeedInbox();
+  let stream: ClientStream<FeedCall> | undefined;
+  if (store === undefined) inbox.end({ code: UNAVAILABLE, message: "no such host" });
+  return {
+    send(request) {
+      const call: FeedCall = { method: "EventFeedV2", request };
+      if (stream !== undefined || store === undefined) return stream?.send(call);
+      stream = openStream<FeedCall, FeedReply>(world, node, store, call, {
+        message({ response }, consumed) {
+          world.stirred = true;
+          inbox.push(response, consumed);
+        },
+        ended(code, message) {
+          world.stirred = true;
+          inbox.end({ code, message });
+        },
+      });
+    },
+    async receive() {
+      const answer = await inbox.receive();
+      await whenRunning();
+      return answer;
+    },
+    cancel() {
+      stream?.cancel();
+      inbox.end({ code: CANCELLED, message: "cancelled" });
+    },
+  };
+}

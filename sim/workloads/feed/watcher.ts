@@ -1,0 +1,186 @@
+/**
+ * An application that keeps a copy of a range by `client.watch`. It is slow at times, stops and
+ * resumes, and begins again with a snapshot when it must. It runs until `stop`, also after the
+ * faults.
+ */
+import { escaped, Key, keyFromBytes, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
+import type { ClientError } from "../../../engine/client/errors.ts";
+import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
+import { Ending } from "../../../engine/client/signals.ts";
+import { encodeBound } from "../../../engine/mvcc/keys.ts";
+import { checkedStream } from "../../checkers/feed-streams.ts";
+import { deliver, type Delivery, type FeedChecker } from "../../checkers/feed.ts";
+import { feedViolated, isInGap, isSame } from "../../checkers/feed.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
+import type { Client, World } from "../../model.ts";
+import { between, chance, pick, type Random } from "../../random.ts";
+import { asyncClient } from "../async-client.ts";
+import { countOutcome } from "../history.ts";
+import { failureOf, type Library, libraryOf, PATIENCE } from "../library.ts";
+import { DELETED_PREFIX, WRITTEN_PREFIX } from "./writer.ts";
+
+const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
+const prefixRange = (prefix: string): KeyRange => ({
+  start: Key(prefix),
+  end: prefixEnd(Key(prefix)),
+});
+
+const RANGES: readonly KeyRange[] = [
+  prefixRange(""),
+  prefixRange(WRITTEN_PREFIX),
+  prefixRange(DELETED_PREFIX),
+  { start: Key(WRITTEN_PREFIX), end: Key("") },
+  { start: Key(`${WRITTEN_PREFIX}3`), end: Key("") },
+  { start: Key(""), end: Key(DELETED_PREFIX) },
+];
+
+/** Mutable: a snapshot and what watches have added to it. */
+interface Copy {
+  readonly range: KeyRange;
+  readonly pairs: Map<Key, Uint8Array>;
+  readonly delivery: Delivery;
+  hasSnapshot: boolean;
+}
+
+export class Watcher {
+  readonly client: Client;
+  library: Library | undefined;
+  hasStopped = false;
+  readonly #world: World;
+  readonly #checker: FeedChecker;
+  readonly #name: string;
+  readonly #random: Random;
+  #copy: Copy | undefined;
+  #session = new Ending();
+  #isStopping = false;
+  #bufferBytes: number;
+
+  constructor(world: World, node: number, name: string, checker: FeedChecker) {
+    this.#world = world;
+    this.#checker = checker;
+    this.#name = name;
+    this.#random = seededDraws(world.decisions, `client/${name}/watch`);
+    this.#bufferBytes = pick(this.#random, [4000, 1 << 28]);
+    // Convergence does not wait for it.
+    this.client = Object.assign(
+      asyncClient(world, node, name, (ports) => this.#live(ports)),
+      { isIdle: () => true },
+    );
+  }
+
+  get position(): bigint {
+    return this.#copy?.hasSnapshot === true ? this.#copy.delivery.resolvedTs : 0n;
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+    this.#session.abort();
+    this.#world.stirred = true;
+  }
+
+  async #live(ports: Ports): Promise<void> {
+    const { transport, clock } = ports;
+    const feed: Ports["transport"]["feed"] = (address) =>
+      checkedStream(this.#world, this.#checker, this.#name, transport.feed!(address));
+    const library = libraryOf(this.#world, { ...ports, transport: { ...transport, feed } });
+    this.library = library;
+    while (!this.#isStopping) {
+      const failure = await failureOf(this.#watch(library));
+      if (failure !== undefined) this.#onFailure(failure);
+      countOutcome(this.#world, this.#name, "watch", failure === undefined ? "ok" : "refused");
+      if (this.#copy?.hasSnapshot === true) await failureOf(this.#compare(library, this.#copy));
+      if (!this.#isStopping) await clock.sleep(pick(this.#random, [0, 100, 2000]), undefined);
+    }
+    this.hasStopped = true;
+  }
+
+  async #watch(library: Library): Promise<void> {
+    const [world, random] = [this.#world, this.#random];
+    const { clock } = library.cluster.ports;
+    const session = (this.#session = new Ending());
+    const sampled = await this.#sample(library);
+    const copy = this.#copy?.hasSnapshot === true ? this.#copy : this.#newCopy(sampled);
+    const untilUs = world.timeUs + pick(random, [1e6, 4e6, Infinity]);
+    const events = library.txn.watch({
+      start: keyToBytes(copy.range.start),
+      end: keyToBytes(copy.range.end),
+      from: copy.delivery.resolvedTs,
+      snapshot: !copy.hasSnapshot,
+      progress: true,
+      holdMs: pick(random, [0, 2000, 10_000]),
+      bufferBytes: this.#bufferBytes,
+      signal: session,
+    });
+    for await (const event of events) {
+      this.#apply(copy, event);
+      if (!world.clientsActive || event.partial === true) continue;
+      if (world.timeUs >= untilUs) return;
+      if (event.changes.length === 0) await this.#sample(library);
+      if (event.changes.length === 0 && chance(random, 100_000))
+        await clock.sleep(between(random, 100, 4000), session);
+    }
+  }
+
+  async #sample({ txn }: Library): Promise<bigint> {
+    const askedUs = this.#world.timeUs;
+    const ts = await txn.timestamp(TIMEOUT);
+    this.#checker.samples.push({ askedUs, ts });
+    return ts;
+  }
+
+  #newCopy(from: bigint): Copy {
+    const range = pick(this.#random, RANGES);
+    const delivery: Delivery = {
+      client: this.#name,
+      what: `the watch of ${this.#name} from ${from}`,
+      range: { start: encodeBound(range.start), end: encodeBound(range.end) },
+      from,
+      resolvedTs: from,
+      changes: new Map(),
+      startedUs: this.#world.timeUs,
+    };
+    this.#checker.deliveries.push(delivery);
+    return (this.#copy = { range, pairs: new Map(), delivery, hasSnapshot: false });
+  }
+
+  #apply(copy: Copy, { commitTs, changes, partial }: WatchEvent): void {
+    const { delivery, pairs, hasSnapshot } = copy;
+    if (hasSnapshot && commitTs <= delivery.resolvedTs) {
+      const text = `${delivery.what} delivers ${commitTs} after ${delivery.resolvedTs}`;
+      feedViolated(this.#world, this.#name, 7, text);
+    }
+    for (const change of changes) {
+      const key = keyFromBytes(change.key);
+      if (hasSnapshot) deliver(delivery, commitTs, { ...change, key });
+      if (change.value === undefined) pairs.delete(key);
+      else pairs.set(key, change.value);
+    }
+    delivery.resolvedTs = commitTs;
+    copy.hasSnapshot = partial !== true;
+  }
+
+  /** Rule 7: the copy equals a snapshot at its position. */
+  async #compare({ txn }: Library, { range, pairs, delivery }: Copy): Promise<void> {
+    const snapshot = await txn.snapshot(delivery.resolvedTs);
+    const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end) };
+    const read = new Map<Key, Uint8Array>();
+    for await (const { key, value } of snapshot.scan({ ...bounds, ...TIMEOUT }))
+      read.set(keyFromBytes(key), value);
+    const wrong = [...read.keys(), ...pairs.keys()].find(
+      (key) => !isSame(read.get(key), pairs.get(key)) && !isInGap(this.#checker, key),
+    );
+    if (wrong === undefined) return;
+    const text = `${delivery.what} differs at "${escaped(wrong)}" from the snapshot ${snapshot.timestamp}`;
+    feedViolated(this.#world, this.#name, 7, text);
+  }
+
+  #onFailure({ reason, message }: ClientError): void {
+    if (reason === "expired" || (reason === "gap" && this.#checker.archive.gaps.length > 0))
+      this.#copy = undefined;
+    else if (message.includes("raise bufferBytes")) this.#bufferBytes *= 2;
+    else if (reason !== "timeout" && reason !== "cancelled")
+      feedViolated(this.#world, this.#name, 7, `the watch of ${this.#name} fails: ${message}`);
+  }
+}

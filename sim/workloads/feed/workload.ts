@@ -1,0 +1,88 @@
+/** The change feed's workload: its clients, and what must hold once the faults have ended. */
+import { allows } from "../../../engine/base/features.ts";
+import {
+  checkDeliveries,
+  type FeedChecker,
+  feedChecker,
+  feedViolated,
+} from "../../checkers/feed.ts";
+import { converge } from "../../liveness/phase.ts";
+import type { World } from "../../model.ts";
+import { runUntil } from "../../world.ts";
+import { failureOf } from "../library.ts";
+import { Watcher } from "./watcher.ts";
+import { feedWriter } from "./writer.ts";
+
+const POLL_US = 100_000;
+
+export class FeedWorkload {
+  readonly #world: World;
+  readonly #checker: FeedChecker = feedChecker();
+  readonly #watchers: Watcher[] = [];
+
+  /** Adds the watchers and one writer to `world`. */
+  constructor(world: World, watchers: number) {
+    this.#world = world;
+    world.checks.feedArchive = this.#checker.archive;
+    const { clients, servers } = world;
+    const next = (): [number, string] => [
+      servers.length + clients.length,
+      `client${clients.length + 1}`,
+    ];
+    clients.push(feedWriter(world, ...next()));
+    for (let i = 0; i < watchers; i++) {
+      const watcher = new Watcher(world, ...next(), this.#checker);
+      this.#watchers.push(watcher);
+      clients.push(watcher.client);
+    }
+  }
+
+  /** Rule 8: every watch reaches the present. Then all that was delivered is checked. */
+  async finish(withinMs: number): Promise<void> {
+    const world = this.#world;
+    const watchers = this.#watchers;
+    if (this.#canAdvance()) {
+      const present = await this.#timestamp(withinMs);
+      const isBehind = ({ position }: Watcher): boolean => position < present;
+      await this.#wait(withinMs, () => !watchers.some(isBehind));
+      for (const { client, position } of watchers.filter(isBehind)) {
+        const text = `${withinMs / 1000} s after the faults the watch of ${client.name} stands at ${position}`;
+        feedViolated(world, client.name, 8, text);
+      }
+    }
+    for (const watcher of watchers) watcher.stop();
+    await this.#wait(withinMs, () => watchers.every(({ hasStopped }) => hasStopped));
+    checkDeliveries(world, this.#checker);
+    // Watches resolve locks.
+    if (world.checks.violation === undefined) await converge(world, withinMs, "the watches ended");
+  }
+
+  /**
+   * Leaders without check-quorum have no lease. A store that is left out can hold the level back.
+   */
+  #canAdvance(): boolean {
+    const { knobs, checks, stores, leftOut } = this.#world;
+    const hasFeed = stores.every(
+      (store) => leftOut.has(store) || allows(store.state?.storage.log.level ?? 0, "change_feed"),
+    );
+    return knobs.checkQuorum && checks.exemptions.size === 0 && hasFeed;
+  }
+
+  async #timestamp(withinMs: number): Promise<bigint> {
+    let present = 0n;
+    const ask = async (): Promise<void> => {
+      present = await this.#watchers[0]!.library!.txn.timestamp({ timeoutMs: withinMs });
+    };
+    void failureOf(ask());
+    this.#world.stirred = true;
+    await this.#wait(withinMs, () => present > 0n);
+    return present;
+  }
+
+  async #wait(withinMs: number, isDone: () => boolean): Promise<void> {
+    const world = this.#world;
+    const deadlineUs = world.timeUs + withinMs * 1000;
+    while (!isDone() && world.timeUs < deadlineUs && world.checks.violation === undefined)
+      await runUntil(world, world.timeUs + POLL_US);
+  }
+}

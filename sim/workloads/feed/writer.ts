@@ -1,0 +1,145 @@
+/**
+ * Writes what the change feed finds hard: long and empty values, rewritten and abandoned locks,
+ * rollbacks whose record would lie in a commit, and range deletions.
+ */
+import { Key, keyToBytes } from "../../../engine/base/bytes.ts";
+import { Backoff } from "../../../engine/client/backoff.ts";
+import { REPEATABLE } from "../../../engine/client/cluster.ts";
+import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
+import type { Client, World } from "../../model.ts";
+import { below, chance, pick, type Random } from "../../random.ts";
+import { asyncClient } from "../async-client.ts";
+import { countOutcome } from "../history.ts";
+import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "../library.ts";
+
+export const WRITTEN_PREFIX = "feed/";
+/** Only abandoned locks lie here, so that a range deletion removes no acknowledged write. */
+export const DELETED_PREFIX = "feed-deleted/";
+
+const KEYS = 6;
+const THINK_US = 120_000;
+const LOCK_TTL_MS = 500;
+const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
+
+type Operation = (library: Library, random: Random, tag: string) => Promise<void>;
+
+export function feedWriter(world: World, node: number, name: string): Client {
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const library = libraryOf(world, ports);
+    await operate(THINK_US, async (random, number) => {
+      const [kind, run] = pick(random, number % 8 === 7 ? RARE : USUAL);
+      const failure = await failureOf(run(library, random, `${number}`));
+      countOutcome(world, name, `feed: ${kind}`, failure === undefined ? "ok" : "unknown");
+    });
+  });
+}
+
+const keyOf = (random: Random): Key => Key(`${WRITTEN_PREFIX}${below(random, KEYS)}`);
+const longValue = (tag: string): Uint8Array => keyToBytes(Key(tag.padEnd(300, ".")));
+
+const write: Operation = async ({ txn }, random, tag) => {
+  const { options } = modeOf(random, mixOf(random));
+  const transaction = await txn.begin({ ...options, lockTtlMs: LOCK_TTL_MS, ...TIMEOUT });
+  try {
+    for (let i = below(random, 3); i >= 0; i--) {
+      const value = pick(random, [undefined, "", tag, longValue(tag)]);
+      if (value === undefined) await transaction.delete(keyOf(random));
+      else await transaction.put(keyOf(random), value);
+    }
+    await transaction.commit(TIMEOUT);
+  } finally {
+    await transaction.rollback();
+  }
+};
+
+const send = (
+  { cluster }: Library,
+  key: Key,
+  make: (context: kv.Context) => TikvCall,
+): Promise<unknown> =>
+  cluster.send(new Backoff(cluster.ports, TIMEOUT.timeoutMs, undefined), key, REPEATABLE, make);
+
+/** False if the key is not locked. */
+async function prewrite(
+  library: Library,
+  key: Key,
+  primaryLock: Key,
+  startVersion: bigint,
+  tag: string,
+): Promise<boolean> {
+  const mutations = [kv.Mutation.make({ op: kv.Op.Put, key, value: longValue(tag) })];
+  const fields = { mutations, primaryLock, startVersion, lockTtl: LOCK_TTL_MS };
+  const response = await send(library, key, (context) => ({
+    method: "KvPrewrite",
+    request: kv.PrewriteRequest.make({ context, ...fields }),
+  }));
+  return (response as kv.PrewriteResponse).errors.length === 0;
+}
+
+/** The heartbeat writes the lock again, without its long value. */
+const rewriteLock: Operation = async (library, random, tag) => {
+  const key = keyOf(random);
+  const startVersion = await library.txn.timestamp(TIMEOUT);
+  if (!(await prewrite(library, key, key, startVersion, tag))) return;
+  const adviseLockTtl = 2 * LOCK_TTL_MS;
+  await send(library, key, (context) => ({
+    method: "KvTxnHeartBeat",
+    request: kv.TxnHeartBeatRequest.make({
+      context,
+      primaryLock: key,
+      startVersion,
+      adviseLockTtl,
+    }),
+  }));
+  const commitVersion = await library.txn.timestamp(TIMEOUT);
+  await send(library, key, (context) => ({
+    method: "KvCommit",
+    request: kv.CommitRequest.make({ context, keys: [key], startVersion, commitVersion }),
+  }));
+};
+
+/**
+ * A primary's rollback sets a flag in the commit at its start timestamp. A secondary's leaves
+ * nothing.
+ */
+const overlapRollback: Operation = async (library, random, tag) => {
+  const key = keyOf(random);
+  const earlier = await library.txn.begin({ asyncCommit: false, onePC: false, ...TIMEOUT });
+  await earlier.put(key, tag);
+  const startVersion = await earlier.commit(TIMEOUT);
+  const primary = chance(random, 500_000) ? key : Key(`${key}/primary`);
+  if (startVersion === undefined || !(await prewrite(library, key, primary, startVersion, tag)))
+    return;
+  await send(library, key, (context) => ({
+    method: "KvBatchRollback",
+    request: kv.BatchRollbackRequest.make({ context, keys: [key], startVersion }),
+  }));
+};
+
+export async function abandonLock(library: Library, prefix: string, tag: string): Promise<void> {
+  const key = Key(`${prefix}abandoned/${tag}`);
+  await prewrite(library, key, key, await library.txn.timestamp(TIMEOUT), tag);
+}
+
+const deleteRange: Operation = async (library, _, tag) => {
+  await abandonLock(library, DELETED_PREFIX, tag);
+  const startKey = Key(`${DELETED_PREFIX}abandoned/${tag}`);
+  await send(library, startKey, (context) => ({
+    method: "KvDeleteRange",
+    request: kv.DeleteRangeRequest.make({ context, startKey, endKey: Key(`${startKey}\0`) }),
+  }));
+};
+
+const USUAL: readonly (readonly [string, Operation])[] = [
+  ["write", write],
+  ["write", write],
+  ["rewrite a lock", rewriteLock],
+  ["overlapped rollback", overlapRollback],
+];
+
+const RARE: readonly (readonly [string, Operation])[] = [
+  ["write", write],
+  ["abandon a lock", (library, _, tag) => abandonLock(library, WRITTEN_PREFIX, tag)],
+  ["delete a range", deleteRange],
+];
