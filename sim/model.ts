@@ -36,6 +36,7 @@ import type { Recorder } from "./timeline/recorder.ts";
 import type { Knobs } from "./knobs.ts";
 import type { LeftOut } from "./liveness/core.ts";
 import type { RunningJob } from "./machines/jobs.ts";
+import type { TimedReads } from "./machines/reads.ts";
 import type { Timing } from "./machines/timing.ts";
 import type { LogStalls, SplitKeys } from "./faults/lagging-leaders.ts";
 import type { Network } from "./network/network.ts";
@@ -194,6 +195,8 @@ export interface StoreMachine extends Process {
   /** Of the life that runs; the other is that of the checkers, whose reads cost nothing. */
   tables: TableCache;
   watched: TableCache;
+  /** Absent in a run whose reads are not timed. */
+  timedReads?: TimedReads;
   /** For how many replicas each one pays with its steps and Raft messages; normally 1. */
   regionScale: number;
   /** Jobs whose slices are being written. */

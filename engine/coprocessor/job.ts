@@ -88,7 +88,7 @@ export class Job {
     while (this.#wantsRows(handler)) {
       meter.work += LOOKUP_WORK;
       yield* this.#scan(handler, sliceWork);
-      if (this.work >= sliceWork) yield;
+      if (this.work >= sliceWork || this.#environment.attempt?.hasMissed === true) yield;
     }
     yield* handler.flush?.() ?? [];
     for (;;) {

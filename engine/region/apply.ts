@@ -4,7 +4,8 @@
  */
 import { fail as failProgram } from "../base/assert.ts";
 import type { Entry } from "../raft/types.ts";
-import { evaluate, type RawResult } from "../raw/command.ts";
+import { evaluate, type RawCommand, type RawResult, type RawTarget } from "../raw/command.ts";
+import type { Entry as TableEntry } from "../storage/table/types.ts";
 import { readEntry, type RawEntry, type WriteEntry, type RegionEntry } from "./command.ts";
 import { isSound } from "./damage.ts";
 import { epochOf } from "./descriptor.ts";
@@ -21,8 +22,8 @@ import { applyGapTimestamp, recordGaps } from "./feed-gaps.ts";
 
 /**
  * Applies `entries`, which follow `replica.applied`, or those of them before one that is malformed,
- * reads damaged data or waits for the source of a merge. Returns undefined where one of them
- * destroyed the replica.
+ * reads damaged data or waits for the disk or the source of a merge. Returns undefined where one of
+ * them destroyed the replica.
  */
 export function applyEntries(
   turn: Turn,
@@ -68,6 +69,7 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
       if (!isSound(turn) && !turn.replaying) {
         return quarantine(turn, replica, turn.damage[turn.damage.length - 1]!);
       }
+      if (outcome === undefined) return replica;
     } else if (command.type === "write") {
       outcome = applyWrite(turn, next, command);
       if (outcome.type === "write") ({ operations } = command);
@@ -107,13 +109,40 @@ function applyWrite(turn: Turn, { region }: Replica, entry: WriteEntry): Outcome
   return { type: "write" };
 }
 
-function applyRaw(turn: Turn, replica: Replica, entry: RawEntry): Outcome {
+/** Undefined if the entry waits for the disk. It has changed nothing then. */
+function applyRaw(turn: Turn, replica: Replica, entry: RawEntry): Outcome | undefined {
   if (entry.version !== epochOf(replica.region).version) {
     return { type: "void", currentRegions: [replica.region] };
   }
+  const { data } = turn;
+  const below = entry.commands.some(isSwap) ? readSwapped(turn, replica, entry) : NOTHING_READ;
+  if (below === undefined) return undefined;
   const results: RawResult[] = [];
+  const target: RawTarget =
+    below === NOTHING_READ
+      ? data
+      : {
+          get: (cf, key) => data.getAbove(below[results.length], cf, key),
+          perform: (operation) => data.perform(operation),
+        };
   for (const command of entry.commands) {
-    results.push(evaluate(command, turn.data, turn.config.raw, entry.nowSeconds));
+    results.push(evaluate(command, target, turn.config.raw, entry.nowSeconds));
   }
   return { type: "raw", results };
+}
+
+/** For each command, what the tables hold at the key that it compares. */
+type Below = readonly (TableEntry | undefined)[];
+
+const NOTHING_READ: Below = [];
+
+const isSwap = (
+  command: RawCommand,
+): command is Extract<RawCommand, { type: "compare_and_swap" }> =>
+  command.type === "compare_and_swap";
+
+function readSwapped(turn: Turn, replica: Replica, { commands }: RawEntry): Below | undefined {
+  const read = (): Below =>
+    commands.map((one) => (isSwap(one) ? turn.data.findBelow(one.cf, one.key) : undefined));
+  return turn.replaying ? read() : turn.tables.reads.attempt("apply", regionId(replica), read);
 }

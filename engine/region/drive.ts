@@ -63,7 +63,7 @@ export const propose = (
 ): Replica | undefined =>
   drive(turn, replica, { type: "propose", commands: proposals.map(({ data }) => data) }, proposals);
 
-/** Tries again to apply entries that waited for the source of a merge. False if there are none. */
+/** Tries again to apply entries that waited for the disk or a merge. False if there are none. */
 export function resumeApply(turn: Turn, replica: Replica): boolean {
   const { raft, applied, damaged } = replica;
   if (raft.handedOut <= applied || damaged !== undefined) return false;

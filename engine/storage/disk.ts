@@ -1,8 +1,8 @@
 /**
  * The disk port. The engine changes a disk only by `write` effects and by the slices of its jobs,
- * and reads it synchronously through `DiskReader`. Effects of one lane are performed one after
- * another in the order they were given; the two lanes and the jobs run side by side, and touch
- * different files.
+ * and reads it through `DiskReader` or by `read` effects. Effects of one lane are performed one
+ * after another in the order they were given; the two lanes and the jobs run side by side, and
+ * touch different files.
  *
  * A store's directory is flat: a file name is one or more of `a-z 0-9 . -`.
  *
@@ -60,17 +60,41 @@ export type DiskInput =
     };
 
 /**
+ * Read as `DiskReader.read` does, beside other reads and without delaying a write; then input
+ * `read_done`. The file does not change any more, but it may be removed meanwhile.
+ */
+export interface ReadEffect {
+  readonly type: "read";
+  /** Of a counter of their own. */
+  readonly ticket: Ticket;
+  readonly file: FileName;
+  readonly offset: number;
+  readonly length: number;
+}
+
+export interface ReadInput {
+  readonly type: "read_done";
+  readonly ticket: Ticket;
+  readonly result: DiskRead;
+  /** The disk has taken at least so many microseconds. */
+  readonly waitedUs: number;
+}
+
+/** `pending` comes only from `table/disk-reads.ts`: the bytes have been ordered. */
+export type ReadFailure = DiskFailure | "pending";
+
+/**
  * A failed read is a statement about the file: it is `missing`, or its medium does not give its
  * bytes (`io_error`). What says nothing of the data ends the process.
  */
 export type DiskRead =
   | { readonly ok: true; readonly bytes: Uint8Array }
-  | { readonly ok: false; readonly reason: DiskFailure };
+  | { readonly ok: false; readonly reason: ReadFailure };
 
 /** `length` bytes are there now. */
 export type DiskFill =
   | { readonly ok: true; readonly length: number }
-  | { readonly ok: false; readonly reason: DiskFailure };
+  | { readonly ok: false; readonly reason: ReadFailure };
 
 /** Synchronous reads of one store's directory. */
 export interface DiskReader {

@@ -14,6 +14,7 @@ import { quarantineDamaged } from "./disk/damage.ts";
 import { isCompletion, reopenData, stepDisk } from "./disk/io.ts";
 import { onStorageEvent } from "./storage-events.ts";
 import { onMessage } from "./messages.ts";
+import { resumeWaiters } from "./read-completions.ts";
 import { onRequest } from "./requests.ts";
 import { submitStaged } from "./scheduler/proposals.ts";
 import type { StoreState } from "./state.ts";
@@ -66,6 +67,7 @@ export function step(
   handleCompletions(turn, inputs);
   handleInputs(turn, inputs);
   if (turn.disk.failure !== undefined) return failedStep(turn);
+  resumeWaiters(turn);
   runImportJob(turn);
   startQueuedWrites(turn);
   submitStaged(turn);
@@ -115,7 +117,7 @@ function handleInputs(turn: StoreTurn, inputs: readonly StoreInput[]): void {
 function admits(turn: StoreTurn, { type }: StoreInput): boolean {
   if (type === "request" || type === "stream") return true;
   if (turn.disk.failure !== undefined) return false;
-  return turn.disk.opened;
+  return turn.disk.opened || type === "read_done";
 }
 
 /** Nothing more is written or sent to other stores. */
@@ -135,6 +137,9 @@ function handle(turn: StoreTurn, input: StoreInput): void {
       return;
     case "resume":
       turn.work.resumes = true;
+      return;
+    case "read_done":
+      turn.tables.reads.complete(input);
       return;
     case "drain":
       beginDrain(turn);

@@ -56,6 +56,7 @@ export function onTick(turn: StoreTurn): void {
   tickWakeQueue(turn, sinceTickMs);
   tickDrain(turn);
   limitSnapshots(turn);
+  turn.tables.reads.expire(turn.now.monotonicMs);
   expireImports(turn);
   tickWaiters(turn, (woken) => retry(turn, woken));
   tickMemoryLocks(turn);

@@ -3,7 +3,14 @@ import type { StoreId, Ticket } from "../base/ids.ts";
 import type { FeedReply, ImportReply, PdCall, PdReply } from "../protocol/services.ts";
 import type { StoreStreamCall, TikvCall } from "../protocol/services.ts";
 import type { RegionConfig, RegionEffect, StoreMessage } from "../region/types.ts";
-import type { DiskFailure, DiskInput, FileName, WriteEffect } from "../storage/disk.ts";
+import type {
+  DiskFailure,
+  DiskInput,
+  FileName,
+  ReadEffect,
+  ReadInput,
+  WriteEffect,
+} from "../storage/disk.ts";
 import type { TreeEffect, TreeInput } from "../storage/lsm/types.ts";
 import type { StorageConfig } from "../storage/types.ts";
 import type { FeatureLevel, PeerLevels } from "../base/features.ts";
@@ -37,6 +44,7 @@ export type StoreInput =
   | { readonly type: "placement_answer"; readonly ticket: Ticket; readonly answer: PlacementAnswer }
   | Extract<TreeInput, { readonly type: "job_done" | "job_failed" }>
   | StreamInput<StoreStreamCall>
+  | ReadInput
   | DiskInput;
 
 /** `unavailable`: no PD leader responded in time. The call may have taken effect. */
@@ -48,6 +56,7 @@ export type StoreEffect =
   | RegionEffect
   | WriteEffect
   | StreamEffect<ImportReply | FeedReply>
+  | ReadEffect
   | Extract<TreeEffect, { readonly type: "job" }>
   /**
    * Ask the leader of the placement driver, then input `placement_answer`. The driver finds the

@@ -145,6 +145,7 @@ export function closeTurn(turn: StoreTurn): {
     generateSnapshots(turn);
   }
   stepDisk(turn, { type: "turn_ended" });
+  for (const read of turn.tables.reads.takeEffects()) turn.effects.push(read);
   for (const number of turn.evictions.tables) turn.tables.forget(number);
   const { config, wire } = turn.before;
   const state: StoreState = {

@@ -1,8 +1,7 @@
 /**
  * The disk port for real files: one store's directory. Each lane performs its effects one after
- * another in the order they were given; the lanes, and the slices of jobs, run side by side. Reads
- * are synchronous (a read from the page cache takes 1 to 5 microseconds, a hop to a thread and back
- * 20).
+ * another in the order they were given; the lanes, the slices of jobs and `read` effects run side
+ * by side. Blocking reads are timed, so that the engine can choose between the two kinds.
  */
 import { closeSync, constants, fsyncSync, mkdirSync, openSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -15,12 +14,15 @@ import type {
   DiskReader,
   FileName,
   Lane,
+  ReadEffect,
+  ReadInput,
   WriteEffect,
 } from "../../engine/storage/disk.ts";
+import { AsyncReader } from "./async-reader.ts";
 import { performOperations } from "./operations.ts";
 import type { OperationFailure, OperationsDone } from "./operations.ts";
-import { FilePool } from "./pool.ts";
-import { fillFrom, listFiles, readFrom, roomIn, sizeOf } from "./reader.ts";
+import { FilePool, MAX_OPEN } from "./pool.ts";
+import { fillFrom, listFiles, readFailure, readFrom, roomIn, sizeOf } from "./reader.ts";
 import { lockDirectory } from "./lock.ts";
 import type { Lock } from "./lock.ts";
 import { Placeholder } from "./placeholder.ts";
@@ -33,9 +35,6 @@ export type OpenDisk =
 
 /** Called once for each effect, never before `perform` has returned. */
 export type Done = (input: DiskInput) => void;
-
-/** Files kept open: the tables that are read from, and the few that are written. */
-const MAX_OPEN = 256;
 
 interface Task {
   readonly effect: WriteEffect;
@@ -63,11 +62,14 @@ export function openDisk(directory: string, logger?: Logger): OpenDisk {
 
 export class FileDisk implements DiskReader {
   readonly directory: string;
+  /** The duration of the last blocking read, in microseconds. */
+  lastReadUs = 0;
   readonly #directoryFd: number;
   readonly #lock: Lock;
   readonly #logger: Logger | undefined;
   #placeholder: Placeholder | undefined;
   readonly #pool: FilePool;
+  readonly #reader: AsyncReader;
   readonly #lanes: Readonly<Record<Lane, LaneQueue>> = {
     log: { tasks: [], running: false },
     table: { tasks: [], running: false },
@@ -83,6 +85,7 @@ export class FileDisk implements DiskReader {
     this.#directoryFd = directoryFd;
     this.#lock = lock;
     this.#pool = new FilePool(directory, MAX_OPEN);
+    this.#reader = new AsyncReader(directory, this.#pool, logger);
   }
 
   /** Performs `effect` behind all that were given to its lane before. */
@@ -94,6 +97,28 @@ export class FileDisk implements DiskReader {
     lane.running = true;
     this.#active += 1;
     queueMicrotask(() => this.#nextTask(lane));
+  }
+
+  /** `failed` gets an error that says nothing about the file's data, as `read` would throw it. */
+  performRead(
+    effect: ReadEffect,
+    done: (input: ReadInput) => void,
+    failed: (error: unknown) => void,
+  ): void {
+    assert(this.#closed === undefined, "a closed disk is not read");
+    const { ticket } = effect;
+    this.#reader.read(effect, (outcome, waitedUs) => {
+      let result: DiskRead;
+      try {
+        result =
+          outcome instanceof Uint8Array
+            ? { ok: true, bytes: outcome }
+            : { ok: false, reason: readFailure(outcome) };
+      } catch (error) {
+        return failed(error);
+      }
+      return done({ type: "read_done", ticket, result, waitedUs });
+    });
   }
 
   /**
@@ -148,11 +173,17 @@ export class FileDisk implements DiskReader {
   }
 
   read(file: FileName, offset: number, length: number): DiskRead {
-    return readFrom(this.#pool, file, offset, length);
+    const begun = performance.now();
+    const read = readFrom(this.#pool, file, offset, length);
+    this.lastReadUs = 1000 * (performance.now() - begun);
+    return read;
   }
 
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
-    return fillFrom(this.#pool, file, offset, length, into);
+    const begun = performance.now();
+    const fill = fillFrom(this.#pool, file, offset, length, into);
+    this.lastReadUs = 1000 * (performance.now() - begun);
+    return fill;
   }
 
   /** Bytes of the file system that this process may still fill. */
@@ -182,6 +213,7 @@ export class FileDisk implements DiskReader {
 
   async #close(): Promise<void> {
     if (this.#active > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+    await this.#reader.close();
     if (this.#placeholder !== undefined) await this.#placeholder.close();
     this.#pool.closeAll();
     closeSync(this.#directoryFd);

@@ -3,7 +3,7 @@
  * that were not used for long are closed when there are more than the pool may keep, or when the
  * process has no descriptor left. A file in the middle of an operation is never closed under it.
  */
-import { close, closeSync, constants, fstatSync, openSync } from "node:fs";
+import { close, closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../../engine/base/assert.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
@@ -25,6 +25,22 @@ export interface OpenFile {
 /** What a file is opened for; who may write may read. */
 type Access = "read" | "write";
 const FLAGS = { read: constants.O_RDONLY, write: constants.O_RDWR } as const;
+
+/**
+ * The files that a store keeps open. With fewer than it has tables, most reads would open and close
+ * one. Half of the process's descriptors stay free for connections.
+ */
+export const MAX_OPEN: number = Math.min(Math.max(Math.floor(descriptorLimit() / 2), 256), 65_536);
+
+function descriptorLimit(): number {
+  try {
+    return Number(
+      /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1] ?? 0,
+    );
+  } catch {
+    return 0;
+  }
+}
 
 export class FilePool {
   readonly #directory: string;
@@ -75,6 +91,10 @@ export class FilePool {
     this.#files.delete(file);
     handle.dropped = true;
     if (handle.busy === 0) closeInBackground(handle.fd);
+  }
+
+  dropAll(): void {
+    for (const file of this.#files.keys()) this.drop(file);
   }
 
   /** Something begins on the file that must not lose it. */

@@ -111,7 +111,7 @@ async function startOnDisk(
     apiVersionProblem(settings.dataDir, config.region.raw.apiV2 === true) ??
     ttlProblem(settings.dataDir, config.region.raw.ttlEnabled);
   if (problem !== undefined) return refused(problem);
-  const tables = new TableCache(disk, config.cacheBytes);
+  const tables = new TableCache(disk, config.cacheBytes, () => disk.lastReadUs);
   const machine = engine.open(
     tables,
     { ...config, plugins: [...plugins.files.keys()] },
@@ -330,6 +330,9 @@ class Store {
       case "write":
         this.#disk.perform(effect, this.#driver.push);
         return;
+      case "read":
+        this.#disk.performRead(effect, this.#driver.push, this.#readFailed);
+        return;
       case "job":
         this.#jobs.run(effect.ticket, effect.job);
         return;
@@ -362,6 +365,11 @@ class Store {
         unreachable(effect);
     }
   }
+
+  readonly #readFailed = (error: unknown): void => {
+    this.#driver.stop();
+    this.#failed(describeError(error));
+  };
 
   #ask({ ticket, call }: Extract<StoreEffect, { readonly type: "ask_placement" }>): void {
     void this.#placement.ask(call).then((answer) => this.#answered(ticket, answer));

@@ -1,4 +1,6 @@
-/** No step of a store reads much more than its budget, whatever clients ask for. */
+/** No step of a store reads much more than its budget, or waits for a slow disk. */
+import { MAX_HELD_BYTES } from "../../engine/storage/table/disk-reads.ts";
+import type { StoreEffect } from "../../engine/store/types.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { passed, violated } from "./verdict.ts";
 
@@ -17,4 +19,20 @@ export function checkReadWork(world: World, { name, config }: StoreMachine, work
   if (work <= limit) return passed(world, "work per step");
   const text = `${name} does ${work} units of read work in one step; the limit is ${limit}`;
   violated(world, "work per step", text, { nodes: [name] });
+}
+
+export function checkBlockingReads(
+  world: World,
+  { name, tables, timedReads }: StoreMachine,
+  effects: readonly StoreEffect[],
+): void {
+  if (timedReads === undefined) return;
+  const [file] = timedReads.needless.splice(0);
+  if (file === undefined || tables.reads.heldBytes >= MAX_HELD_BYTES) {
+    if (effects.some(({ type }) => type === "read")) passed(world, "blocking reads");
+    return;
+  }
+  if (effects.some((one) => one.type === "send" && one.message.type === "snapshot_chunk")) return;
+  const text = `${name} waits for a read of ${file} in a step, although its disk is slow`;
+  violated(world, "blocking reads", text, { nodes: [name] });
 }

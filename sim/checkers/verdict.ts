@@ -90,6 +90,8 @@ export type CheckName =
   | "records"
   /** A step of a store stays within its read budget. */
   | "work per step"
+  /** No step waits for a disk that is known to be slow. */
+  | "blocking reads"
   /** A coprocessor query agrees with a scan at its timestamp. */
   | "queries"
   /** The results of a plugin cover their range once, and show each acknowledged write once. */

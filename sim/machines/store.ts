@@ -27,7 +27,8 @@ import { answer, fallInto, logged, refuseToStart, stopped, write } from "./proce
 import type { PeerLevels } from "../../engine/base/features.ts";
 import { replaysFirstRelease } from "../knobs.ts";
 import { pdClientOf } from "./pd-client.ts";
-import { checkReadWork } from "../checkers/read-work.ts";
+import { beginRead, openTables, takeBlockedUs } from "./reads.ts";
+import { checkBlockingReads, checkReadWork } from "../checkers/read-work.ts";
 import { checkMessage } from "../checkers/feature-level.ts";
 import { performStream } from "../streams.ts";
 import { startPlugin } from "./plugins.ts";
@@ -43,7 +44,7 @@ const ASK_US = 4_000_000;
 export function open(world: World, machine: StoreMachine): void {
   const now = readClock(machine.clock, world.timeUs);
   const config = { ...machine.config, seed: machine.config.seed + machine.starts };
-  machine.tables = new TableCache(machine.disk, config.cacheBytes);
+  openTables(world, machine);
   machine.watched = new TableCache(machine.disk.observer(), WATCHED_BYTES);
   const opened = engine.open(machine.tables, config, now);
   if (!opened.ok) {
@@ -51,6 +52,8 @@ export function open(world: World, machine: StoreMachine): void {
     return;
   }
   machine.state = opened.state;
+  // Recovery may block.
+  machine.timedReads?.needless.splice(0);
   machine.pdClient = replaysFirstRelease(world.knobs) ? undefined : pdClientOf(world, machine);
   machine.seen.clear();
   machine.seenReplicas = undefined;
@@ -64,9 +67,7 @@ export function turn(world: World, machine: StoreMachine): void {
   const { state } = machine;
   if (state === undefined) return;
   const inbox = takeInputs(world, machine);
-  if (buggify(world, machine, "cold_cache")) {
-    machine.tables = new TableCache(machine.disk, state.config.cacheBytes);
-  }
+  if (buggify(world, machine, "cold_cache")) machine.tables.clear();
   const result = engine.step(
     state,
     readClock(machine.clock, world.timeUs),
@@ -77,11 +78,13 @@ export function turn(world: World, machine: StoreMachine): void {
   machine.state = result.state;
   noteIdentity(machine);
   checkReadWork(world, machine, result.readWork);
+  checkBlockingReads(world, machine, result.effects);
   const changes = afterStoreStep(world, machine, result.effects);
   observeStore(world, machine, state, inbox, result, changes);
   coverStore(world, state, result.state, result.effects);
   const { effects, readWork } = result;
-  chargeStep(world, machine, { inputs: inbox.length, effects, replicas: changes.length, readWork });
+  const work = { inputs: inbox.length, effects, replicas: changes.length, readWork };
+  chargeStep(world, machine, { ...work, blockedUs: takeBlockedUs(machine) });
   perform(world, machine, effects);
   restartAfterDiskFailure(world, machine, state);
   stopCleanly(world, machine, state);
@@ -161,6 +164,9 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
         break;
       case "write":
         write(world, machine, effect);
+        break;
+      case "read":
+        beginRead(world, machine, effect);
         break;
       case "job":
         coverJob(world, effect.job);

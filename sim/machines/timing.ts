@@ -17,6 +17,11 @@ export interface Timing {
   readonly cpuFactor: number;
   /** Latency of a read that misses the block cache, on top of the disk's own time. */
   readonly readUs: number;
+  /**
+   * The share of a store's reads that the page cache answers, which spares them `readUs`. -1 in a
+   * schedule without the setting: reads are then not timed, and always block.
+   */
+  readonly pageCachePercent: number;
 }
 
 /** Microseconds, of the order of a real node's. A step itself costs `turnUs`. */
@@ -26,6 +31,8 @@ const ENTRY_US = 3;
 const REPLICA_US = 10;
 const WRITTEN_BYTES_PER_US = 200;
 const SSD_READ_US = 100;
+/** Reads are asynchronous, change between both paths, or block. */
+const PAGE_CACHE_PERCENTS = [0, 0, 60, 100];
 
 /** Schedules saved at lower levels were recorded without costs, and without their faults. */
 const FIRST_TIMED_LEVEL = 3;
@@ -41,6 +48,14 @@ export function drawTiming(decisions: Decisions, knobs: Knobs, { settings }: Sce
   return {
     cpuFactor: setting("cpuFactor", 1, [5]),
     readUs: setting("readUs", SSD_READ_US, [5 * SSD_READ_US]),
+    pageCachePercent: allowsTiming(knobs)
+      ? settle(
+          decisions,
+          "pageCachePercent",
+          pick(seededDraws(decisions, "knob/pageCachePercent"), PAGE_CACHE_PERCENTS),
+          -1,
+        )
+      : -1,
   };
 }
 
@@ -54,6 +69,8 @@ export interface StepWork {
   readonly replicas: number;
   /** In the units of `ReadBudget`. */
   readonly readWork: number;
+  /** The time of its timed reads (`reads.ts`). */
+  readonly blockedUs?: number;
 }
 
 /** Extends the running step by its work. Call it before the effects are performed. */
@@ -66,7 +83,8 @@ export function chargeStep(world: World, machine: Machine, work: StepWork): void
   machine.busyUntilUs +=
     Math.ceil(us * cpuFactor * machine.cpuSlowdown) +
     machine.disk.takeReadCount() * readUs +
-    machine.disk.takeReadingUs();
+    machine.disk.takeReadingUs() +
+    (work.blockedUs ?? 0);
   machine.outputAtUs = machine.busyUntilUs;
 }
 
@@ -76,6 +94,7 @@ function effectUs(effect: StoreEffect | PlacementEffect, regionScale: number): n
     for (const one of effect.operations) if (one.type === "append") bytes += one.bytes.length;
     return SEND_US + bytes / WRITTEN_BYTES_PER_US;
   }
+  if (effect.type === "read") return INPUT_US;
   if (effect.type === "log" || effect.type === "yield") return 0;
   if (effect.type !== "send" || effect.message.type !== "raft") return SEND_US;
   const { message } = effect.message;

@@ -63,11 +63,16 @@ test("an index lookup leaves rows that are locked or in other regions to the cli
   const data = encodePlan(plan, 3, {
     intermediateOutputChannels: [{ executorIdx: 2, outputOffsets: [1] }],
   });
-  const result = decodeResult(
-    cluster.query({ data, ranges: [{ start: keyOfCategory(0), end: keyOfCategory(1) }] }).data,
-  );
-  assert.equal(rowsOf(result, 3), [ROWS[0]]);
-  assert.equal(rowsOf(result.intermediateOutputs[0]!, 1), [[1], [2]]);
+  const node = cluster.nodes[0]!;
+  for (const isSlow of [false, true]) {
+    if (isSlow) cluster.slowDown(node, 0);
+    const result = decodeResult(
+      cluster.query({ data, ranges: [{ start: keyOfCategory(0), end: keyOfCategory(1) }] }).data,
+    );
+    assert.equal(rowsOf(result, 3), [ROWS[0]]);
+    assert.equal(rowsOf(result.intermediateOutputs[0]!, 1), [[1], [2]]);
+  }
+  assert.ok(node.tables.reads.asyncReads > 0);
 });
 
 test("a page ends by rows, bytes, keys or memory; without paging too much memory is an error", () => {

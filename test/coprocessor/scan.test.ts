@@ -65,12 +65,13 @@ function writeHistory(cluster: TableCluster, random: Random): void {
   }
 }
 
-test("queries in slices and pages agree with KvScan at any timestamp", () => {
+test("queries in slices and pages agree with KvScan at any timestamp, also on a slow disk", () => {
   for (const sliceWork of [2000, 1 << 18]) {
     const random = seedrandom(String(sliceWork));
     const cluster = uncompacted(sliceWork);
     writeHistory(cluster, random);
     for (let round = 0; round < 40; round++) {
+      if (round >= 32) cluster.slowDown(cluster.nodes[0]!, 1 << 20);
       const query = drawQuery(random, IDS);
       if (query.kind === "index entries") continue;
       const startTs = LATE + BigInt(below(random, 130));

@@ -4,7 +4,12 @@
  */
 import { Ticket, type StoreId } from "../../engine/base/ids.ts";
 import { createWire, type Wire } from "../../engine/base/wire.ts";
-import type { DiskFailure, DiskOperation, WriteEffect } from "../../engine/storage/disk.ts";
+import type {
+  DiskFailure,
+  DiskOperation,
+  ReadEffect,
+  WriteEffect,
+} from "../../engine/storage/disk.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import {
   decodeStoreMessage,
@@ -102,6 +107,8 @@ export const testConfig = (n: number): StoreConfig => ({
   storage: { segmentBytes: 8192, sliceBytes: 1024, lsm: DEFAULT_LSM },
 });
 
+const SLOW_READ_US = 1000;
+
 export interface Node {
   config: StoreConfig;
   readonly disk: SimulatedDisk;
@@ -115,6 +122,8 @@ export interface Node {
   unfinished: StoreInput[];
   /** Of the life that runs. */
   tables: TableCache;
+  /** While set, `read` effects collect here and do not complete. */
+  heldReads?: ReadEffect[] | undefined;
   /** Which of the messages sent to it are lost. */
   misses: (message: StoreMessage) => boolean;
 }
@@ -170,6 +179,21 @@ export class Cluster {
     node.unfinished = [];
   }
 
+  /** From now on `node` has an empty cache of this size, and reads asynchronously. */
+  slowDown(node: Node, cacheBytes: number): void {
+    node.tables = new TableCache(node.disk, cacheBytes, () => SLOW_READ_US);
+    while (!node.tables.reads.latency.isSlow)
+      node.tables.reads.latency.observeBlocking(SLOW_READ_US, 0);
+  }
+
+  /** Completes the held reads of `node`, and those that follow. */
+  releaseReads(node: Node): void {
+    const reads = node.heldReads ?? [];
+    node.heldReads = undefined;
+    this.perform(node, reads);
+    this.settle();
+  }
+
   /** Lets `ms` pass in ticks, delivering everything at once. */
   run(ms: number): void {
     for (const end = this.nowMs + ms; this.nowMs < end; this.nowMs += 50) {
@@ -218,6 +242,16 @@ export class Cluster {
             break;
           }
           this.tell(node, this.runWrite(node, effect));
+          break;
+        case "read": {
+          const { ticket, file, offset, length } = effect;
+          if (node.heldReads?.push(effect) !== undefined) break;
+          const result = node.disk.observer().read(file, offset, length);
+          node.inbox.push({ type: "read_done", ticket, result, waitedUs: SLOW_READ_US });
+          break;
+        }
+        case "yield":
+          if (node.tables.reads.latency.isSlow) node.inbox.push({ type: "resume" });
           break;
         case "job":
           this.tell(node, this.runJob(node, effect.ticket, effect.job));

@@ -64,6 +64,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "inventory.ts",
       "disk-failure.ts",
       "storage-events.ts",
+      "read-completions.ts",
       "region-events.ts",
       "pd-responses.ts",
       "messages.ts",

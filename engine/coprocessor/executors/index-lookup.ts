@@ -10,6 +10,7 @@ import { LOOKUP_WORK } from "../../storage/read-budget.ts";
 import { rowKey } from "../codec/table-keys.ts";
 import type { Environment } from "../handler.ts";
 import { Pairs } from "../scan/pairs.ts";
+import { unlessMissed } from "../scan/attempt.ts";
 import type { Executor } from "./batch.ts";
 import { ENCODED_HANDLE } from "./index-scan.ts";
 import type { Output } from "./output.ts";
@@ -24,7 +25,7 @@ export function indexLookup(
   environment: Environment,
   unresolved: Output,
 ): Executor {
-  const { stack, tables, snapshot, mayLookUp } = environment;
+  const { stack, tables, snapshot, mayLookUp, attempt } = environment;
   const pairs = new Pairs();
   const found = new TableRows(pairs, table.columns, table.primaryColumnIds, context.zone);
   const reader = new MvccReader(stackView(stack, tables));
@@ -53,7 +54,15 @@ export function indexLookup(
         const inOrder = batch.rows
           .slice(0, batch.count)
           .sort((a, b) => (handles[a]! < handles[b]! ? -1 : 1));
-        const left = inOrder.filter((row) => !lookUp(handles[row]!)).sort((a, b) => a - b);
+        const { damage } = reader;
+        const lookUpAll = (): number[] => inOrder.filter((row) => !lookUp(handles[row]!));
+        let left: number[] | undefined;
+        while ((left = unlessMissed(attempt, lookUpAll)) === undefined) {
+          pairs.clear();
+          reader.damage = damage;
+          yield;
+        }
+        left.sort((a, b) => a - b);
         for (const [i, row] of left.entries()) batch.rows[i] = row;
         batch.count = left.length;
       }

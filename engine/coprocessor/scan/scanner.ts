@@ -1,9 +1,10 @@
 /**
  * Reads ranges of a snapshot in batches. The lock cursor runs ahead of the write cursor and stops
  * at a lock that blocks the read, so a lock fails the request only if the scan reaches its key.
- * Both cursors stay open between batches, and a batch may end at any entry.
+ * Both cursors stay open between batches, and a batch may end at any entry. A batch that lacks a
+ * block is undone, and repeated with new cursors.
  */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
 import { descendingSuffix, SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import { hullOf, type KeyRange } from "../../base/range.ts";
 import { afterVersions, encodeBound, keyOfVersion } from "../../mvcc/keys.ts";
@@ -21,6 +22,7 @@ import type { Stack } from "../../storage/lsm/types.ts";
 import { ENTRY_WORK, LOOKUP_WORK } from "../../storage/read-budget.ts";
 import { TOMBSTONE } from "../../storage/table/types.ts";
 import { reject } from "../failure.ts";
+import { type Attempt, unlessMissed } from "./attempt.ts";
 import type { Pairs } from "./pairs.ts";
 import { RECORD_WORK, VersionFilter } from "./versions.ts";
 
@@ -28,6 +30,8 @@ export interface ScanSource {
   readonly stack: Stack;
   readonly tables: TableReader;
   readonly snapshot: Snapshot;
+  /** Absent where reads block. */
+  readonly attempt?: Attempt;
 }
 
 export interface ScanOptions extends ReadOptions {
@@ -41,6 +45,15 @@ interface BlockingLock {
   readonly refusal: Refusal;
 }
 
+/** The keys at which the cursors stand. */
+interface CursorKeys {
+  readonly writes: Key | undefined;
+  readonly locks: Key | undefined;
+}
+
+const keyOf = (cursor: MergeCursor | undefined): Key | undefined =>
+  cursor?.valid === true ? cursor.key : undefined;
+
 const PUT = 0x50;
 
 export class Scanner {
@@ -52,8 +65,12 @@ export class Scanner {
   readonly #options: ScanOptions;
   readonly #reader: MvccReader;
   readonly #filter: VersionFilter;
-  readonly #writes: MergeCursor;
-  readonly #locks: MergeCursor | undefined;
+  readonly #attempt: Attempt | undefined;
+  readonly #open: (cf: "write" | "lock") => MergeCursor;
+  #writes: MergeCursor;
+  #locks: MergeCursor | undefined;
+  /** Set while the cursors must be replaced. */
+  #undone: CursorKeys | undefined;
   /** Encoded: the range that was started last. */
   #range: KeyRange | undefined;
   #isInRange = false;
@@ -62,7 +79,7 @@ export class Scanner {
 
   /** `ranges` are of user keys. */
   constructor(
-    { stack, tables, snapshot }: ScanSource,
+    { stack, tables, snapshot, attempt }: ScanSource,
     ranges: readonly KeyRange[],
     options: ScanOptions,
   ) {
@@ -73,8 +90,10 @@ export class Scanner {
     this.#options = options;
     this.#reader = new MvccReader(stackView(stack, tables));
     this.#filter = new VersionFilter(this.#reader, snapshot, options);
-    this.#writes = stackEntries(stack, tables, "write", bounds);
-    this.#locks = checksLocks(snapshot) ? stackEntries(stack, tables, "lock", bounds) : undefined;
+    this.#attempt = attempt;
+    this.#open = (cf) => stackEntries(stack, tables, cf, bounds);
+    this.#writes = this.#open("write");
+    this.#locks = checksLocks(snapshot) ? this.#open("lock") : undefined;
     this.pairs = this.#filter.pairs;
   }
 
@@ -93,11 +112,48 @@ export class Scanner {
 
   /** Replaces `pairs` by the next batch, which may be empty. Returns the work done. */
   next(maxRows: number, maxWork: number): number {
-    const { pairs, rangeCounts } = this;
     const filter = this.#filter;
-    pairs.clear();
+    this.pairs.clear();
     filter.maxRows = maxRows;
     filter.workLeft = maxWork;
+    const undo = this.#mark();
+    if (unlessMissed(this.#attempt, () => this.#fill()) === undefined) undo();
+    return maxWork - filter.workLeft;
+  }
+
+  /** Returns a function that undoes the next batch. */
+  #mark(): () => void {
+    const { rangeCounts } = this;
+    const keys = this.#undone ?? { writes: keyOf(this.#writes), locks: keyOf(this.#locks) };
+    const [range, isInRange, candidate] = [this.#range, this.#isInRange, this.#candidate];
+    const [started, found] = [rangeCounts.length, rangeCounts.at(-1)];
+    const restoreFilter = this.#filter.mark();
+    return () => {
+      this.pairs.clear();
+      this.#undone = keys;
+      [this.#range, this.#isInRange, this.#candidate] = [range, isInRange, candidate];
+      rangeCounts.length = started;
+      if (found !== undefined) rangeCounts[started - 1] = found;
+      this.#reader.damage = undefined;
+      restoreFilter();
+    };
+  }
+
+  #reopen(cf: "write" | "lock", key: Key | undefined): MergeCursor {
+    const cursor = this.#open(cf);
+    if (key !== undefined && this.#options.descending) cursor.seekBefore(keyAfter(key));
+    else if (key !== undefined) cursor.seek(key);
+    return cursor;
+  }
+
+  #fill(): Pairs {
+    const { pairs, rangeCounts } = this;
+    const filter = this.#filter;
+    if (this.#undone !== undefined) {
+      this.#writes = this.#reopen("write", this.#undone.writes);
+      this.#locks &&= this.#reopen("lock", this.#undone.locks);
+      this.#undone = undefined;
+    }
     while (filter.hasRoom && !this.isDone) {
       const before = pairs.count;
       if (this.#isInRange) this.#advance(this.#range!);
@@ -106,7 +162,7 @@ export class Scanner {
     }
     const { damage } = this.#reader;
     if (damage !== undefined) reject({ type: "damaged", damage });
-    return maxWork - filter.workLeft;
+    return pairs;
   }
 
   #startRange(): void {

@@ -60,6 +60,17 @@ export class VersionFilter extends EntrySink {
     return keyFromRange(this.key, 0, this.keyLength);
   }
 
+  /** Returns a function that restores what the filter knows now. */
+  mark(): () => void {
+    const { storedKey, records } = this;
+    const older = this.#older;
+    return () => {
+      this.setKey(storedKey);
+      this.records = records;
+      this.#older = older;
+    };
+  }
+
   /** The next record starts a key. */
   reset(): void {
     this.#older = -1;

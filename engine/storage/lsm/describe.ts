@@ -34,7 +34,7 @@ export function describeTreeInput(input: TreeInput): string {
     case "rest":
       return "rest";
     case "pin":
-      return `pin ${input.numbers.size} tables`;
+      return `pin ${input.pins.length} snapshots`;
     case "retry":
       return "retry";
     default:

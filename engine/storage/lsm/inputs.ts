@@ -55,7 +55,7 @@ export function enterTreeInput(
     case "rest":
       return withTree(state, { ...tree, resting: true, settled: false });
     case "pin":
-      return withTree(state, { ...tree, pinned: input.numbers });
+      return withTree(state, { ...tree, pinned: input.pins });
     case "retry":
       return withTree(state, {
         ...tree,

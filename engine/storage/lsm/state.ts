@@ -12,6 +12,7 @@ import type { Debt } from "./compaction/debt.ts";
 import { noFacts } from "./manifest/edit.ts";
 import type { Facts, ManifestEdit } from "./manifest/edit.ts";
 import type { ManifestFile } from "./manifest/manifest.ts";
+import type { Pin } from "./pin.ts";
 import type { Merge } from "./compaction/picking.ts";
 import type { ExtractJob, CompactionFilter, ApplyState, JobResult, Layer } from "./types.ts";
 
@@ -37,8 +38,8 @@ export interface TreeState extends Facts {
   readonly doomed: readonly number[];
   /** Obsolete files that the disk has refused to remove. `retry` makes them due again. */
   readonly undeleted: readonly { readonly file: FileName; readonly isDue: boolean }[];
-  /** Tables that suspended reads still use. Their files are kept. */
-  readonly pinned: ReadonlySet<number>;
+  /** Snapshots that suspended reads still use. The files of their tables are kept. */
+  readonly pinned: readonly Pin[];
   /** The one write of this lane under way. */
   readonly writing: TreeWriting | undefined;
   /** The disk has refused: jobs and edits wait for `retry` or a `freeze`. */
@@ -186,7 +187,7 @@ export const emptyTree = (): TreeState => ({
   files: [],
   doomed: [],
   undeleted: [],
-  pinned: new Set(),
+  pinned: [],
   writing: undefined,
   stalled: false,
   rewriteBytes: 0,

@@ -13,6 +13,7 @@ import type { Arena, Slot } from "./memtable/arena.ts";
 import type { Newest } from "./memtable/newest.ts";
 import type { BloomFilter } from "./memtable/bloom-filter.ts";
 import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
+import type { Pin } from "./pin.ts";
 
 type OfFamily<T> = { readonly [F in ColumnFamily]: T };
 
@@ -251,8 +252,8 @@ export type TreeInput =
   | { readonly type: "limit_merges"; readonly bytes: number }
   /** Try again what the disk has refused: there may be room now. */
   | { readonly type: "retry" }
-  /** Replaces the set of tables whose files must be kept for readers. */
-  | { readonly type: "pin"; readonly numbers: ReadonlySet<number> };
+  /** Replaces the snapshots whose files must be kept for readers. */
+  | { readonly type: "pin"; readonly pins: readonly Pin[] };
 
 /** What the tree asks of its owner and tells it. Part of `StorageEffect`. */
 export type TreeEffect =

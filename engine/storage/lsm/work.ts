@@ -266,7 +266,10 @@ function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState
 }
 
 /** Some of the files that can go: those that no job reads. */
-function removable({ doomed, compactions, extractions, pinned }: TreeState): readonly number[] {
+function removable(now: TreeState): readonly number[] {
+  const { doomed, compactions, extractions } = now;
+  if (doomed.length === 0) return doomed;
+  const pinned = now.pinned.filter((pin) => !pin.isOf(now));
   const consulted = compactions.flatMap(({ merge }) => overlappingTables(merge.purge));
   const isRead = (number: number): boolean =>
     consulted.some((table) => table.number === number) ||
@@ -280,7 +283,7 @@ function removable({ doomed, compactions, extractions, pinned }: TreeState): rea
   const free: number[] = [];
   for (const number of doomed) {
     if (free.length === REMOVALS) break;
-    if (!pinned.has(number) && !isRead(number)) free.push(number);
+    if (!pinned.some((pin) => pin.numbers.has(number)) && !isRead(number)) free.push(number);
   }
   return free;
 }

@@ -5,12 +5,12 @@
 import type { Key } from "../../base/bytes.ts";
 import { unreachable } from "../../base/assert.ts";
 import type { KeyRange } from "../../base/range.ts";
-import { TOMBSTONE, type TableDamage } from "../table/types.ts";
+import { type Entry, TOMBSTONE, type TableDamage } from "../table/types.ts";
 import type { ColumnFamily, KvOperation } from "../types.ts";
 import type { KvView } from "../view.ts";
 import { isExposed } from "./exposure.ts";
 import { MemtableEdit } from "./memtable/memtable.ts";
-import { findOlder, lookUp, type TableReader } from "./reading/stack.ts";
+import { findOlder, inMemtable, type TableReader } from "./reading/stack.ts";
 import type { Memtable, Stack } from "./types.ts";
 import { stackView } from "./reading/view.ts";
 
@@ -28,9 +28,18 @@ export class Workspace {
   }
 
   get(cf: ColumnFamily, key: Key): Uint8Array | undefined {
-    const { stack, tables, edit } = this;
-    if (edit === undefined) return lookUp(stack, tables, cf, key);
-    const entry = edit.get(cf, key) ?? findOlder(stack, tables, cf, key);
+    return this.getAbove(this.findBelow(cf, key), cf, key);
+  }
+
+  /** The part of `get` that reads tables. The result stays valid while the memtable changes. */
+  findBelow(cf: ColumnFamily, key: Key): Entry | undefined {
+    const { stack, tables } = this;
+    return this.inMemtable(cf, key) === undefined ? findOlder(stack, tables, cf, key) : undefined;
+  }
+
+  /** The rest of `get`. */
+  getAbove(below: Entry | undefined, cf: ColumnFamily, key: Key): Uint8Array | undefined {
+    const entry = this.inMemtable(cf, key) ?? below;
     return entry === TOMBSTONE ? undefined : entry;
   }
 
@@ -71,6 +80,11 @@ export class Workspace {
   done(): Memtable {
     this.close();
     return this.stack.memtable;
+  }
+
+  private inMemtable(cf: ColumnFamily, key: Key): Entry | undefined {
+    const { edit, stack } = this;
+    return edit === undefined ? inMemtable(stack.memtable, cf, key) : edit.get(cf, key);
   }
 
   private close(): void {

@@ -1,7 +1,7 @@
 /**
  * What is remembered of the tables on the disk: open ones (index and filter) and their blocks, in
  * a bounded number of bytes. All reading of tables goes through here, and what reads meet that
- * cannot be trusted is noted here. Nothing that is decided depends on what is remembered.
+ * cannot be trusted is noted here. What is remembered decides when a read ends, never its result.
  */
 import { type Key, keyFromRange } from "../../base/bytes.ts";
 import type { DiskReader } from "../disk.ts";
@@ -12,9 +12,11 @@ import { EvictionRing } from "./eviction.ts";
 import { Copies } from "./copies.ts";
 import { TableCursor } from "./cursor.ts";
 import type { BlockSource } from "./cursor.ts";
+import { DiskReads } from "./disk-reads.ts";
 import { EntryHead } from "./entry-head.ts";
+import { tableFile } from "./file.ts";
 import { KeyHash, filterHas } from "./filter.ts";
-import { OpenTable, damageOf, readBlock, readPartsOf, sealedSize } from "./open-table.ts";
+import { OpenTable, PENDING, damageOf, readBlock, readPartsOf, sealedSize } from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
 import { Spares, roomOf } from "./spares.ts";
 import { KeptReadAhead, StreamedBlocks } from "./stream.ts";
@@ -26,6 +28,11 @@ import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
 const SHARED_FROM = 4;
 /** After this many consecutive blocks, a scan no longer evicts others from the cache. */
 const LONG_SCAN_BLOCKS = 16;
+/**
+ * What `get` finds in a block that is on its way. It ends the lookup, so no older table is read in
+ * vain. In place of a long value it lets a scan go on to order the next.
+ */
+const PENDING_VALUE = new Uint8Array(8);
 
 export class TableCache {
   /** Blocks that were there when they were looked for. */
@@ -34,6 +41,10 @@ export class TableCache {
   misses = 0;
   /** What is cached here. For reading whole files, which are not. */
   readonly disk: DiskReader;
+  /** The same, for readers that must not block. */
+  readonly reads: DiskReads;
+  /** Whether the last table or block that could not be read is only on its way. */
+  isPending = false;
   private readonly capacityBytes: number;
   private readonly tables: Map<number, OpenTable> = new Map();
   private readonly ring: EvictionRing<OpenTable | Block> = new EvictionRing();
@@ -46,9 +57,9 @@ export class TableCache {
   private hashedLength = 0;
   private damage: TableDamage[] = [];
 
-  /** A cache that takes up to `capacityBytes` of memory. */
-  constructor(disk: DiskReader, capacityBytes: number) {
-    this.disk = disk;
+  /** A cache that takes up to `capacityBytes` of memory. See `DiskReads` for `lastReadUs`. */
+  constructor(disk: DiskReader, capacityBytes: number, lastReadUs?: () => number) {
+    this.disk = this.reads = new DiskReads(disk, lastReadUs);
     this.capacityBytes = capacityBytes;
   }
 
@@ -68,7 +79,10 @@ export class TableCache {
     const ordinal = table.index.find(key);
     if (ordinal < 0) return undefined;
     const block = this.block(table, ordinal);
-    if (block === undefined) return undefined;
+    if (block === undefined) {
+      if (!this.isPending) return undefined;
+      return meta.cf === "default" ? PENDING_VALUE : TOMBSTONE;
+    }
     const value = block.find(key, this.head);
     if (value >= 0) return this.entryAt(block, value);
     if (value === CORRUPT) this.noteDisorder(table, ordinal);
@@ -139,6 +153,11 @@ export class TableCache {
     if (table !== undefined) this.drop(table);
   }
 
+  /** Forgets all tables and blocks. */
+  clear(): void {
+    for (const table of this.tables.values()) this.drop(table);
+  }
+
   /** The damage that reads have met since the last call. */
   takeDamage(): readonly TableDamage[] {
     const { damage } = this;
@@ -153,9 +172,13 @@ export class TableCache {
       known.used = true;
       return known;
     }
+    // About the size of filter and index, so that one read brings them with the footer.
+    const tailBytes = 1024 + 2 * meta.entries + (meta.size >>> 7);
+    this.reads.expect(tableFile(meta.number), Math.max(0, meta.size - tailBytes), meta.size);
     const parts = readPartsOf(this.disk, meta);
     if (!parts.ok) {
-      this.note(damageOf(meta, parts.flaw));
+      this.isPending = parts.flaw === PENDING;
+      if (!this.isPending) this.note(damageOf(meta, parts.flaw));
       return undefined;
     }
     const table = new OpenTable(meta, parts.value);
@@ -176,9 +199,9 @@ export class TableCache {
       known.used = true;
       return known;
     }
-    this.misses += 1;
     const room = this.roomFor(sealedSize(table.index, ordinal));
     const read = readBlock(this.disk, table.meta.number, table, ordinal, this.head, room);
+    if (read.ok || read.flaw !== PENDING) this.misses += 1;
     if (!read.ok) {
       this.spares.give(room);
       this.noteFlaw(table, ordinal, read.flaw);
@@ -214,7 +237,8 @@ export class TableCache {
 
   /** Notes what is wrong with a block of the table. */
   noteFlaw(table: OpenTable, ordinal: number, flaw: Flaw): void {
-    this.note(damageOf(table.meta, flaw, table.index, ordinal));
+    this.isPending = flaw === PENDING;
+    if (!this.isPending) this.note(damageOf(table.meta, flaw, table.index, ordinal));
   }
 
   /** Notes that a block which passed its checksum is not in order. */
@@ -293,6 +317,10 @@ class CachedBlocks implements BlockSource {
   constructor(cache: TableCache, meta: TableMeta) {
     this.cache = cache;
     this.meta = meta;
+  }
+
+  get isPending(): boolean {
+    return this.cache.isPending;
   }
 
   index(): OpenTable["index"] | undefined {

@@ -11,6 +11,8 @@ import type { Entry, EntryCursor, Sink } from "./types.ts";
 
 /** A table's blocks, wherever they come from. */
 export interface BlockSource {
+  /** After a failure: true if the bytes are only on their way. */
+  readonly isPending?: boolean;
   /** Undefined where the table cannot be opened: noted. */
   index(): TableIndex | undefined;
   /** Undefined where the block cannot be read: noted. */
@@ -20,6 +22,7 @@ export interface BlockSource {
 }
 
 export class TableCursor implements EntryCursor {
+  isPending = false;
   private readonly source: BlockSource;
   private readonly head: EntryHead = new EntryHead();
   private readonly group: Group = new Group();
@@ -173,12 +176,15 @@ export class TableCursor implements EntryCursor {
   }
 
   private open(): TableIndex | undefined {
-    return (this.index ??= this.source.index());
+    this.index ??= this.source.index();
+    this.isPending = this.index === undefined && this.source.isPending === true;
+    return this.index;
   }
 
   private enterBlock(ordinal: number): boolean {
     this.ordinal = ordinal;
     this.block = this.source.block(ordinal);
+    if (this.block === undefined) this.isPending = this.source.isPending === true;
     return this.block !== undefined;
   }
 

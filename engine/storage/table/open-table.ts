@@ -1,7 +1,7 @@
 /** Opening a table: footer, filter, index and properties, each proved before it is believed. */
 import { keyAfter } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
-import type { DiskFailure, DiskReader, FileName } from "../disk.ts";
+import type { DiskReader, FileName, ReadFailure } from "../disk.ts";
 import { decodeBlock } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
 import type { Resident } from "./eviction.ts";
@@ -182,9 +182,15 @@ export const flawed = (offset: number, detail: string): Checked<never> => ({
   flaw: { offset, reason: "corrupt", detail },
 });
 
-const unreadable = (offset: number, reason: DiskFailure): Checked<never> => ({
+/** No damage: the bytes have not arrived yet (`disk-reads.ts`). */
+export const PENDING: Flaw = { offset: 0, reason: "unreadable", detail: "the read is pending" };
+
+const unreadable = (offset: number, reason: ReadFailure): Checked<never> => ({
   ok: false,
-  flaw: { offset, reason: "unreadable", detail: `read failed: ${reason}` },
+  flaw:
+    reason === "pending"
+      ? PENDING
+      : { offset, reason: "unreadable", detail: `read failed: ${reason}` },
 });
 
 /** Exactly `length` bytes of the file. */

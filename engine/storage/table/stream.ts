@@ -19,6 +19,7 @@ const AHEAD_BYTES = 64 << 10;
 /** Opens tables, and is told what is wrong with them. */
 export interface Tables {
   readonly disk: DiskReader;
+  readonly isPending: boolean;
   table(meta: TableMeta): OpenTable | undefined;
   noteFlaw(table: OpenTable, ordinal: number, flaw: Flaw): void;
   noteDisorder(table: OpenTable, ordinal: number): void;
@@ -58,6 +59,10 @@ export class StreamedBlocks implements BlockSource {
     this.tables = tables;
     this.meta = meta;
     this.ahead = ahead;
+  }
+
+  get isPending(): boolean {
+    return this.tables.isPending;
   }
 
   index(): OpenTable["index"] | undefined {

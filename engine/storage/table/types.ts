@@ -70,6 +70,8 @@ export interface EntryCursor {
   readonly valid: boolean;
   readonly key: Key;
   readonly entry: Entry;
+  /** True if it stands nowhere because a block is on its way. It is of no further use then. */
+  readonly isPending?: boolean;
   /** To the first key >= `key`. */
   seek(key: Key): void;
   /** To the last key < `key`; an empty key is no bound. */

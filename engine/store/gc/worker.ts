@@ -6,7 +6,7 @@
  */
 import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
-import { sweep } from "../../mvcc/sweep.ts";
+import { sweep, type Swept } from "../../mvcc/sweep.ts";
 import { isSound } from "../../region/damage.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
@@ -29,6 +29,7 @@ export function startGcRound(turn: GcTurn): void {
 export function tickGc(turn: GcTurn): void {
   const { round } = turn.gc;
   if (round === undefined || turn.disk.failure !== undefined) return;
+  if (turn.tables.reads.isWaiting("gc", 0)) return;
   if (!admitsDeletes(turn) || throttlingOf(turn).type === "slow") return;
   assert(round.safePoint <= turn.gc.safePoint, "the GC safe point never falls");
   let left = batchRecords(turn, round);
@@ -46,12 +47,16 @@ function batchRecords(turn: GcTurn, round: GcRound): number {
   return collection.sweepRecords * (isUrgent || turn.disk.idle.notified ? space.gcSpeedup : 1);
 }
 
-/** Scans about `limit` records of the region, and returns how many it scanned. */
+/**
+ * Scans about `limit` records of the region, and returns how many it scanned; `limit` if it waits
+ * for the disk.
+ */
 function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: number): number {
   const region = regionId(replica);
   const { startKey, endKey } = replica.region;
   const { safePoint, keyspaces, current } = round;
   const resumed = current?.region === region && current.from > startKey ? current : undefined;
+  const before = turn.gc;
   turn.gc = { ...turn.gc, round: { safePoint, keyspaces, done: region, current: undefined } };
   if (!isInitialized(replica.region) || replica.damaged !== undefined) return 0;
   if (resumed === undefined && hasNoGarbage(turn, replica)) return 0;
@@ -59,8 +64,14 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
   const range = { start: resumed?.from ?? startKey, end: endKey };
   const budget = new ReadBudget((4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK, "write");
   const scanView = stackView(turn.data.current(), turn.tables, budget);
-  const batch = sweep(turn.data.snapshot(), range, safePoint, limit, scanView, keyspaces);
-  if (!isSound(turn)) return batch.looked;
+  const read = (): Swept =>
+    sweep(turn.data.snapshot(), range, safePoint, limit, scanView, keyspaces);
+  const batch = turn.tables.reads.attempt("gc", 0, read, true);
+  if (!isSound(turn)) return batch?.looked ?? limit;
+  if (batch === undefined) {
+    turn.gc = before;
+    return limit;
+  }
   for (const operation of batch.operations) turn.data.perform(operation);
   const removed = turn.gc.removed + batch.operations.length;
   const applied = resumed?.applied ?? replica.applied;

@@ -69,11 +69,18 @@ export function detectNextSlice(turn: ImportTurn, job: DetectJob): void {
   const budget = new ReadBudget(turn.work.config.sliceWork, "write");
   const reader = new MvccReader(budgetedView(snapshot, turn.tables, budget));
   const scan = job.scan ?? duplicateScanFrom(range.start);
-  const { pairs, rest } = scanDuplicates(reader, request, scan, range.end);
+  const found = turn.tables.reads.attempt(
+    "import",
+    stream,
+    () => scanDuplicates(reader, request, scan, range.end),
+    true,
+  );
   chargeWork(turn, "resumedReads", budget.used);
   if (!isSound(turn)) {
     return finish(turn, stream, replyOf({ regionError: regionNotFound(context.regionId) }));
   }
+  if (found === undefined) return;
+  const { pairs, rest } = found;
   if (reader.damage !== undefined) {
     const message = keyErrorOf({ type: "damaged", damage: reader.damage }).abort;
     return finish(turn, stream, replyOf({ keyError: { message } }));

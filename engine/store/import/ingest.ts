@@ -66,7 +66,10 @@ function checkUpload({ meta, keys }: Upload, region: Region): RegionError | unde
 }
 
 export function ingestNextBatch(turn: ImportTurn, job: IngestJob): void {
-  const frame = readFrame(turn.tables.disk, job.uploads[0]!);
+  const { disk, reads } = turn.tables;
+  const read = reads.attempt("import", job.stream, () => [readFrame(disk, job.uploads[0]!)], true);
+  if (read === undefined) return;
+  const [frame] = read;
   if (frame === undefined) {
     return fail(turn, job, failure("the staging file is corrupt: write the upload again"));
   }

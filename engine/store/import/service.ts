@@ -81,7 +81,8 @@ export function runImportJob(turn: ImportTurn): void {
   else if (job?.type === "detect") detectNextSlice(turn, job);
 }
 
-function isRunnable({ now }: ImportTurn, job: ImportJob): boolean {
+function isRunnable({ now, tables }: ImportTurn, job: ImportJob): boolean {
+  if (tables.reads.isWaiting("import", job.stream)) return false;
   if (job.awaits !== undefined || job.type === "write") return false;
   return job.type === "ingest" ? job.retryAt <= now.monotonicMs : job.isWritable;
 }

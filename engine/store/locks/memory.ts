@@ -70,7 +70,10 @@ export function takeInMemory(
   if (isInMerge(turn, replica)) return false;
   dropReplacedLocks(turn);
   const data = turn.data.snapshot();
-  if (operations.some(({ key }) => data.get("lock", key) !== undefined)) return false;
+  const stored = turn.tables.reads.attempt("optional", 0, () =>
+    operations.filter(({ key }) => data.get("lock", key) !== undefined),
+  );
+  if (stored?.length !== 0) return false;
   const before = heldBy(turn, replica) ?? noHeldLocks(term(replica.raft));
   const after = hold(before, operations);
   const total = turn.locks.held.bytes - before.bytes + after.bytes;

@@ -56,6 +56,7 @@ function startJob(turn: ReadsTurn, task: ReadTask, request: Request, isNew: bool
   return new Job(request, {
     stack,
     tables: scanReader(turn),
+    attempt: turn.tables.reads,
     snapshot,
     bounds,
     ports,

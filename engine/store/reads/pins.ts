@@ -1,33 +1,22 @@
 /** What the snapshots of suspended reads keep alive: table files and flushed memtables. */
-import type { Older } from "../../storage/lsm/reading/stack.ts";
+import { Pin } from "../../storage/lsm/pin.ts";
 import type { Memtable, Stack } from "../../storage/lsm/types.ts";
-import { COLUMN_FAMILIES } from "../../storage/types.ts";
 import { stepDisk } from "../disk/io.ts";
 import type { ReadTask } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
 
 /** Keeps the files that `tasks` read from being deleted, and releases all others. */
-export function pinTables(turn: ReadsTurn, tasks: readonly ReadTask[]): readonly Older[] {
-  const pinned: Older[] = [];
-  for (const { snapshot } of tasks) {
-    if (!includes(pinned, snapshot.stack)) pinned.push(snapshot.stack);
-  }
+export function pinTables(turn: ReadsTurn, tasks: readonly ReadTask[]): readonly Pin[] {
   const before = turn.readPool.pinned;
-  if (pinned.length === before.length && pinned.every((one) => includes(before, one)))
-    return before;
-  const numbers = new Set<number>();
-  for (const { layers, version } of pinned) {
-    const ingested = layers.flatMap((layer) => (layer.type === "memtable" ? [] : layer.tables));
-    for (const run of [ingested, ...COLUMN_FAMILIES.flatMap((cf) => version.levels[cf])]) {
-      for (const { number } of run) numbers.add(number);
-    }
+  const pins: Pin[] = [];
+  for (const { snapshot } of tasks) {
+    const isOfTask = (pin: Pin): boolean => pin.isOf(snapshot.stack);
+    if (!pins.some(isOfTask)) pins.push(before.find(isOfTask) ?? new Pin(snapshot.stack));
   }
-  stepDisk(turn, { type: "pin", numbers });
-  return pinned;
+  if (pins.length === before.length && pins.every((pin) => before.includes(pin))) return before;
+  stepDisk(turn, { type: "pin", pins });
+  return pins;
 }
-
-const includes = (list: readonly Older[], { layers, version }: Older): boolean =>
-  list.some((other) => other.layers === layers && other.version === version);
 
 /**
  * The oldest snapshots, as far as they keep more than `limit` bytes of flushed memtables in memory

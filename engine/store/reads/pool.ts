@@ -1,7 +1,7 @@
 /**
  * Schedules reads so that none blocks the thread. A read takes a snapshot and runs one slice at
  * once, which completes most reads. The others take turns in later steps, between which the driver
- * handles I/O.
+ * handles I/O. A slice that lacks a block is repeated when the disk has delivered it.
  */
 import type { Ticket } from "../../base/ids.ts";
 import { isSound } from "../../region/damage.ts";
@@ -25,7 +25,7 @@ import { overMemoryLimit, pinTables } from "./pins.ts";
 import { START } from "./slice.ts";
 import { takeSnapshot } from "./snapshot.ts";
 import { EMPTY_POOL } from "./state.ts";
-import { isMvcc, type ReadTask, runTask } from "./task.ts";
+import { isMvcc, type ReadTask, runTask, type TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
 
 const MAX_TASKS = 16_384;
@@ -62,7 +62,7 @@ export function startRead(
   };
   const { stepWork, replyBytes } = turn.work.config;
   const unstarted = task;
-  if (work.newReads < stepWork) task = run(turn, task, "newReads");
+  if (work.newReads < stepWork) task = run(turn, task, "newReads", true);
   if (task === undefined) return;
   const { tasks } = turn.readPool;
   if (tasks.length + work.suspendedReads.length >= MAX_TASKS) {
@@ -71,6 +71,25 @@ export function startRead(
     // Without memory for its first part, the read starts again later.
     work.suspendedReads.push(task.bytes > 0 && heldBytes(tasks) >= replyBytes ? unstarted : task);
   }
+}
+
+/**
+ * Runs the reads whose blocks have arrived. Those that hold no partial reply count as new ones, so
+ * a point read does not wait for its turn behind scans. The others take their turn.
+ */
+export function resumeWokenReads(turn: ReadsTurn, woken: ReadonlySet<Ticket>): void {
+  const { work } = turn;
+  const { stepWork, replyBytes } = work.config;
+  let held = heldBytes(turn.readPool.tasks);
+  const tasks: ReadTask[] = [];
+  for (const task of turn.readPool.tasks) {
+    const runs = woken.has(task.ticket) && task.bytes === 0 && work.newReads < stepWork;
+    const rest = runs ? resume(turn, task, "newReads") : task;
+    if (rest === undefined) continue;
+    tasks.push(held >= replyBytes ? task : rest);
+    if (runs) held += rest.bytes;
+  }
+  turn.readPool = { ...turn.readPool, tasks };
 }
 
 /** Continues suspended reads in turn until the budget of the step is spent. */
@@ -83,17 +102,31 @@ export function resumeReads(turn: ReadsTurn): void {
   const isFull = heldBytes(queue) >= replyBytes;
   if (isFull) queue.sort((a, b) => b.bytes - a.bytes);
   let at = 0;
+  const waiting: ReadTask[] = [];
   while (at < queue.length && work.resumedReads < resumeWork) {
     const task = queue[at++]!;
-    const error = regionChange(turn, task);
-    if (error !== undefined) {
-      fail(turn, task, error);
+    if (awaitsDisk(turn, task)) {
+      waiting.push(task);
+      if (isFull) break;
       continue;
     }
-    const rest = run(turn, task, "resumedReads");
+    const rest = resume(turn, task, "resumedReads");
     if (rest !== undefined) queue[isFull ? --at : queue.length] = rest;
   }
-  turn.readPool = { ...turn.readPool, tasks: queue.slice(at) };
+  turn.readPool = { ...turn.readPool, tasks: waiting.concat(queue.slice(at)) };
+}
+
+const awaitsDisk = ({ tables }: ReadsTurn, { ticket }: ReadTask): boolean =>
+  tables.reads.isWaiting("read", ticket);
+
+/** Whether `resumeReads` would run a slice. */
+function canResume(turn: ReadsTurn, tasks: readonly ReadTask[]): boolean {
+  if (heldBytes(tasks) < turn.work.config.replyBytes)
+    return tasks.some((task) => !awaitsDisk(turn, task));
+  return !awaitsDisk(
+    turn,
+    tasks.reduce((largest, task) => (task.bytes > largest.bytes ? task : largest)),
+  );
 }
 
 /** Queues what this step has suspended, and asks the driver for another step. */
@@ -104,9 +137,11 @@ export function yieldIfSuspended(turn: ReadsTurn): void {
   const tasks = withoutAbandoned(turn, [...pool.tasks, ...suspendedReads]);
   const writes = [...pool.writes, ...suspendedWrites];
   const pinned = pinTables(turn, tasks);
-  const hasWork = tasks.length + writes.length > 0;
+  const hasWork =
+    canResume(turn, tasks) || writes.some((write) => !turn.tables.reads.isWaiting("write", write));
   if (hasWork && (resumes || !pool.hasYielded)) turn.effects.push({ type: "yield" });
-  turn.readPool = hasWork ? { tasks, writes, pinned, hasYielded: true } : EMPTY_POOL;
+  turn.readPool =
+    tasks.length + writes.length > 0 ? { tasks, writes, pinned, hasYielded: hasWork } : EMPTY_POOL;
 }
 
 /** At every tick: fails the oldest reads if their snapshots hold too much memory. */
@@ -120,22 +155,45 @@ export function limitSnapshots(turn: ReadsTurn): void {
   turn.readPool = { ...turn.readPool, tasks: tasks.filter((task) => !over.has(task)) };
 }
 
-/** Runs one slice. Returns the rest of the task, or undefined if it has been answered. */
+type Account = "newReads" | "resumedReads";
+
+function resume(turn: ReadsTurn, task: ReadTask, account: Account): ReadTask | undefined {
+  const error = regionChange(turn, task);
+  if (error === undefined) return run(turn, task, account, false);
+  fail(turn, task, error);
+  return undefined;
+}
+
+/**
+ * Runs one slice. Returns the rest of the task, or undefined if it has been answered. `isNew`: its
+ * snapshot was taken just now.
+ */
 function run(
   turn: ReadsTurn,
   task: ReadTask,
-  account: "newReads" | "resumedReads",
+  account: Account,
+  isNew: boolean,
 ): ReadTask | undefined {
-  const result =
-    task.call.method === "Coprocessor"
-      ? runCoprocessor(turn, task, task.call.request, account === "newReads")
-      : runTask(task, turn.tables, turn.work.config);
-  turn.work[account] += result.work;
+  const { ticket, call } = task;
+  const { tables, work } = turn;
+  let repeated = task;
+  const slice = (): TaskStep => {
+    const step =
+      call.method === "Coprocessor"
+        ? runCoprocessor(turn, task, call.request, isNew)
+        : runTask(task, tables, work.config);
+    work[account] += step.work;
+    // A job keeps its progress, and repeats only its last batch.
+    if (call.method === "Coprocessor" && step.type === "suspended") repeated = step.task;
+    return step;
+  };
+  const result = tables.reads.attempt("read", ticket, slice, true);
   const { monotonicMs } = turn.now;
   if (!isSound(turn)) fail(turn, task, regionNotFound(task.region.id));
-  else if (result.type === "done")
-    reply(turn, task.ticket, withExecDetails(result.reply, task, monotonicMs));
-  else return { ...result.task, startedAt: task.startedAt ?? monotonicMs };
+  else if (result?.type === "done") {
+    tables.reads.release("read", ticket);
+    reply(turn, ticket, withExecDetails(result.reply, task, monotonicMs));
+  } else return { ...(result?.task ?? repeated), startedAt: task.startedAt ?? monotonicMs };
   return undefined;
 }
 
@@ -159,5 +217,7 @@ function regionChange(turn: ReadsTurn, { region }: ReadTask): RegionError | unde
 const heldBytes = (tasks: readonly ReadTask[]): number =>
   tasks.reduce((sum, { bytes }) => sum + bytes, 0);
 
-const fail = (turn: ReadsTurn, { ticket, call }: ReadTask, error: RegionError): void =>
+function fail(turn: ReadsTurn, { ticket, call }: ReadTask, error: RegionError): void {
+  turn.tables.reads.release("read", ticket);
   answerError(turn, ticket, call, error);
+}

@@ -2,18 +2,18 @@
 import type { Ticket } from "../../base/ids.ts";
 import type { EvalPorts } from "../../coprocessor/expression/ports.ts";
 import { NO_PORTS } from "../../coprocessor/no-ports.ts";
-import type { Older } from "../../storage/lsm/reading/stack.ts";
+import type { Pin } from "../../storage/lsm/pin.ts";
 import type { ReadTask } from "./task.ts";
 import type { StoreConfig, ReadConfig } from "../types.ts";
 import { defaultReads } from "../defaults.ts";
 
 export interface ReadPool {
-  /** Suspended reads, next to run first. */
+  /** Suspended reads, next to run first. Some may wait for the disk. */
   readonly tasks: readonly ReadTask[];
   /** Transactional writes whose evaluation continues in a later step. */
   readonly writes: readonly Ticket[];
   /** The sets of tables that `tasks` read. */
-  readonly pinned: readonly Older[];
+  readonly pinned: readonly Pin[];
   /** True while a `resume` input is expected. */
   readonly hasYielded: boolean;
 }

@@ -22,7 +22,8 @@ export function takeSuspendedWrites(turn: ReadsTurn): readonly Ticket[] {
   const { work } = turn;
   const { writes } = turn.readPool;
   if (!work.resumes || writes.length === 0) return [];
-  turn.readPool = { ...turn.readPool, writes: [] };
+  const awaitsDisk = (ticket: Ticket): boolean => turn.tables.reads.isWaiting("write", ticket);
+  turn.readPool = { ...turn.readPool, writes: writes.filter(awaitsDisk) };
   work.writeLimit = work.writes + work.config.stepWork;
-  return writes;
+  return writes.filter((ticket) => !awaitsDisk(ticket));
 }

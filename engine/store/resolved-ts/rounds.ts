@@ -119,9 +119,9 @@ export function queueLockScans(
   setResolver(turn, { scans });
 }
 
-function continueScans(turn: ResolverTurn): void {
+export function continueScans(turn: ResolverTurn): void {
   const { scans } = turn.resolver;
-  if (scans.length === 0) return;
+  if (scans.length === 0 || turn.tables.reads.isWaiting("lock_scan", 0)) return;
   const found: SafeTimestamp[] = [];
   const waiting: LockScan[] = [];
   let budget = LOCKS_AT_ONCE;
@@ -140,12 +140,14 @@ function continueScans(turn: ResolverTurn): void {
     }
     const range = { start: scan.from, end: replica.region.endKey };
     const work = new ReadBudget(budget * ENTRY_WORK, "lock");
-    const part = boundInData(
-      stackView(turn.data.current(), turn.tables, work),
-      range,
-      scan.bound,
-      budget,
+    const view = stackView(turn.data.current(), turn.tables, work);
+    const part = turn.tables.reads.attempt("lock_scan", 0, () =>
+      boundInData(view, range, scan.bound, budget),
     );
+    if (part === undefined) {
+      if (isSound(turn)) under = scan;
+      continue;
+    }
     const next = part.next ?? work.stoppedAt;
     budget -= Math.ceil(work.used / ENTRY_WORK) + REGION_COST;
     if (!part.isSound || !isSound(turn)) continue;

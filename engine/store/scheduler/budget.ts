@@ -14,12 +14,12 @@ import { type Part, partOf } from "../../mvcc/calls.ts";
 import { chargeWork, suspendWrite } from "../reads/work.ts";
 
 /**
- * Runs `read` on the current data. Returns undefined if it was interrupted: the write is then
- * evaluated again in a later step. The tombstones it has skipped stay valid within the term,
- * because its keys are latched. A flashback reads beyond its latches, but only entries applied
- * while the region is closed can change its result.
+ * Runs `read` on the current data. Returns undefined if it was interrupted or waits for the disk:
+ * the write is then evaluated again in a later step. The tombstones it has skipped stay valid
+ * within the term, because its keys are latched. A flashback reads beyond its latches, but only
+ * entries applied while the region is closed can change its result.
  */
-export function readForWrite<T>(
+export function readForWrite<T extends object>(
   turn: SchedulerTurn,
   running: Running,
   replica: Replica,
@@ -31,12 +31,13 @@ export function readForWrite<T>(
   const applied = replica.region.isInFlashback ? replica.applied : 0;
   const known = skipped?.term === term && skipped.applied === applied ? skipped.runs : undefined;
   const budget = new ReadBudget(turn.work.config.sliceWork, scanFamily, known);
-  const result = read(budgetedView(takeSnapshot(turn, replica, true), turn.tables, budget), budget);
+  const view = budgetedView(takeSnapshot(turn, replica, true), turn.tables, budget);
+  const result = turn.tables.reads.attempt("write", ticket, () => read(view, budget));
   chargeWork(turn, "writes", budget.used);
-  if (!budget.interrupted) return result;
+  if (result !== undefined && !budget.interrupted) return result;
   if (isSound(turn)) {
     const next: Running = { ...running, skipped: { term, applied, runs: budget.skipped } };
-    setRunning(turn, next);
+    setRunning(turn, result === undefined ? running : next);
     suspendWrite(turn, ticket);
   } else {
     turn.applyResults.push({ ticket, error: regionNotFound(running.region) });

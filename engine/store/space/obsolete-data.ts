@@ -44,7 +44,7 @@ export function startSampling(turn: SpaceTurn): void {
 /** Does one tick's work of the pass. */
 export function continueSampling(turn: SpaceTurn): void {
   const { pass } = turn.space;
-  if (pass === undefined) return;
+  if (pass === undefined || turn.tables.reads.isWaiting("sampling", 0)) return;
   const { tables } = pass;
   const reader = new BackgroundReader(turn.tables);
   let { at, tally } = pass;
@@ -60,7 +60,10 @@ export function continueSampling(turn: SpaceTurn): void {
     }
     if (overlaps.newer.length + table.tombstones === 0 && !mayExpire(turn, table)) continue;
     const counted = checkSamples(turn, reader, table, overlaps, tally);
-    if (reader.metCorruption() || counted === undefined) continue;
+    if (reader.metCorruption() || counted === undefined) {
+      turn.tables.reads.release("sampling", 0);
+      continue;
+    }
     tally = counted;
     if (tally.checked < sampleCount(table)) break;
     markTable(turn, table, tally);
@@ -68,7 +71,9 @@ export function continueSampling(turn: SpaceTurn): void {
   turn.space = { ...turn.space, pass: at < tables.length ? { tables, at, tally } : undefined };
 }
 
-/** Continues `tally` while the budget lasts; undefined if a sample is unreadable. */
+/**
+ * Continues `tally` while the budget lasts and no read waits; undefined if a sample is unreadable.
+ */
 function checkSamples(
   turn: SpaceTurn,
   reader: BackgroundReader,
@@ -83,14 +88,22 @@ function checkSamples(
     mayExpire(turn, table) ? entryExpiry(turn, key, entry) : 0;
   let { checked, obsolete, expired, obsoleteEntries } = tally;
   for (; checked < count && reader.hasBudget; checked++) {
-    let sample = samples[checked];
-    if (sample === undefined) {
-      sample = readSample(turn.tables, reader.ahead, table, checked, expiryOf);
-      if (sample === undefined) return undefined;
-      reader.charge(SAMPLE_COST + sample.bytes);
-      samples.push(sample);
+    const { reads } = turn.tables;
+    if (checked === samples.length) {
+      const read = reads.attempt("sampling", 0, () => ({
+        sample: readSample(turn.tables, reader.ahead, table, checked, expiryOf),
+      }));
+      if (read === undefined) break;
+      if (read.sample === undefined) return undefined;
+      reader.charge(SAMPLE_COST + read.sample.bytes);
+      samples.push(read.sample);
     }
-    if (isObsolete(overlaps, reader, sample.key, sample.isTombstone)) {
+    const sample = samples[checked]!;
+    const found = reads.attempt("sampling", 0, () => ({
+      isObsolete: isObsolete(overlaps, reader, sample.key, sample.isTombstone),
+    }));
+    if (found === undefined) break;
+    if (found.isObsolete) {
       obsolete += 1;
       obsoleteEntries += table.size / count / sample.bytes;
     } else if (hasExpired(turn, sample.expiresAt) && leaderOf(turn, sample.key) !== undefined) {

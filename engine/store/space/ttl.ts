@@ -12,6 +12,7 @@ import { propose } from "../../region/drive.ts";
 import { encodeWrites } from "../../region/propose.ts";
 import type { Replica } from "../../region/replica.ts";
 import { isObsolete, overlapsOf } from "../../storage/lsm/compaction/purge.ts";
+import type { Overlaps } from "../../storage/lsm/types.ts";
 import { endOf } from "../../storage/lsm/version.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "../../storage/table/types.ts";
 import { admitsDeletes } from "../flow/control.ts";
@@ -67,7 +68,7 @@ export function deleteExpired(turn: SpaceTurn): void {
     fullScanAt = turn.now.monotonicMs;
   }
   const reader = new BackgroundReader(turn.tables);
-  while (tables.length > 0 && reader.hasBudget) {
+  while (tables.length > 0 && reader.hasBudget && !turn.tables.reads.isWaiting("ttl", 0)) {
     reader.charge(SEEK_COST);
     const next = scanTable(turn, reader, tables[0]!, from);
     if (next === undefined) tables = tables.slice(1);
@@ -88,6 +89,29 @@ function scanTable(
   const replica = turn.replicas.overlapping(start, endOf(table)).find(canPropose);
   if (overlaps === undefined || replica === undefined) return undefined;
   if (lastIndex(replica.raft) - replica.applied > MAX_UNAPPLIED) return start;
+  const read = (): Expired => findExpired(turn, reader, table, overlaps, replica, start);
+  const expired = turn.tables.reads.attempt("ttl", 0, read, true);
+  const isCorrupt = reader.metCorruption();
+  if (expired === undefined) return isCorrupt ? undefined : start;
+  if (expired.commands.length > 0) {
+    propose(turn, replica, [{ data: encodeWrites(turn, replica, expired.commands), parts: [] }]);
+  }
+  return isCorrupt ? undefined : expired.next;
+}
+
+interface Expired {
+  readonly commands: readonly RawCommand[];
+  readonly next: Key | undefined;
+}
+
+function findExpired(
+  turn: SpaceTurn,
+  reader: BackgroundReader,
+  table: TableMeta,
+  overlaps: Overlaps,
+  replica: Replica,
+  start: Key,
+): Expired {
   const { startKey, endKey } = replica.region;
   const commands: RawCommand[] = [];
   let keyBytes = 0;
@@ -103,11 +127,7 @@ function scanTable(
     commands.push(deleteIfExpired(key));
     keyBytes += key.length;
   }
-  const next = !reader.metCorruption() && cursor.valid ? cursor.key : undefined;
-  if (commands.length > 0) {
-    propose(turn, replica, [{ data: encodeWrites(turn, replica, commands), parts: [] }]);
-  }
-  return next;
+  return { commands, next: cursor.valid ? cursor.key : undefined };
 }
 
 /** True if the memtable has a newer entry for the key, such as the delete of an earlier scan. */

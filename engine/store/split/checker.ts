@@ -11,6 +11,7 @@ import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { type SizeEstimate, estimateSizes } from "../../storage/lsm/size-estimates.ts";
 import { stackOf } from "../../storage/state.ts";
+import type { WaiterKind } from "../../storage/table/disk-reads.ts";
 import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, sumOf } from "./split-keys.ts";
 import { askForIds, isSplitting, keepsRawSplitKeys } from "./propose.ts";
 import type { SplitConfig } from "../types.ts";
@@ -94,7 +95,7 @@ function isToMeasure(turn: SplitTurn, replica: Replica): boolean {
 }
 
 function measure(turn: SplitTurn, replica: Replica): void {
-  const estimates = estimatesIn(turn, replica, Number.POSITIVE_INFINITY);
+  const estimates = estimatesIn(turn, replica, "region_size", Number.POSITIVE_INFINITY);
   if (estimates === undefined) return;
   const size: RegionSize = {
     bytes: Math.round(sumOf(estimates, bytesOf)),
@@ -111,6 +112,9 @@ function measure(turn: SplitTurn, replica: Replica): void {
   if (excess === undefined || isDelayed) return;
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
   const boundaries = findSplitKeys(turn, replica, size, excess);
+  // The region is measured again when the indexes have arrived. Its delays must still count then.
+  if (turn.tables.reads.isWaiting("split_keys", regionId(replica)))
+    keep(turn, replica, { ...size, delays });
   if (boundaries.length === 0) return;
   askForIds(turn, replica, undefined, boundaries);
   turn.effects.push({
@@ -142,7 +146,10 @@ export function onSplitOrder(turn: SplitTurn, replica: Replica, keys: readonly K
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
   const part = size.bytes * 0.45;
   const half = { ...turn.settings.split, bytes: { part, max: part + 1 }, atOnce: 1 };
-  askForIds(turn, replica, undefined, findSplitKeys(turn, replica, size, "bytes", half));
+  const boundaries = findSplitKeys(turn, replica, size, "bytes", half);
+  // PD repeats its order.
+  if (turn.tables.reads.isWaiting("split_keys", regionId(replica))) return;
+  askForIds(turn, replica, undefined, boundaries);
 }
 
 function keep(turn: SplitTurn, replica: Replica, size: RegionSize): void {
@@ -175,7 +182,8 @@ function findSplitKeys(
 ): readonly Key[] {
   const limit = split[excess];
   const parts = Math.min(size[excess] / limit.part, MAX_ESTIMATES / ESTIMATES_PER_PART);
-  const estimates = estimatesIn(turn, replica, size.bytes / parts / ESTIMATES_PER_PART);
+  const grain = size.bytes / parts / ESTIMATES_PER_PART;
+  const estimates = estimatesIn(turn, replica, "split_keys", grain);
   if (estimates === undefined) return [];
   const candidates = candidatesOf(stackOf(turn.storage), replica.region, estimates);
   const weigh = excess === "bytes" ? bytesOf : keysOf(estimates);
@@ -188,13 +196,16 @@ function findSplitKeys(
   return chooseSplitKeys(candidates, estimates, weigh, limit, split.atOnce);
 }
 
-/** Undefined if a table index is corrupt. */
+/** Undefined if a table index is corrupt, or is still being read. */
 function estimatesIn(
   turn: SplitTurn,
   { region }: Replica,
+  waiter: WaiterKind,
   grain: number,
 ): readonly SizeEstimate[] | undefined {
   const range = { start: region.startKey, end: region.endKey };
-  const estimates = estimateSizes(stackOf(turn.storage), turn.tables, range, grain);
+  const estimates = turn.tables.reads.attempt(waiter, region.id, () =>
+    estimateSizes(stackOf(turn.storage), turn.tables, range, grain),
+  );
   return isSound(turn) ? estimates : undefined;
 }

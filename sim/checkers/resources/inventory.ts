@@ -44,7 +44,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   for (const { ticket } of [...disk.unsynced, ...disk.fileWrites]) yield `disk write ${ticket}`;
   for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket))
     yield `PD call ${ticket} (${purpose.type})`;
-  for (const number of storage.tree.pinned) yield `a pin on table ${number}`;
+  for (const pin of storage.tree.pinned) yield `a pin on tables ${[...pin.numbers].join(", ")}`;
   if (world.leftOut.size === 0) yield* unsettledRegions(world, machine, state);
   if (scheduler.waitQueues.size > 0) yield "lock waiters";
   if (deadlock.detector.graph.size > 0) yield "edges in its wait-for graph";

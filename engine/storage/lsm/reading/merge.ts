@@ -102,7 +102,11 @@ export class MergeCursor implements EntryCursor {
   private gather(ahead: Source | undefined): Source | undefined {
     const { heap, sources } = this;
     heap.length = 0;
-    for (const source of sources) if (source.valid && source !== ahead) heap.push(source);
+    for (const source of sources) {
+      // Without one source the merge is void, and further steps would read blocks in vain.
+      if (!source.valid && source.cursor.isPending === true) return undefined;
+      if (source.valid && source !== ahead) heap.push(source);
+    }
     for (let i = (heap.length >>> 1) - 1; i >= 0; i--) this.sink(i);
     return ahead ?? this.pop();
   }
@@ -127,7 +131,7 @@ export class MergeCursor implements EntryCursor {
     const { heap } = this;
     const top = heap[0];
     if (!ahead.valid) {
-      this.ahead = this.pop();
+      this.ahead = ahead.cursor.isPending === true ? undefined : this.pop();
     } else if (top !== undefined && this.isBefore(top, ahead)) {
       heap[0] = ahead;
       this.sink(0);

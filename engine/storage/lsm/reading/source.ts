@@ -114,6 +114,10 @@ export class RunEntries implements EntryCursor {
     return rangeTombstones;
   }
 
+  get isPending(): boolean {
+    return this.open?.isPending === true;
+  }
+
   get valid(): boolean {
     return this.here !== undefined;
   }
@@ -158,7 +162,7 @@ export class RunEntries implements EntryCursor {
   /** To the first entry from `key` on in table `index` or one behind it. */
   private enterForward(index: number, key: Key): void {
     this.here = undefined;
-    for (let i = index; i < this.to; i++) {
+    for (let i = index; i < this.to && !this.isPending; i++) {
       const cursor = this.opened(i);
       if (cursor === undefined) continue;
       cursor.seek(key);
@@ -171,7 +175,7 @@ export class RunEntries implements EntryCursor {
   /** To the last entry before `key` in table `index` or one before it. */
   private enterBackward(index: number, key: Key): void {
     this.here = undefined;
-    for (let i = index; i >= this.from; i--) {
+    for (let i = index; i >= this.from && !this.isPending; i--) {
       const cursor = this.opened(i);
       if (cursor === undefined) continue;
       cursor.seekBefore(key);

@@ -122,7 +122,7 @@ export function mayMeet(
 }
 
 /** The entry of a memtable; a tombstone where the memtable range-deletes the key. */
-function inMemtable(memtable: Memtable, cf: ColumnFamily, key: Key): Entry | undefined {
+export function inMemtable(memtable: Memtable, cf: ColumnFamily, key: Key): Entry | undefined {
   const entries = memtable.entries[cf];
   if (entries.size > 0 && mayContain(memtable, cf, key)) {
     const slot = tree.get(entries, key);

@@ -1,0 +1,51 @@
+/**
+ * Chooses between blocking and asynchronous reads by their measured latency. The page cache answers
+ * in a few microseconds, which is less than it costs to suspend a request.
+ */
+
+/** Above this mean latency of blocking reads, reads become asynchronous. */
+const SLOW_US = 50;
+/** The mean is taken over about this many reads. */
+const WINDOW = 64;
+/** A read counts at most this much, because the thread may have been preempted during it. */
+const LONGEST_US = 1000;
+/** Copying from the page cache is no latency. */
+const COPIED_BYTES_PER_US = 2048;
+/** An asynchronous read that took longer was certainly slow. Its time includes two thread hops. */
+const SLOW_ASYNC_US = 150;
+/** Such a read counts this much towards the next probe, and any other counts 1. */
+const SLOW_READ_WEIGHT = 1 / 64;
+/** Reads between two probes. The interval doubles with each probe that finds the disk slow. */
+const FIRST_PROBE_READS = 64;
+const MAX_PROBE_READS = 16_384;
+
+export class ReadLatency {
+  /** True while reads should be asynchronous. */
+  isSlow: boolean = false;
+  #meanUs = 0;
+  #probeReads = FIRST_PROBE_READS;
+  #untilProbe = 0;
+
+  /** A blocking read of `bytes` has taken `us` microseconds. */
+  observeBlocking(us: number, bytes: number): void {
+    const latencyUs = Math.min(Math.max(us - bytes / COPIED_BYTES_PER_US, 0), LONGEST_US);
+    this.#meanUs += (latencyUs - this.#meanUs) / WINDOW;
+    if (this.#meanUs < SLOW_US / 4) this.#probeReads = FIRST_PROBE_READS;
+    if (this.#meanUs <= SLOW_US || this.isSlow) return;
+    this.isSlow = true;
+    this.#untilProbe = this.#probeReads;
+    this.#probeReads = Math.min(2 * this.#probeReads, MAX_PROBE_READS);
+  }
+
+  /**
+   * An asynchronous read has taken at least `us`. A busy driver cannot measure more than that, so
+   * only a probe ends the slow mode: reads block again, and the first slow one ends the probe.
+   */
+  observeAsync(us: number): void {
+    if (!this.isSlow) return;
+    this.#untilProbe -= us > SLOW_ASYNC_US ? SLOW_READ_WEIGHT : 1;
+    if (this.#untilProbe > 0) return;
+    this.isSlow = false;
+    this.#meanUs = SLOW_US;
+  }
+}

@@ -1,0 +1,51 @@
+/** Continues the readers whose disk reads have completed (`storage/table/disk-reads.ts`). */
+import { unreachable } from "../base/assert.ts";
+import type { RegionId, Ticket } from "../base/ids.ts";
+import { resumeApply } from "../region/drive.ts";
+import { tickGc } from "./gc/worker.ts";
+import { resumeWokenReads } from "./reads/pool.ts";
+import { continueScans } from "./resolved-ts/rounds.ts";
+import { continueSampling } from "./space/obsolete-data.ts";
+import { deleteExpired } from "./space/ttl.ts";
+import { refreshSize } from "./split/checker.ts";
+import type { StoreTurn } from "./turn.ts";
+
+export function resumeWaiters(turn: StoreTurn): void {
+  let reads: Set<Ticket> | undefined;
+  for (const { kind, id } of turn.tables.reads.takeWoken()) {
+    switch (kind) {
+      case "read":
+        (reads ??= new Set()).add(id as Ticket);
+        break;
+      case "apply":
+      case "region_size":
+      case "split_keys": {
+        const replica = turn.replicas.get(id as RegionId);
+        if (replica !== undefined) (kind === "apply" ? resumeApply : refreshSize)(turn, replica);
+        break;
+      }
+      case "lock_scan":
+        continueScans(turn);
+        break;
+      case "gc":
+        tickGc(turn);
+        break;
+      case "sampling":
+        continueSampling(turn);
+        break;
+      case "ttl":
+        deleteExpired(turn);
+        break;
+      case "optional":
+        turn.tables.reads.release(kind, id);
+        break;
+      case "write":
+      case "import":
+        // Their queues run whatever no longer waits.
+        break;
+      default:
+        unreachable(kind);
+    }
+  }
+  if (reads !== undefined) resumeWokenReads(turn, reads);
+}

@@ -1,0 +1,46 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { AsyncReader } from "../../runtime/files/async-reader.ts";
+import { FilePool } from "../../runtime/files/pool.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("runtime: asynchronous reads");
+
+const CONTENT = Uint8Array.from({ length: 10_000 }, (_, i) => i % 251);
+
+test("reads give the same outcomes here and in the child process, and survive its death", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "rutile-reads-"));
+  writeFileSync(join(directory, "table-1"), CONTENT);
+  const pool = new FilePool(directory, 8);
+  const reader = new AsyncReader(directory, pool, undefined, 4);
+  const check = async (i: number): Promise<void> => {
+    const range = { file: i % 7 === 0 ? "absent" : "table-1", offset: 37 * i, length: 500 };
+    const outcome = await new Promise((resolve) => reader.read(range, resolve));
+    if (range.file === "absent") assert.is((outcome as NodeJS.ErrnoException).code, "ENOENT");
+    else
+      assert.is(Buffer.compare(outcome as Uint8Array, CONTENT.subarray(37 * i, 37 * i + 500)), 0);
+  };
+  const burst = (): Promise<unknown> =>
+    Promise.all(Array.from({ length: 300 }, (_, i) => check(i)));
+  try {
+    await burst();
+    for (const end = Date.now() + 60_000; reader.childId === undefined;) {
+      assert.ok(Date.now() < end, "the child process starts");
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+    await burst();
+    process.kill(reader.childId, "SIGSTOP");
+    const interrupted = burst();
+    process.kill(reader.childId, "SIGKILL");
+    await interrupted;
+    assert.is(reader.childId, undefined);
+  } finally {
+    await reader.close();
+    pool.closeAll();
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test.run();

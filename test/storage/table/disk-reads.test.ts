@@ -1,0 +1,98 @@
+import * as assert from "uvu/assert";
+import type { DiskReader } from "../../../engine/storage/disk.ts";
+import {
+  ABANDONED_MS,
+  DiskReads,
+  MAX_HELD_BYTES,
+} from "../../../engine/storage/table/disk-reads.ts";
+import { ReadLatency } from "../../../engine/storage/table/read-latency.ts";
+import { SimulatedDisk } from "../../../sim/disk/disk.ts";
+import { readerOf } from "../../../sim/disk/reader.ts";
+import { suite } from "../../harness.ts";
+
+const test = suite("asynchronous reads");
+
+const MIB = 1 << 20;
+const ZEROS = new Uint8Array(MAX_HELD_BYTES / 2);
+const DISK: DiskReader = readerOf(new SimulatedDisk(), (_file, _offset, length) => ({
+  ok: true,
+  bytes: ZEROS.subarray(0, length),
+}));
+
+function slowReads(): DiskReads {
+  const reads = new DiskReads(DISK, () => 1000);
+  while (!reads.latency.isSlow) reads.latency.observeBlocking(1000, 0);
+  return reads;
+}
+
+function completeAll(reads: DiskReads): void {
+  for (const { ticket, file, offset, length } of reads.takeEffects()) {
+    const result = DISK.read(file, offset, length);
+    reads.complete({ type: "read_done", ticket, result, waitedUs: 1000 });
+  }
+}
+
+test("readers beyond the memory limit wait for their turn, and all end", () => {
+  const reads = slowReads();
+  let ready = Array.from({ length: 80 }, (_, id) => id);
+  let done = 0;
+  while (ready.length > 0) {
+    for (const id of ready)
+      if (reads.attempt("read", id, () => reads.read(`${id}`, 0, MIB)) !== undefined) done += 1;
+    assert.ok(reads.heldBytes <= MAX_HELD_BYTES);
+    completeAll(reads);
+    ready = reads.takeWoken().map(({ id }) => id);
+  }
+  assert.equal([done, reads.blockingReads, reads.heldBytes], [80, 0, 0]);
+});
+
+test("a reader that needs more than all the memory ends with blocking reads", () => {
+  const reads = slowReads();
+  const readAll = (): boolean[] => {
+    const results: boolean[] = [];
+    for (let i = 0; i < 6; i++) results.push(reads.readInto(`${i}`, 0, ZEROS.length, ZEROS).ok);
+    return results;
+  };
+  while (reads.attempt("write", 1, readAll) === undefined) {
+    assert.ok(reads.heldBytes <= 2 * MAX_HELD_BYTES);
+    completeAll(reads);
+  }
+  assert.equal([reads.blockingReads, reads.heldBytes], [2, 0]);
+});
+
+test("the bytes of a reader that does not return are released", () => {
+  const reads = slowReads();
+  reads.attempt("gc", 0, () => reads.read("a", 0, 100));
+  for (const nowMs of [0, 10 * ABANDONED_MS]) reads.expire(nowMs);
+  assert.ok(reads.isWaiting("gc", 0));
+  completeAll(reads);
+  reads.expire(10 * ABANDONED_MS);
+  assert.is(reads.heldBytes, 100);
+  reads.expire(11 * ABANDONED_MS);
+  assert.is(reads.heldBytes, 0);
+});
+
+/** How many of `count` reads block. */
+function blockingOf(latency: ReadLatency, count: number, us: number, waitedUs = us): number {
+  let blocking = 0;
+  for (let i = 0; i < count; i++) {
+    if (latency.isSlow) latency.observeAsync(waitedUs);
+    else {
+      blocking += 1;
+      latency.observeBlocking(us, 4096);
+    }
+  }
+  return blocking;
+}
+
+test("reads block on a fast disk, hardly ever on a slow one, and again when it recovers", () => {
+  const latency = new ReadLatency();
+  assert.is(blockingOf(latency, 1000, 5) + blockingOf(latency, 1, 50_000), 1001);
+  assert.is(blockingOf(latency, 1000, 5), 1000, "one preempted read changes nothing");
+  assert.ok(blockingOf(latency, 100_000, 1000) < 10);
+  assert.ok(blockingOf(latency, 100_000, 1000, 0) < 15, "a busy driver sees no waiting");
+  blockingOf(latency, 20_000, 5);
+  assert.is(blockingOf(latency, 1000, 5), 1000);
+});
+
+test.run();
