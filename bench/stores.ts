@@ -1,23 +1,25 @@
 /**
- * Nodes of several stores against nodes of one, with default settings. The keys are split into
- * equal regions, which PD places by itself. Both clusters run at once, and take the load in turns.
+ * Nodes of several stores against nodes of one, with default settings but for raw borders. The keys
+ * are split into equal regions, which PD places by itself. Both clusters run at once, and take the
+ * load in turns.
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Key } from "../engine/base/bytes.ts";
-import { encodeKey } from "../engine/mvcc/keys.ts";
 import { time, whole } from "../runtime/cli/numbers.ts";
-import { childrenOf } from "./cluster/cpu.ts";
+import { childrenOf, cpuSeconds } from "./cluster/cpu.ts";
 import { measure, preload, type KeySpace, type Target } from "./cluster/loadgen.ts";
 import { type Cluster, startCluster } from "./cluster/rutile.ts";
 import { splitBatch } from "./cluster/split.ts";
 import { buildGo } from "./go.ts";
 import { median, printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
-import { awaitBalance, scanKeysPerSecond } from "./stores/regions.ts";
+import { awaitBalance, haltScheduling, scanKeysPerSecond } from "./stores/regions.ts";
 
 const PARTS = ["scans", "puts"] as const;
 const REGIONS = 12;
+/** No encoded key lies between the load generator's keys. */
+const RAW_BORDERS = "coprocessor.raw-borders = true\n";
 
 interface Options {
   readonly parts: readonly (typeof PARTS)[number][];
@@ -28,8 +30,8 @@ interface Options {
   readonly directory: string;
 }
 
-/** A figure that is taken from a filled cluster. */
-type Measure = readonly [name: string, take: (cluster: Cluster) => Promise<number>];
+/** Runs one window of load on a filled cluster, and returns its figures by name. */
+type Measure = (cluster: Cluster) => Promise<Readonly<Record<string, number>>>;
 
 export const declare: Declare = (program) =>
   program
@@ -48,29 +50,40 @@ async function run(options: Options): Promise<void> {
   if (loadgen === undefined)
     return console.log("stores: skipped: no go to build the load generator with");
   const { parts, seconds, callers } = options;
-  const scans: Measure = [
-    "keys scanned a second",
-    (cluster) => scanKeysPerSecond(cluster, seconds),
-  ];
-  const puts = (batch: boolean): Measure => [
-    `CPU µs per ${batch ? "batched " : ""}put`,
+  const scans: Measure = async (cluster) => {
+    const cpu = (): number => serversOf(cluster).reduce((sum, pid) => sum + cpuSeconds(pid), 0);
+    const [cpuBefore, startMs] = [cpu(), performance.now()];
+    const perSecond = await scanKeysPerSecond(cluster, seconds);
+    const cores = (1000 * (cpu() - cpuBefore)) / (performance.now() - startMs);
+    return { "thousand keys scanned a second": perSecond / 1000, "busy cores": cores };
+  };
+  const puts =
+    (batch: boolean): Measure =>
     async (cluster) => {
-      const pids = [...cluster.pds, ...cluster.stores].flatMap((node) => node.pid() ?? []);
-      const servers = [...pids, ...pids.flatMap(childrenOf)];
       const shape = { op: "put", batch, clients: callers, connections: 2 } as const;
+      const servers = serversOf(cluster);
       const report = await measure(loadgen, targetOf(cluster), spaceOf(options), shape, seconds, {
         servers,
       });
       if (report.errors > 0) throw new Error(`${report.errors} puts failed: ${report.lastError}`);
-      return (1e6 * report.cpu["servers"]!) / report.ops;
-    },
-  ];
+      const name = batch ? "batched put" : "put";
+      return {
+        [`CPU µs per ${name}`]: (1e6 * report.cpu["servers"]!) / report.ops,
+        [`thousand ${name}s a second`]: report.ops / report.seconds / 1000,
+        [`ms of the slowest ${name}`]: report.maxUs / 1000,
+      };
+    };
   if (parts.includes("scans")) await compare(options, loadgen, 1, 2, [scans]);
-  if (parts.includes("puts")) await compare(options, loadgen, 3, 4, [puts(false), puts(true)]);
+  if (parts.includes("puts")) await compare(options, loadgen, 3, 4, [puts(true), puts(false)]);
 }
 
 const targetOf = ({ endpoints }: Cluster): Target => ({ system: "rutile", endpoints });
 const spaceOf = ({ keys }: Options): KeySpace => ({ keys, valueBytes: 128 });
+
+function serversOf({ pds, stores }: Cluster): readonly number[] {
+  const pids = [...pds, ...stores].flatMap((node) => node.pid() ?? []);
+  return [...pids, ...pids.flatMap(childrenOf)];
+}
 
 async function compare(
   options: Options,
@@ -83,30 +96,41 @@ async function compare(
   const root = mkdtempSync(join(resolve(options.directory), "bench-stores-"));
   const clusters: Cluster[] = [];
   try {
-    for (const count of [1, stores]) {
+    const prepare = async (count: number, i: number): Promise<void> => {
       const directory = mkdtempSync(join(root, "cluster-"));
       const perNode = count === 1 ? {} : { storesPerNode: count };
-      const cluster = await startCluster({ directory, pds: 1, stores: nodes, ...perNode });
-      clusters.push(cluster);
-      const borders = Array.from({ length: REGIONS - 1 }, (_, i) =>
-        Math.floor(((i + 1) * options.keys) / REGIONS),
-      );
-      await splitBatch(
-        cluster,
-        borders.map((at) => encodeKey(Key(`key-${String(at).padStart(12, "0")}`))),
-      );
-    }
-    for (const [i, cluster] of clusters.entries()) {
-      await awaitBalance(cluster, REGIONS, i === 0 ? nodes : nodes * stores);
+      const cluster = await startCluster({
+        directory,
+        pds: 1,
+        stores: nodes,
+        storeConfig: RAW_BORDERS,
+        ...perNode,
+      });
+      clusters[i] = cluster;
+      await splitBatch(cluster, bordersOf(options.keys));
+      await awaitBalance(cluster, REGIONS, nodes * count);
+      await haltScheduling(cluster);
       await preload(loadgen, targetOf(cluster), spaceOf(options));
-    }
+      await scanKeysPerSecond(cluster, 0);
+    };
+    for (const result of await Promise.allSettled([1, stores].map(prepare)))
+      if (result.status === "rejected") throw result.reason;
     const rows: string[][] = [];
-    for (const [name, take] of measures) {
-      const samples: number[][] = [[], []];
+    for (const take of measures) {
+      const windows = clusters.map((): Awaited<ReturnType<Measure>>[] => []);
       for (let round = 0; round <= options.rounds; round++)
-        for (const [i, cluster] of clusters.entries()) samples[i]!.push(await take(cluster));
-      const [one, several] = samples.map((values) => median(values.slice(1))) as [number, number];
-      rows.push([name, one.toFixed(1), several.toFixed(1), (several / one).toFixed(2)]);
+        for (const [i, cluster] of clusters.entries()) {
+          const figures = await take(cluster);
+          windows[i]!.push(figures);
+          const all = Object.entries(figures).map(([name, value]) => `${value.toFixed(2)} ${name}`);
+          console.log(`round ${round}, ${i === 0 ? 1 : stores} in a node: ${all.join(", ")}`);
+        }
+      for (const name of Object.keys(windows[0]![0]!)) {
+        const [one, several] = windows.map((all) =>
+          median(all.slice(1).map((figures) => figures[name]!)),
+        ) as [number, number];
+        rows.push([name, ...[one, several, several / one].map((value) => value.toFixed(2))]);
+      }
     }
     printTable([`nodes: ${nodes}`, "1 store each", `${stores} stores each`, "ratio"], rows);
   } finally {
@@ -114,3 +138,10 @@ async function compare(
     rmSync(root, { recursive: true });
   }
 }
+
+/** The load generator's keys are numbered like this. */
+const bordersOf = (keys: number): readonly Key[] =>
+  Array.from({ length: REGIONS - 1 }, (_, i) => {
+    const number = String(Math.floor(((i + 1) * keys) / REGIONS));
+    return Key(`key-${number.padStart(12, "0")}`);
+  });

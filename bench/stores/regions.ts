@@ -46,7 +46,20 @@ export function awaitBalance(cluster: Cluster, regions: number, stores: number):
   });
 }
 
-/** One caller for each region asks for its checksum, which reads every pair and returns none. */
+/** A load that starts and stops looks uneven to PD, which would keep moving hot regions. */
+export async function haltScheduling({ pds }: Cluster): Promise<void> {
+  const body = JSON.stringify({ "halt-scheduling": true });
+  const response = await fetch(`http://${pds[0]!.address}/pd/api/v1/config`, {
+    method: "POST",
+    body,
+  });
+  if (!response.ok) throw new Error(`PD does not halt scheduling: ${await response.text()}`);
+}
+
+/**
+ * One caller for each region asks for its checksum, which reads every pair and returns none. Throws
+ * if one is empty.
+ */
 export async function scanKeysPerSecond(cluster: Cluster, seconds: number): Promise<number> {
   const stores = await storesOf(cluster);
   const clients = new Map(stores.map(({ store }) => [store.id, createGrpcClient(store.address)]));
@@ -61,7 +74,7 @@ export async function scanKeysPerSecond(cluster: Cluster, seconds: number): Prom
     });
     const ranges = [KeyRange.make({ startKey: keyOf(start_key), endKey: keyOf(end_key) })];
     const request = RawChecksum.request.make({ context, ranges });
-    while (performance.now() - startMs < 1000 * seconds) {
+    do {
       const reply = await clients
         .get(leader!.store_id)!
         .unary(RawChecksum, request, { timeoutMs: 30_000 });
@@ -69,8 +82,9 @@ export async function scanKeysPerSecond(cluster: Cluster, seconds: number): Prom
         throw new Error(`the scan of region ${id} failed`);
       // The region was split or moved. The next window finds it.
       if (reply.response.regionError !== undefined) return;
+      if (reply.response.totalKvs === 0) throw new Error(`region ${id} has no keys`);
       keys += reply.response.totalKvs;
-    }
+    } while (performance.now() - startMs < 1000 * seconds);
   };
   try {
     await Promise.all(regions.map(scan));
