@@ -24,6 +24,7 @@ const RAW_BORDERS = "coprocessor.raw-borders = true\n";
 interface Options {
   readonly parts: readonly (typeof PARTS)[number][];
   readonly seconds: number;
+  readonly warmup: number;
   readonly rounds: number;
   readonly keys: number;
   readonly callers: number;
@@ -31,7 +32,7 @@ interface Options {
 }
 
 /** Runs one window of load on a filled cluster, and returns its figures by name. */
-type Measure = (cluster: Cluster) => Promise<Readonly<Record<string, number>>>;
+type Measure = (cluster: Cluster, seconds: number) => Promise<Readonly<Record<string, number>>>;
 
 export const declare: Declare = (program) =>
   program
@@ -39,7 +40,13 @@ export const declare: Declare = (program) =>
     .description("nodes of several stores against nodes of one: scans and puts (needs go)")
     .addOption(listOption("--parts", PARTS))
     .option("--seconds <n>", "length of a window", time(1), 3)
-    .option("--rounds <n>", "rounds that count, after one that does not", whole(1), 3)
+    .option(
+      "--warmup <n>",
+      "length of the first window: each process compiles its own code",
+      time(1),
+      15,
+    )
+    .option("--rounds <n>", "windows that count, after one that does not", whole(1), 3)
     .option("--keys <n>", "keys of 16 bytes, with values of 128", whole(REGIONS), 100_000)
     .option("--callers <n>", "concurrent puts", whole(1), 256)
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
@@ -49,8 +56,8 @@ async function run(options: Options): Promise<void> {
   const loadgen = await buildGo("bench/cluster/loadgen");
   if (loadgen === undefined)
     return console.log("stores: skipped: no go to build the load generator with");
-  const { parts, seconds, callers } = options;
-  const scans: Measure = async (cluster) => {
+  const { parts, callers } = options;
+  const scans: Measure = async (cluster, seconds) => {
     const cpu = (): number => serversOf(cluster).reduce((sum, pid) => sum + cpuSeconds(pid), 0);
     const [cpuBefore, startMs] = [cpu(), performance.now()];
     const perSecond = await scanKeysPerSecond(cluster, seconds);
@@ -59,7 +66,7 @@ async function run(options: Options): Promise<void> {
   };
   const puts =
     (batch: boolean): Measure =>
-    async (cluster) => {
+    async (cluster, seconds) => {
       const shape = { op: "put", batch, clients: callers, connections: 2 } as const;
       const servers = serversOf(cluster);
       const report = await measure(loadgen, targetOf(cluster), spaceOf(options), shape, seconds, {
@@ -120,7 +127,7 @@ async function compare(
       const windows = clusters.map((): Awaited<ReturnType<Measure>>[] => []);
       for (let round = 0; round <= options.rounds; round++)
         for (const [i, cluster] of clusters.entries()) {
-          const figures = await take(cluster);
+          const figures = await take(cluster, round === 0 ? options.warmup : options.seconds);
           windows[i]!.push(figures);
           const all = Object.entries(figures).map(([name, value]) => `${value.toFixed(2)} ${name}`);
           console.log(`round ${round}, ${i === 0 ? 1 : stores} in a node: ${all.join(", ")}`);
