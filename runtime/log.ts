@@ -9,6 +9,9 @@ import type { Rotation } from "./log-file.ts";
 
 export type LogFormat = "text" | "json";
 
+/** What becomes of fields that may hold users' data: they stay, become `?`, or stand in `‹›`. */
+export type Redaction = "off" | "on" | "marker";
+
 export type Level = "debug" | "info" | "warn" | "error";
 
 export type Fields = Readonly<Record<string, string | number | boolean | bigint | undefined>>;
@@ -28,6 +31,9 @@ export interface NodeLogger extends Logger {
 
 const NO_ROTATION: Rotation = { maxBytes: Infinity, maxDays: 0, maxBackups: 0 };
 
+/** A key or a value may be logged only in a field with one of these names. */
+const USER_DATA_FIELDS: readonly string[] = ["key", "request", "detail", "because"];
+
 const RANK: Readonly<Record<Level, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 
 export const LEVELS: readonly Level[] = ["debug", "info", "warn", "error"];
@@ -44,6 +50,7 @@ export function openLog(
   path: string | undefined,
   format: LogFormat = "text",
   rotation: Rotation = NO_ROTATION,
+  redaction: Redaction = "off",
 ): NodeLogger {
   const file = path === undefined ? undefined : new LogFile(path, rotation);
   let least = level;
@@ -67,12 +74,22 @@ export function openLog(
     log(at, message, fields) {
       if (RANK[at] < RANK[least]) return;
       attempt("cannot rotate the log file", () => file?.rotateIfFull());
-      write(at, message, fields);
+      write(at, message, redaction === "off" ? fields : redacted(fields ?? {}, redaction));
     },
     setLevel: (next) => void (least = next),
     reopen: () => attempt("cannot reopen the log file", () => file?.reopen()),
     close: () => file?.close(),
   };
+}
+
+function redacted(fields: Fields, redaction: Redaction): Fields {
+  const copy = { ...fields };
+  for (const name of USER_DATA_FIELDS) {
+    const value = copy[name];
+    if (value === undefined) continue;
+    copy[name] = redaction === "on" ? "?" : `‹${String(value).replaceAll(/[‹›]/g, "$&$&")}›`;
+  }
+  return copy;
 }
 
 function formatJson(time: Date, level: Level, message: string, fields?: Fields): string {

@@ -39,6 +39,7 @@ const FEATURES = {
   removal_notices: 3,
   keyspace_safe_point_keys: 3,
   change_feed: 3,
+  permissions: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -42,3 +42,11 @@ export const isFinal = (error: RegionError): boolean =>
   error.flashbackNotPrepared !== undefined ||
   // A timestamp that the oracle never issued; the protocol has no field for it.
   error.message.includes("invalid max_ts update");
+
+/**
+ * `RaftEntryTooLarge` also carries a refusal for lack of a right, which no smaller request avoids.
+ */
+export const tooLargeFailure = (message: string): ClientError =>
+  message.startsWith(status.DENIED)
+    ? new ClientError("refused", message)
+    : new MessageTooLarge(message);

@@ -9,7 +9,7 @@ import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import type { Backoff } from "./backoff.ts";
-import { finalFailure, isFinal } from "./call-errors.ts";
+import { finalFailure, isFinal, tooLargeFailure } from "./call-errors.ts";
 import { ClientError } from "./errors.ts";
 import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "./options.ts";
 import { Placement } from "./placement.ts";
@@ -259,8 +259,7 @@ export class Cluster {
     assert(answer.reply.method === call.method, "an answer is to the call that was made");
     const response = this.keys.response(answer.reply) as ResponseOf<M>;
     const { regionError } = response as { readonly regionError?: RegionError | undefined };
-    if (regionError?.raftEntryTooLarge !== undefined)
-      throw new MessageTooLarge(regionError.message);
+    if (regionError?.raftEntryTooLarge !== undefined) throw tooLargeFailure(regionError.message);
     // The nearby replica has moved away: without a new route every read would try it first.
     if (near !== undefined && regionError?.regionNotFound !== undefined) this.regions.forget(route);
     return regionError === undefined ? { type: "reply", response } : undefined;
@@ -334,7 +333,7 @@ export class Cluster {
       if (!repeatable) throw new ClientError("undetermined", because);
       backoff.uncertain = true;
     }
-    if (error.raftEntryTooLarge !== undefined) throw new MessageTooLarge(because);
+    if (error.raftEntryTooLarge !== undefined) throw tooLargeFailure(because);
     if (isFinal(error)) throw new ClientError("refused", because);
     if (error.serverIsBusy !== undefined) {
       const { backoffMs, reason } = error.serverIsBusy;

@@ -2,6 +2,7 @@
 import type { KeyError, LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import { keyText } from "./bytes.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
+import { DENIED } from "../protocol/status.ts";
 
 /** For everything but a lock in the way, which is waited for. */
 export function keyFailure(error: KeyError): ClientError {
@@ -42,6 +43,6 @@ export const describeLock = (lock: LockInfo | undefined): string =>
 /** What a text means that has no field of its own. */
 function reasonOf(abort: string): FailureReason {
   if (abort.startsWith("GC life time is shorter")) return "expired";
-  const isFinal = abort.startsWith("damaged record") || abort.startsWith("invalid request");
+  const isFinal = ["damaged record", "invalid request", DENIED].some((s) => abort.startsWith(s));
   return isFinal ? "refused" : "conflict";
 }

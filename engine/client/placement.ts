@@ -20,7 +20,7 @@ import {
   type KeyspaceScope,
 } from "../protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../protocol/services.ts";
-import { UNIMPLEMENTED } from "../protocol/status.ts";
+import { PERMISSION_DENIED, UNIMPLEMENTED } from "../protocol/status.ts";
 import { composeTimestamp, physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
@@ -267,6 +267,7 @@ export class Placement {
       ({ message: problem, type } = header.error);
     } else {
       ({ message: problem, code } = answer);
+      if (code === PERMISSION_DENIED) throw new ClientError("refused", problem);
     }
     // Who answers that it does not know the call, and whom nobody waited for, may lead all the
     // same.

@@ -6,6 +6,7 @@ import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
 import { API_MISMATCH } from "../base/keyspace.ts";
+import { DENIED } from "../protocol/status.ts";
 
 /** How long the placement driver is asked what may have been collected. */
 const SAFE_POINT_WITHIN_MS = 5000;
@@ -40,6 +41,8 @@ export class Verdict {
     if (!(error instanceof ClientError)) throw error;
     // No store has accepted this request, and none would accept a rollback.
     if (error.reason === "refused" && error.message.includes(API_MISMATCH)) throw error;
+    // The request lacked a right, and so would a rollback. An earlier one may have had it.
+    if (error.message.startsWith(DENIED) && !backoff.uncertain) throw error;
     const isDenied = !UNTOLD.has(error.reason);
     if (isDenied && !(backoff.uncertain && (await this.#mayBeForgotten()))) throw error;
     if (!isDenied && !backoff.reached) throw error;

@@ -11,6 +11,7 @@ import { isUsedByTidb } from "./etcd/gc-keys.ts";
 import { keyspaceScopes, safePointsOf } from "./keyspaces/gc.ts";
 import { isApiV2 } from "./catalog/stores.ts";
 import { physicalOf, Timestamp } from "../base/timestamp.ts";
+import type { AccessPolicy } from "../protocol/gen/accesspb.ts";
 
 export { open } from "./state.ts";
 export type { Opened, PlacementState } from "./state.ts";
@@ -82,3 +83,7 @@ export const isCaughtUp = (state: PlacementState): boolean =>
   !state.stopped &&
   state.snapshots.incoming === undefined &&
   state.applied.term === state.raft.term;
+
+/** Undefined while this member may lack changes that the others have made. */
+export const accessPolicyOf = (state: PlacementState): AccessPolicy | undefined =>
+  isCaughtUp(state) ? state.catalog.access : undefined;

@@ -89,6 +89,12 @@ export interface LeaseTimers {
   readonly nextCheckMs: number;
 }
 
+export interface AccessPoll {
+  readonly atMs: number;
+  readonly revision: number;
+  readonly enforces: boolean;
+}
+
 export interface Leadership {
   readonly term: Term;
   /**
@@ -113,6 +119,8 @@ export interface Leadership {
   readonly lastContact: IdMap<LastContact>;
   /** By store: the timestamp up to which it has told that its data are settled. */
   readonly resolved: Tree<bigint>;
+  /** By store: its last request for the access policy. */
+  readonly accessPolls: IdMap<AccessPoll>;
   /** Whether a cluster id is on its way through the log. */
   readonly drawing: boolean;
   /** Regions of which the registry knows more than the catalog. */
@@ -141,6 +149,7 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     groupUsage: tree.empty(),
     lastContact: idMap.empty(),
     resolved: tree.empty(),
+    accessPolls: idMap.empty(),
     drawing: false,
     unrecorded: tree.empty(),
     recording: false,
@@ -188,6 +197,7 @@ export function withHeld(leadership: Leadership, held: Queue<Held>): Leadership 
     groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
+    accessPolls: leadership.accessPolls,
     drawing: leadership.drawing,
     unrecorded: leadership.unrecorded,
     recording: leadership.recording,
@@ -212,6 +222,7 @@ export function withScheduling(leadership: Leadership, scheduling: Scheduling): 
     groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
+    accessPolls: leadership.accessPolls,
     drawing: leadership.drawing,
     unrecorded: leadership.unrecorded,
     recording: leadership.recording,
@@ -237,6 +248,7 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
     groupUsage: leadership.groupUsage,
     lastContact: leadership.lastContact,
     resolved: leadership.resolved,
+    accessPolls: leadership.accessPolls,
     drawing: leadership.drawing,
     unrecorded: leadership.unrecorded,
     recording: leadership.recording,

@@ -42,6 +42,7 @@ import { notifyWatches, onStream, tickWatches } from "./etcd/watch-streams.ts";
 import { onKeyspaceOrder, preAllocate } from "./keyspaces/admin.ts";
 import { recordMarks } from "./recovery/old-copies.ts";
 import { answerRemovals } from "./admin/removals.ts";
+import { accessProblem } from "./calls/access.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -199,6 +200,13 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
       return onScheduleOrder(turn, ticket, order);
     case "keyspace":
       return onKeyspaceOrder(turn, ticket, order.command);
+    case "access": {
+      const change = { ...order.change, wallMs: Math.max(0, Math.floor(turn.now.wallMs)) };
+      const problem = accessProblem(turn.draft.catalog, change);
+      if (problem !== undefined) return done(problem);
+      const purpose = { type: "admin", ticket } as const;
+      return void turn.proposals.push({ command: { type: "access", change }, purpose });
+    }
     case "rebuild_catalog":
     case "remove_failed_stores":
     case "abort_recovery":

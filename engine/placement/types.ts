@@ -21,6 +21,7 @@ import type { ResourceManagerMethods } from "../protocol/gen/resource_manager.ts
 import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
 import type { KeyspaceCommand } from "./keyspaces/keyspaces.ts";
 import type { RecoveryOrder } from "./recovery/state.ts";
+import type { AccessChange } from "../protocol/gen/accesspb.ts";
 
 /**
  * What members say to each other. Encoded by `placement/codec.ts`; may be lost, late, repeated,
@@ -96,6 +97,7 @@ export type WatchReply = ReplyOf<WatchMethods>;
 export type AdminOrder =
   | ScheduleOrder
   | RecoveryOrder
+  | { readonly type: "access"; readonly change: AccessChange }
   | { readonly type: "keyspace"; readonly command: KeyspaceCommand }
   /**
    * `offline` drains the store of its peers; `up` takes that back; `tombstone` is for ever, and

@@ -17,3 +17,6 @@ export const INTERNAL = 13;
 export const UNAVAILABLE = 14;
 export const DATA_LOSS = 15;
 export const UNAUTHENTICATED = 16;
+
+/** How the text of a refusal for lack of a right begins, also where it is no status. */
+export const DENIED = "permission denied";

@@ -4,7 +4,7 @@
  */
 import { DEFAULT_MAX_SNAPSHOTS } from "../region/snapshot/limit.ts";
 import { DEFAULT_LSM } from "../storage/lsm/config.ts";
-import type { SizeLimit, StoreConfig, ReadConfig, LoadConfig } from "./types.ts";
+import type { SizeLimit, StoreConfig, ReadConfig, LoadConfig, PermissionsConfig } from "./types.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -161,3 +161,9 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
 }
 
 export const DEFAULT_STORE: StoreSettings = defaultStoreSettings();
+
+export const DEFAULT_PERMISSIONS: PermissionsConfig = {
+  enforces: true,
+  pollMs: 1000,
+  maxAgeMs: 60_000,
+};

@@ -15,3 +15,4 @@ export {
 export type { StoreState } from "./state.ts";
 export { step, type StoreStep } from "./step.ts";
 export type * from "./types.ts";
+export { currentPolicy } from "./pd/access-policy.ts";

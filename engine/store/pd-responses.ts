@@ -27,6 +27,7 @@ import { checkedAnswer } from "./pd/response-checks.ts";
 import { requestFullReport } from "./hibernation/tick.ts";
 import { onGapTimestamp } from "./feed/gaps.ts";
 import { onFeedTimestamp } from "./feed/resolve.ts";
+import { onAccessPolicy } from "./pd/access-policy.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: PlacementAnswer): void {
   const pending = takePdCall(turn, ticket);
@@ -58,6 +59,9 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
     case "safe_points":
       if (reply?.method === "GetGCState") onSafePoints(turn, reply.response);
       if (reply?.method === "GetAllKeyspacesGCStates") onAllSafePoints(turn, reply.response);
+      return;
+    case "access_policy":
+      if (reply?.method === "GetAccessPolicy") onAccessPolicy(turn, pending.at, reply.response);
       return;
     case "region_heartbeat":
       if (reply?.method !== "RegionHeartbeat" || reply.response.header?.error !== undefined) {

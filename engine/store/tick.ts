@@ -43,6 +43,7 @@ import { expireImports } from "./import/service.ts";
 import { startWaitingSnapshots } from "./replicas/snapshots.ts";
 import { requestGapTimestamp } from "./feed/gaps.ts";
 import { tickFeeds } from "./feed/service.ts";
+import { pollAccessPolicy } from "./pd/access-policy.ts";
 
 export function onTick(turn: StoreTurn): void {
   const sinceTickMs = discountStall(turn);
@@ -68,6 +69,7 @@ export function onTick(turn: StoreTurn): void {
     measureRegions(turn);
     report(turn);
     pollSafePoints(turn);
+    pollAccessPolicy(turn);
     tickRecovery(turn);
   } else {
     continueRegistration(turn);

@@ -155,6 +155,8 @@ export interface StoreConfig {
   /** The names of the coprocessor plugins that the driver can run. */
   readonly plugins?: readonly string[];
   readonly feed: FeedConfig;
+  /** Without it the store does not ask for the access policy. */
+  readonly permissions?: PermissionsConfig | undefined;
   readonly maxTs: MaxTsConfig;
   readonly region: RegionConfig;
   readonly storage: StorageConfig;
@@ -168,6 +170,14 @@ export interface FeedConfig {
   readonly quotaBytes: number;
   /** A stream that accepts no message for this long loses its subscriptions. */
   readonly stallMs: number;
+}
+
+export interface PermissionsConfig {
+  /** False if the driver only logs what it would refuse. */
+  readonly enforces: boolean;
+  readonly pollMs: number;
+  /** A policy is not used longer than this without PD's confirmation. */
+  readonly maxAgeMs: number;
 }
 
 /** Handling of timestamps ahead of the oracle. */

@@ -77,6 +77,7 @@ export function openTurn(
       stoppingSince: pd.stoppingSince,
       startedSeconds: pd.startedSeconds,
       marks: pd.marks,
+      access: pd.access,
     },
     timestamps: {
       concurrency: timestamps.concurrency,

@@ -109,10 +109,11 @@ function openLogOrEnd({
   logFile,
   logFormat,
   logRotation,
+  logRedaction,
   storeIndex,
 }: ServeSettings): NodeLogger {
   try {
-    const logger = openLog(logLevel, logFile, logFormat, logRotation);
+    const logger = openLog(logLevel, logFile, logFormat, logRotation, logRedaction);
     if (storeIndex === undefined) return logger;
     return {
       ...logger,

@@ -2,7 +2,7 @@
 import { parseAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
 import { LEVELS } from "../log.ts";
-import type { Level, LogFormat } from "../log.ts";
+import type { Level, LogFormat, Redaction } from "../log.ts";
 
 /**
  * What each kind is once read. Sizes are bytes, durations milliseconds; only ratios have fractions.
@@ -16,6 +16,7 @@ export interface Kinds {
   readonly count: number;
   readonly ratio: number;
   readonly format: LogFormat;
+  readonly redaction: Redaction;
   readonly flag: boolean;
   readonly level: Level;
   /** What becomes of a request that must not be carried out. */
@@ -103,6 +104,12 @@ export const READERS: { readonly [K in Kind]: (value: unknown) => Read<Kinds[K]>
   format: (value) => {
     if (value === "text" || value === "console") return good("text");
     return value === "json" ? good(value) : bad('"text" or "json"');
+  },
+  redaction(value) {
+    const name = typeof value === "string" ? value.toLowerCase() : value;
+    if (name === true || name === "on") return good("on");
+    if (name === false || name === "off") return good("off");
+    return name === "marker" ? good(name) : bad('true, false or "marker"');
   },
   count(value) {
     const number = typeof value === "string" && /^\d+$/.test(value) ? Number(value) : value;

@@ -1,6 +1,6 @@
 /** The log settings that stores and placement members share. */
 import type { Rotation } from "../log-file.ts";
-import type { Level, LogFormat } from "../log.ts";
+import type { Level, LogFormat, Redaction } from "../log.ts";
 import type { Values } from "./file.ts";
 
 export const LOG_SCHEMA = {
@@ -12,6 +12,7 @@ export const LOG_SCHEMA = {
   "log.file.max-size": "count",
   "log.file.max-days": "count",
   "log.file.max-backups": "count",
+  "security.redact-info-log": "redaction",
 } as const;
 
 export interface LogFlags {
@@ -25,6 +26,7 @@ export interface LogSettings {
   readonly logFile: string | undefined;
   readonly logFormat: LogFormat;
   readonly logRotation: Rotation;
+  readonly logRedaction: Redaction;
 }
 
 export function logSettings(flags: LogFlags, file: Values<typeof LOG_SCHEMA>): LogSettings {
@@ -33,6 +35,7 @@ export function logSettings(flags: LogFlags, file: Values<typeof LOG_SCHEMA>): L
     logLevel: flags.logLevel ?? file["log-level"] ?? file["log.level"] ?? "info",
     logFile: flags.logFile ?? file["log-file"] ?? file["log.file.filename"],
     logFormat: file["log.format"] ?? "text",
+    logRedaction: file["security.redact-info-log"] ?? "off",
     logRotation: {
       maxBytes: (mebibytes === 0 ? 300 : mebibytes) * 2 ** 20,
       maxDays: file["log.file.max-days"] ?? 0,

@@ -21,6 +21,7 @@ import type { Security } from "./security.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
 import { SCHEDULE_SCHEMA, scheduleProblem, scheduleSettings } from "./schedule.ts";
 import { preAllocProblem } from "./keyspaces.ts";
+import { PERMISSIONS_SCHEMA, type PermissionSettings, permissionSettings } from "./permissions.ts";
 
 const MEMBER_SCHEMA = {
   name: "text",
@@ -49,9 +50,13 @@ const MEMBER_SCHEMA = {
 } as const;
 
 /** The keys that a member implements. A topic with a file of its own adds its schema here. */
-export const PD_SCHEMA: typeof MEMBER_SCHEMA & typeof LOG_SCHEMA & typeof SCHEDULE_SCHEMA = {
+export const PD_SCHEMA: typeof MEMBER_SCHEMA &
+  typeof LOG_SCHEMA &
+  typeof PERMISSIONS_SCHEMA &
+  typeof SCHEDULE_SCHEMA = {
   ...MEMBER_SCHEMA,
   ...LOG_SCHEMA,
+  ...PERMISSIONS_SCHEMA,
   ...SCHEDULE_SCHEMA,
 };
 
@@ -94,6 +99,8 @@ export interface PdSettings extends LogSettings {
   readonly clientUrls: readonly string[];
   /** For everybody: clients, stores and members. Undefined where nothing is encrypted. */
   readonly tls: NodeTls | undefined;
+  /** Undefined if they are off. */
+  readonly permissions: PermissionSettings | undefined;
   /** Client URLs of the cluster to join; empty for a founding member. */
   readonly join: readonly string[];
   readonly placement: PlacementConfig;
@@ -120,6 +127,8 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
   const name = flags.name ?? file["name"] ?? "pd";
   const security = securityOf(flags, file);
   if (!security.ok) return security;
+  const permissions = permissionSettings(file, security.tls);
+  if (typeof permissions === "string") return { ok: false, detail: permissions };
   const scheme = security.tls === undefined ? "http" : "https";
   const clientUrls = flags.clientUrls ?? file["client-urls"] ?? [`${scheme}://127.0.0.1:2379`];
   const peerUrls = flags.peerUrls ?? file["peer-urls"] ?? [`${scheme}://127.0.0.1:2380`];
@@ -162,6 +171,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       clientUrls: own,
       join: join.value,
       tls: security.tls,
+      permissions,
       ...logSettings(flags, file),
       placement: {
         ...DEFAULT_CONFIG,

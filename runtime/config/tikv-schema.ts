@@ -5,6 +5,7 @@ import { LSM_SCHEMA } from "./lsm.ts";
 import { SPLIT_SCHEMA } from "./split.ts";
 import { LOAD_SCHEMA } from "./load.ts";
 import { PLUGIN_SCHEMA } from "./plugins.ts";
+import { PERMISSIONS_SCHEMA } from "./permissions.ts";
 
 const STORE_SCHEMA = {
   "server.addr": "address",
@@ -65,12 +66,14 @@ export const TIKV_SCHEMA: typeof STORE_SCHEMA &
   typeof LOAD_SCHEMA &
   typeof LOG_SCHEMA &
   typeof LSM_SCHEMA &
+  typeof PERMISSIONS_SCHEMA &
   typeof PLUGIN_SCHEMA &
   typeof SPLIT_SCHEMA = {
   ...STORE_SCHEMA,
   ...LOAD_SCHEMA,
   ...LOG_SCHEMA,
   ...LSM_SCHEMA,
+  ...PERMISSIONS_SCHEMA,
   ...PLUGIN_SCHEMA,
   ...SPLIT_SCHEMA,
 };

@@ -15,6 +15,8 @@ import type { Security } from "./security.ts";
 import { storeProblem, storeSettings } from "./store.ts";
 import type { TikvFile } from "./tikv-schema.ts";
 import { pluginProblem } from "./plugins.ts";
+import { type PermissionSettings, permissionSettings } from "./permissions.ts";
+import type { PermissionsConfig } from "../../engine/store/types.ts";
 
 export { TIKV_VERSION } from "./store.ts";
 export { TIKV_SCHEMA } from "./tikv-schema.ts";
@@ -42,6 +44,8 @@ export interface TikvSettings extends LogSettings {
   readonly dataDir: string;
   /** For clients, stores and the placement driver. Undefined where nothing is encrypted. */
   readonly tls: NodeTls | undefined;
+  /** Undefined if they are off. */
+  readonly permissions: PermissionSettings | undefined;
   /** What the configuration file set, for `/config`. */
   readonly file: TikvFile;
   /** Without the addresses, which are known only once the ports are taken. */
@@ -70,6 +74,8 @@ export function tikvSettings(
   if (problem !== undefined) return { ok: false, detail: problem };
   const security = securityOf(file);
   if (!security.ok) return security;
+  const permissions = permissionSettings(file, security.tls);
+  if (typeof permissions === "string") return { ok: false, detail: permissions };
   const other = security.tls === undefined ? "https://" : "http://";
   const pdEndpoints: string[] = [];
   for (const text of flags.pdEndpoints ?? file["pd.endpoints"] ?? ["127.0.0.1:2379"]) {
@@ -93,6 +99,7 @@ export function tikvSettings(
       capacity === 0 ? Math.floor(diskBytes(dataDir) / (flags.storesOnDisk ?? 1)) : capacity,
     ...(flags.storesOnDisk !== undefined && { storesOnDisk: flags.storesOnDisk }),
     seed,
+    ...(permissions && { permissions: pollingOf(permissions) }),
   });
   return {
     ok: true,
@@ -102,12 +109,19 @@ export function tikvSettings(
       statusAddr,
       dataDir,
       tls: security.tls,
+      permissions,
       ...logSettings(flags, file),
       file,
       store,
     },
   };
 }
+
+const pollingOf = ({ enforces, pollMs, maxAgeMs }: PermissionSettings): PermissionsConfig => ({
+  enforces,
+  pollMs,
+  maxAgeMs,
+});
 
 const addressProblem = (advertised: Address): string | undefined =>
   isUnspecified(advertised)

@@ -34,7 +34,6 @@ const SECURITY: readonly (readonly [string, Restriction])[] = [
     "security.encryption.data-encryption-method",
     [["plaintext", ""], "data is not encrypted at rest"],
   ],
-  ["security.redact-info-log", [[false, "off", "OFF"], "keys are not redacted in logs"]],
 ];
 
 export const NO_UPSTREAM: Upstream = {

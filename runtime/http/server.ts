@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { createRouter } from "./router.ts";
 import type { Router } from "./router.ts";
+import { type Client, clientOf } from "../network/tls.ts";
 
 export interface Page {
   readonly status: number;
@@ -26,6 +27,8 @@ export interface HttpRequest {
   /** The path segments that matched the route's `*`, percent-decoded. */
   readonly names: readonly string[];
   readonly body: string;
+  /** Undefined without TLS. */
+  readonly client?: Client | undefined;
 }
 
 /** `name` is the first of `request.names`, or empty. May throw an `HttpError`. */
@@ -148,7 +151,8 @@ async function answer(
     method = "GET",
     url: target = "/",
     headers,
-  }: Pick<IncomingMessage, "method" | "url" | "headers">,
+    socket,
+  }: Pick<IncomingMessage, "method" | "url" | "headers"> & { readonly socket?: Socket },
   body: string | undefined,
 ): Promise<Page> {
   if (!URL.canParse(target, BASE)) return text("bad request\n", 400);
@@ -160,7 +164,8 @@ async function answer(
     return isRead ? text("not found\n", 404) : text("method not allowed\n", 405);
   }
   const { route, names } = found;
-  return route(names[0] ?? "", searchParams, { method, target, headers, names, body });
+  const client = socket && clientOf(socket);
+  return route(names[0] ?? "", searchParams, { method, target, headers, names, body, client });
 }
 
 const errorPage = (error: unknown): Page =>

@@ -15,6 +15,7 @@ import { ServerStream } from "./stream.ts";
 import type { Backlog, Connection } from "./stream.ts";
 import * as validation from "./validation.ts";
 import { protocolError } from "./validation.ts";
+import { type Client, clientOf } from "../network/tls.ts";
 
 export interface SessionOptions {
   /** A new stream whose headers are complete. It answers now or later, and sets the listener. */
@@ -41,6 +42,7 @@ const GOAWAY_WITHIN_MS = 1000;
 const TABLE_SIZE_UPDATE = Buffer.of(0x20);
 
 export class ServerSession implements Connection {
+  readonly client: Client | undefined;
   readonly outbox: Outbox;
   backlog: Backlog | undefined = undefined;
   readonly #socket: Socket;
@@ -70,6 +72,7 @@ export class ServerSession implements Connection {
   #stalledSeconds = 0;
 
   constructor(socket: Socket, options: SessionOptions) {
+    this.client = clientOf(socket);
     this.#socket = socket;
     this.#options = options;
     this.outbox = new Outbox(socket, options.budget, () => this.resume());

@@ -5,6 +5,7 @@
 import type { Headers } from "./hpack.ts";
 import * as frames from "./frames.ts";
 import type { Outbox } from "./outbox.ts";
+import type { Client } from "../network/tls.ts";
 
 /** Who is told of what the client does. */
 export interface StreamListener {
@@ -24,6 +25,8 @@ export interface Backlog {
 
 /** What a stream and its handler need of their connection. */
 export interface Connection {
+  /** Undefined without TLS. */
+  readonly client: Client | undefined;
   readonly outbox: Outbox;
   /** While it is not empty, the client gets no more window. */
   backlog: Backlog | undefined;

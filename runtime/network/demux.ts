@@ -10,7 +10,7 @@ import { formatAddress } from "./address.ts";
 import type { Address } from "./address.ts";
 import { ConnectionLimit } from "./connection-limit.ts";
 import type { Protocol } from "./connection-limit.ts";
-import { clientTls, KEEPALIVE_MS, unwelcome } from "./tls.ts";
+import { clientTls, identify, KEEPALIVE_MS, unwelcome } from "./tls.ts";
 import type { NodeTls } from "./tls.ts";
 
 /** Who takes over a connection. The bytes that were looked at are put back before. */
@@ -96,6 +96,31 @@ export function listen(
   });
 }
 
+interface Port {
+  readonly address: Address;
+  readonly protocols: Protocols;
+}
+
+/** All ports, or none. */
+export async function listenAll(
+  ports: readonly Port[],
+  tls: NodeTls | undefined,
+): Promise<
+  | { readonly ok: true; readonly listeners: readonly Listener[] }
+  | { readonly ok: false; readonly detail: string }
+> {
+  const listeners: Listener[] = [];
+  for (const { address, protocols } of ports) {
+    const listening = await listen(address, protocols, tls);
+    if (!listening.ok) {
+      for (const listener of listeners) listener.stop();
+      return listening;
+    }
+    listeners.push(listening.listener);
+  }
+  return { ok: true, listeners };
+}
+
 /** `accept` gets connections on which nothing but the protocol itself is to be read. */
 function serverOf(
   tls: NodeTls | undefined,
@@ -116,6 +141,7 @@ function serverOf(
       ALPNProtocols: ["http/1.1", "h2"],
     },
     (socket) => {
+      identify(socket);
       const reason = unwelcome(socket, tls);
       if (reason === undefined) accept(socket);
       else reject(socket, reason, protocols);

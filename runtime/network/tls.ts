@@ -5,7 +5,7 @@
 import { connect as connectTcp, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import type { TLSSocket } from "node:tls";
+import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { Address } from "./address.ts";
 
 /** In PEM. */
@@ -54,6 +54,30 @@ export function connectTo(
   socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
   return { socket, ready: "secureConnect" };
 }
+
+/** The other side of an accepted TLS connection. */
+export interface Client {
+  /** The common name of its certificate. */
+  readonly name: string;
+  readonly remote: string;
+}
+
+const CLIENTS = new WeakMap<Socket, Client>();
+
+/** Empty unless the certificate has exactly one. */
+export function commonName({ subject }: PeerCertificate): string {
+  const name: unknown = subject?.CN;
+  return typeof name === "string" ? name : "";
+}
+
+/** Fixes the name of a connection when its handshake has been verified. */
+export function identify(socket: TLSSocket): void {
+  const remote = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
+  CLIENTS.set(socket, { name: commonName(socket.getPeerCertificate()), remote });
+}
+
+/** Undefined without TLS. */
+export const clientOf = (socket: Socket): Client | undefined => CLIENTS.get(socket);
 
 /** Why the certificate that the other side has shown does not let it in, if so. */
 export function unwelcome(socket: TLSSocket, { allowedNames }: NodeTls): string | undefined {

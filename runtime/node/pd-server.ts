@@ -2,7 +2,6 @@
  * A member of the placement driver as a process: the engine's placement machine between its disk,
  * the other members, and its clients, which speak gRPC and HTTP on one port.
  */
-import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { PeerId } from "../../engine/base/ids.ts";
@@ -16,13 +15,12 @@ import type {
 } from "../../engine/placement/index.ts";
 import { HEALTH_SERVICE, PD_SERVICE } from "../../engine/protocol/services.ts";
 import { parseAddress } from "../network/address.ts";
-import type { Address } from "../network/address.ts";
 import { readClocks } from "../clock.ts";
 import type { PdSettings } from "../config/pd.ts";
 import { watchCertificates } from "../network/certificate-reload.ts";
 import { rejectionLog } from "../network/rejection-log.ts";
-import { listen } from "../network/demux.ts";
-import type { Listener, Protocols } from "../network/demux.ts";
+import { listenAll } from "../network/demux.ts";
+import type { Protocols } from "../network/demux.ts";
 import { openDisk } from "../files/disk.ts";
 import type { FileDisk } from "../files/disk.ts";
 import { startCollector } from "./collector.ts";
@@ -51,7 +49,6 @@ import { Requests } from "../service/requests.ts";
 import { createForwarder } from "../service/forwarder.ts";
 import type { Forwarder } from "../service/forwarder.ts";
 import { methodName } from "../service/handler.ts";
-import type { NodeTls } from "../network/tls.ts";
 import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
 import { startJoining } from "../network/join.ts";
 import { transferLeader } from "../pd-api/member-changes.ts";
@@ -61,6 +58,8 @@ import { SELF } from "../service/leader-route.ts";
 import { Streams } from "../service/streams.ts";
 import { placementServices } from "./pd-services.ts";
 import type { Scattered } from "../../engine/placement/admin/types.ts";
+import { auditLogProblem } from "../access/audit.ts";
+import { createGuard, type Guard } from "../access/guard.ts";
 
 const MAX_MESSAGE_BYTES = 16 << 20;
 const RESIGN_MS = 2000;
@@ -71,6 +70,8 @@ export async function startPdServer(
   logger: Logger,
   failed: Failed,
 ): Promise<Started> {
+  const problem = auditLogProblem(settings.permissions?.auditLog);
+  if (problem !== undefined) return { ok: false, detail: problem };
   const opened = openDisk(settings.dataDir, logger);
   if (!opened.ok) return opened;
   const started = await startOnDisk(settings, opened.disk, logger, failed);
@@ -120,31 +121,6 @@ async function startOnDisk(
   return { ok: true, node: { endpoints: { "client-url": url }, stop } };
 }
 
-interface Port {
-  readonly address: Address;
-  readonly protocols: Protocols;
-}
-
-/** All ports, or none. */
-async function listenAll(
-  ports: readonly Port[],
-  tls: NodeTls | undefined,
-): Promise<
-  | { readonly ok: true; readonly listeners: readonly Listener[] }
-  | { readonly ok: false; readonly detail: string }
-> {
-  const listeners: Listener[] = [];
-  for (const { address, protocols } of ports) {
-    const listening = await listen(address, protocols, tls);
-    if (!listening.ok) {
-      for (const listener of listeners) listener.stop();
-      return listening;
-    }
-    listeners.push(listening.listener);
-  }
-  return { ok: true, listeners };
-}
-
 class Member {
   readonly #settings: PdSettings;
   readonly #disk: FileDisk;
@@ -162,6 +138,7 @@ class Member {
   readonly #members: MemberDirectory;
   readonly #health: Health;
   readonly #forwarder: Forwarder;
+  readonly #guard: Guard;
   readonly #grpc: GrpcServer;
   readonly #http: HttpServer;
   readonly #peerHttp: HttpServer;
@@ -219,31 +196,32 @@ class Member {
           .membersOf(this.#driver.state)
           .flatMap((member) => this.#members.clientUrls(member.name)),
     });
+    this.#guard = createGuard(settings, () => engine.accessPolicyOf(this.#driver.state), logger);
     const calls = new LatencyTable();
     this.#grpc = this.#serve(calls);
     this.#transport = this.#connectMembers();
-    this.#http = createHttpServer(
-      placementRoutes({
-        driver: this.#driver,
-        grpc: this.#grpc,
-        transport: this.#transport,
-        members: this.#members,
-        tls,
-        calls,
-        heat: this.#heat,
-        logger: this.#logger,
-        order: (order) => this.#orders.outcome(order.type, order),
-        scatter: (order) =>
-          new Promise((resolve) => {
-            this.#orders.ask(order.type, order, {
-              answered: (scattered) => resolve(scattered as Scattered),
-              refused: (_, cause) => resolve(cause),
-            });
-          }),
-        call: ({ method, request }) => this.#requests.outcome(method, request),
-      }),
-    );
-    this.#peerHttp = createHttpServer(new Map([[MEMBER_PATH, memberAnswer(name, clientUrls)]]));
+    const routes = placementRoutes({
+      driver: this.#driver,
+      grpc: this.#grpc,
+      transport: this.#transport,
+      members: this.#members,
+      tls,
+      calls,
+      heat: this.#heat,
+      logger: this.#logger,
+      order: (order) => this.#orders.outcome(order.type, order),
+      scatter: (order) =>
+        new Promise((resolve) => {
+          this.#orders.ask(order.type, order, {
+            answered: (scattered) => resolve(scattered as Scattered),
+            refused: (_, cause) => resolve(cause),
+          });
+        }),
+      call: ({ method, request }) => this.#requests.outcome(method, request),
+    });
+    this.#http = createHttpServer(this.#guard.routes(routes));
+    const own = new Map([[MEMBER_PATH, memberAnswer(name, clientUrls)]]);
+    this.#peerHttp = createHttpServer(this.#guard.routes(own, "node"));
   }
 
   clientPort(): Protocols {
@@ -256,7 +234,7 @@ class Member {
 
   peerPort(): Protocols {
     return {
-      peer: (socket: Socket) => this.#transport.accept(socket),
+      peer: (socket) => this.#guard.admitsPeer(socket) && this.#transport.accept(socket),
       http1: (socket) => this.#peerHttp.accept(socket),
       rejected: rejectionLog(this.#logger),
     };
@@ -305,6 +283,7 @@ class Member {
     this.#transport.close();
     this.#http.close();
     this.#peerHttp.close();
+    this.#guard.close();
   }
 
   #serve(calls: LatencyTable): GrpcServer {
@@ -314,10 +293,10 @@ class Member {
       return leader && this.#members.clientUrls(leader.name)[0];
     };
     return createGrpcServer({
-      services: [
+      services: this.#guard.services([
         ...placementServices(this.#requests, this.#watches, this.#forwarder, findLeader),
         { service: HEALTH_SERVICE, handler: this.#health.handler },
-      ],
+      ]),
       maxMessageBytes: MAX_MESSAGE_BYTES,
       rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {

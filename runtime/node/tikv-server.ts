@@ -56,6 +56,8 @@ import { findPlugins } from "../plugins/directory.ts";
 import type { PluginFiles } from "../plugins/messages.ts";
 import { PluginPool } from "../plugins/pool.ts";
 import { checkingFeatures } from "../service/change-feed.ts";
+import { auditLogProblem } from "../access/audit.ts";
+import { createGuard, type Guard } from "../access/guard.ts";
 
 const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
@@ -66,6 +68,8 @@ export async function startTikvServer(
   logger: Logger,
   failed: Failed,
 ): Promise<Started> {
+  const problem = auditLogProblem(settings.permissions?.auditLog);
+  if (problem !== undefined) return { ok: false, detail: problem };
   const opened = openDisk(settings.dataDir, logger);
   if (!opened.ok) return opened;
   const started = await startOnDisk(settings, opened.disk, logger, failed);
@@ -90,7 +94,9 @@ async function startOnDisk(
   const rejected = rejectionLog(logger);
   const clientPort: Protocols = {
     http2: (socket) => give(socket, store?.grpc),
-    peer: (socket) => give(socket, store?.transport),
+    peer(socket) {
+      if (store?.guard.admitsPeer(socket) !== false) give(socket, store?.transport);
+    },
     rejected,
   };
   const client = await listen(settings.addr, clientPort, settings.tls);
@@ -149,6 +155,7 @@ class Store {
   readonly grpc: GrpcServer;
   readonly transport: Transport;
   readonly http: HttpServer;
+  readonly guard: Guard;
   readonly #disk: FileDisk;
   readonly #logger: Logger;
   readonly #failed: Failed;
@@ -209,20 +216,24 @@ class Store {
     const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;
     const stores = storeAddresses(this.#placement, cluster);
     this.#forwarder = createForwarder(FORWARD_HEADER, settings.tls, stores);
+    const policy = () => engine.currentPolicy(this.#driver.state, readClocks().monotonicMs);
+    this.guard = createGuard(settings, policy, logger);
     const calls = new LatencyTable();
     this.grpc = this.#serve(calls);
     this.transport = this.#connectPeers(settings.tls);
     this.http = createHttpServer(
-      statusRoutes({
-        settings,
-        driver: this.#driver,
-        grpc: this.grpc,
-        transport: this.transport,
-        calls,
-        tables,
-        jobs: this.#jobs,
-        requests: this.#requests,
-      }),
+      this.guard.routes(
+        statusRoutes({
+          settings,
+          driver: this.#driver,
+          grpc: this.grpc,
+          transport: this.transport,
+          calls,
+          tables,
+          jobs: this.#jobs,
+          requests: this.#requests,
+        }),
+      ),
     );
   }
 
@@ -263,6 +274,7 @@ class Store {
     this.#placement.close();
     this.transport.close();
     this.http.close();
+    this.guard.close();
   }
 
   #serve(calls: LatencyTable): GrpcServer {
@@ -275,13 +287,13 @@ class Store {
     const batchPath = TIKV_SERVICE.methods.BatchCommands.path;
     const handler = choosing(({ method }) => (method.path === batchPath ? batch : single));
     return createGrpcServer({
-      services: [
+      services: this.guard.services([
         { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
         { service: IMPORT_SERVICE, handler: this.#imports },
         { service: CHANGE_DATA_SERVICE, handler: checkingFeatures(this.#imports) },
         { service: BACKUP_SERVICE, handler: refuseBackup },
         { service: HEALTH_SERVICE, handler: this.#health.handler },
-      ],
+      ]),
       ...limitsFor(this.#driver.state.config.throttle.memoryBytes),
       rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {

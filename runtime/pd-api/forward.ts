@@ -8,6 +8,7 @@ import type { Answer, HttpRequest, Page } from "../http/server.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import type { ApiContext } from "./context.ts";
+import { CALLERS_HEADER, withCaller } from "../access/forwarded.ts";
 
 export const CALLER = "x-caller-id";
 const FORWARDED = "pd-redirector";
@@ -46,6 +47,7 @@ export function onLeader(
 function forward(url: string, request: HttpRequest, tls: NodeTls | undefined): Promise<Page> {
   const { method, target: path, body } = request;
   const headers = {
+    ...withCaller(request.headers[CALLERS_HEADER], request.client?.name),
     [FORWARDED]: "true",
     [CALLER]: request.headers[CALLER] ?? "",
     "content-length": Buffer.byteLength(body),

@@ -21,6 +21,7 @@ import { storePolicyRoutes } from "./store-policy.ts";
 import { storeRoutes } from "./stores.ts";
 import { affinityRoutes } from "./affinity.ts";
 import { keyspaceRoutes } from "./keyspaces.ts";
+import { permissionRoutes } from "./permissions.ts";
 
 type Resources = readonly ((api: ApiContext) => Resource)[];
 
@@ -39,6 +40,7 @@ const ON_LEADER: Resources = [
   storeRoutes,
   hotspotRoutes,
   operatorRoutes,
+  permissionRoutes,
   regionLabelRoutes,
   regionSchedulingRoutes,
   ruleGroupRoutes,

@@ -79,7 +79,10 @@ export class PluginPool {
     this.#busy.add(worker);
     const response = await worker.run(request, this.#requests).catch(({ message }: Error) => {
       worker.terminate(message);
-      this.#logger.log("warn", "plugin worker ended", { plugin: request.coprName, cause: message });
+      this.#logger.log("warn", "plugin worker ended", {
+        plugin: request.coprName,
+        detail: message,
+      });
       return pluginFailure(request, message);
     });
     this.#busy.delete(worker);

@@ -29,7 +29,7 @@ export type ObserveCommand = (method: string, milliseconds: number) => void;
 const NO_ANSWER: BatchCommandsResponse_Response = { cmd: undefined };
 
 /** Of one message, whose commands all start in one turn. Clients send up to 128 by default. */
-const MAX_COMMANDS = 16_384;
+export const MAX_COMMANDS = 16_384;
 
 /** Replies beyond this size are encoded at once, so that they count as unsent. */
 const MESSAGE_BYTES = 256 << 10;

@@ -4,13 +4,14 @@
  * certificate.
  */
 import { createGrpcClient } from "../grpc/client.ts";
-import type { ClientStream, GrpcClient } from "../grpc/client.ts";
+import type { ClientStream, GrpcClient, StreamEvents } from "../grpc/client.ts";
 import { choosing } from "../grpc/server-call.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
+import { CALLERS_HEADER, withCaller } from "../access/forwarded.ts";
 
 export interface Forwarder {
   /** Forwards the calls that name a target, and gives the rest to `own`. */
@@ -70,13 +71,15 @@ export function createForwarder(
     if (call.ended) return undefined;
     const client = clients.get(target) ?? createGrpcClient(target, tls && clientTls(tls));
     clients.set(target, client);
-    return client.stream(call.method, {
+    const metadata = withCaller(call.headers[CALLERS_HEADER], call.connection.client?.name);
+    const events: StreamEvents<unknown> = {
       message(response) {
         if (call.connection.outbox.unsentBytes < MAX_UNSENT_BYTES) call.send(response);
         else call.abort(status.UNAVAILABLE, "the client reads forwarded replies too slowly");
       },
       ended: ({ code, message }) => call.end(code, message),
-    });
+    };
+    return client.stream(call.method, events, { metadata });
   };
 
   const to = (address?: string): Required<Handler> => ({

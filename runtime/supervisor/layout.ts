@@ -16,6 +16,8 @@ import { memoryShares } from "../config/memory.ts";
 import { tikvSettings, type TikvFile, type TikvFlags, type TikvSettings } from "../config/tikv.ts";
 import { type Address, formatAddress, isUnspecified } from "../network/address.ts";
 
+const AUDIT_LOG = "security.permissions.audit-log";
+
 export const MAX_STORES = 64;
 /** With the default ports, more stores would reach the status port. */
 const MAX_AUTO_STORES = 16;
@@ -73,8 +75,9 @@ export function layoutOf(wanted: StoreCount, flags: TikvFlags, node: TikvSetting
   };
   const directories = Array.from({ length: count }, (_, i) => directoryOf(dataDir, i));
   const devices = directories.map(deviceOf);
+  const auditLog = file[AUDIT_LOG];
   const stores = directories.map((directory, i): StorePlan => ({
-    file: storeFile,
+    file: auditLog ? { ...storeFile, [AUDIT_LOG]: logFileOf(auditLog, i) } : storeFile,
     flags: {
       ...flags,
       addr: shifted(node.addr, i),

@@ -15,6 +15,8 @@ import type { Failed, Started } from "../node/node.ts";
 import type { StorePlan } from "./layout.ts";
 import { nodeRoutes } from "./pages.ts";
 import { StoreProcess } from "./store-process.ts";
+import { auditLogProblem } from "../access/audit.ts";
+import { createGuard } from "../access/guard.ts";
 
 /** Resolves when one store listens, or when all have failed to. */
 export async function startSupervisor(
@@ -23,13 +25,15 @@ export async function startSupervisor(
   logger: Logger,
   failed: Failed,
 ): Promise<Started> {
-  const inUse = directoryProblem(settings.dataDir);
-  if (inUse !== undefined) return { ok: false, detail: inUse };
+  const problem =
+    directoryProblem(settings.dataDir) ?? auditLogProblem(settings.permissions?.auditLog);
+  if (problem !== undefined) return { ok: false, detail: problem };
   let changed = (): void => undefined;
   const stores = plans.map(
     (plan, i) => new StoreProcess(i, { ...plan, ignored: [] }, logger, () => changed()),
   );
-  const http = createHttpServer(nodeRoutes(stores));
+  const guard = createGuard(settings, () => undefined, logger);
+  const http = createHttpServer(guard.routes(nodeRoutes(stores)));
   const status = await listen(
     settings.statusAddr,
     { http1: (socket) => http.accept(socket), rejected: rejectionLog(logger) },
@@ -46,6 +50,7 @@ export async function startSupervisor(
     stopWatching();
     status.listener.stop();
     http.close();
+    guard.close();
     return stores.filter((_, i) => !clean[i]);
   };
   const isServing = await new Promise<boolean>((resolve) => {

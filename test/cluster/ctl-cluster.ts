@@ -12,7 +12,7 @@ import type { SmallPlan } from "../runtime/small-cluster.ts";
 export const MARKUP = `</script><img src=x onerror="alert(1)">`;
 
 /** One replica, so that one store is healthy. Its label has markup and a control character. */
-export function planOf(certificates: Certificates): Required<Omit<SmallPlan, "members">> {
+export function planOf(certificates: Certificates): Required<Pick<SmallPlan, "pd" | "tikv">> {
   const own = { "security.cert-path": certificates.cert, "security.key-path": certificates.key };
   return {
     pd: { ...own, "security.cacert-path": certificates.ca, "replication.max-replicas": 1 },

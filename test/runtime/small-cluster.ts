@@ -20,7 +20,7 @@ export interface SmallCluster {
   /** The first of them. */
   readonly store: RunningNode;
   /** Starts another store, with a directory of its own. */
-  add(name: string, port?: number): Promise<RunningNode>;
+  add(name: string, port?: number, file?: TikvFile): Promise<RunningNode>;
   readonly members: readonly RunningNode[];
   stopNode(node: RunningNode): Promise<void>;
   /** Ends all and removes what they have written. */
@@ -32,9 +32,8 @@ export interface SmallPlan {
   readonly pd?: PdFile;
   readonly tikv?: TikvFile;
   readonly members?: number;
+  readonly log?: Logger["log"];
 }
-
-const logger: Logger = { log: () => undefined, close: () => undefined };
 
 const failed = (reason: string): void => {
   throw new Error(reason);
@@ -46,6 +45,7 @@ const node = (started: Started): RunningNode => {
 };
 
 export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallCluster> {
+  const logger: Logger = { log: plan.log ?? (() => undefined), close: () => undefined };
   const directory = mkdtempSync(join(tmpdir(), "rutile-cluster-"));
   const scheme = plan.pd?.["security.cert-path"] === undefined ? "http" : "https";
   const names = Array.from({ length: plan.members ?? 1 }, (_, i) => `pd${i}`);
@@ -67,11 +67,11 @@ export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallClus
     nodes.push(node(await startPdServer(settings.value, logger, failed)));
   }
   const pdEndpoints = members.map(({ client }) => `${scheme}://${client}`);
-  const add = async (name: string, port = 0): Promise<RunningNode> => {
+  const add = async (name: string, port = 0, file: TikvFile = {}): Promise<RunningNode> => {
     const statusAddr = { host: "127.0.0.1", port: 0 };
     const dataDir = join(directory, name);
     const flags = { pdEndpoints, addr: { ...statusAddr, port }, statusAddr, dataDir };
-    const settings = tikvSettings(flags, plan.tikv ?? {}, nodes.length);
+    const settings = tikvSettings(flags, { ...plan.tikv, ...file }, nodes.length);
     if (!settings.ok) throw new Error(settings.detail);
     const store = node(await startTikvServer(settings.settings, logger, failed));
     nodes.unshift(store);

@@ -127,6 +127,7 @@ const STORE: Rules<StoreConfig> = {
   maxElections: "size",
   plugins: "own",
   feed: { resolveMs: "time", quotaBytes: "size", stallMs: "time" },
+  permissions: { enforces: "own", pollMs: "own", maxAgeMs: "own" },
   maxTs: { action: "fixed", syncMs: "time", driftMs: "time" },
   region: {
     raft: RAFT,

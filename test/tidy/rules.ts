@@ -41,6 +41,7 @@ const ROOMS: readonly string[] = [
   "mvcc",
   "concurrency",
   "region",
+  "access",
   "coprocessor",
   "store",
   "placement",

@@ -5,8 +5,11 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import { keyAfter } from "../../base/bytes.ts";
+import { intersecting } from "../../base/range-set.ts";
 import type { KeyRange } from "../../base/range.ts";
+import type { KeyRange as RequestRange } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
+import { rangeOf } from "../keys.ts";
 import { scanLocks } from "../read/locks.ts";
 import { MvccReader, type RecordDamage } from "../read/reader.ts";
 import type { Lock } from "../record/lock.ts";
@@ -23,13 +26,27 @@ export interface Part {
   readonly damage: RecordDamage | undefined;
 }
 
-/** The locks within `range` that are `wanted`, as many as are done at once. */
-export function lockedPart(view: KvView, range: KeyRange, wanted: (lock: Lock) => boolean): Part {
+/**
+ * The locks within `range` that are `wanted`, as many as are done at once. If there are `limits`,
+ * which are user keys, only the locks within them.
+ */
+export function lockedPart(
+  view: KvView,
+  range: KeyRange,
+  wanted: (lock: Lock) => boolean,
+  limits: readonly RequestRange[] = [],
+): Part {
+  const allowed = limits.map(rangeOf);
   const reader = new MvccReader(view);
   const keys: Key[] = [];
   let next: Key | undefined;
   let locks = 0;
   for (const { key, lock } of scanLocks(reader, range, wanted)) {
+    if (
+      allowed.length > 0 &&
+      intersecting(allowed, { start: key, end: keyAfter(key) }).length === 0
+    )
+      continue;
     if (locks >= LOCKS_AT_ONCE) {
       next = keyAfter(keys.at(-1)!);
       break;

@@ -26,7 +26,7 @@ export const partOfPessimisticRollback = (
 ): Part =>
   request.keys.length > 0
     ? wholePart(request.keys.map(encodeKey))
-    : lockedPart(view, range, (lock) => isMeant(request, lock));
+    : lockedPart(view, range, (lock) => isMeant(request, lock), request.ranges);
 
 /** A lock taken at a later timestamp than the client knew of when it gave up is not meant. */
 const isMeant = (request: PessimisticRollbackRequest, lock: Lock): boolean =>

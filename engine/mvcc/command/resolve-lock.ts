@@ -25,7 +25,7 @@ export function partOfResolveLock(
 ): Part {
   if (request.keys.length > 0) return wholePart(request.keys.map(encodeKey));
   const statuses = txnStatusesOf(request);
-  return lockedPart(view, range, (lock) => statuses.has(lock.startTs));
+  return lockedPart(view, range, (lock) => statuses.has(lock.startTs), request.ranges);
 }
 
 /** When each transaction committed; 0: it was rolled back. */

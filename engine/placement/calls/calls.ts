@@ -29,6 +29,7 @@ import { acquireTokenBuckets } from "../resource-groups/calls.ts";
 import { checkRequestLimits } from "./request-limits.ts";
 import { checkScope } from "./gc-scope.ts";
 import { markOf } from "../recovery/old-copies.ts";
+import { getAccessPolicy } from "./access.ts";
 
 type Method = PlacementCall["method"];
 type RequestOf<M extends Method> = Extract<PlacementCall, { readonly method: M }>["request"];
@@ -60,6 +61,7 @@ const HANDLERS: Handlers = {
   PutStore: cluster.putStore,
   GetAllStores: cluster.getAllStores,
   StoreHeartbeat: cluster.storeHeartbeat,
+  GetAccessPolicy: getAccessPolicy,
   GetClusterConfig: cluster.getClusterConfig,
   PutClusterConfig: (_, request) => cluster.putClusterConfig(request),
 

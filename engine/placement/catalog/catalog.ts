@@ -36,6 +36,8 @@ import {
   type Scope,
   withSafePoints,
 } from "../keyspaces/gc.ts";
+import { applyChange, EMPTY_POLICY } from "../../access/policy.ts";
+import type { AccessPolicy } from "../../protocol/gen/accesspb.ts";
 
 export interface Catalog {
   /** Propose a new command only where `allows` says so for this level. */
@@ -66,6 +68,7 @@ export interface Catalog {
   readonly etcd: EtcdStore | undefined;
   readonly safePoints: SafePoints;
   readonly keyspaces: Keyspaces;
+  readonly access: AccessPolicy;
   readonly externalTimestamp: bigint;
   readonly recovery: RecoveryRecord;
   /**
@@ -98,6 +101,7 @@ export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
   etcd: undefined,
   safePoints: NO_SAFE_POINTS,
   keyspaces: initialKeyspaces(),
+  access: EMPTY_POLICY,
   externalTimestamp: 0n,
   recovery: NO_RECOVERY,
   peers,
@@ -126,6 +130,7 @@ const shaped = (catalog: Catalog): Catalog => ({
   etcd: catalog.etcd,
   safePoints: catalog.safePoints,
   keyspaces: catalog.keyspaces,
+  access: catalog.access,
   externalTimestamp: catalog.externalTimestamp,
   recovery: catalog.recovery,
   peers: catalog.peers,
@@ -187,6 +192,12 @@ function applied(catalog: Catalog, command: Command): Applied {
       return typeof keyspaces === "string"
         ? refused(catalog, "invalid_value", keyspaces)
         : done({ ...catalog, keyspaces });
+    }
+    case "access": {
+      const access = applyChange(catalog.access, command.change);
+      return typeof access === "string"
+        ? refused(catalog, "invalid_value", access)
+        : done({ ...catalog, access });
     }
     default:
       return unreachable(command);

@@ -20,6 +20,7 @@
  *     recovery         [18, command]               see `recovery/codec.ts`
  *   keyspace                [26, command]           see `keyspaces/codec.ts`
  *   safe_point, keyspace    [27, id, one of 9 to 15]
+ *   access                  [36, change]            an `accesspb.AccessChange`
  */
 import { unreachable } from "../../base/assert.ts";
 import {
@@ -41,6 +42,7 @@ import type { Barrier, SafePointCommand } from "./safe-point.ts";
 import { changesTuple, readChanges } from "../policy/codec.ts";
 import { etcdCommandTuple, readEtcdCommand } from "../etcd/codec.ts";
 import { keyspaceCommandTuple, readKeyspaceCommand } from "../keyspaces/codec.ts";
+import { AccessChange } from "../../protocol/gen/accesspb.ts";
 
 export const encodeCommand = (command: Command, wire: Wire): Uint8Array =>
   wire.encode(commandTuple(command));
@@ -81,6 +83,8 @@ function commandTuple(command: Command): readonly unknown[] {
       return command.keyspace === undefined
         ? safePointTuple(command.command)
         : [27, command.keyspace, safePointTuple(command.command)];
+    case "access":
+      return [36, AccessChange.encode(command.change)];
     case "keyspace":
       return [26, keyspaceCommandTuple(command.command)];
     default:
@@ -117,6 +121,8 @@ function readCommand(value: unknown): Command {
   const tag = Array.isArray(value) ? expectCount(value[0], "command") : -1;
   if (tag === 26)
     return { type: "keyspace", command: readKeyspaceCommand(expectTuple(value, 2, "command")[1]) };
+  if (tag === 36)
+    return { type: "access", change: message(AccessChange, expectTuple(value, 2, "command")[1]) };
   if (tag === 27) return readKeyspaceSafePoint(value);
   const [, a, b, c, d] = expectTuple(value, LENGTHS[tag] ?? 0, "command");
   switch (tag) {

@@ -7,6 +7,7 @@ import type { Barrier, SafePointCommand } from "./safe-point.ts";
 import type { PolicyChange } from "../policy/policy.ts";
 import type { EtcdCommand, EtcdResult } from "../etcd/apply.ts";
 import type { KeyspaceCommand } from "../keyspaces/keyspaces.ts";
+import type { AccessChange } from "../../protocol/gen/accesspb.ts";
 
 export type Command =
   /** The first one wins. */
@@ -29,6 +30,7 @@ export type Command =
   | { readonly type: "recovery"; readonly command: RecoveryCommand }
   | { readonly type: "set_max_peers"; readonly count: number }
   | { readonly type: "set_external_timestamp"; readonly timestamp: bigint }
+  | { readonly type: "access"; readonly change: AccessChange }
   | { readonly type: "keyspace"; readonly command: KeyspaceCommand }
   /** Without a keyspace, for the unified safe points. */
   | { readonly type: "safe_point"; readonly command: SafePointCommand; readonly keyspace?: number };

@@ -11,12 +11,13 @@ import { expectList, malformed } from "../../base/wire.ts";
 import { Region } from "../../protocol/gen/metapb.ts";
 import { RECOVERY_SECTION } from "../recovery/codec.ts";
 import type { Catalog } from "./catalog.ts";
-import { readRegion } from "./command-codec.ts";
+import { message, readRegion } from "./command-codec.ts";
 import { put, unreported } from "./registry.ts";
 import { policyTuple, readPolicy } from "../policy/codec.ts";
 import { DEFAULT_POLICY } from "../policy/policy.ts";
 import { ETCD_SECTIONS } from "../etcd/codec.ts";
 import { keyspacesPage, loadKeyspaces } from "../keyspaces/codec.ts";
+import { AccessPolicy } from "../../protocol/gen/accesspb.ts";
 
 export interface Section {
   /** Stored with each page. It never changes. */
@@ -80,4 +81,17 @@ const KEYSPACES: Section = {
   load: (catalog, data) => ({ ...catalog, keyspaces: loadKeyspaces(catalog.keyspaces, data) }),
 };
 
-export const SECTIONS: readonly Section[] = [POLICY, REGIONS, ...ETCD, RECOVERY_SECTION, KEYSPACES];
+const ACCESS: Section = {
+  name: "access",
+  page: ({ access }) => (access.revision === 0 ? undefined : { data: AccessPolicy.encode(access) }),
+  load: (catalog, data) => ({ ...catalog, access: message(AccessPolicy, data) }),
+};
+
+export const SECTIONS: readonly Section[] = [
+  POLICY,
+  REGIONS,
+  ...ETCD,
+  RECOVERY_SECTION,
+  KEYSPACES,
+  ACCESS,
+];

@@ -1340,6 +1340,8 @@ export interface PessimisticRollbackRequest {
   readonly startVersion: bigint;
   readonly forUpdateTs: bigint;
   readonly keys: readonly Key[];
+  /** Not in kvproto: without `keys`, only locks in these ascending ranges are affected. */
+  readonly ranges: readonly KeyRange[];
 }
 
 export const PessimisticRollbackRequest: MessageCodec<PessimisticRollbackRequest> = messageCodec(
@@ -1357,6 +1359,7 @@ function makePessimisticRollbackRequest(
     startVersion: partial.startVersion ?? 0n,
     forUpdateTs: partial.forUpdateTs ?? 0n,
     keys: partial.keys ?? NO_ITEMS,
+    ranges: partial.ranges ?? NO_ITEMS,
   };
 }
 
@@ -1365,6 +1368,7 @@ export function readPessimisticRollbackRequest(r: Reader, end: number): Pessimis
   let startVersion: bigint = 0n;
   let forUpdateTs: bigint = 0n;
   let keys: Key[] | undefined;
+  let ranges: KeyRange[] | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -1380,6 +1384,9 @@ export function readPessimisticRollbackRequest(r: Reader, end: number): Pessimis
       case 34:
         (keys ??= []).push(reader.key(r));
         break;
+      case 8002:
+        (ranges ??= []).push(readKeyRange(r, reader.nestedEnd(r)));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -1390,10 +1397,16 @@ export function readPessimisticRollbackRequest(r: Reader, end: number): Pessimis
     startVersion,
     forUpdateTs,
     keys: keys ?? NO_ITEMS,
+    ranges: ranges ?? NO_ITEMS,
   };
 }
 
 export function writePessimisticRollbackRequest(w: Writer, m: PessimisticRollbackRequest): void {
+  for (let i = m.ranges.length - 1; i >= 0; i--) {
+    const before = w.size;
+    writeKeyRange(w, m.ranges[i]!);
+    writer.lengthPrefix(w, 8002, before);
+  }
   for (let i = m.keys.length - 1; i >= 0; i--) {
     writer.keyField(w, 34, m.keys[i]!);
   }
@@ -2871,6 +2884,8 @@ export interface ResolveLockRequest {
   readonly keys: readonly Key[];
   readonly isAsync: boolean;
   readonly isTxnFile: boolean;
+  /** Not in kvproto: without `keys`, only locks in these ascending ranges are affected. */
+  readonly ranges: readonly KeyRange[];
 }
 
 export const ResolveLockRequest: MessageCodec<ResolveLockRequest> = messageCodec(
@@ -2889,6 +2904,7 @@ function makeResolveLockRequest(partial: Partial<ResolveLockRequest> = {}): Reso
     keys: partial.keys ?? NO_ITEMS,
     isAsync: partial.isAsync ?? false,
     isTxnFile: partial.isTxnFile ?? false,
+    ranges: partial.ranges ?? NO_ITEMS,
   };
 }
 
@@ -2900,6 +2916,7 @@ export function readResolveLockRequest(r: Reader, end: number): ResolveLockReque
   let keys: Key[] | undefined;
   let isAsync: boolean = false;
   let isTxnFile: boolean = false;
+  let ranges: KeyRange[] | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -2924,6 +2941,9 @@ export function readResolveLockRequest(r: Reader, end: number): ResolveLockReque
       case 800:
         isTxnFile = reader.bool(r);
         break;
+      case 8002:
+        (ranges ??= []).push(readKeyRange(r, reader.nestedEnd(r)));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -2937,10 +2957,16 @@ export function readResolveLockRequest(r: Reader, end: number): ResolveLockReque
     keys: keys ?? NO_ITEMS,
     isAsync,
     isTxnFile,
+    ranges: ranges ?? NO_ITEMS,
   };
 }
 
 export function writeResolveLockRequest(w: Writer, m: ResolveLockRequest): void {
+  for (let i = m.ranges.length - 1; i >= 0; i--) {
+    const before = w.size;
+    writeKeyRange(w, m.ranges[i]!);
+    writer.lengthPrefix(w, 8002, before);
+  }
   if (m.isTxnFile) {
     writer.boolField(w, 800, m.isTxnFile);
   }

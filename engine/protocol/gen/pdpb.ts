@@ -8,6 +8,7 @@ import type { Reader } from "../reader.ts";
 import type { ServiceTable } from "../service.ts";
 import * as writer from "../writer.ts";
 import type { Writer } from "../writer.ts";
+import * as accesspb from "./accesspb.ts";
 import * as apipb from "./apipb.ts";
 import * as eraftpb from "./eraftpb.ts";
 import * as metapb from "./metapb.ts";
@@ -5474,6 +5475,143 @@ export function writeSnapshotStat(w: Writer, m: SnapshotStat): void {
   }
 }
 
+/** Not in kvproto: a store with permissions polls for the policy. */
+export interface GetAccessPolicyRequest {
+  readonly header: RequestHeader | undefined;
+  readonly storeId: number;
+  /** Of the policy that the store has. */
+  readonly revision: number;
+  /** False if it only logs what it would refuse. */
+  readonly enforces: boolean;
+}
+
+export const GetAccessPolicyRequest: MessageCodec<GetAccessPolicyRequest> = messageCodec(
+  "pdpb.GetAccessPolicyRequest",
+  makeGetAccessPolicyRequest,
+  readGetAccessPolicyRequest,
+  writeGetAccessPolicyRequest,
+);
+
+function makeGetAccessPolicyRequest(
+  partial: Partial<GetAccessPolicyRequest> = {},
+): GetAccessPolicyRequest {
+  return {
+    header: partial.header,
+    storeId: partial.storeId ?? 0,
+    revision: partial.revision ?? 0,
+    enforces: partial.enforces ?? false,
+  };
+}
+
+export function readGetAccessPolicyRequest(r: Reader, end: number): GetAccessPolicyRequest {
+  let header: RequestHeader | undefined;
+  let storeId: number = 0;
+  let revision: number = 0;
+  let enforces: boolean = false;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        header = readRequestHeader(r, reader.nestedEnd(r));
+        break;
+      case 16:
+        storeId = reader.safeUint64(r);
+        break;
+      case 24:
+        revision = reader.safeUint64(r);
+        break;
+      case 32:
+        enforces = reader.bool(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    header,
+    storeId,
+    revision,
+    enforces,
+  };
+}
+
+export function writeGetAccessPolicyRequest(w: Writer, m: GetAccessPolicyRequest): void {
+  if (m.enforces) {
+    writer.boolField(w, 32, m.enforces);
+  }
+  if (m.revision !== 0) {
+    writer.safe64Field(w, 24, m.revision);
+  }
+  if (m.storeId !== 0) {
+    writer.safe64Field(w, 16, m.storeId);
+  }
+  if (m.header !== undefined) {
+    const before = w.size;
+    writeRequestHeader(w, m.header);
+    writer.lengthPrefix(w, 10, before);
+  }
+}
+
+/** The answer to `GetAccessPolicyRequest`. */
+export interface GetAccessPolicyResponse {
+  readonly header: ResponseHeader | undefined;
+  /** Absent if the store has this revision. */
+  readonly policy: accesspb.AccessPolicy | undefined;
+}
+
+export const GetAccessPolicyResponse: MessageCodec<GetAccessPolicyResponse> = messageCodec(
+  "pdpb.GetAccessPolicyResponse",
+  makeGetAccessPolicyResponse,
+  readGetAccessPolicyResponse,
+  writeGetAccessPolicyResponse,
+);
+
+function makeGetAccessPolicyResponse(
+  partial: Partial<GetAccessPolicyResponse> = {},
+): GetAccessPolicyResponse {
+  return {
+    header: partial.header,
+    policy: partial.policy,
+  };
+}
+
+export function readGetAccessPolicyResponse(r: Reader, end: number): GetAccessPolicyResponse {
+  let header: ResponseHeader | undefined;
+  let policy: accesspb.AccessPolicy | undefined;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        header = readResponseHeader(r, reader.nestedEnd(r));
+        break;
+      case 18:
+        policy = accesspb.readAccessPolicy(r, reader.nestedEnd(r));
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    header,
+    policy,
+  };
+}
+
+export function writeGetAccessPolicyResponse(w: Writer, m: GetAccessPolicyResponse): void {
+  if (m.policy !== undefined) {
+    const before = w.size;
+    accesspb.writeAccessPolicy(w, m.policy);
+    writer.lengthPrefix(w, 18, before);
+  }
+  if (m.header !== undefined) {
+    const before = w.size;
+    writeResponseHeader(w, m.header);
+    writer.lengthPrefix(w, 10, before);
+  }
+}
+
 /** A store reports itself. */
 export interface StoreHeartbeatRequest {
   readonly header: RequestHeader | undefined;
@@ -10197,6 +10335,11 @@ export interface PdMethods {
     readonly response: GetExternalTimestampResponse;
   };
   readonly GetMinTS: { readonly request: GetMinTSRequest; readonly response: GetMinTSResponse };
+  /** Not in kvproto. */
+  readonly GetAccessPolicy: {
+    readonly request: GetAccessPolicyRequest;
+    readonly response: GetAccessPolicyResponse;
+  };
 }
 
 /** The service of the placement driver. `Tso`, `RegionHeartbeat` and `QueryRegion` are streams
@@ -10572,6 +10715,13 @@ export const PD_SERVICE: ServiceTable<PdMethods> = {
       path: "/pdpb.PD/GetMinTS",
       request: GetMinTSRequest,
       response: GetMinTSResponse,
+      clientStreaming: false,
+      serverStreaming: false,
+    },
+    GetAccessPolicy: {
+      path: "/pdpb.PD/GetAccessPolicy",
+      request: GetAccessPolicyRequest,
+      response: GetAccessPolicyResponse,
       clientStreaming: false,
       serverStreaming: false,
     },

@@ -7,6 +7,7 @@ import type { CatalogMark } from "../../protocol/gen/recoverypb.ts";
 import type { RaftEnvelope } from "../../region/types.ts";
 import * as tree from "../../base/tree.ts";
 import type { Now } from "../../base/time.ts";
+import type { AccessPolicy } from "../../protocol/gen/accesspb.ts";
 
 export interface PdState {
   readonly registration: Registration;
@@ -19,6 +20,15 @@ export interface PdState {
   /** Wall clock at the start, in seconds of the Unix epoch. */
   readonly startedSeconds: number;
   readonly marks: Marks;
+  readonly access: KnownPolicy;
+}
+
+/** The access policy (`access-policy.ts`). Times are monotonic. */
+export interface KnownPolicy {
+  readonly policy: AccessPolicy | undefined;
+  /** When the last call was sent, and when the last one that PD answered was. */
+  readonly askedAt: number;
+  readonly confirmedAt: number;
 }
 
 /** PD's marks (`directory-marks.ts`). */
@@ -80,6 +90,7 @@ export type Purpose =
   | { readonly type: "registration" }
   | { readonly type: "store_heartbeat" }
   | { readonly type: "safe_points" }
+  | { readonly type: "access_policy" }
   | { readonly type: "recovery" }
   | { readonly type: "region_heartbeat"; readonly region: RegionId }
   /** Syncs `max_ts` for a new leader. */
@@ -143,6 +154,7 @@ export const initialPd = (now: Now): PdState => ({
   stoppingSince: undefined,
   startedSeconds: Math.floor(now.wallMs / 1000),
   marks: NO_MARKS,
+  access: { policy: undefined, askedAt: -Infinity, confirmedAt: -Infinity },
 });
 
 export const noPdCalls = (): PdCalls => ({ byTicket: tree.empty(), counts: tree.empty() });

@@ -1,0 +1,98 @@
+/** Checks the keys of a request to a store against a user's grants. */
+import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
+import { type KeyMode, keyspaceOf, keyspaceRange, stripPrefix } from "../base/keyspace.ts";
+import { EVERYWHERE, type KeyRange } from "../base/range.ts";
+import { decodeKey } from "../mvcc/keys.ts";
+import type { ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
+import { APIVersion, type CheckTxnStatusRequest } from "../protocol/gen/kvrpcpb.ts";
+import { mapRequestKeys } from "../protocol/message-keys.ts";
+import type { TikvCall } from "../protocol/services.ts";
+import { columnFamily } from "../raw/request.ts";
+import { type Access, covers, type Rights } from "./rights.ts";
+import { type Denial, describeKey, describeRange, type Verdict } from "./verdict.ts";
+
+export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdict {
+  const { method, request } = call;
+  const mode: KeyMode = method.startsWith("Raw") ? "raw" : "transactional";
+  const granted = rights[mode][access];
+  const isV2 = "context" in request && request.context?.apiVersion === APIVersion.V2;
+  let denial: Denial | undefined;
+  const range = (needed: KeyRange): KeyRange => {
+    if (!covers(granted, needed)) denial ??= denialOf(rights, access, mode, needed, isV2);
+    return needed;
+  };
+  const key = (needed: Key): Key => range({ start: needed, end: keyAfter(needed) }).start;
+  // A commit's primary key is an optional hint, and is not touched.
+  if (method === "KvCommit") request.keys.forEach(key);
+  else mapRequestKeys(call, { key, range });
+  const beyond = reachOf(call, isV2);
+  if (beyond !== undefined) range(beyond);
+
+  if (denial !== undefined) {
+    const query = method === "KvCheckTxnStatus" ? statusQuery(rights, request) : undefined;
+    return query === undefined ? denial : { type: "allowed", request: query };
+  }
+  if (method !== "KvResolveLock" && method !== "KVPessimisticRollback")
+    return { type: "allowed", request };
+  if (request.keys.length > 0 || request.ranges.length > 0) return { type: "allowed", request };
+  // Without keys these affect the whole region, which may hold the locks of other users.
+  if (granted.length === 0) return denialOf(rights, access, mode, EVERYWHERE, isV2);
+  const ranges = granted.map(({ start, end }) => ({ startKey: start, endKey: end }));
+  return { type: "allowed", request: { ...request, ranges } };
+}
+
+/** A store sends the whole region if a bound is no encoded key. */
+export function checkSubscription(rights: Rights, request: ChangeDataRequest): Verdict {
+  const [start, end] = [request.startKey, request.endKey].map((bound) =>
+    bound === EMPTY_KEY ? bound : decodeKey(bound),
+  );
+  const range = start === undefined || end === undefined ? EVERYWHERE : { start, end };
+  const kind = request.request?.case ?? "register";
+  return kind !== "register" || covers(rights.transactional.read, range)
+    ? { type: "allowed", request }
+    : denialOf(rights, "read", "transactional", range, false);
+}
+
+/** What a request can read or write beyond the keys that it names. */
+function reachOf({ method, request }: TikvCall, isV2: boolean): KeyRange | undefined {
+  // The other column families hold the locks and commit records of transactions.
+  if ("cf" in request && (columnFamily(request.cf) ?? "default") !== "default") return EVERYWHERE;
+  // An index lookup reads rows outside the ranges. There are none with API version 2.
+  if (method === "Coprocessor") return isV2 ? undefined : EVERYWHERE;
+  if (method !== "RawCoprocessor") return undefined;
+  // A plugin may use any key of the region. The store confines it to the keyspace of its ranges.
+  const id = isV2 ? keyspaceOf("raw", request.ranges[0]?.startKey ?? EMPTY_KEY) : undefined;
+  return id === undefined ? EVERYWHERE : keyspaceRange("raw", id);
+}
+
+/**
+ * A lock within a user's prefix may have its primary outside. The user may then ask for the status
+ * of that transaction, but can neither roll it back nor push its commit timestamp.
+ */
+function statusQuery(
+  { keyspaces }: Rights,
+  request: CheckTxnStatusRequest,
+): CheckTxnStatusRequest | undefined {
+  if (request.rollbackIfNotExist || request.forceSyncCommit) return undefined;
+  if (!keyspaces.has(undefined) && !keyspaces.has(keyspaceOf("transactional", request.primaryKey)))
+    return undefined;
+  return { ...request, currentTs: 0n, callerStartTs: 0n, verifyIsPrimary: true };
+}
+
+function denialOf(
+  { name }: Rights,
+  access: Access,
+  mode: KeyMode,
+  { start, end }: KeyRange,
+  isV2: boolean,
+): Denial {
+  const id = isV2 ? keyspaceOf(mode, start) : undefined;
+  const prefix = id === undefined ? EMPTY_KEY : keyspaceRange(mode, id).start;
+  const shown = { start: stripPrefix(prefix, start), end: stripPrefix(prefix, end) };
+  return {
+    type: "denied",
+    user: name,
+    right: `${access} access to ${mode} data${id === undefined ? "" : ` in keyspace ${id}`}`,
+    keys: end === keyAfter(start) ? describeKey(shown.start) : describeRange(shown),
+  };
+}
