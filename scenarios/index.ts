@@ -58,6 +58,7 @@ import { replicaRepair } from "./replica-repair.ts";
 import { lockContention } from "./lock-contention.ts";
 import { lostPlacement, oldCopies, unsafeRecovery } from "./disasters.ts";
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
+import { permissions } from "./permissions.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -106,6 +107,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ingestion,
   changeFeed,
   keyspaces,
+  permissions,
   backups,
   sharedLocks,
   lockContention,

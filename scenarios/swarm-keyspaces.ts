@@ -23,6 +23,7 @@ export const swarmKeyspaces: Scenario = {
     "etcd",
     "GC barriers",
     "rare reads",
+    "permissions",
   ],
   safetyMs: 20_000,
   deviations: { ...keyspaces.deviations },

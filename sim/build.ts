@@ -142,6 +142,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     members,
     clients,
     watchers: [],
+    authorize: undefined,
     stepWatchers: new Set(),
     successorWatchers: [],
     checks: checksOf(options.ignoredChecks),

@@ -70,6 +70,8 @@ export interface World {
   readonly clients: Client[];
   /** Told of every server that stands or leads, or changes its members, in one of its groups. */
   readonly watchers: ((machine: Machine, moment: Moment) => void)[];
+  /** With permissions: the request that the server gets, or the answer that refuses it. */
+  authorize: ((machine: Machine, call: Call) => Call["request"] | Outcome) | undefined;
   /** Called after each step of a store. */
   readonly stepWatchers: Set<() => void>;
   /** Told of every leader that begins to hand over, and to whom. */

@@ -153,6 +153,8 @@ export interface Workload {
   readonly rareReaders?: number;
   /** Clients that watch transactional keys. One more writes for them. */
   readonly watchers?: number;
+  /** Turns permissions on, and adds two transactional clients whose grants change. */
+  readonly users?: boolean;
   /** Adds writers, lease holders and watchers of the etcd services. */
   readonly etcd?: boolean;
   /** Adds a protocol-level client and its audit. It must be the only client. */

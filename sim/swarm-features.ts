@@ -33,6 +33,7 @@ export const SWARM_FEATURES = [
   "GC barriers",
   "rare reads",
   "change feed",
+  "permissions",
   "keyspaces",
 ] as const;
 
@@ -228,6 +229,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     chance: CLIENTS_CHANCE,
     enable: withWorkload({ watchers: 2 }),
     happened: hasPassed("change feed"),
+  },
+  permissions: {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ users: true }),
+    happened: hasPassed("permissions"),
   },
   // Not drawn: API version 2 needs other clients, and has a swarm of its own.
   keyspaces: { chance: 0, happened: hasPassed("keyspaces") },

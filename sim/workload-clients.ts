@@ -36,6 +36,7 @@ import { barrierClient } from "./workloads/gc-barriers.ts";
 import { rangeDeleteClient } from "./workloads/range-deletes.ts";
 import { rareReadClient } from "./workloads/rare-reads.ts";
 import { limitsClient } from "./workloads/limits.ts";
+import { addUsers, USERS } from "./workloads/permissions.ts";
 
 const MIN_IMPORT_THINK_US = 150_000;
 
@@ -66,6 +67,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.rangeDeleters ?? 0) +
     (workload.barrierHolders ?? 0) +
     (workload.rareReaders ?? 0) +
+    (workload.users === true ? USERS.length : 0) +
     workload.futureReaders +
     (workload.tableUsers === undefined ? 0 : workload.tableUsers + 1) +
     workload.flashbackUsers +
@@ -165,6 +167,7 @@ export function addClients(
   ] as const) {
     for (let i = 0; i < count; i++) add((node, name) => make(world, node, name));
   }
+  if (workload.users === true) addUsers(world, add);
   const { churn } = workload;
   if (churn !== undefined) {
     add((node, name) => churnClient(world, node, name, churn, (safetyMs / 2) * 1000));

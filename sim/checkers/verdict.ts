@@ -69,6 +69,8 @@ export type CheckName =
   | "backups"
   /** A key does not change between a shared lock on it and its holder's commit. */
   | "shared locks"
+  /** A user gets exactly what a recent policy grants, and cannot resolve the locks of others. */
+  | "permissions"
   /** Whole replies and records agree with a model of the protocol. */
   | "protocol"
   /** A client that runs prolongs the locks that it has taken. */

@@ -97,12 +97,17 @@ export function serve(world: World, machine: Machine, call: Call): void {
     sendAnswer(world, call, { type: "lost" });
     return;
   }
+  const request = world.authorize?.(machine, call) ?? call.request;
+  if ("type" in request) {
+    sendAnswer(world, call, request);
+    return;
+  }
   const ticket = machine.nextTicket as Ticket;
   machine.nextTicket += 1;
   call.ticket = ticket;
   machine.serving.set(ticket, call);
-  if (machine.kind === "store") store.request(machine, ticket, call);
-  else placement.request(machine, ticket, call);
+  if (machine.kind === "store") store.request(machine, ticket, request);
+  else placement.request(machine, ticket, request);
   wake(world, machine);
 }
 

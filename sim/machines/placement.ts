@@ -83,8 +83,8 @@ export function receive(
   givePlacement(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
-export function request(machine: PlacementMachine, ticket: Ticket, call: Call): void {
-  machine.inbox.push({ type: "request", ticket, call: call.request as PlacementCall });
+export function request(machine: PlacementMachine, ticket: Ticket, call: Call["request"]): void {
+  machine.inbox.push({ type: "request", ticket, call: call as PlacementCall });
 }
 
 function perform(

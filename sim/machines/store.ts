@@ -136,8 +136,8 @@ export function receive(
   giveStore(world, machine, { type: "received", from: sender.id, message, levels });
 }
 
-export function request(machine: StoreMachine, ticket: Ticket, call: Call): void {
-  machine.inbox.push({ type: "request", ticket, call: call.request as TikvCall });
+export function request(machine: StoreMachine, ticket: Ticket, call: Call["request"]): void {
+  machine.inbox.push({ type: "request", ticket, call: call as TikvCall });
 }
 
 /** What came of a question to the placement driver. */

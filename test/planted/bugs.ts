@@ -21,6 +21,7 @@ import { BOOKKEEPING_BUGS } from "./bookkeeping.ts";
 import { OPERATION_BUGS } from "./operations.ts";
 import { READ_BUGS } from "./reads.ts";
 import { PROTOCOL_BUGS } from "./protocol.ts";
+import { PERMISSION_BUGS } from "./permissions.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
@@ -28,6 +29,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...STORE_BUGS,
   ...ETCD_BUGS,
   ...KEYSPACE_BUGS,
+  ...PERMISSION_BUGS,
   ...TIMING_BUGS,
   {
     id: "C01",

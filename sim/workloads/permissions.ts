@@ -1,0 +1,160 @@
+/**
+ * Two users whose grants on shared prefixes come and go. Each also has a prefix of its own, whose
+ * locks the other one tries to commit.
+ */
+import { type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { Backoff } from "../../engine/client/backoff.ts";
+import { REPEATABLE } from "../../engine/client/cluster.ts";
+import { keyFailure } from "../../engine/client/key-errors.ts";
+import { AccessAction, AccessChange, Grant } from "../../engine/protocol/gen/accesspb.ts";
+import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
+import { DENIED } from "../../engine/protocol/status.ts";
+import type { PermissionChecker } from "../checkers/permissions.ts";
+import { pickNamed } from "../decisions/choices.ts";
+import { seededDraws } from "../decisions/decisions.ts";
+import { leaderOf, order } from "../faults/orders.ts";
+import { tidbPrefix } from "../keyspaces.ts";
+import { usePermissions } from "../machines/permissions.ts";
+import type { Client, World } from "../model.ts";
+import { below, chance, pick, type Random, sample } from "../random.ts";
+import { asyncClient } from "./async-client.ts";
+import { countOutcome } from "./history.ts";
+import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
+
+export const USERS: readonly string[] = ["alice", "bob"];
+
+const SHARED = ["a", "c", "e"];
+const THINK_US = 150_000;
+const HALF = 500_000;
+/** Short, because a store without a current policy makes its users wait. */
+const OPTIONS = { timeoutMs: 1500 };
+
+interface Users {
+  readonly world: World;
+  readonly checker: PermissionChecker;
+  readonly libraries: Map<string, Library>;
+}
+
+type Operation = readonly [name: string, run: (random: Random, number: number) => Promise<unknown>];
+
+const prefixOf = (world: World, area: string): Key => `${tidbPrefix(world)}acl/${area}/` as Key;
+
+export function addUsers(
+  world: World,
+  add: (make: (node: number, name: string) => Client) => void,
+): void {
+  const names = new Map<number, string>();
+  const users = { world, checker: usePermissions(world, names), libraries: new Map() };
+  for (const user of USERS) {
+    add((node, name) => {
+      names.set(node, user);
+      return userClient(users, node, name, user);
+    });
+  }
+}
+
+function userClient(users: Users, node: number, name: string, user: string): Client {
+  const { world, checker } = users;
+  const mix = mixOf(seededDraws(world.decisions, `client/${name}`));
+  return asyncClient(world, node, name, (ports, operate) => {
+    const library = libraryOf(world, ports);
+    const { txn } = library;
+    users.libraries.set(user, library);
+    const keyIn = (random: Random, area = pick(random, SHARED)): string =>
+      `${prefixOf(world, area)}${below(random, 3)}`;
+    const write = (random: Random, number: number): Promise<void> =>
+      txn.transaction(
+        async (transaction) => {
+          for (const area of sample(random, SHARED, 1 + below(random, 2)))
+            await transaction.put(keyIn(random, area), `${user}/${number}`);
+        },
+        { ...modeOf(random, mix).options, ...PATIENCE, ...OPTIONS },
+      );
+    const read = async (random: Random): Promise<unknown> =>
+      (await txn.snapshot(undefined, OPTIONS)).get(keyIn(random), OPTIONS);
+    const scan = async (random: Random): Promise<unknown> => {
+      const first = pick(random, SHARED);
+      const last = chance(random, HALF) ? first : SHARED.at(-1)!;
+      const range = { start: prefixOf(world, first), end: `${prefixOf(world, last)}9` };
+      const snapshot = await txn.snapshot(undefined, OPTIONS);
+      return snapshot.scan({ ...range, reverse: chance(random, HALF), ...OPTIONS }).next();
+    };
+    const operations: readonly (readonly [weight: number, Operation])[] = [
+      [4, ["write as a user", write]],
+      [4, ["read as a user", read]],
+      [2, ["scan as a user", scan]],
+      [2, ["keep a lock from another user", () => keepLock(users, user)]],
+      [3, ["change grants", (random) => Promise.resolve(changeGrants(world, user, random))]],
+    ];
+    return operate(THINK_US, async (random, number) => {
+      createUser(world, user);
+      const [what, run] = pickNamed(random, "what", operations, ([named]) => named);
+      const failure = await failureOf(run(random, number));
+      const isDenied = failure?.message.startsWith(DENIED) === true;
+      if (isDenied)
+        checker.expect(failure.reason === "refused", name, `takes a denial for ${failure.reason}`);
+      countOutcome(
+        world,
+        name,
+        what,
+        failure === undefined ? "ok" : isDenied ? "refused" : "unknown",
+      );
+    });
+  });
+}
+
+function submit(world: World, change: Partial<AccessChange>): void {
+  const leader = leaderOf(world);
+  if (leader !== undefined)
+    order(world, leader, { type: "access", change: AccessChange.make(change) });
+}
+
+/** Orders what is missing of the user, of its role of the same name, and of its own grant. */
+function createUser(world: World, name: string): void {
+  const policy = leaderOf(world)?.state?.catalog.access;
+  const role = policy?.roles.find((one) => one.name === name);
+  const grant = Grant.make({ write: true, prefix: prefixOf(world, name) });
+  if (role === undefined) submit(world, { action: AccessAction.ADD_ROLE, name });
+  else if (role.grants.length === 0) submit(world, { action: AccessAction.GRANT, name, grant });
+  if (role !== undefined && policy?.users.every((one) => one.name !== name) === true)
+    submit(world, { action: AccessAction.ADD_USER, name, roles: [name] });
+}
+
+function changeGrants(world: World, name: string, random: Random): void {
+  const { GRANT, REVOKE, REMOVE_USER } = AccessAction;
+  const prefix = prefixOf(world, pick(random, SHARED));
+  const grant = Grant.make({ write: chance(random, 700_000), prefix });
+  const action = chance(random, 50_000) ? REMOVE_USER : pick(random, [GRANT, GRANT, REVOKE]);
+  submit(world, { action, name, grant });
+}
+
+/**
+ * Prewrites a key, has the other user commit the region's locks of that transaction, and aborts.
+ */
+async function keepLock({ world, checker, libraries }: Users, user: string): Promise<void> {
+  const { cluster, txn } = libraries.get(user)!;
+  const other = USERS.find((name) => name !== user)!;
+  const backoff = (): Backoff => new Backoff(cluster.ports, OPTIONS.timeoutMs, undefined);
+  const startVersion = await txn.timestamp(OPTIONS);
+  const key = `${prefixOf(world, user)}${startVersion}` as Key;
+  const mutations = [rpc.Mutation.make({ key, value: keyToBytes(key) })];
+  const prewrite = { mutations, primaryLock: key, startVersion, lockTtl: 1000 };
+  const { errors } = await cluster.send(backoff(), key, REPEATABLE, (context) => ({
+    method: "KvPrewrite",
+    request: rpc.PrewriteRequest.make({ context, ...prewrite }),
+  }));
+  if (errors[0] !== undefined) throw keyFailure(errors[0]);
+  const commitVersion = await txn.timestamp(OPTIONS);
+  await failureOf(
+    libraries.get(other)!.cluster.send(backoff(), key, REPEATABLE, (context) => ({
+      method: "KvResolveLock",
+      request: rpc.ResolveLockRequest.make({ context, startVersion, commitVersion }),
+    })),
+  );
+  const status = await cluster.send(backoff(), key, REPEATABLE, (context) => ({
+    method: "KvCleanup",
+    request: rpc.CleanupRequest.make({ context, key, startVersion }),
+  }));
+  if (status.error !== undefined) throw keyFailure(status.error);
+  checker.expect(status.commitVersion === 0n, other, `has committed ${key}, a lock of ${user}`);
+}
