@@ -21,6 +21,7 @@ const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
   ["playground", async () => (await import("../admin/cli/playground.js")).addPlayground],
   ["backup", async () => (await import("../admin/cli/backup.js")).addBackup],
   ["restore", async () => (await import("../admin/cli/backup.js")).addRestore],
+  ["cert", async () => (await import("../admin/cli/cert.js")).addCert],
   ["ctl", async () => (await import("../admin/cli/ctl.js")).addCtl],
   ["sim", () => Promise.resolve(addSim)],
 ]);

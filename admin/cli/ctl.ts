@@ -14,6 +14,7 @@ import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { lockDirectory } from "../../runtime/files/lock.ts";
 import type { Lock } from "../../runtime/files/lock.ts";
 import { addLiveCommands } from "./ctl-live.ts";
+import { addPermissionCommands } from "./ctl-permissions.ts";
 import { as } from "../../runtime/cli/flags.ts";
 import { addRecoverPd } from "./recover-pd.ts";
 import { refuseUsage } from "../../runtime/cli/serve.ts";
@@ -25,6 +26,7 @@ export function addCtl(program: Command): void {
     .command("ctl")
     .description("operate a running cluster, or inspect a stopped node");
   addLiveCommands(ctl);
+  addPermissionCommands(ctl);
   ctl.commandsGroup("Offline and recovery:");
   addRecoverPd(ctl);
   ctl

@@ -14,6 +14,7 @@ import { refuseUsage } from "../../runtime/cli/serve.ts";
 import { painted, type Style, wantsColour } from "../../runtime/cli/tint.ts";
 import { checkTidb, planTidb, type TidbPlan } from "../playground/tidb.ts";
 import { preAllocProblem } from "../../runtime/config/keyspaces.ts";
+import { ADMIN, certificatesIn, pathsOf } from "../playground/secure.ts";
 
 interface Options {
   readonly once?: true;
@@ -21,6 +22,7 @@ interface Options {
   readonly stores: number;
   readonly portBase?: number;
   readonly tidb?: string;
+  readonly secure?: true;
   readonly keyspace?: readonly string[];
 }
 
@@ -50,6 +52,7 @@ export function addPlayground(program: Command): void {
         ...names.split(","),
       ],
     )
+    .option("--secure", "use TLS and permissions, with certificates in the data directory")
     .option("--tidb <path>", "also run this tidb-server binary on the cluster")
     .action(async (options: Options) => {
       process.exitCode = await run(options);
@@ -68,13 +71,13 @@ const sayFailure = (what: string): void => say(`  ${paint("red", "✗")} ${what}
 
 /** The exit status of the process. */
 async function run(options: Options): Promise<number> {
-  const { once, dataDir, stores, portBase, tidb: binary, keyspace: keyspaces } = options;
+  const { once, dataDir, stores, portBase, tidb: binary, keyspace: keyspaces, secure } = options;
   const ports = portBase === undefined ? USUAL_PORTS : portsFrom(portBase, stores);
   const tidbPort = portBase === undefined ? undefined : ports.status + stores;
   const tidb = binary === undefined ? undefined : planTidb(binary, tidbPort);
   const problem = preAllocProblem(keyspaces, "--keyspace") ?? (tidb && (await checkTidb(tidb)));
   if (problem !== undefined) refuseUsage(problem);
-  const playground = openPlayground({ directory: dataDir, stores, ports, keyspaces });
+  const playground = openPlayground({ directory: dataDir, stores, ports, keyspaces, secure });
   const interrupted = new Promise<"interrupted">((resolve) => {
     const stop = (): void => resolve("interrupted");
     process.once("SIGINT", stop);
@@ -87,6 +90,7 @@ async function run(options: Options): Promise<number> {
     playground.onLoss = (node) => sayFailure(`${node.name} ${node.ended() ?? ""}`);
     say("");
     say(`Serving. Point any TiKV client at ${paint("bold", playground.pdAddress)}; Ctrl-C stops.`);
+    if (playground.scheme === "https") sayAccess(dataDir);
     if (tidb !== undefined) {
       say(`For SQL: ${paint("bold", `mysql --comments -h 127.0.0.1 -P ${tidb.port} -u root`)}`);
     }
@@ -111,13 +115,26 @@ function sayPlan(playground: Playground): void {
   const { directory, stores } = playground.plan;
   const shown = relative(".", directory);
   sayEntry("data, logs", `${shown}${playground.kept ? " (existing data)" : ""}`);
-  sayEntry("placement", `http://${playground.pdAddress}`);
-  sayEntry("dashboard", `http://${playground.pdAddress}/dashboard`);
+  sayEntry("placement", `${playground.scheme}://${playground.pdAddress}`);
+  sayEntry("dashboard", `${playground.scheme}://${playground.pdAddress}/dashboard`);
   if (playground.keyspaces !== undefined)
     sayEntry("API V2", `keyspace ${playground.keyspaces.join(", ")}`);
   sayEntry(stores === 1 ? "store" : "stores", playground.storeAddresses.join("  "));
-  sayEntry("status", playground.statusAddresses.map((a) => `http://${a}/status`).join("  "));
+  sayEntry(
+    "status",
+    playground.statusAddresses.map((a) => `${playground.scheme}://${a}/status`).join("  "),
+  );
   say("");
+}
+
+function sayAccess(directory: string): void {
+  const { ca, cert, key } = pathsOf(directory, ADMIN);
+  const word = (path: string): string =>
+    /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
+  say("Clients need a certificate and a role. To act as the administrator, and to add a user:");
+  say(`  export RUTILE_CACERT=${word(ca)} RUTILE_CERT=${word(cert)} RUTILE_KEY=${word(key)}`);
+  say(`  rutile cert client alice --dir ${word(certificatesIn(directory))}`);
+  say("  rutile ctl user add alice");
 }
 
 /** Says what went wrong, unless that is because the playground is being stopped. */
@@ -150,6 +167,7 @@ async function failureOf(
       saySuccess,
       interrupted,
       playground.keyspaces?.[0],
+      playground.tls,
     );
     if (failure !== undefined || tidb === undefined) return failure;
     const tidbStart = performance.now();

@@ -1,6 +1,7 @@
 /** The playground's check of itself: what a user would do first, step by step and visibly. */
 import { ClientError, connectRaw } from "../../runtime/client/index.ts";
 import type { RawClient } from "../../runtime/client/index.ts";
+import type { Certificates } from "../../runtime/network/tls.ts";
 
 /** Told of each step that went well, with how long it took. */
 export type Report = (step: string, milliseconds: number) => void;
@@ -29,8 +30,9 @@ export async function runCheck(
   report: Report,
   stopped: Promise<unknown>,
   keyspace?: string,
+  tls?: Certificates,
 ): Promise<string | undefined> {
-  const { client, close } = connectRaw([pd], { keyspace });
+  const { client, close } = connectRaw([pd], { keyspace, ...(tls && { tls }) });
   void stopped.then(close);
   const timed = async (name: string, body: () => Promise<string>): Promise<void> => {
     const start = performance.now();

@@ -3,8 +3,9 @@
  * with its data and log below one directory, which is kept between runs.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { get, type IncomingMessage } from "node:http";
-import { join } from "node:path";
+import { get as getPlain, type IncomingMessage } from "node:http";
+import { get as getSecure } from "node:https";
+import { join, resolve as resolvePath } from "node:path";
 import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startNode } from "./node-process.ts";
@@ -13,12 +14,22 @@ import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
 import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";
 import { machineBytes } from "../../runtime/config/memory.ts";
 import { isApiV2Directory } from "../../runtime/files/raw-ttl.ts";
+import type { Certificates } from "../../runtime/network/tls.ts";
+import { problemOf } from "../../runtime/problem.ts";
+import {
+  adminCertificates,
+  isSecureDirectory,
+  prepareCertificates,
+  securitySettings,
+} from "./secure.ts";
 
 export interface PlaygroundPlan {
   readonly directory: string;
   readonly stores: number;
   readonly ports: Ports;
   readonly keyspaces?: readonly string[] | undefined;
+  /** TLS, permissions and redacted logs. */
+  readonly secure?: boolean | undefined;
 }
 
 /** Every node listens on the loopback interface only. */
@@ -58,6 +69,9 @@ export class Playground {
   readonly kept: boolean;
   /** Undefined for API version 1. A directory of version 2 keeps its version. */
   readonly keyspaces: readonly string[] | undefined;
+  readonly scheme: "http" | "https";
+  /** An administrator's, once a secure playground has started. */
+  tls: Certificates | undefined;
   readonly #nodes: NodeProcess[] = [];
   /** Whether it has been asked to stop. */
   stopping = false;
@@ -74,6 +88,8 @@ export class Playground {
     this.kept = existsSync(join(directory, "pd"));
     const wasV2 = isApiV2Directory(join(directory, "store-1"));
     this.keyspaces = plan.keyspaces ?? (wasV2 ? [DEFAULT_KEYSPACE] : undefined);
+    const wasSecure = isSecureDirectory(directory);
+    this.scheme = plan.secure === true || wasSecure ? "https" : "http";
     mkdirSync(directory, { recursive: true });
     const found = readdirSync(directory).filter((name) => /^store-\d+$/.test(name));
     if (found.length <= stores) return;
@@ -100,13 +116,20 @@ export class Playground {
     const isV2 = this.keyspaces !== undefined;
     // The stores share half of the machine, and leave the rest to TiDB and the user's programs.
     const memoryMib = Math.max(Math.floor(machineBytes() / 2 / stores / 2 ** 20), MIN_STORE_MIB);
+    if (this.scheme === "https") {
+      await prepareCertificates(directory).catch((error: unknown) => {
+        throw new PlaygroundFailure(problemOf(error));
+      });
+      this.tls = adminCertificates(directory);
+    }
+    if (this.stopping) throw new PlaygroundFailure("the playground was stopped");
     this.#start("pd", [
       "pd-server",
       "--name=pd",
       ...this.#config("pd", isV2 ? [`keyspace.pre-alloc = ${JSON.stringify(this.keyspaces)}`] : []),
       `--data-dir=${join(directory, "pd")}`,
-      `--client-urls=http://${this.pdAddress}`,
-      `--peer-urls=http://127.0.0.1:${ports.peer}`,
+      `--client-urls=${this.scheme}://${this.pdAddress}`,
+      `--peer-urls=${this.scheme}://127.0.0.1:${ports.peer}`,
       `--log-file=${join(directory, "pd")}.log`,
     ]);
     await this.#until("the placement driver elects a leader", async () =>
@@ -146,7 +169,8 @@ export class Playground {
     if (this.stopping) throw new PlaygroundFailure("the playground was stopped");
     const directory = join(this.plan.directory, TIDB);
     mkdirSync(directory, { recursive: true });
-    this.#start(TIDB, tidbArguments(plan, directory, this.pdAddress), TIDB_SUPERVISOR);
+    const args = [...tidbArguments(plan, directory, this.pdAddress), ...this.#config(TIDB)];
+    this.#start(TIDB, args, TIDB_SUPERVISOR);
     const look = (): Promise<unknown> => this.#get("/status", `127.0.0.1:${plan.statusPort}`);
     await this.#until("TiDB serves", look, TIDB_READY_WITHIN_MS);
   }
@@ -166,9 +190,11 @@ export class Playground {
   }
 
   /** Writes the node's configuration file, and returns the flag for it. */
-  #config(node: string, settings: readonly string[]): readonly string[] {
+  #config(node: string, own: readonly string[] = []): readonly string[] {
+    const { directory } = this.plan;
+    const settings = this.tls === undefined ? own : [...own, ...securitySettings(directory, node)];
     if (settings.length === 0) return [];
-    const file = join(this.plan.directory, `${node}.toml`);
+    const file = resolvePath(directory, `${node}.toml`);
     writeFileSync(file, `${settings.join("\n")}\n`);
     return [`--config=${file}`];
   }
@@ -220,8 +246,9 @@ export class Playground {
     try {
       // `fetch` refuses the ports that browsers block, and TiDB's status port is one of them.
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        const options = { signal: AbortSignal.timeout(1000), agent: false };
-        get(`http://${address}${path}`, options, resolve).on("error", reject);
+        const options = { signal: AbortSignal.timeout(1000), agent: false, ...this.tls };
+        const get = this.tls === undefined ? getPlain : getSecure;
+        get(`${this.scheme}://${address}${path}`, options, resolve).on("error", reject);
       });
       const page = await json(response);
       return response.statusCode === 200 ? page : undefined;

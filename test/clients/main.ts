@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { splitAt } from "../../bench/cluster/split.ts";
 import { Key } from "../../engine/base/bytes.ts";
+import { SecurePlayground } from "../cluster/secure-playground.ts";
 import { runBank } from "./bank.ts";
 import { leaderOf, withCluster } from "./cluster.ts";
 import type { Cluster } from "./cluster.ts";
@@ -38,6 +39,7 @@ for (const found of await findClients()) {
     await runRaw(found.client);
     if (found.client.transactions !== "none") await runTransactional(found.client);
     if (found.client.keyspaces === true) await runKeyspaces(found.client);
+    if (found.client.keyspaces === true) await runPermissions(found.client);
   } catch (error) {
     tally.failed(found.name, error);
   }
@@ -97,6 +99,29 @@ rocksdb.defaultcf.write-buffer-size = "1MiB"`;
   });
 }
 
+async function runPermissions(client: RealClient): Promise<void> {
+  const playground = new SecurePlayground();
+  try {
+    await playground.start(["--secure", "--keyspace=shop,blog"]);
+    await playground.addTenant("alice", "write", "shop");
+    await playground.addTenant("carol", "read", "shop");
+    await playground.addTenant("bob", "write", "blog");
+    for (const [user, granted] of Object.entries({ alice: "write", carol: "read", bob: "none" })) {
+      const flags = ["--keyspace=shop", `--certs=${playground.certs}`, `--user=${user}`];
+      const cluster = { endpoints: playground.pd };
+      await runRules(client, "permissions", cluster, [...flags, `--granted=${granted}`]);
+    }
+    // What the client does in the background, such as reading the safe point, must be allowed too.
+    await tally.check(`${client.name}: an owner of a keyspace is refused nothing`, async () => {
+      const audit = playground.log("pd-audit") + playground.log("store-1-audit");
+      const refusal = /.*audit: refused"\] \[user=alice.*/.exec(audit);
+      if (refusal !== null) await Promise.reject(new Error(refusal[0]));
+    });
+  } finally {
+    await playground.remove();
+  }
+}
+
 function secondsSince(begun: number): string {
   return `${((performance.now() - begun) / 1000).toFixed(1)} s`;
 }
@@ -104,8 +129,8 @@ function secondsSince(begun: number): string {
 /** Every rule that the client checks by itself is one line of its output. */
 async function runRules(
   client: RealClient,
-  subcommand: "operations" | "transactions" | "keyspaces",
-  cluster: Cluster,
+  subcommand: "operations" | "transactions" | "keyspaces" | "permissions",
+  cluster: Pick<Cluster, "endpoints">,
   flags: readonly string[] = [],
 ): Promise<void> {
   const args = [...client.args, subcommand, ...flags, "--pd", cluster.endpoints];

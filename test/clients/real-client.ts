@@ -28,7 +28,7 @@ export interface RealClient {
   readonly needsStableLeaders?: boolean;
   /** Whether its transactions run the bank, too. */
   readonly bank: boolean;
-  /** Whether it has the flag `--keyspace` and the subcommand `keyspaces`. */
+  /** Whether it has the flag `--keyspace` and the subcommands `keyspaces` and `permissions`. */
   readonly keyspaces?: boolean;
   /** What stores are to be configured with for its transactions, as TOML. */
   readonly storeConfig: string;

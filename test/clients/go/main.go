@@ -10,6 +10,7 @@
 //	audit         compares the accounts with the file
 //	abandon       begins a transaction and dies in the middle of its commit, as --how says
 //	keyspaces     isolation between --keyspace and the default keyspace
+//	permissions   every operation as --user of --certs, who has the right --granted on --keyspace
 package main
 
 import (
@@ -37,6 +38,9 @@ func main() {
 	size := flags.Int("size", 0, "bytes that each value of the stream has at least")
 	key := flags.String("key", "", "a key")
 	how := flags.String("how", "", "the way to die")
+	certs := flags.String("certs", "", "the directory of the certificates")
+	user := flags.String("user", "", "whose certificate is used")
+	granted := flags.String("granted", "", "write, read or none")
 	flags.StringVar(&keyspace, "keyspace", "", "use API version 2 and this keyspace")
 	if err := flags.Parse(os.Args[2:]); err != nil {
 		fail(err)
@@ -48,6 +52,11 @@ func main() {
 	defer cancel()
 	endpoints = *pd
 	switch os.Args[1] {
+	case "permissions":
+		if err := permissions(ctx, *certs, *user, *granted); err != nil {
+			fail(err)
+		}
+		return
 	case "transactions", "bank", "audit", "abandon":
 		if err := transactional(ctx, os.Args[1], *file, *how); err != nil {
 			fail(err)

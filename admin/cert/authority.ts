@@ -1,0 +1,143 @@
+/**
+ * A certificate authority in a directory: `ca.pem`, and `NAME.pem` with `NAME-key.pem` for each.
+ */
+import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { isIP } from "node:net";
+import { join } from "node:path";
+import type * as selfsigned from "selfsigned";
+import { problemOf } from "../../runtime/problem.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
+
+export const AUTHORITY = "ca";
+/** All nodes share it, so that a new node needs no change in the others' settings. */
+export const NODE_COMMON_NAME = "rutile-node";
+
+export interface CertificateFiles {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export interface CertificatePlan {
+  /** Of the files. */
+  readonly name: string;
+  readonly commonName: string;
+  /** Host names and addresses at which it may serve. Without any, it is for a client only. */
+  readonly hosts: readonly string[];
+  readonly days: number;
+  readonly replace: boolean;
+}
+
+const DAY_MS = 86_400_000;
+/** A certificate is valid from this long ago, because the clocks of machines differ. */
+const BACKDATE_MS = 3_600_000;
+const NAME = /^\w[\w.@-]{0,63}$/;
+const HOST = /^(?=.{1,253}$)(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/;
+const ALGORITHM = { keyType: "ec", curve: "P-256", algorithm: "sha256" } as const;
+
+/** Loads the library on first use, which takes longer than most commands. */
+const generate: typeof selfsigned.generate = async (...given) =>
+  (await import("selfsigned")).generate(...given);
+
+export const filesOf = (directory: string, name: string): CertificateFiles => ({
+  cert: join(directory, `${name}.pem`),
+  key: join(directory, `${name}-key.pem`),
+});
+
+/** Never replaces an authority: all its certificates would become useless. */
+export async function createAuthority(directory: string, days: number): Promise<CertificateFiles> {
+  const files = filesOf(directory, AUTHORITY);
+  refuseExisting(files, "");
+  // Two authorities must differ in name to be trusted side by side.
+  const value = `Rutile CA ${randomBytes(4).toString("hex")}`;
+  const pems = await generate([{ name: "commonName", value }], {
+    ...ALGORITHM,
+    ...validity(days),
+    extensions: [
+      { name: "basicConstraints", cA: true, critical: true },
+      { name: "keyUsage", keyCertSign: true, cRLSign: true, critical: true },
+    ],
+  });
+  return write(directory, files, pems);
+}
+
+export async function issue(directory: string, plan: CertificatePlan): Promise<CertificateFiles> {
+  const { name, commonName, hosts, days, replace } = plan;
+  if (!NAME.test(name) || name.toLowerCase() === AUTHORITY || /-key$/i.test(name))
+    refuse(`a name has 1 to 64 letters, digits and _.@-, is not "ca", and does not end in "-key"`);
+  const badHost = hosts.find((host) => isIP(host) === 0 && !HOST.test(host));
+  if (badHost !== undefined) refuse(`--host needs host names or IP addresses, not "${badHost}"`);
+  const files = filesOf(directory, name);
+  if (!replace) refuseExisting(files, ": pass --replace to renew it");
+  const { endMs, ...ca } = readAuthority(directory);
+  const altNames = hosts.map((host) =>
+    isIP(host) === 0 ? { type: 2 as const, value: host } : { type: 7 as const, ip: host },
+  );
+  const pems = await generate([{ name: "commonName", value: commonName }], {
+    ...ALGORITHM,
+    ...validity(days, endMs),
+    ca,
+    extensions: [
+      { name: "basicConstraints", cA: false, critical: true },
+      { name: "keyUsage", digitalSignature: true, critical: true },
+      { name: "extKeyUsage", clientAuth: true, serverAuth: hosts.length > 0 },
+      ...(hosts.length > 0 ? [{ name: "subjectAltName" as const, altNames }] : []),
+    ],
+  });
+  return write(directory, files, pems);
+}
+
+export const expiryOf = ({ cert }: CertificateFiles): Date =>
+  new Date(new X509Certificate(readFileSync(cert)).validTo);
+
+function readAuthority(directory: string): { cert: string; key: string; endMs: number } {
+  const files = filesOf(directory, AUTHORITY);
+  if (!existsSync(files.cert)) refuse(`there is no ${files.cert}: run "rutile cert ca" first`);
+  try {
+    const [cert, key] = [readFileSync(files.cert, "utf8"), readFileSync(files.key, "utf8")];
+    const certificate = new X509Certificate(cert);
+    const endMs = Date.parse(certificate.validTo);
+    if (!certificate.checkPrivateKey(createPrivateKey(key)))
+      throw new Error(`${files.key} is not the key of ${files.cert}`);
+    if (endMs <= Date.now()) throw new Error("it has expired");
+    return { cert, key, endMs };
+  } catch (error) {
+    return refuse(`cannot use the authority in ${directory}: ${problemOf(error)}`);
+  }
+}
+
+const validity = (days: number, endMs = Infinity): { notBeforeDate: Date; notAfterDate: Date } => ({
+  notBeforeDate: new Date(Date.now() - BACKDATE_MS),
+  notAfterDate: new Date(Math.min(Date.now() + days * DAY_MS, endMs)),
+});
+
+/** Each file appears at once, because running nodes reload them. */
+function write(
+  directory: string,
+  files: CertificateFiles,
+  pems: { readonly cert: string; readonly private: string },
+): CertificateFiles {
+  try {
+    mkdirSync(directory, { recursive: true });
+    for (const [path, pem, mode] of [
+      [files.key, pems.private, 0o600],
+      [files.cert, pems.cert, 0o644],
+    ] as const) {
+      const temporary = `${path}.${randomBytes(4).toString("hex")}`;
+      writeFileSync(temporary, `${pem.trimEnd()}\n`, { mode, flag: "wx" });
+      renameSync(temporary, path);
+    }
+    return files;
+  } catch (error) {
+    return refuse(`cannot write to ${directory}: ${problemOf(error)}`);
+  }
+}
+
+function refuseExisting({ cert, key }: CertificateFiles, remedy: string): void {
+  const found = [cert, key].find((path) => existsSync(path));
+  if (found !== undefined) refuse(`${found} exists${remedy}`);
+}
+
+function refuse(message: string): never {
+  throw new CommandError(EXIT.usage, message);
+}

@@ -1,0 +1,108 @@
+/** `rutile playground --secure` with one store, and the commands that manage it. */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Certificates } from "../../runtime/network/tls.ts";
+import { freePort } from "../runtime/small-cluster.ts";
+import { issue } from "../../admin/cert/authority.ts";
+import { pdRequest } from "../../admin/cli/pd-http.ts";
+import type { PermissionsJson } from "../../runtime/pd-api/permissions.ts";
+import { eventually } from "../runtime/eventually.ts";
+
+const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
+const PERMISSIONS = "/pd/api/v1/permissions";
+
+export interface Ran {
+  readonly status: number;
+  /** Standard output, then standard error. */
+  readonly text: string;
+}
+
+export class SecurePlayground {
+  readonly directory: string = mkdtempSync(join(tmpdir(), "rutile-secure-"));
+  readonly certs: string = join(this.directory, "certs");
+  port = 0;
+  #stop: () => Promise<unknown> = () => Promise.resolve();
+
+  get pd(): string {
+    return `127.0.0.1:${this.port}`;
+  }
+
+  /** Also starts it again, on the same ports. */
+  async start(flags: readonly string[]): Promise<void> {
+    await this.#stop();
+    this.port ||= await freePort();
+    const args = [`--data-dir=${this.directory}`, `--port-base=${this.port}`, "--stores=1"];
+    const child = spawn(process.execPath, [CLI, "playground", ...args, ...flags]);
+    const closed = once(child, "close");
+    this.#stop = () => (child.kill("SIGINT"), closed);
+    let said = "";
+    await new Promise<void>((resolve, reject) => {
+      for (const stream of [child.stdout, child.stderr]) {
+        stream.setEncoding("utf8").on("data", (text: string) => {
+          if ((said += text).includes("Serving.")) resolve();
+        });
+      }
+      void closed.then(() => reject(new Error(`the playground has ended: ${said}`)));
+    });
+  }
+
+  async remove(): Promise<void> {
+    await this.#stop();
+    rmSync(this.directory, { recursive: true });
+  }
+
+  /** Runs `rutile` with the certificate of `user`. */
+  run(user: string, command: string): Promise<Ran> {
+    const env = {
+      ...process.env,
+      RUTILE_PD: this.pd,
+      RUTILE_CACERT: join(this.certs, "ca.pem"),
+      RUTILE_CERT: join(this.certs, `${user}.pem`),
+      RUTILE_KEY: join(this.certs, `${user}-key.pem`),
+    };
+    const options = { env, cwd: this.directory };
+    return new Promise((resolve) => {
+      execFile(process.execPath, [CLI, ...command.split(" ")], options, (error, out, err) =>
+        resolve({ status: Number(error?.code ?? 0), text: out + err }),
+      );
+    });
+  }
+
+  /** Runs the commands at once, as the administrator. All must succeed. */
+  async admin(...commands: readonly string[]): Promise<string> {
+    const results = await Promise.all(commands.map((command) => this.run("admin", command)));
+    const failed = results.findIndex(({ status }) => status !== 0);
+    if (failed >= 0) throw new Error(`${commands[failed]}: ${results[failed]?.text}`);
+    return results.map(({ text }) => text).join("");
+  }
+
+  /** Makes a certificate, a user and its role `USER-role`, without starting processes for that. */
+  async addTenant(user: string, access: "read" | "write", keyspace: string): Promise<void> {
+    await issue(this.certs, { name: user, commonName: user, hosts: [], days: 1, replace: false });
+    const admin = { endpoints: [this.pd], options: { tls: this.tls("admin") }, timeoutMs: 60_000 };
+    const name = `${user}-role`;
+    for (const body of [
+      { action: "add-role", name },
+      { action: "grant", name, grant: { access, keyspace } },
+      { action: "add-user", name: user, roles: [name] },
+    ])
+      await pdRequest(admin, PERMISSIONS, { method: "POST", body });
+    await eventually("the store has the policy", async () => {
+      const { revision, stores } = await pdRequest<PermissionsJson>(admin, PERMISSIONS);
+      return stores.every((store) => store.revision === revision);
+    });
+  }
+
+  tls(user: string): Certificates {
+    const read = (name: string): Buffer => readFileSync(join(this.certs, `${name}.pem`));
+    return { ca: read("ca"), cert: read(user), key: read(`${user}-key`) };
+  }
+
+  log(name: string): string {
+    return readFileSync(join(this.directory, `${name}.log`), "utf8");
+  }
+}
