@@ -15,7 +15,12 @@ import {
   GrantMode,
 } from "../../engine/protocol/gen/accesspb.ts";
 import { APIVersion, Context } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { CHANGE_DATA_SERVICE, PD_SERVICE, TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
+import {
+  CHANGE_DATA_SERVICE,
+  PD_SERVICE,
+  TIKV_SERVICE,
+  type TikvCall,
+} from "../../engine/protocol/services.ts";
 import { callersIn, CALLERS_HEADER, withCaller } from "../../runtime/access/forwarded.ts";
 import type { Service } from "../../runtime/grpc/method.ts";
 import { suite } from "../harness.ts";

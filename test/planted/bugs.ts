@@ -13,6 +13,7 @@ import { TRANSACTION_BUGS } from "./transactions.ts";
 import { MERGE_BUGS } from "./merges.ts";
 import { ETCD_BUGS } from "./etcd.ts";
 import { KEYSPACE_BUGS } from "./keyspaces.ts";
+import { PERMISSION_BUGS } from "./permissions.ts";
 import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { RECOVERY_BUGS } from "./recovery.ts";
@@ -21,7 +22,6 @@ import { BOOKKEEPING_BUGS } from "./bookkeeping.ts";
 import { OPERATION_BUGS } from "./operations.ts";
 import { READ_BUGS } from "./reads.ts";
 import { PROTOCOL_BUGS } from "./protocol.ts";
-import { PERMISSION_BUGS } from "./permissions.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
