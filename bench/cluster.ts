@@ -15,16 +15,15 @@
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { Option } from "commander";
+import { type Command, Option } from "commander";
 import { time, whole } from "../runtime/cli/numbers.ts";
 import { quiet } from "./cluster/cpu.ts";
-import { hasEtcd, startEtcd } from "./cluster/etcd.ts";
-import { measure, preload } from "./cluster/loadgen.ts";
-import type { CpuGroups, KeySpace, Report, Shape, Target } from "./cluster/loadgen.ts";
+import { etcdVersion, startEtcd } from "./cluster/etcd.ts";
+import { measure, preload, SHAPES } from "./cluster/loadgen.ts";
+import type { CpuGroups, KeySpace, RawLoad, Report, Target } from "./cluster/loadgen.ts";
 import { startCluster } from "./cluster/rutile.ts";
 import { describeSizes, type SizeFlags, sizesOf } from "./cluster/sizes.ts";
-import { printSamples } from "./cluster/table.ts";
-import type { Samples } from "./cluster/table.ts";
+import { printSamples, RUTILE } from "./cluster/table.ts";
 import { buildGo } from "./go.ts";
 import { type Declare, listOption } from "./options.ts";
 import { peakMemory, spaceBelow } from "./storage/resources.ts";
@@ -34,39 +33,17 @@ const MIB = 1024 * 1024;
 /** How long servers may take to bring what they were filled with into order. */
 const REST_SECONDS = 90;
 
-const many = { clients: 256, connections: 8 };
-const lone = { clients: 1, connections: 1 };
-const put: Shape = { op: "put", batch: false, ...many };
-const get: Shape = { op: "get", batch: false, ...many };
-
 /** What is measured on a store that was filled, and then after a restart. */
 interface Course {
-  readonly fresh: readonly (readonly [label: string, shape: Shape])[];
-  readonly restarted: readonly (readonly [label: string, shape: Shape])[];
+  readonly fresh: readonly RawLoad[];
+  readonly restarted: readonly RawLoad[];
 }
 
-const etcdCourse: Course = {
-  fresh: [
-    ["put", put],
-    ["lone put", { ...put, ...lone }],
-  ],
-  restarted: [
-    ["get", get],
-    ["lone get", { ...get, ...lone }],
-  ],
-};
+const etcdCourse: Course = { fresh: ["put", "lone put"], restarted: ["get", "lone get"] };
 
 const rutileCourse: Course = {
-  fresh: [
-    ["put", put],
-    ["batched put", { ...put, batch: true }],
-    ["lone put", { ...put, ...lone }],
-  ],
-  restarted: [
-    ["get", get],
-    ["batched get", { ...get, batch: true }],
-    ["lone get", { ...get, ...lone }],
-  ],
+  fresh: ["put", "batched put", "lone put"],
+  restarted: ["get", "batched get", "lone get"],
 };
 
 /** A started system as the rounds see it. */
@@ -88,6 +65,13 @@ interface Options extends SizeFlags {
   readonly rounds: number;
   readonly directory: string;
   readonly only: readonly (typeof SYSTEMS)[number][];
+  readonly etcd?: readonly string[];
+}
+
+interface Contestant {
+  readonly name: string;
+  readonly course: Course;
+  start(directory: string): Promise<System>;
 }
 
 export const declare: Declare = (program) =>
@@ -98,6 +82,7 @@ export const declare: Declare = (program) =>
     .option("--rounds <n>", "rounds that count", whole(1), 3)
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
     .addOption(listOption("--only", SYSTEMS))
+    .option("--etcd <paths...>", "etcd binaries to compare with (default: the one on PATH)")
     .addOption(
       new Option("--keys <n>", "keys, all of them present (default: 100000)").argParser(whole(1)),
     )
@@ -110,35 +95,35 @@ export const declare: Declare = (program) =>
     )
     .action(run);
 
-async function run({ seconds, rounds, only, directory: place, ...flags }: Options): Promise<void> {
-  const sizes = sizesOf(flags);
-  const systems = [...only];
+async function run(options: Options, command: Command): Promise<void> {
+  const { seconds, rounds, only } = options;
+  const sizes = sizesOf(options);
+  const contestants = only.includes("etcd") ? await etcdPeers(options.etcd, command) : [];
+  if (only.includes("rutile")) {
+    const start = (directory: string): Promise<System> => rutile(directory, sizes.memory);
+    contestants.push({ name: RUTILE, course: rutileCourse, start });
+  }
   const loadgen = await buildGo("bench/cluster/loadgen");
   if (loadgen === undefined) {
     console.log("cluster: skipped: no go on this machine to build the load generator with");
     return;
   }
-  if (systems.includes("etcd") && !(await hasEtcd())) {
-    console.log("cluster: no etcd on this machine (Debian's etcd-server); Rutile is run alone");
-    systems.splice(systems.indexOf("etcd"), 1);
-  }
-  const root = resolve(place);
+  const root = resolve(options.directory);
   mkdirSync(root, { recursive: true });
-  const samples: Samples = { etcd: new Map(), rutile: new Map() };
+  const samples = new Map(contestants.map(({ name }) => [name, new Map<string, Report[]>()]));
   console.log(describeSizes(sizes));
   for (let round = 1; round <= rounds; round += 1) {
-    for (const system of systems) {
-      const directory = mkdtempSync(join(root, `bench-${system}-`));
+    for (const contestant of contestants) {
+      const { name: system, course } = contestant;
+      const loads = samples.get(system)!;
+      const directory = mkdtempSync(join(root, "bench-cluster-"));
       try {
-        const course = system === "etcd" ? etcdCourse : rutileCourse;
-        const started =
-          system === "etcd" ? await etcd(directory) : await rutile(directory, sizes.memory);
+        const started = await contestant.start(directory);
         try {
           const tell = (line: string): void => console.log(`round ${round} ${system} ${line}`);
           await follow(course, started, loadgen, sizes.space, seconds, tell, (label, report) => {
             tell(describe(label, report));
-            const reports = samples[system].get(label) ?? [];
-            samples[system].set(label, [...reports, report]);
+            loads.set(label, [...(loads.get(label) ?? []), report]);
           });
           const disk = started.directories().map((place) => Math.round(spaceBelow(place) / MIB));
           tell(`on the disk, MiB: ${disk.join(", ")}`);
@@ -162,8 +147,8 @@ async function follow(
   tell: (line: string) => void,
   record: (label: string, report: Report) => void,
 ): Promise<void> {
-  const drive = async (shape: Shape): Promise<Report> =>
-    measure(loadgen, await system.target(), space, shape, seconds, system.cpu());
+  const drive = async (load: RawLoad): Promise<Report> =>
+    measure(loadgen, await system.target(), space, SHAPES[load], seconds, system.cpu());
   const rest = async (): Promise<void> => {
     if (!(await quiet(system.servers(), REST_SECONDS))) {
       console.log(`the servers were still at work after ${REST_SECONDS} s of rest`);
@@ -176,16 +161,35 @@ async function follow(
       .servers()
       .map((pid) => Math.round(peakMemory(pid) / MIB))
       .join(", ");
-  for (const [label, shape] of course.fresh) record(label, await drive(shape));
+  for (const load of course.fresh) record(load, await drive(load));
   tell(`peak memory while written, MiB: ${peaks()}`);
   await system.restart();
   await rest();
-  for (const [label, shape] of course.restarted) record(label, await drive(shape));
+  for (const load of course.restarted) record(load, await drive(load));
   tell(`peak memory while read, MiB: ${peaks()}`);
 }
 
-async function etcd(directory: string): Promise<System> {
-  const cluster = await startEtcd(directory);
+async function etcdPeers(
+  given: readonly string[] | undefined,
+  command: Command,
+): Promise<Contestant[]> {
+  const peers = new Map<string, Contestant>();
+  for (const binary of given ?? ["etcd"]) {
+    const version = await etcdVersion(binary);
+    if (version !== undefined) {
+      const name = `etcd ${version}`;
+      peers.set(name, { name, course: etcdCourse, start: (directory) => etcd(binary, directory) });
+    } else if (given === undefined) {
+      console.log("cluster: no etcd on this machine (Debian's etcd-server); Rutile is run alone");
+    } else {
+      command.error(`error: --etcd: "${binary} --version" does not print an etcd version`);
+    }
+  }
+  return [...peers.values()];
+}
+
+async function etcd(binary: string, directory: string): Promise<System> {
+  const cluster = await startEtcd(binary, directory);
   return {
     target: async () => ({ system: "etcd", endpoints: await cluster.leader() }),
     cpu: () => ({ stores: cluster.pids }),

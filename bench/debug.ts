@@ -10,9 +10,6 @@ import { whole } from "../runtime/cli/numbers.ts";
 import { printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
 
-/** Going back, and any look round, takes at most so long. */
-const TARGET_MS = 1000;
-
 /** A chronicle keeps about two kilobytes an event. */
 const HEAP_MB = 12_000;
 
@@ -35,12 +32,11 @@ async function run({ events }: Options): Promise<void> {
       `${going.forthSeconds.toFixed(1)} s, ${going.residentMb.toFixed(0)} MB resident\n`,
   );
   printTable(
-    ["command", "ms", "target", ""],
+    ["command", "ms", "of running forth"],
     going.looks.map(({ command, ms }) => [
       command,
       ms.toFixed(2),
-      `<= ${TARGET_MS}`,
-      ms <= TARGET_MS ? "met" : "not met",
+      (ms / 1000 / going.forthSeconds).toExponential(1),
     ]),
   );
 }

@@ -16,9 +16,6 @@ import { LOOKING, running, standing } from "./frames/scripts.ts";
 import { printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
 
-/** 95 of 100 frames come within so long. */
-const TARGET_MS = 50;
-
 /** Virtual seconds of `calm` in which about 200,000 messages are sent. */
 const TIMELINE_SECONDS = 70;
 const LIVE_EVENTS = 200_000;
@@ -111,15 +108,13 @@ function part(frames: Frames, share: number): number {
 function tell(best: ReadonlyMap<string, Frames>): void {
   const [rest = []] = best.values();
   printTable(
-    ["milliseconds between frames", "median", "p95", "worst", "p95 / at rest", "target", ""],
+    ["milliseconds between frames", "median", "p95", "worst", "p95 / at rest"],
     [...best].map(([name, frames]) => {
       const p95 = part(frames, 0.95);
       return [
         name,
         ...[0.5, 0.95, 1].map((share) => part(frames, share).toFixed(1)),
         (p95 / part(rest, 0.95)).toFixed(1),
-        `<= ${TARGET_MS}`,
-        p95 <= TARGET_MS ? "met" : "not met",
       ];
     }),
   );

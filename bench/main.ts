@@ -19,6 +19,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   storage: () => import("./storage.ts"),
   cluster: () => import("./cluster.ts"),
   stores: () => import("./stores.ts"),
+  compare: () => import("./compare.ts"),
   churn: () => import("./churn.ts"),
   backup: () => import("./backup.ts"),
   scale: () => import("./scale.ts"),

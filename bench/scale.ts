@@ -15,7 +15,7 @@ interface Options {
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<void> | void>> = {
   balance: () => growAndShrink(),
-  hibernation: () => idleRegions(),
+  hibernation: ({ regions }) => idleRegions(regions),
   merge: () => mergeRegions(),
   placement: ({ stores }) => largeCluster(stores),
   restart: ({ regions }) => restart(regions),
@@ -32,7 +32,7 @@ export const declare: Declare = (program) =>
       whole(10, 2000),
       1000,
     )
-    .option("--regions <count>", "regions of the restart part", whole(100, 100_000), 10_000)
+    .option("--regions <count>", "regions of the hibernation and restart parts", whole(100, 100_000), 10_000)
     .action(async (options: Options) => {
       for (const part of options.parts) await PARTS[part]?.(options);
     });

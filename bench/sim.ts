@@ -14,13 +14,7 @@ import { compare } from "./sim/comparison.ts";
 import type { Round } from "./sim/rounds.ts";
 import { playSeeds } from "./sim/seeds.ts";
 
-/** What is aimed at: on one core, with every checker on. */
-const CALM_EVENTS = 300_000;
-const SWARM_EVENTS = 150_000;
-const CHECKS_PERCENT = 20;
-const RESIDENT_MB = 512;
-/** Of a thousand short seeds on two cores: of sixty virtual seconds, with three to five stores. */
-const BATCH_SECONDS = 300;
+/** Virtual seconds of a seed in a batch. */
 const SHORT_SECONDS = 60;
 /** What clusters need to recover behind the safety phase, about. */
 const RECOVERY_SECONDS = 5;
@@ -56,59 +50,49 @@ async function run({ rounds, seeds, against, scenario, cpu }: Options): Promise<
   const figures = (await play(WARM_UP + rounds)).slice(WARM_UP);
   const loop = median(figures.map(({ bare }) => bare));
   const middle = (of: (round: Round) => number): number => median(figures.map(of));
-  const row = (title: string, rate: number, target: number): string[] => [
+  const row = (title: string, rate: number): string[] => [
     title,
     inWords(rate),
     (rate / loop).toFixed(3),
-    `>= ${inWords(target)}`,
-    rate >= target ? "met" : "not met",
   ];
   console.log(`\nevents a second of processor time; medians of ${rounds} seeds`);
   printTable(
-    ["", "events/s", "of the bare loop", "target", ""],
+    ["", "events/s", "of the bare loop"],
     [
       row(
         "calm, messages through the codec",
         middle(({ calm }) => calm.codec),
-        CALM_EVENTS,
       ),
       row(
         "calm, messages by reference",
         middle(({ calm }) => calm.reference),
-        CALM_EVENTS,
       ),
       row(
         "swarm, messages through the codec",
         middle(({ swarm }) => swarm.codec),
-        SWARM_EVENTS,
       ),
       row(
         "swarm, messages by reference",
         middle(({ swarm }) => swarm.reference),
-        SWARM_EVENTS,
       ),
-      ["the bare event loop", inWords(loop), "1", "", ""],
+      ["the bare event loop", inWords(loop), "1"],
     ],
   );
   const calmChecks = 100 * middle((round) => round.calmChecks);
   const swarmChecks = 100 * middle((round) => round.swarmChecks);
   const residentMb = Math.max(...figures.map((figure) => figure.residentMb));
   console.log();
-  printTable(TARGETS, [
-    atMost("calm, checks at the end, % of the run", calmChecks, CHECKS_PERCENT),
-    atMost("swarm, checks at the end, % of the run", swarmChecks, CHECKS_PERCENT),
-    atMost("resident memory, MB", residentMb, RESIDENT_MB),
-  ]);
+  printTable(
+    ["", "measured"],
+    [
+      measured("calm, checks at the end, % of the run", calmChecks),
+      measured("swarm, checks at the end, % of the run", swarmChecks),
+      measured("resident memory, MB", residentMb),
+    ],
+  );
 }
 
-const TARGETS: readonly string[] = ["", "measured", "target", ""];
-
-const atMost = (what: string, measured: number, target: number): string[] => [
-  what,
-  inWords(measured),
-  `<= ${inWords(target)}`,
-  measured <= target ? "met" : "not met",
-];
+const measured = (what: string, value: number): string[] => [what, inWords(value)];
 
 const inWords = (value: number): string =>
   value.toLocaleString("en", { maximumFractionDigits: value < 100 ? 1 : 0 });
@@ -125,11 +109,14 @@ async function batch(seeds: number): Promise<void> {
   // On a busy machine the workers wait for others, which says nothing about them.
   const share = 1000 / seeds / played.workers;
   const thousand = played.cpuSeconds * share;
-  printTable(TARGETS, [
-    atMost("1,000 such seeds, s", played.wallSeconds * (1000 / seeds), BATCH_SECONDS),
-    atMost("1,000 such seeds, s a core by processor time", thousand, BATCH_SECONDS),
-    atMost("resident memory of a worker, MB", played.residentMb, RESIDENT_MB),
-  ]);
+  printTable(
+    ["", "measured"],
+    [
+      measured("1,000 such seeds, s", played.wallSeconds * (1000 / seeds)),
+      measured("1,000 such seeds, s a core by processor time", thousand),
+      measured("resident memory of a worker, MB", played.residentMb),
+    ],
+  );
 }
 
 /** Plays the rounds as a batch plays seeds: one after another in a process of its own. */

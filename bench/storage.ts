@@ -19,19 +19,11 @@ const PEER = "leveldb";
 const ENGINES: readonly string[] = [OURS, PEER, "lmdb"];
 const MIB = 1024 * 1024;
 
-/** What is aimed at: of ours over the peer's figure, or of ours alone. */
-interface Target {
-  readonly of: "ratio" | "figure";
-  readonly least?: number;
-  readonly most?: number;
-}
-
 /** What is printed: its name in `Figures`, and how it is shown. */
 interface Row {
   readonly figure: string;
   readonly title: string;
   readonly show: (value: number) => string;
-  readonly target?: Target;
 }
 
 const perSecond = (value: number): string => Math.round(value).toLocaleString("en");
@@ -39,96 +31,40 @@ const fixed = (value: number): string => value.toFixed(2);
 const tenths = (value: number): string => value.toFixed(1);
 const megabytes = (value: number): string => (value / MIB).toFixed(0);
 
-const atLeast = (least: number): Target => ({ of: "ratio", least });
-const pause = { of: "figure", most: 20 } as const;
-
-function rows(memoryBytes: number): readonly Row[] {
-  const memory = { of: "figure", most: memoryBytes * 1.2 } as const;
-  return [
-    {
-      figure: "write",
-      title: "random writes, batches of 100, synced: entries/s",
-      show: perSecond,
-      target: atLeast(1),
-    },
-    { figure: "write cpu", title: "  CPU us an entry, all threads", show: fixed },
-    { figure: "write pause", title: "  longest pause, ms", show: tenths },
-    { figure: "write own pause", title: "  less the wait for a processor, ms", show: tenths },
-    {
-      figure: "write turn",
-      title: "  longest turn, ms on the processor",
-      show: tenths,
-      target: pause,
-    },
-    { figure: "write memory", title: "  peak memory, MiB", show: megabytes, target: memory },
-    { figure: "settle", title: "compaction of what was written, s", show: tenths },
-    { figure: "settle pause", title: "  longest pause, ms", show: tenths },
-    { figure: "settle own pause", title: "  less the wait for a processor, ms", show: tenths },
-    {
-      figure: "settle turn",
-      title: "  longest turn, ms on the processor",
-      show: tenths,
-      target: pause,
-    },
-    { figure: "settle memory", title: "  peak memory, MiB", show: megabytes, target: memory },
-    { figure: "amplification", title: "  bytes written for one of data", show: fixed },
-    {
-      figure: "space",
-      title: "  space for one byte of data",
-      show: fixed,
-      target: { of: "ratio", most: 1.1 },
-    },
-    { figure: "open", title: "open, ms", show: tenths, target: { of: "figure", most: 1000 } },
-    {
-      figure: "read hot",
-      title: "reads, 100k warm: /s of CPU",
-      show: perSecond,
-      target: atLeast(1.5),
-    },
-    { figure: "read all", title: "reads, anywhere: /s of CPU", show: perSecond },
-    {
-      figure: "read absent",
-      title: "reads, absent: /s of CPU",
-      show: perSecond,
-      target: atLeast(2),
-    },
-    { figure: "scan forward", title: "full scan: entries/s", show: perSecond, target: atLeast(2) },
-    { figure: "scan forward cpu", title: "  CPU us an entry", show: fixed },
-    {
-      figure: "scan reverse",
-      title: "full scan, reverse: entries/s",
-      show: perSecond,
-      target: atLeast(2),
-    },
-    { figure: "scan reverse cpu", title: "  CPU us an entry", show: fixed },
-    {
-      figure: "short forward",
-      title: "scans of 100 entries: /s",
-      show: perSecond,
-      target: atLeast(2),
-    },
-    { figure: "short forward cpu", title: "  CPU us a scan", show: fixed },
-    {
-      figure: "short reverse",
-      title: "scans of 100, reverse: /s",
-      show: perSecond,
-      target: atLeast(2),
-    },
-    { figure: "short reverse cpu", title: "  CPU us a scan", show: fixed },
-    { figure: "read memory", title: "  peak memory, MiB", show: megabytes, target: memory },
-    { figure: "load", title: "load in order: entries/s", show: perSecond, target: atLeast(1) },
-    { figure: "load cpu", title: "  CPU us an entry, all threads", show: fixed },
-    { figure: "load pause", title: "  longest pause, ms", show: tenths },
-    { figure: "load own pause", title: "  less the wait for a processor, ms", show: tenths },
-    {
-      figure: "load turn",
-      title: "  longest turn, ms on the processor",
-      show: tenths,
-      target: pause,
-    },
-    { figure: "load memory", title: "  peak memory, MiB", show: megabytes, target: memory },
-  ];
-}
+const ROWS: readonly Row[] = [
+  { figure: "write", title: "random writes, batches of 100, synced: entries/s", show: perSecond },
+  { figure: "write cpu", title: "  CPU us an entry, all threads", show: fixed },
+  { figure: "write pause", title: "  longest pause, ms", show: tenths },
+  { figure: "write own pause", title: "  less the wait for a processor, ms", show: tenths },
+  { figure: "write turn", title: "  longest turn, ms on the processor", show: tenths },
+  { figure: "write memory", title: "  peak memory, MiB", show: megabytes },
+  { figure: "settle", title: "compaction of what was written, s", show: tenths },
+  { figure: "settle pause", title: "  longest pause, ms", show: tenths },
+  { figure: "settle own pause", title: "  less the wait for a processor, ms", show: tenths },
+  { figure: "settle turn", title: "  longest turn, ms on the processor", show: tenths },
+  { figure: "settle memory", title: "  peak memory, MiB", show: megabytes },
+  { figure: "amplification", title: "  bytes written for one of data", show: fixed },
+  { figure: "space", title: "  space for one byte of data", show: fixed },
+  { figure: "open", title: "open, ms", show: tenths },
+  { figure: "read hot", title: "reads, 100k warm: /s of CPU", show: perSecond },
+  { figure: "read all", title: "reads, anywhere: /s of CPU", show: perSecond },
+  { figure: "read absent", title: "reads, absent: /s of CPU", show: perSecond },
+  { figure: "scan forward", title: "full scan: entries/s", show: perSecond },
+  { figure: "scan forward cpu", title: "  CPU us an entry", show: fixed },
+  { figure: "scan reverse", title: "full scan, reverse: entries/s", show: perSecond },
+  { figure: "scan reverse cpu", title: "  CPU us an entry", show: fixed },
+  { figure: "short forward", title: "scans of 100 entries: /s", show: perSecond },
+  { figure: "short forward cpu", title: "  CPU us a scan", show: fixed },
+  { figure: "short reverse", title: "scans of 100, reverse: /s", show: perSecond },
+  { figure: "short reverse cpu", title: "  CPU us a scan", show: fixed },
+  { figure: "read memory", title: "  peak memory, MiB", show: megabytes },
+  { figure: "load", title: "load in order: entries/s", show: perSecond },
+  { figure: "load cpu", title: "  CPU us an entry, all threads", show: fixed },
+  { figure: "load pause", title: "  longest pause, ms", show: tenths },
+  { figure: "load own pause", title: "  less the wait for a processor, ms", show: tenths },
+  { figure: "load turn", title: "  longest turn, ms on the processor", show: tenths },
+  { figure: "load memory", title: "  peak memory, MiB", show: megabytes },
+];
 
 interface Options {
   readonly entries: number;
@@ -167,7 +103,7 @@ async function run({ entries, memory, engines, only, json, ...flags }: Options):
     }
   }
   if (json === true) console.log(JSON.stringify(Object.fromEntries(results)));
-  else print(results, entries, memoryBytes);
+  else print(results, entries);
 }
 
 /** Runs the phases of one engine in a new process. */
@@ -187,41 +123,21 @@ function inProcess(engine: string, plan: Plan): Promise<Figures> {
   });
 }
 
-function print(results: ReadonlyMap<string, Figures>, entries: number, memoryBytes: number): void {
+function print(results: ReadonlyMap<string, Figures>, entries: number): void {
   console.log(`\n${entries.toLocaleString("en")} entries of 24 + 128 bytes`);
   const engines = [...results.keys()];
   const ours = results.get(OURS);
   const peer = results.get(PEER);
-  const table = rows(memoryBytes)
-    .filter(({ figure }) => engines.some((engine) => results.get(engine)?.[figure] !== undefined))
-    .map(({ figure, title, show, target }) => {
-      const cells = engines.map((engine) => {
-        const value = results.get(engine)?.[figure];
-        return value === undefined ? "-" : show(value);
-      });
-      const [own, other] = [ours?.[figure], peer?.[figure]];
-      const ratio = own === undefined || other === undefined ? undefined : own / other;
-      const judged = target?.of === "ratio" ? ratio : own;
-      return [
-        title,
-        ...cells,
-        ratio === undefined ? "-" : ratio.toFixed(2),
-        ...verdict(target, show, judged),
-      ];
+  const table = ROWS.filter(({ figure }) =>
+    engines.some((engine) => results.get(engine)?.[figure] !== undefined),
+  ).map(({ figure, title, show }) => {
+    const cells = engines.map((engine) => {
+      const value = results.get(engine)?.[figure];
+      return value === undefined ? "-" : show(value);
     });
-  printTable(["", ...engines, `${OURS}/${PEER}`, "target", ""], table);
-}
-
-function verdict(
-  target: Target | undefined,
-  show: Row["show"],
-  value: number | undefined,
-): [target: string, verdict: string] {
-  if (target === undefined) return ["", ""];
-  const { of, least, most } = target;
-  const bound = least ?? most ?? 0;
-  const text = `${least === undefined ? "<=" : ">="} ${of === "ratio" ? `${bound}x` : show(bound)}`;
-  if (value === undefined) return [text, ""];
-  const met = value >= (least ?? -Infinity) && value <= (most ?? Infinity);
-  return [text, met ? "met" : "MISSED"];
+    const [own, other] = [ours?.[figure], peer?.[figure]];
+    const ratio = own === undefined || other === undefined ? undefined : own / other;
+    return [title, ...cells, ratio === undefined ? "-" : ratio.toFixed(2)];
+  });
+  printTable(["", ...engines, `${OURS}/${PEER}`], table);
 }

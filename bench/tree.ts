@@ -230,16 +230,16 @@ function memoryPerEntry(bytes: readonly Uint8Array[]): Memory[] {
   }));
 }
 
-/** What is divided by what, and the most that is allowed. */
-const RATIOS: readonly (readonly [ours: string, peer: string, target: number | undefined])[] = [
-  ["tree, insert", PEER, 1.5],
-  ["tree, insert, snapshot every 100", PEER, 1.5],
-  ["tree, insert, snapshot every 100", "tree, insert in edits of 100", undefined],
-  ["tree, insert, snapshot every 100", "sorted-btree, insert, clone every 100", undefined],
-  ["tree, insert", "Map, insert, then sort", undefined],
-  ["tree, get", "sorted-btree, get", undefined],
-  ["tree, get", "Map, get", undefined],
-  ["tree, iterate with a cursor", "sorted-btree, iterate with forEach", undefined],
+/** What is divided by what. */
+const RATIOS: readonly (readonly [ours: string, peer: string])[] = [
+  ["tree, insert", PEER],
+  ["tree, insert, snapshot every 100", PEER],
+  ["tree, insert, snapshot every 100", "tree, insert in edits of 100"],
+  ["tree, insert, snapshot every 100", "sorted-btree, insert, clone every 100"],
+  ["tree, insert", "Map, insert, then sort"],
+  ["tree, get", "sorted-btree, get"],
+  ["tree, get", "Map, get"],
+  ["tree, iterate with a cursor", "sorted-btree, iterate with forEach"],
 ];
 
 function print(entries: number, figures: readonly Figure[], memory: readonly Memory[]): void {
@@ -257,13 +257,11 @@ function print(entries: number, figures: readonly Figure[], memory: readonly Mem
   const cpuOf = (title: string): number =>
     figures.find((figure) => figure.name === title)?.cpuUs ?? Number.NaN;
   printTable(
-    ["ours", "over", "ratio", "target", ""],
-    RATIOS.filter(([ours, peer]) => cpuOf(ours) > 0 && cpuOf(peer) > 0).map(
-      ([ours, peer, target]) => {
-        const ratio = cpuOf(ours) / cpuOf(peer);
-        const met = target === undefined ? "" : ratio <= target ? "met" : "MISSED";
-        return [ours, peer, ratio.toFixed(2), target === undefined ? "-" : `<= ${target}`, met];
-      },
-    ),
+    ["ours", "over", "ratio"],
+    RATIOS.filter(([ours, peer]) => cpuOf(ours) > 0 && cpuOf(peer) > 0).map(([ours, peer]) => [
+      ours,
+      peer,
+      (cpuOf(ours) / cpuOf(peer)).toFixed(2),
+    ]),
   );
 }

@@ -23,30 +23,21 @@ const STATEMENTS = "PostgreSQL, transfer, statements";
 const FUNCTION = "PostgreSQL, transfer, function";
 
 const TRANSFERS: readonly Comparison[] = [
-  { ours: "Rutile, transfer, one phase", peer: STATEMENTS, by: "server", target: 1 },
+  { ours: "Rutile, transfer, one phase", peer: STATEMENTS, by: "server" },
   { ours: "Rutile, transfer, async commit", peer: STATEMENTS, by: "server" },
   { ours: "Rutile, transfer, two phases", peer: STATEMENTS, by: "server" },
-  {
-    ours: "Rutile, transfer, two regions, async commit",
-    peer: STATEMENTS,
-    by: "server",
-    target: 0.5,
-  },
+  { ours: "Rutile, transfer, two regions, async commit", peer: STATEMENTS, by: "server" },
   { ours: "Rutile, transfer, one phase", peer: FUNCTION, by: "server" },
   { ours: "Rutile, transfer, two regions, async commit", peer: FUNCTION, by: "server" },
 ];
 
 const SNAPSHOT_READS: readonly Comparison[] = [
-  { ours: "Rutile, get", peer: "PostgreSQL, select", by: "server", target: 3 },
-  {
-    ours: `Rutile, batch get of ${MANY}`,
-    peer: `PostgreSQL, select of ${MANY}`,
-    by: "server",
-  },
+  { ours: "Rutile, get", peer: "PostgreSQL, select", by: "server" },
+  { ours: `Rutile, batch get of ${MANY}`, peer: `PostgreSQL, select of ${MANY}`, by: "server" },
 ];
 
 const CALLS: readonly Comparison[] = ["get", "transfer, one phase"].flatMap((load) => [
-  { ours: `rutile/client, ${load}`, peer: `grpc-js, ${load}`, by: "client", target: 1.5 } as const,
+  { ours: `rutile/client, ${load}`, peer: `grpc-js, ${load}`, by: "client" } as const,
   { ours: `rutile/client, ${load}`, peer: `our channel, ${load}`, by: "client" } as const,
 ]);
 

@@ -24,15 +24,15 @@ interface Member {
   readonly peer: string;
 }
 
-/** True when the server can be run on this machine. */
-export const hasEtcd = (): Promise<boolean> =>
-  promisify(execFile)("etcd", ["--version"]).then(
-    () => true,
-    () => false,
+/** Undefined if `binary` cannot be run, or is no etcd. */
+export const etcdVersion = (binary: string): Promise<string | undefined> =>
+  promisify(execFile)(binary, ["--version"]).then(
+    ({ stdout }) => /^etcd Version: (\S+)/.exec(stdout)?.[1],
+    () => undefined,
   );
 
 /** Starts three members with their data below `directory` and waits until all are healthy. */
-export async function startEtcd(directory: string): Promise<Etcd> {
+export async function startEtcd(binary: string, directory: string): Promise<Etcd> {
   const ports = await freePorts(6);
   const take = (): string => `127.0.0.1:${ports.pop()}`;
   const members = ["m1", "m2", "m3"].map((name) => ({ name, client: take(), peer: take() }));
@@ -40,7 +40,7 @@ export async function startEtcd(directory: string): Promise<Etcd> {
   let processes: ServerProcess[] = [];
 
   const start = async (): Promise<void> => {
-    processes = members.map((member) => startMember(directory, member, initial));
+    processes = members.map((member) => startMember(binary, directory, member, initial));
     await Promise.all(
       members.map(({ client, name }, index) =>
         waitFor(`etcd ${name} is healthy`, 120_000, () => answersOk(`http://${client}/health`), [
@@ -67,12 +67,17 @@ export async function startEtcd(directory: string): Promise<Etcd> {
   };
 }
 
-function startMember(directory: string, member: Member, initial: string): ServerProcess {
+function startMember(
+  binary: string,
+  directory: string,
+  member: Member,
+  initial: string,
+): ServerProcess {
   const data = join(directory, member.name);
   mkdirSync(data, { recursive: true, mode: 0o700 });
   return startProcess({
     name: `etcd ${member.name}`,
-    file: "etcd",
+    file: binary,
     args: flags({
       name: member.name,
       "data-dir": data,

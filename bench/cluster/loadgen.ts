@@ -14,6 +14,20 @@ export interface Shape {
   readonly connections: number;
 }
 
+export type RawLoad = `${"" | "batched " | "lone "}${Shape["op"]}`;
+
+const MANY = { clients: 256, connections: 8 };
+const LONE = { clients: 1, connections: 1 };
+
+export const SHAPES: Readonly<Record<RawLoad, Shape>> = {
+  put: { op: "put", batch: false, ...MANY },
+  "batched put": { op: "put", batch: true, ...MANY },
+  "lone put": { op: "put", batch: false, ...LONE },
+  get: { op: "get", batch: false, ...MANY },
+  "batched get": { op: "get", batch: true, ...MANY },
+  "lone get": { op: "get", batch: false, ...LONE },
+};
+
 /** Processes whose CPU time is added up under one name. */
 export type CpuGroups = Readonly<Record<string, readonly number[]>>;
 

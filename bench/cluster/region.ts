@@ -8,6 +8,7 @@ const options = { timeoutMs: 2000 };
 const { GetMembers, GetRegion, GetStore } = PD_SERVICE.methods;
 
 export interface RegionView {
+  readonly id: number;
   /** Peers that vote and hold all of the log, as far as the leader has reported. */
   readonly voters: number;
   /** Where the leader's store serves; undefined while there is none. */
@@ -38,10 +39,10 @@ async function ask(client: GrpcClient, key: Key): Promise<RegionView | undefined
   const { region, leader, pendingPeers, downPeers } = found.response;
   const behind = new Set([...pendingPeers, ...downPeers.map(({ peer }) => peer)].map((p) => p?.id));
   const voters = region.peers.filter(({ id, role }) => role === VOTER && !behind.has(id)).length;
-  if (leader === undefined || leader.storeId === 0) return { voters, leader: undefined };
+  if (leader === undefined || leader.storeId === 0) return { id: region.id, voters, leader: undefined };
   const request = GetStore.request.make({ header, storeId: leader.storeId });
   const store = await client.unary(GetStore, request, options);
-  return { voters, leader: store.ok ? store.response.store?.address : undefined };
+  return { id: region.id, voters, leader: store.ok ? store.response.store?.address : undefined };
 }
 
 /** metapb's PeerRole. */

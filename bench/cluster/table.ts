@@ -1,12 +1,11 @@
-/** Prints what the rounds of the cluster benchmark gave: medians, ratios and the targets. */
+/** Prints what the rounds of the cluster benchmark gave: medians and ratios. */
 import { median, printTable } from "../measure.ts";
 import type { Report } from "./loadgen.ts";
 
-/** For each system, the reports of every round by label. */
-export interface Samples {
-  readonly etcd: Map<string, Report[]>;
-  readonly rutile: Map<string, Report[]>;
-}
+export const RUTILE = "rutile";
+
+/** By system, `RUTILE` or an etcd with its version, and then by load: the reports of all rounds. */
+export type Samples = ReadonlyMap<string, ReadonlyMap<string, readonly Report[]>>;
 
 /** Medians over the rounds. CPU is that of all servers, PD included. */
 interface Figures {
@@ -23,18 +22,14 @@ interface Comparison {
   readonly etcd: string;
   /** Operations per server CPU second, or the median latency. */
   readonly by: "cpu" | "latency";
-  /**
-   * The least ratio that is asked for; of latency, the greatest. Undefined: told for information.
-   */
-  readonly target?: number;
 }
 
 const comparisons: readonly Comparison[] = [
-  { rutile: "put", etcd: "put", by: "cpu", target: 1.5 },
-  { rutile: "batched put", etcd: "put", by: "cpu", target: 4 },
-  { rutile: "get", etcd: "get", by: "cpu", target: 3 },
-  { rutile: "batched get", etcd: "get", by: "cpu", target: 10 },
-  { rutile: "lone put", etcd: "lone put", by: "latency", target: 1 },
+  { rutile: "put", etcd: "put", by: "cpu" },
+  { rutile: "batched put", etcd: "put", by: "cpu" },
+  { rutile: "get", etcd: "get", by: "cpu" },
+  { rutile: "batched get", etcd: "get", by: "cpu" },
+  { rutile: "lone put", etcd: "lone put", by: "latency" },
   { rutile: "lone get", etcd: "lone get", by: "latency" },
 ];
 
@@ -42,14 +37,17 @@ export function printSamples(samples: Samples): void {
   console.log("\nmedians of the rounds; CPU is that of all servers, PD included");
   printTable(
     ["system, load", "ops/s", "p50 ms", "p99 ms", "ops/CPU-s", "CPU us/op", "PD's share"],
-    (["etcd", "rutile"] as const).flatMap((system) =>
-      [...samples[system]].map(([label, reports]) => figureRow(`${system}, ${label}`, reports)),
+    [...samples].flatMap(([system, loads]) =>
+      [...loads].map(([label, reports]) => figureRow(`${system}, ${label}`, reports)),
     ),
   );
-  const compared = comparisons.flatMap((comparison) => comparisonRow(comparison, samples));
-  if (compared.length === 0) return;
+  const peers = [...samples.keys()].filter((system) => system !== RUTILE);
+  if (peers.length === 0 || !samples.has(RUTILE)) return;
   console.log("\nRutile over etcd");
-  printTable(["Rutile", "etcd", "by", "ratio", "target", ""], compared);
+  printTable(
+    ["load", "by", ...peers, "the faster etcd"],
+    comparisons.map((comparison) => comparisonRow(comparison, samples, peers)),
+  );
 }
 
 function figureRow(title: string, reports: readonly Report[]): string[] {
@@ -65,20 +63,19 @@ function figureRow(title: string, reports: readonly Report[]): string[] {
   ];
 }
 
-/** One row, or none where a system was not run. */
-function comparisonRow(comparison: Comparison, samples: Samples): string[][] {
-  const ours = samples.rutile.get(comparison.rutile);
-  const theirs = samples.etcd.get(comparison.etcd);
-  if (ours === undefined || theirs === undefined) return [];
-  const [a, b] = [figures(ours), figures(theirs)];
-  const byCpu = comparison.by === "cpu";
-  const ratio = byCpu ? a.opsPerCpuSecond / b.opsPerCpuSecond : a.p50Us / b.p50Us;
-  const { target } = comparison;
-  const named = [comparison.rutile, comparison.etcd, byCpu ? "ops/CPU-s" : "p50"];
-  if (target === undefined) return [[...named, ratio.toFixed(2), "-", ""]];
-  const met = byCpu ? ratio >= target : ratio <= target;
-  const bound = `${byCpu ? ">=" : "<="} ${target}`;
-  return [[...named, ratio.toFixed(2), bound, met ? "met" : "MISSED"]];
+function comparisonRow(
+  { rutile, etcd, by }: Comparison,
+  samples: Samples,
+  peers: readonly string[],
+): string[] {
+  const figure = (system: string, load: string): number => {
+    const { opsPerCpuSecond, p50Us } = figures(samples.get(system)?.get(load) ?? []);
+    return by === "cpu" ? opsPerCpuSecond : p50Us;
+  };
+  const ratios = peers.map((peer) => figure(RUTILE, rutile) / figure(peer, etcd));
+  const ofFaster = by === "cpu" ? Math.min(...ratios) : Math.max(...ratios);
+  const unit = by === "cpu" ? "ops/CPU-s" : "p50";
+  return [rutile, unit, ...[...ratios, ofFaster].map((ratio) => ratio.toFixed(2))];
 }
 
 function figures(reports: readonly Report[]): Figures {

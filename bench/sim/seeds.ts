@@ -19,7 +19,6 @@ export interface Batch {
   readonly residentMb: number;
 }
 
-/** The cores that the target speaks of. */
 const CORES = 2;
 
 /**

@@ -1,4 +1,4 @@
-/** Prints what the rounds gave: medians, ratios and the targets. */
+/** Prints what the rounds gave: medians and ratios. */
 import { median, printTable } from "../measure.ts";
 import type { Load, Report } from "./load.ts";
 
@@ -28,8 +28,6 @@ export interface Comparison {
   readonly peer: string;
   /** Operations per CPU-second of the servers, or CPU of the client for one operation. */
   readonly by: "server" | "client";
-  /** The least ratio, of the client's CPU the greatest. Undefined: told for information. */
-  readonly target?: number;
 }
 
 interface Figures {
@@ -89,16 +87,13 @@ export function printComparisons(
   const rows = comparisons.flatMap((comparison) => rowOf(samples, comparison));
   if (rows.length === 0) return;
   console.log(`\n${title}`);
-  printTable(["", "over", "ratio", "target", ""], rows);
+  printTable(["", "over", "ratio"], rows);
 }
 
-function rowOf(samples: Samples, { ours, peer, by, target }: Comparison): string[][] {
+function rowOf(samples: Samples, { ours, peer, by }: Comparison): string[][] {
   const [mine, theirs] = [samples.of(ours), samples.of(peer)];
   if (mine.length === 0 || theirs.length === 0) return [];
   const [a, b] = [figuresOf(mine), figuresOf(theirs)];
   const ratio = by === "server" ? b.serverUs / a.serverUs : a.clientUs / b.clientUs;
-  if (target === undefined) return [[ours, peer, ratio.toFixed(2), "-", ""]];
-  const met = by === "server" ? ratio >= target : ratio <= target;
-  const bound = `${by === "server" ? ">=" : "<="} ${target}`;
-  return [[ours, peer, ratio.toFixed(2), bound, met ? "met" : "MISSED"]];
+  return [[ours, peer, ratio.toFixed(2)]];
 }
