@@ -195,6 +195,7 @@ const tightLimits = ({ storeLimit }: Knobs): Partial<Settings> => ({
 const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => ({
   ...defaults,
   segmentBytes: knobs.segmentBytes,
+  preallocateBytes: knobs.preallocateBytes,
   sliceBytes: knobs.sliceBytes,
   lsm: {
     ...defaults.lsm,

@@ -50,6 +50,8 @@ export interface Knobs {
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
   readonly segmentBytes: number;
+  /** 0 in a schedule that does not state it. */
+  readonly preallocateBytes: number;
   readonly sliceBytes: number;
   readonly freezeLogBytes: number;
   readonly memtableBytes: number;
@@ -253,6 +255,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     maxInflightMessages: setting("maxInflightMessages", 256, [1, 2, 8]),
     maxInflightBytes: setting("maxInflightBytes", 16 << 20, [500, 10_000]),
     segmentBytes: setting("segmentBytes", 1 << 20, [2000, 20_000, 200_000]),
+    preallocateBytes: sized("preallocateBytes", [0, 2048, 8192, 8192]),
     sliceBytes: setting("sliceBytes", 1 << 16, [200, 4000]),
     freezeLogBytes: setting("freezeLogBytes", 1 << 15, [2000, 8000, 1 << 24]),
     memtableBytes: setting("memtableBytes", 1 << 15, [2000, 8000, 1 << 24]),

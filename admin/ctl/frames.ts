@@ -2,7 +2,7 @@
  * Goes through a file of frames (a log segment, a manifest) as far as it can be read,
  * and further: behind damage it goes on at the next frame that proves itself.
  */
-import { HEADER_BYTES, decodeHeader, findFrame, readFrame } from "../../engine/storage/frame.ts";
+import { HEADER_BYTES, dataEnd, decodeHeader, findFrame, readFrame } from "../../engine/storage/frame.ts";
 import type { FileHeader } from "../../engine/storage/frame.ts";
 
 export type FramePart =
@@ -32,10 +32,11 @@ export function* framesOf(kind: FileHeader["kind"], bytes: Uint8Array): Generato
     return;
   }
   yield { type: "header", header: head.header };
+  const written = dataEnd(head.header, bytes);
   let offset = HEADER_BYTES;
   for (;;) {
     const frame = readFrame(head.seed, bytes, offset);
-    if (frame.type === "end") return;
+    if (frame.type === "end" || offset >= written) return;
     if (frame.type === "frame") {
       const { sequence, payload } = frame;
       yield { type: "frame", offset, sequence, payload };
@@ -44,7 +45,7 @@ export function* framesOf(kind: FileHeader["kind"], bytes: Uint8Array): Generato
     }
     const isPayload = frame.type === "damaged_payload";
     const next =
-      isPayload && frame.end < bytes.length ? frame.end : findFrame(head.seed, bytes, offset + 1);
+      isPayload && frame.end < written ? frame.end : findFrame(head.seed, bytes, offset + 1);
     const what = isPayload ? "the payload of the frame" : "the header of the frame";
     const detail = `${what} does not match its checksum`;
     yield { type: "damage", offset, isTail: next === undefined, detail };

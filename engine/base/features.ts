@@ -34,6 +34,7 @@ const FEATURES = {
   keyspaces: 2,
   destroy_range_forwarding: 3,
   directory_marks: 3,
+  log_preallocation: 3,
   store_problems: 3,
   full_store_reports: 3,
   removal_notices: 3,

@@ -17,8 +17,15 @@ export type FileName = string;
 export type DiskOperation =
   /** Makes an empty file, or empties an existing one. */
   | { readonly type: "create"; readonly file: FileName }
-  /** Writes behind the end. Keeps `bytes`. */
-  | { readonly type: "append"; readonly file: FileName; readonly bytes: Uint8Array }
+  /**
+   * Writes behind the end; or from `at` on, where the file has nothing but zeros. Keeps `bytes`.
+   */
+  | {
+      readonly type: "append";
+      readonly file: FileName;
+      readonly bytes: Uint8Array;
+      readonly at?: number;
+    }
   | { readonly type: "truncate"; readonly file: FileName; readonly size: number }
   /** Makes contents and size durable. */
   | { readonly type: "sync"; readonly file: FileName }

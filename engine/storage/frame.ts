@@ -29,7 +29,7 @@ import {
 import { crc32 } from "../base/checksum.ts";
 import type { StoreId } from "../base/ids.ts";
 import type { Identity } from "./types.ts";
-import { BASE_LEVEL, type FeatureLevel, LATEST_LEVEL } from "../base/features.ts";
+import { allows, BASE_LEVEL, type FeatureLevel, LATEST_LEVEL } from "../base/features.ts";
 
 export const HEADER_BYTES = 56;
 export const FRAME_BYTES = 28;
@@ -188,6 +188,13 @@ export function readFrame(seed: number, bytes: Uint8Array, offset: number): Fram
     return { type: "damaged_payload", sequence, end };
   }
   return { type: "frame", sequence, payload, end, crc: readU32(bytes, offset) };
+}
+
+/** Where the zeros begin that a log segment may end in. Its last frame can reach into them. */
+export function dataEnd({ level = BASE_LEVEL }: FileHeader, bytes: Uint8Array): number {
+  let end = bytes.length;
+  if (allows(level, "log_preallocation")) while (end > HEADER_BYTES && bytes[end - 1] === 0) end--;
+  return end;
 }
 
 /**

@@ -156,6 +156,8 @@ export type StorageEffect =
 export interface StorageConfig {
   /** Size in bytes at which a log segment is closed and the next one opened. */
   readonly segmentBytes: number;
+  /** A segment is extended with zeros up to the next multiple of this; absent or 0: it is not. */
+  readonly preallocateBytes?: number;
   /** Bytes of a table written at a time. */
   readonly sliceBytes: number;
   readonly lsm: LsmConfig;

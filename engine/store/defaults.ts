@@ -154,6 +154,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     },
     storage: {
       segmentBytes: Math.min(32 * MIB, Math.floor(memoryBytes / 32)),
+      preallocateBytes: 256 * KIB,
       sliceBytes: 256 * KIB,
       lsm: { ...DEFAULT_LSM, levelBytes, debtBytes: levelBytes },
     },

@@ -7,6 +7,7 @@ import { constants, fdatasync, fsync, ftruncate, open, rename, unlink, writev } 
 import { writevSync } from "node:fs";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { DiskFailure, DiskOperation, FileName } from "../../engine/storage/disk.ts";
+import { fileNumber } from "../../engine/storage/files.ts";
 import { isOutOfDescriptors } from "./pool.ts";
 import type { FilePool, OpenFile } from "./pool.ts";
 
@@ -72,7 +73,7 @@ export function performOperations(
       return done({ reason: failureOf(error, operation), file, code: error.code ?? error.message });
     };
     try {
-      if (operation.type === "append") append(pool, operation.file, parts, after, calls);
+      if (operation.type === "append") append(pool, operation, parts, after, calls);
       else start(pool, directoryFd, operation, after, calls);
     } catch (error) {
       after(error as NodeJS.ErrnoException);
@@ -114,6 +115,7 @@ function start(
         after(error);
       });
     case "remove":
+      if (fileNumber("log", operation.file) !== undefined) openIfPossible(pool, operation.file);
       return calls.unlink(pool.path(operation.file), (error) => {
         if (error === null) pool.drop(operation.file);
         after(error);
@@ -122,6 +124,18 @@ function start(
       return calls.fsync(directoryFd, after);
     default:
       return unreachable(operation);
+  }
+}
+
+/**
+ * The blocks of an open file are freed when it is closed, which nothing waits for. Otherwise
+ * `unlink` frees them, and the log's next sync would wait 12 ms for each segment.
+ */
+function openIfPossible(pool: FilePool, file: FileName): void {
+  try {
+    pool.get(file, "read");
+  } catch {
+    // `unlink` needs no descriptor, and reports a missing file.
   }
 }
 
@@ -140,7 +154,7 @@ function create(pool: FilePool, file: FileName, after: After, calls: FileCalls):
 
 function append(
   pool: FilePool,
-  name: FileName,
+  { file: name, at }: Extract<DiskOperation, { type: "append" }>,
   parts: readonly Uint8Array[],
   after: After,
   calls: FileCalls,
@@ -149,21 +163,22 @@ function append(
   let total = 0;
   for (const part of parts) total += part.length;
   let rest = parts;
+  let position = at ?? file.size;
+  const advance = (written: number): void => {
+    position += written;
+    file.size = Math.max(file.size, position);
+    rest = behind(rest, written);
+  };
   if (total <= INLINE_BYTES) {
-    while (rest.length > 0) {
-      const written = writevSync(file.fd, rest, file.size);
-      file.size += written;
-      rest = behind(rest, written);
-    }
+    while (rest.length > 0) advance(writevSync(file.fd, rest, position));
     return after(null);
   }
   const ended = holding(pool, file, after);
   const next = (): void => {
     if (rest.length === 0) return ended(null);
-    calls.writev(file.fd, rest, file.size, (error, written) => {
+    calls.writev(file.fd, rest, position, (error, written) => {
       if (error !== null) return ended(error);
-      file.size += written;
-      rest = behind(rest, written);
+      advance(written);
       next();
     });
   };
@@ -190,6 +205,7 @@ function consecutive(operations: readonly DiskOperation[], at: number): Uint8Arr
     const operation = operations[i]!;
     if (operation.type !== "append" || first?.type !== "append") break;
     if (operation.file !== first.file) break;
+    if (i > at && (operation.at ?? first.at) !== undefined) break;
     parts.push(operation.bytes);
   }
   return parts;

@@ -51,7 +51,8 @@ export function excessSpace(world: World, store: Store, factor = 1): string | un
   const sizeOf = (files: readonly string[]): number =>
     files.reduce((sum, file) => sum + (disk.size(file) ?? 0), 0);
   const log = sizeOf(disk.list().filter((file) => fileNumber("log", file) !== undefined));
-  const logLimit = factor * state.config.space.logBytes + largestSegment(state);
+  const zeros = state.config.storage.preallocateBytes ?? 0;
+  const logLimit = factor * state.config.space.logBytes + largestSegment(state) + zeros;
   if (log > logLimit) return `${name} has ${log} bytes of Raft log; the limit is ${logLimit}`;
   const tables = disk.list().filter((file) => tableNumber(file) !== undefined);
   const overhead = TABLE_BYTES * tables.length + SLACK_BYTES;

@@ -160,9 +160,9 @@ export class Content {
     this.#damaged = true;
   }
 
-  /** A write that was meant for this end has gone elsewhere: zeros stand in its place. */
-  miss(length: number): void {
-    this.append(new Uint8Array(length));
+  /** A write that was meant for `offset` has gone elsewhere: zeros stand in its place. */
+  miss(offset: number, length: number): void {
+    this.write(offset, new Uint8Array(length));
     this.#damaged = true;
   }
 

@@ -133,6 +133,7 @@ export class SimulatedDisk implements DiskReader {
         this.#append(
           operation.file,
           operation.bytes.slice(0, pick(random, operation.bytes.length + 1)),
+          operation.at,
         );
       }
       return { ok: false, reason: "no_space" };
@@ -295,7 +296,7 @@ export class SimulatedDisk implements DiskReader {
       case "create":
         return this.#create(operation.file);
       case "append":
-        return this.#append(operation.file, operation.bytes);
+        return this.#append(operation.file, operation.bytes, operation.at);
       case "truncate":
         return this.#with(operation.file, (content) => {
           this.#used += operation.size - content.size;
@@ -346,26 +347,29 @@ export class SimulatedDisk implements DiskReader {
     return DONE;
   }
 
-  #append(file: FileName, bytes: Uint8Array): DiskResult {
+  #append(file: FileName, bytes: Uint8Array, start?: number): DiskResult {
     const content = this.#directory.get(file);
     if (content === undefined) return { ok: false, reason: "missing" };
-    const room = this.free();
+    const at = start ?? content.size;
+    assert(at <= content.size, "an append leaves no gap");
+    const zeros = content.size - at;
+    const room = zeros + this.free();
     if (bytes.length > room) {
       // A full disk takes what fits, as write(2) does, and then says no.
-      this.#used += room;
-      if (room > 0) content.append(bytes.slice(0, room));
+      this.#used += room - zeros;
+      if (room > 0) content.write(at, bytes.slice(0, room));
       return { ok: false, reason: "no_space" };
     }
-    this.#used += bytes.length;
+    this.#used += Math.max(0, bytes.length - zeros);
     const stray = this.#stray;
-    if (stray === undefined || !file.startsWith(stray.from)) content.append(bytes);
-    else this.#goAstray(file, bytes, stray);
+    if (stray === undefined || !file.startsWith(stray.from)) content.write(at, bytes);
+    else this.#goAstray(file, at, bytes, stray);
     return DONE;
   }
 
-  #goAstray(from: FileName, bytes: Uint8Array, { file, offset }: Stray): void {
+  #goAstray(from: FileName, at: number, bytes: Uint8Array, { file, offset }: Stray): void {
     this.#stray = undefined;
-    this.#content(from).miss(bytes.length);
+    this.#content(from).miss(at, bytes.length);
     this.#harmed.add(from);
     const victim = this.#directory.get(file);
     if (victim === undefined) return;
@@ -390,7 +394,7 @@ export class SimulatedDisk implements DiskReader {
     const next = operations[count];
     if (next?.type === "append") {
       const length = pick(random, next.bytes.length + 1);
-      this.#append(next.file, next.bytes.slice(0, length));
+      this.#append(next.file, next.bytes.slice(0, length), next.at);
     }
   }
 }

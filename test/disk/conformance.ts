@@ -87,6 +87,22 @@ export function conforms(test: Suite, name: string, make: () => Promise<Subject>
     assert.ok(read.ok && Buffer.compare(read.bytes, large) === 0);
   });
 
+  rule("an append at an offset overwrites zeros, and may pass the end", async (disk) => {
+    const at = (offset: number, data: Uint8Array): DiskOperation => ({
+      type: "append",
+      file: "a",
+      bytes: data,
+      at: offset,
+    });
+    await disk.does(create("a"), at(0, bytes(1)), at(1, bytes(0, 0, 0)), at(1, bytes(2)));
+    assert.equal(disk.contents("a"), [1, 2, 0, 0]);
+    await disk.does(at(2, bytes(3, 4, 5)), append("a", bytes(6)), at(6, new Uint8Array(100_000)));
+    await disk.does(at(6, new Uint8Array(70_000).fill(7)), append("a", bytes(8)));
+    assert.is(disk.reader.size("a"), 100_007);
+    assert.equal(disk.reader.read("a", 0, 7), { ok: true, bytes: bytes(1, 2, 3, 4, 5, 6, 7) });
+    assert.equal(disk.reader.read("a", 70_005, 2), { ok: true, bytes: bytes(7, 0) });
+  });
+
   rule("create empties a file that exists", async (disk) => {
     await disk.does(create("a"), append("a", bytes(1, 2, 3)), create("a"));
     assert.is(disk.reader.size("a"), 0);

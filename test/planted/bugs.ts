@@ -229,6 +229,20 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
     ],
     scenarios: ["power-loss", "crash-storm"],
   },
+  {
+    id: "S31",
+    name: "a restarted log continues behind the zeros of its last segment",
+    source: "design note 004",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/log/replay.ts",
+        find: "  replay.segments.push({ number, size: end });",
+        replace: "  replay.segments.push({ number, size: end < written ? end : bytes.length });",
+      },
+    ],
+    scenarios: ["power-loss", "crash-storm"],
+  },
   ...STORAGE_BUGS,
   ...TRANSACTION_BUGS,
   ...PLACEMENT_BUGS,

@@ -48,6 +48,7 @@ const RAFT: Rules<SharedConfig> = {
 
 const STORAGE: Rules<StorageConfig> = {
   segmentBytes: "size",
+  preallocateBytes: "size or 0",
   sliceBytes: "size",
   lsm: {
     table: {

@@ -7,6 +7,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
+import { allows } from "../../base/features.ts";
 import { LogIndex, maxIndex } from "../../base/ids.ts";
 import type { RegionId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
@@ -14,14 +15,21 @@ import type { DiskOperation } from "../disk.ts";
 import { HEADER_BYTES, encodeFrame, encodeHeader, frameCrc, seedOf } from "../frame.ts";
 import { Book } from "./book.ts";
 import { encodeBatch } from "./record.ts";
-import type { LogState } from "./state.ts";
+import type { LogState, Segment } from "./state.ts";
 import { segmentFile } from "../files.ts";
 import type { StorageState } from "../state.ts";
+import type { StorageConfig } from "../types.ts";
 
 export interface BatchWrite {
   readonly log: LogState;
+  /** The last one is the sync. */
   readonly operations: readonly DiskOperation[];
+  /** To be written before that sync, if there is room. */
+  readonly zeros: DiskOperation | undefined;
 }
+
+/** Only batches of up to this share of `preallocateBytes` gain more than the zeros cost. */
+const SMALL_BATCH = 1 / 8;
 
 /** Takes everything that waits. Where the segment is full, a new one is made durable before. */
 export function nextBatch(state: StorageState): BatchWrite {
@@ -44,8 +52,12 @@ export function nextBatch(state: StorageState): BatchWrite {
   const records = repeated.length === 0 ? log.pending : [...log.pending, ...repeated];
   const payload = encodeBatch({ oldest, records }, state.wire);
   const frame = encodeFrame(log.seed, sequence, current.size, payload);
-  const { file } = current;
-  operations.push({ type: "append", file, bytes: frame }, { type: "sync", file });
+  const { file, size: at } = current;
+  const mayHaveZeros = allows(log.segmentLevel, "log_preallocation");
+  operations.push(
+    mayHaveZeros ? { type: "append", file, bytes: frame, at } : { type: "append", file, bytes: frame },
+    { type: "sync", file },
+  );
   const next: LogState = {
     pending: NOTHING,
     pendingTicket: undefined,
@@ -60,7 +72,26 @@ export function nextBatch(state: StorageState): BatchWrite {
     segmentLevel: log.segmentLevel,
     groups: book.groups(),
   };
-  return { log: next, operations };
+  const zeros = mayHaveZeros ? zerosBehind(state.config, current, frame.length) : undefined;
+  return { log: next, operations, zeros };
+}
+
+/**
+ * A sync that changes the size of its file also writes metadata, and takes twice as long. So the
+ * batch that begins a segment or passes a multiple of `preallocateBytes` writes zeros up to the
+ * next, and the following ones overwrite them.
+ */
+function zerosBehind(
+  { preallocateBytes: step = 0, segmentBytes }: StorageConfig,
+  { file, size }: Segment,
+  frameBytes: number,
+): DiskOperation | undefined {
+  if (frameBytes > SMALL_BATCH * step) return undefined;
+  const at = size + frameBytes;
+  const boundary = at - (at % step);
+  const end = Math.min(boundary + step, segmentBytes);
+  if ((size >= boundary && size > HEADER_BYTES) || end <= at) return undefined;
+  return { type: "append", file, bytes: new Uint8Array(end - at), at };
 }
 
 const NOTHING: LogState["pending"] = [];

@@ -66,7 +66,7 @@ export function nextLogWrite(state: StorageState): LogWrite | undefined {
     return { log: withWriting(log, { type: "removal", ticket }), operations: removal(log) };
   }
   if (!log.due) return undefined;
-  const { log: next, operations } = nextBatch(state);
+  const { log: next, operations, zeros } = nextBatch(state);
   const writing: LogWriting = {
     type: "records",
     ticket,
@@ -75,7 +75,9 @@ export function nextLogWrite(state: StorageState): LogWrite | undefined {
     behind: operations[0]?.type === "create" ? undefined : endOf(log),
     stage: "under_way",
   };
-  return { log: withWriting(next, writing), operations };
+  // A write that is repeated for lack of space leaves out the zeros.
+  const all = zeros === undefined ? operations : operations.toSpliced(-1, 0, zeros);
+  return { log: withWriting(next, writing), operations: all };
 }
 
 /** The end of the last segment. */

@@ -10,7 +10,7 @@ import type { Entry } from "../../raft/types.ts";
 import { corrupt, readExactly, unreadable } from "../damage.ts";
 import type { Damage } from "../damage.ts";
 import type { DiskReader, FileName } from "../disk.ts";
-import { HEADER_BYTES, decodeHeader, findFrame, readFrame } from "../frame.ts";
+import { HEADER_BYTES, dataEnd, decodeHeader, findFrame, readFrame } from "../frame.ts";
 import { unknownGroup, withRecord, dropsGroup } from "./group.ts";
 import type { GroupLog } from "./group.ts";
 import { decodeBatch } from "./record.ts";
@@ -125,25 +125,27 @@ function replaySegment(
   replay.seed = head.seed;
   replay.level = header.level ?? BASE_LEVEL;
   replay.oldest = Math.max(replay.oldest, header.oldest);
-  const end = replayBatches(replay, number, bytes, isLast);
+  const written = dataEnd(header, bytes);
+  const end = replayBatches(replay, number, bytes, written, isLast);
   if (typeof end !== "number") return end;
   replay.segments.push({ number, size: end });
-  replay.torn = end < bytes.length;
+  replay.torn = end < written;
   return undefined;
 }
 
-/** Replays the batches of a segment: the offset behind the last good one. */
+/** Returns the offset behind the last good batch. Only zeros follow `written`. */
 function replayBatches(
   replay: Replay,
   number: number,
   bytes: Uint8Array,
+  written: number,
   isLast: boolean,
 ): number | Damage {
   const file = segmentFile(number);
   let at = HEADER_BYTES;
   for (;;) {
     const frame = readFrame(replay.seed, bytes, at);
-    if (frame.type === "end") return at;
+    if (frame.type === "end" || at >= written) return at;
     if (frame.type === "damaged_header") {
       if (!isLast) return corrupt(file, at, "a batch is damaged, and a segment follows");
       const next = findFrame(replay.seed, bytes, at + 1);
@@ -156,7 +158,7 @@ function replayBatches(
     }
     if (frame.type === "damaged_payload") {
       if (!isLast) return corrupt(file, at, "a batch is damaged, and a segment follows");
-      if (frame.end >= bytes.length) return at;
+      if (frame.end >= written) return at;
       return corrupt(file, at, `a batch is damaged, and more data follows at byte ${frame.end}`);
     }
     const detail = replayBatch(replay, number, frame.payload);
