@@ -25,6 +25,11 @@ export interface DriverOptions<State, Input, Effect> {
   readonly perform: (effect: Effect) => void;
   readonly tick: Input;
   readonly tickMs: number;
+  /** Whether `count` inputs given to `pushGrouped` wait for a later step, and how long at most. */
+  readonly grouping?: {
+    readonly holds: (state: State, count: number) => boolean;
+    readonly maxMs: number;
+  };
   /**
    * The machine is wrong (an assertion failed), or performing an effect threw. The driver has
    * stopped.
@@ -35,6 +40,8 @@ export interface DriverOptions<State, Input, Effect> {
 export interface Driver<State, Input> {
   /** Queues an input for the step at the end of this turn. */
   readonly push: (input: Input) => void;
+  /** Queues an input that may wait for others of its kind, in order; see `grouping`. */
+  readonly pushGrouped: (input: Input) => void;
   /**
    * Queues an input for a second step of the next turn, so that the replies to what has arrived by
    * then do not wait for the long work that it starts.
@@ -59,11 +66,13 @@ export interface DriverCounts {
 export function createDriver<State, Input, Effect>(
   options: DriverOptions<State, Input, Effect>,
 ): Driver<State, Input> {
-  const { machine, perform } = options;
+  const { machine, perform, grouping } = options;
   const counts: DriverCounts = { steps: 0, inputs: 0, effects: 0, busyMs: 0 };
   let state = options.state;
   let queue: Input[] = [];
   const deferred: Input[] = [];
+  let held: Input[] = [];
+  let holdTimer: NodeJS.Timeout | undefined;
   let scheduled = false;
   let stopped = false;
   let timer: NodeJS.Timeout | undefined;
@@ -71,7 +80,9 @@ export function createDriver<State, Input, Effect>(
   const stop = (): void => {
     stopped = true;
     queue = [];
+    held = [];
     clearInterval(timer);
+    clearTimeout(holdTimer);
   };
 
   const turn = (): void => {
@@ -79,6 +90,30 @@ export function createDriver<State, Input, Effect>(
     const inputs = queue;
     queue = [];
     run(inputs);
+    // In a step of their own, because the one before has ended what they waited for.
+    if (held.length > 0 && !holds(held.length)) run(takeHeld());
+  };
+
+  const holds = (count: number): boolean => grouping?.holds(state, count) === true;
+
+  const takeHeld = (): Input[] => {
+    const inputs = held;
+    held = [];
+    clearTimeout(holdTimer);
+    holdTimer = undefined;
+    return inputs;
+  };
+
+  const release = (): void => {
+    for (const input of takeHeld()) push(input);
+  };
+
+  const pushGrouped = (input: Input): void => {
+    if (stopped) return;
+    if (held.length === 0 && !holds(1)) return push(input);
+    held.push(input);
+    if (holds(held.length)) holdTimer ??= setTimeout(release, grouping?.maxMs);
+    else release();
   };
 
   const run = (inputs: readonly Input[]): void => {
@@ -126,6 +161,7 @@ export function createDriver<State, Input, Effect>(
 
   return {
     push,
+    pushGrouped,
     defer,
     stop,
     counts,

@@ -28,14 +28,22 @@ export function readU32(bytes: Uint8Array, offset: number): number {
   );
 }
 
+/** The halves of an unsigned 64-bit integer. `asUintN` lets the compiler work on machine words. */
+export const highWord = (value: bigint): number =>
+  Number(BigInt.asUintN(32, BigInt.asUintN(64, value) >> 32n));
+export const lowWord = (value: bigint): number => Number(BigInt.asUintN(32, value));
+
+export const joinWords = (high: number, low: number): bigint =>
+  BigInt.asUintN(64, BigInt.asUintN(64, BigInt(high) * 4_294_967_296n) + BigInt(low));
+
 /** Writes 8 bytes at `offset`; returns the offset behind them. */
 export function writeU64(value: bigint, target: Uint8Array, offset: number): number {
-  writeU32(Number((value >> 32n) & 0xffff_ffffn), target, offset);
-  return writeU32(Number(value & 0xffff_ffffn), target, offset + 4);
+  writeU32(highWord(value), target, offset);
+  return writeU32(lowWord(value), target, offset + 4);
 }
 
 export function readU64(bytes: Uint8Array, offset: number): bigint {
-  return (BigInt(readU32(bytes, offset)) << 32n) | BigInt(readU32(bytes, offset + 4));
+  return joinWords(readU32(bytes, offset), readU32(bytes, offset + 4));
 }
 
 /**

@@ -30,6 +30,8 @@ export function get<V>({ root }: IdMap<V>, id: number): V | undefined {
   return at >= 0 && node.ids[at] === id ? (node.items[at] as V) : undefined;
 }
 
+export const has = <V>(map: IdMap<V>, id: number): boolean => get(map, id) !== undefined;
+
 export function set<V extends object | number>(map: IdMap<V>, id: number, value: V): IdMap<V> {
   const size = map.size + (get(map, id) === undefined ? 1 : 0);
   const root = setBelow(map.root, id, value);
@@ -40,7 +42,7 @@ export function set<V extends object | number>(map: IdMap<V>, id: number, value:
 
 /** The same map if `id` is absent. */
 export function remove<V>(map: IdMap<V>, id: number): IdMap<V> {
-  if (get(map, id) === undefined) return map;
+  if (!has(map, id)) return map;
   let root = removeBelow(map.root, id);
   while (!root.isLeaf && root.ids.length === 1) root = root.items[0] as Node<V>;
   return { size: map.size - 1, root };

@@ -10,6 +10,7 @@
  *            one key the newest version comes first
  */
 import { assert } from "./assert.ts";
+import { highWord, joinWords, lowWord } from "./big-endian.ts";
 import { type Key, keyAfter } from "./bytes.ts";
 
 const GROUP = 8;
@@ -92,8 +93,8 @@ export function ceilMemcomparable(text: Key): Key {
 /** The suffix that puts greater values of `value`, an unsigned 64-bit integer, first. */
 export function descendingSuffix(value: bigint): Key {
   assert(value >= 0n && value <= MAX_U64, "a suffix is of an unsigned 64-bit integer");
-  const high = ~Number(value >> 32n);
-  const low = ~Number(value & 0xffff_ffffn);
+  const high = ~highWord(value);
+  const low = ~lowWord(value);
   return String.fromCharCode(
     high >>> 24,
     (high >>> 16) & 0xff,
@@ -119,5 +120,5 @@ export function readDescendingSuffix(text: Key, offset: number): bigint | undefi
       (text.charCodeAt(at + 2) << 8) |
       text.charCodeAt(at + 3)
     ) >>> 0;
-  return (BigInt(word(offset)) << 32n) | BigInt(word(offset + 4));
+  return joinWords(word(offset), word(offset + 4));
 }

@@ -30,7 +30,9 @@ export function raise(concurrency: Concurrency, timestamp: Timestamp): Concurren
 }
 
 /** Makes locks visible to reads. Their keys are latched. */
-export function show({ maxTs, locks }: Concurrency, added: readonly MemoryLock[]): Concurrency {
+export function show(concurrency: Concurrency, added: readonly MemoryLock[]): Concurrency {
+  if (added.length === 0) return concurrency;
+  const { maxTs, locks } = concurrency;
   const run = tree.edit(locks);
   for (const lock of added) {
     assert(run.set(lock.key, lock) === undefined, "a latched key has one lock in memory");
@@ -39,7 +41,9 @@ export function show({ maxTs, locks }: Concurrency, added: readonly MemoryLock[]
 }
 
 /** Removes locks whose entry was applied or dropped. */
-export function forget({ maxTs, locks }: Concurrency, gone: readonly MemoryLock[]): Concurrency {
+export function forget(concurrency: Concurrency, gone: readonly MemoryLock[]): Concurrency {
+  if (gone.length === 0) return concurrency;
+  const { maxTs, locks } = concurrency;
   const run = tree.edit(locks);
   for (const { key } of gone) run.remove(key);
   return { maxTs, locks: run.done() };

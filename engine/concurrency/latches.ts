@@ -3,17 +3,17 @@
  * all its keys at once and runs when it is first in each, so latches cannot deadlock.
  */
 import { assert } from "../base/assert.ts";
-import { idKey } from "../base/big-endian.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Ticket } from "../base/ids.ts";
+import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
 
 export interface Latches {
   /** The queue of each key. Its first ticket holds the latch. */
   readonly queues: Tree<readonly Ticket[]>;
-  /** By `idKey` of the ticket. */
-  readonly holders: Tree<Holder>;
+  /** By ticket. */
+  readonly holders: idMap.IdMap<Holder>;
 }
 
 interface Holder {
@@ -23,7 +23,7 @@ interface Holder {
   readonly missing: number;
 }
 
-export const noLatches = (): Latches => ({ queues: tree.empty(), holders: tree.empty() });
+export const noLatches = (): Latches => ({ queues: tree.empty(), holders: idMap.empty() });
 
 /** Puts `ticket` into the queues of `keys`. `granted` says whether it has all of them at once. */
 export function acquire(
@@ -31,16 +31,24 @@ export function acquire(
   ticket: Ticket,
   keys: readonly Key[],
 ): { readonly latches: Latches; readonly granted: boolean } {
-  assert(tree.get(latches.holders, idKey(ticket)) === undefined, "a call takes its latches once");
+  assert(idMap.get(latches.holders, ticket) === undefined, "a call takes its latches once");
   const queues = tree.edit(latches.queues);
-  const unique = [...new Set(keys)];
+  const unique: Key[] = [];
+  const alone = [ticket];
   let missing = 0;
-  for (const key of unique) {
-    const queue = queues.get(key) ?? [];
-    if (queue.length > 0) missing += 1;
+  for (const key of keys) {
+    // Most keys are free, and take one search.
+    const queue = queues.set(key, alone);
+    if (queue?.at(-1) === ticket) {
+      queues.set(key, queue);
+      continue;
+    }
+    unique.push(key);
+    if (queue === undefined) continue;
+    missing += 1;
     queues.set(key, [...queue, ticket]);
   }
-  const holders = tree.set(latches.holders, idKey(ticket), { ticket, keys: unique, missing });
+  const holders = idMap.set(latches.holders, ticket, { ticket, keys: unique, missing });
   return { latches: { queues: queues.done(), holders }, granted: missing === 0 };
 }
 
@@ -49,26 +57,26 @@ export function release(
   latches: Latches,
   ticket: Ticket,
 ): { readonly latches: Latches; readonly granted: readonly Ticket[] } {
-  const holder = tree.get(latches.holders, idKey(ticket));
+  const holder = idMap.get(latches.holders, ticket);
   assert(holder !== undefined, "a call gives back what it took");
   const queues = tree.edit(latches.queues);
-  const holders = tree.edit(latches.holders);
-  holders.remove(idKey(ticket));
+  let holders = idMap.remove(latches.holders, ticket);
   const granted: Ticket[] = [];
   for (const key of holder.keys) {
-    const queue = queues.get(key) ?? [];
+    const queue = queues.remove(key);
+    assert(queue !== undefined, "a holder is in the queues of its keys");
+    if (queue.length === 1) continue;
     const left = queue.filter((other) => other !== ticket);
-    if (left.length === 0) queues.remove(key);
-    else queues.set(key, left);
-    const next = left[0];
-    if (next === undefined || queue[0] !== ticket) continue;
-    const waiting = holders.get(idKey(next));
+    queues.set(key, left);
+    if (queue[0] !== ticket) continue;
+    const next = left[0]!;
+    const waiting = idMap.get(holders, next);
     assert(waiting !== undefined && waiting.missing > 0, "who waits misses a key");
-    holders.set(idKey(next), { ...waiting, missing: waiting.missing - 1 });
+    holders = idMap.set(holders, next, { ...waiting, missing: waiting.missing - 1 });
     if (waiting.missing === 1) granted.push(next);
   }
-  granted.sort((a, b) => a - b);
-  return { latches: { queues: queues.done(), holders: holders.done() }, granted };
+  if (granted.length > 1) granted.sort((a, b) => a - b);
+  return { latches: { queues: queues.done(), holders }, granted };
 }
 
 /** True if no latch is held. */

@@ -3,6 +3,7 @@
  * sticks: it moves the cursor behind the last byte, so every loop of the form `while (at < end)`
  * ends and the callers need not look at each step.
  */
+import { joinWords } from "../base/big-endian.ts";
 import { EMPTY_BYTES, keyFromRange } from "../base/bytes.ts";
 import type { Key } from "../base/bytes.ts";
 import { readUtf8 } from "./utf8.ts";
@@ -144,7 +145,7 @@ export function safeInt64(r: Reader): number {
 /** A uint64, exact. */
 export function uint64(r: Reader): bigint {
   const low = varint64(r);
-  return joined(low, r.high);
+  return r.high === 0 ? BigInt(low) : joinWords(r.high, low);
 }
 
 /** An int64, exact. */
@@ -257,10 +258,4 @@ function varint64(r: Reader): number {
   fail(r, last === bytes.length ? "a varint is cut off" : "a varint has more than ten bytes");
   r.high = 0;
   return 0;
-}
-
-/** `asUintN` around each step lets the compiler work on machine words. */
-function joined(low: number, high: number): bigint {
-  if (high === 0) return BigInt(low);
-  return BigInt.asUintN(64, BigInt.asUintN(64, BigInt(high) * 4_294_967_296n) + BigInt(low));
 }

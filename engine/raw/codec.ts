@@ -186,17 +186,22 @@ function readCompareAndSwap(heads: Reader, values: Values, cf: ColumnFamily): Ra
 class Values {
   /** Where the next one begins. */
   at: number;
-  private readonly bytes: Uint8Array;
+  private readonly length: number;
+  /** Read once: these getters are calls out of compiled code. */
+  private readonly buffer: ArrayBufferLike;
+  private readonly byteOffset: number;
 
   constructor(bytes: Uint8Array, at: number) {
-    this.bytes = bytes;
+    this.length = bytes.length;
+    this.buffer = bytes.buffer;
+    this.byteOffset = bytes.byteOffset;
     this.at = at;
   }
 
   take(size: number): Uint8Array {
-    const { at, bytes } = this;
+    const { at } = this;
     this.at += size;
-    if (this.at > bytes.length) malformed("value: past the end of the entry");
-    return new Uint8Array(bytes.buffer, bytes.byteOffset + at, size);
+    if (this.at > this.length) malformed("value: past the end of the entry");
+    return new Uint8Array(this.buffer, this.byteOffset + at, size);
   }
 }

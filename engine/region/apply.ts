@@ -3,6 +3,7 @@
  * alike.
  */
 import { fail as failProgram } from "../base/assert.ts";
+import type { Decoded } from "../base/wire.ts";
 import type { Entry } from "../raft/types.ts";
 import { evaluate, type RawCommand, type RawResult, type RawTarget } from "../raw/command.ts";
 import type { Entry as TableEntry } from "../storage/table/types.ts";
@@ -53,7 +54,7 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
     return applyMembers(turn, next, entry, members.value);
   }
   if (entry.data.length > 0) {
-    const read = readEntry(entry.data, turn.wire);
+    const read = commandOf(turn, replica, entry);
     if (!read.ok) return quarantineForEntry(turn, replica, read.reason);
     const command = read.value;
     if (command.type === "merge") {
@@ -97,6 +98,13 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
     turn.events.push({ type: "written", region: regionId(next), index, operations, hasRequests });
   }
   return pending === next.pending ? next : withApplied(next, index, term, pending);
+}
+
+/** Index and term identify an entry, so the oldest proposal may hold it decoded. */
+function commandOf(turn: Turn, { pending }: Replica, entry: Entry): Decoded<RegionEntry> {
+  const own = pending.at(0);
+  const value = own?.index === entry.index && own.term === entry.term ? own.source : undefined;
+  return value === undefined ? readEntry(entry.data, turn.wire) : { ok: true, value };
 }
 
 /** A merge fixes the data of its source, and the versions of both regions. */

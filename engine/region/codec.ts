@@ -58,6 +58,10 @@ const STATUSES = ["more", "done", "refused"] as const;
 export const encodeStoreMessage = (message: StoreMessage, wire: Wire): Uint8Array =>
   wire.encode(toTuple(message));
 
+/** The same bytes in the buffer of `wire`, which its next value overwrites. */
+export const lendStoreMessage = (message: StoreMessage, wire: Wire): Uint8Array =>
+  wire.encodeBriefly(toTuple(message));
+
 function toTuple(m: StoreMessage): readonly unknown[] {
   switch (m.type) {
     case "raft": {

@@ -12,7 +12,7 @@ import type { RawCommand, RawResult } from "../raw/command.ts";
 import { writeReply } from "../raw/request.ts";
 import type { KvOperation } from "../storage/types.ts";
 import { epochOf } from "./descriptor.ts";
-import { encodeEntry } from "./command.ts";
+import { encodeEntry, type RawEntry } from "./command.ts";
 import {
   epochNotMatch,
   notLeader,
@@ -30,6 +30,7 @@ import { reply, type Turn } from "./turn.ts";
 export interface Proposal {
   readonly data: Uint8Array;
   readonly parts: readonly PendingPart[];
+  readonly source?: RawEntry;
 }
 
 /** A write call that has passed all checks, against the region as of `version`. */
@@ -54,7 +55,8 @@ export function pack(
   let bytes = 0;
   const close = (): void => {
     if (parts.length === 0) return;
-    proposals.push({ data: encodeWrites(turn, replica, commands), parts });
+    const source = rawEntry(turn, replica, commands);
+    proposals.push({ data: encodeEntry(source, turn.wire), parts, source });
     parts = [];
     commands = [];
     bytes = 0;
@@ -85,16 +87,15 @@ export function encodeWrites(
   replica: Replica,
   commands: readonly RawCommand[],
 ): Uint8Array {
-  return encodeEntry(
-    {
-      type: "raw",
-      version: epochOf(replica.region).version,
-      nowSeconds: Math.floor(turn.now.wallMs / 1000),
-      commands,
-    },
-    turn.wire,
-  );
+  return encodeEntry(rawEntry(turn, replica, commands), turn.wire);
 }
+
+const rawEntry = (turn: Turn, replica: Replica, commands: readonly RawCommand[]): RawEntry => ({
+  type: "raw",
+  version: epochOf(replica.region).version,
+  nowSeconds: Math.floor(turn.now.wallMs / 1000),
+  commands,
+});
 
 /** About the bytes of a log entry: what users gave, and a little for each command around that. */
 export function sizeOf(commands: readonly (RawCommand | KvOperation)[]): number {
@@ -128,10 +129,11 @@ export function noteProposed(
   term: Term,
 ): Replica {
   if (proposals.length === 0) return replica;
-  const added = proposals.map(({ parts }, i): Pending => ({
+  const added = proposals.map(({ parts, source }, i): Pending => ({
     index: plusIndex(first, i),
     term,
     parts,
+    source,
   }));
   const pending = replica.pending.length === 0 ? added : [...replica.pending, ...added];
   return withApplied(replica, replica.applied, replica.appliedTerm, pending);

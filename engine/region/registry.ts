@@ -6,8 +6,10 @@ import { assert } from "../base/assert.ts";
 import { idKey } from "../base/big-endian.ts";
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import type { RegionId } from "../base/ids.ts";
+import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import { NEVER_MS } from "../raft/progress.ts";
+import { firstIndex, leader } from "../raft/query.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
@@ -20,6 +22,12 @@ export interface Replicas {
   readonly logBytes: number;
   /** Replicas that make or send a snapshot. */
   readonly sendingCount: number;
+  /** Requests whose entries are proposed and not applied yet. */
+  readonly pendingWrites: number;
+  /** The regions for which `isUnsettled` holds, so that a store heartbeat visits no others. */
+  readonly unsettled: idMap.IdMap<RegionId>;
+  /** The greatest region or peer id; undefined if it must be searched again. */
+  readonly maxId: number | undefined;
   readonly byId: tree.Tree<Replica>;
   /** Start keys of known ranges. */
   readonly byStart: tree.Tree<RegionId>;
@@ -45,6 +53,9 @@ export const noReplicas = (): Replicas => ({
   activity: noActivity(),
   logBytes: 0,
   sendingCount: 0,
+  pendingWrites: 0,
+  unsettled: idMap.empty(),
+  maxId: undefined,
   byId: tree.empty(),
   byStart: tree.empty(),
   tombstones: tree.empty(),
@@ -54,6 +65,19 @@ export const noReplicas = (): Replicas => ({
 const sendsOf = (replica: Replica | undefined): number =>
   replica?.generation !== undefined && replica.outgoing.length > 0 ? 1 : 0;
 
+/** True during a snapshot, repair or merge, without a leader, or with a peer behind the log. */
+export const isUnsettled = ({ raft, outgoing, incoming, damaged, merge }: Replica): boolean =>
+  outgoing.length > 0 ||
+  (incoming ?? damaged ?? merge) !== undefined ||
+  leader(raft) === undefined ||
+  raft.peers.some(({ matched }) => matched + 1 < firstIndex(raft));
+
+function pendingWritesOf(replica: Replica | undefined): number {
+  let count = 0;
+  if (replica !== undefined) for (const { parts } of replica.pending) count += parts.length;
+  return count;
+}
+
 /**
  * The replicas while one step changes them. Those touched in the step are kept aside and written
  * back at its end; most steps touch one.
@@ -62,6 +86,9 @@ export class Registry {
   activity: Activity;
   logBytes: number;
   sendingCount: number;
+  private pendingWrites: number;
+  private unsettledIds: Replicas["unsettled"];
+  private knownMaxId: number | undefined;
   private byId: Replicas["byId"];
   private byStart: Replicas["byStart"];
   private tombstones: Replicas["tombstones"];
@@ -69,11 +96,16 @@ export class Registry {
   /** The replica touched last, and the others before it, some of them outdated by `latest`. */
   private latest: Replica | undefined;
   private touched: Map<RegionId, Replica> | undefined;
+  /** The last result of a search in `byId`. The requests of a step mostly name one region. */
+  private lookedUp: Replica | undefined;
 
   constructor(start: Replicas) {
     this.activity = start.activity;
     this.logBytes = start.logBytes;
     this.sendingCount = start.sendingCount;
+    this.pendingWrites = start.pendingWrites;
+    this.unsettledIds = start.unsettled;
+    this.knownMaxId = start.maxId;
     this.byId = start.byId;
     this.byStart = start.byStart;
     this.tombstones = start.tombstones;
@@ -83,7 +115,11 @@ export class Registry {
   get(region: RegionId): Replica | undefined {
     const { latest } = this;
     if (latest !== undefined && regionId(latest) === region) return latest;
-    return this.touched?.get(region) ?? tree.get(this.byId, idKey(region));
+    const touched = this.touched?.get(region);
+    if (touched !== undefined) return touched;
+    const { lookedUp } = this;
+    if (lookedUp !== undefined && regionId(lookedUp) === region) return lookedUp;
+    return (this.lookedUp = tree.get(this.byId, idKey(region)));
   }
 
   /** Adds or replaces. */
@@ -103,6 +139,13 @@ export class Registry {
     }
     this.logBytes += replica.raft.log.bytes - (before?.raft.log.bytes ?? 0);
     this.sendingCount += sendsOf(replica) - sendsOf(before);
+    if (replica.pending !== before?.pending)
+      this.pendingWrites += pendingWritesOf(replica) - pendingWritesOf(before);
+    if (!isUnsettled(replica)) this.unsettledIds = idMap.remove(this.unsettledIds, region);
+    else if (!idMap.has(this.unsettledIds, region))
+      this.unsettledIds = idMap.set(this.unsettledIds, region, region);
+    if (before?.region !== replica.region || before.peer !== replica.peer)
+      this.knownMaxId = undefined;
     this.index(before, replica);
     const { latest } = this;
     if (latest !== undefined && regionId(latest) !== region) {
@@ -136,9 +179,13 @@ export class Registry {
   private drop(replica: Replica): void {
     this.logBytes -= this.get(regionId(replica))?.raft.log.bytes ?? 0;
     this.sendingCount -= sendsOf(this.get(regionId(replica)));
+    this.pendingWrites -= pendingWritesOf(this.get(regionId(replica)));
+    this.unsettledIds = idMap.remove(this.unsettledIds, regionId(replica));
+    this.knownMaxId = undefined;
     this.activity = withoutRegion(this.activity, regionId(replica));
     this.write();
     this.byId = tree.remove(this.byId, idKey(regionId(replica)));
+    this.lookedUp = undefined;
     this.unindex(replica);
   }
 
@@ -206,6 +253,27 @@ export class Registry {
     return list;
   }
 
+  count(): number {
+    this.write();
+    return this.byId.size;
+  }
+
+  /** In order of region. */
+  unsettled(): readonly Replica[] {
+    return idMap.values(this.unsettledIds).map((region) => this.found(region));
+  }
+
+  /** The greatest region or peer id that any replica knows; 0 without replicas. */
+  maxId(): number {
+    if (this.knownMaxId !== undefined) return this.knownMaxId;
+    let maxId = 0;
+    for (const { region, peer } of this.all()) {
+      maxId = Math.max(maxId, region.id, peer.id);
+      for (const { id } of region.peers) maxId = Math.max(maxId, id);
+    }
+    return (this.knownMaxId = maxId);
+  }
+
   /** Those that are awake, in order of region. */
   active(): readonly Replica[] {
     const { awake, hibernating, queued } = this.activity;
@@ -229,6 +297,9 @@ export class Registry {
       activity: this.activity,
       logBytes: this.logBytes,
       sendingCount: this.sendingCount,
+      pendingWrites: this.pendingWrites,
+      unsettled: this.unsettledIds,
+      maxId: this.knownMaxId,
       byId,
       byStart,
       tombstones,
@@ -249,6 +320,7 @@ export class Registry {
       this.touched = undefined;
     }
     this.latest = undefined;
+    this.lookedUp = undefined;
   }
 
   private index(before: Replica | undefined, after: Replica): void {

@@ -12,6 +12,7 @@ import { idOf, peerById, storeIdOf } from "./descriptor.ts";
 import type { SnapshotHead } from "./snapshot/head.ts";
 import type { Merging } from "./merge/state.ts";
 import type { ExtractJob } from "../storage/lsm/types.ts";
+import type { RawEntry } from "./command.ts";
 
 export interface Replica {
   /**
@@ -57,6 +58,8 @@ export interface Pending {
   readonly index: LogIndex;
   readonly term: Term;
   readonly parts: readonly PendingPart[];
+  /** What a raw entry was encoded from, so that its proposer need not decode it. */
+  readonly source?: RawEntry | undefined;
 }
 
 /** One call within an entry, and how many of the entry's commands are its own. */

@@ -57,12 +57,6 @@ const RESPONSE_HEADERS = {
 const RESPONSE_BLOCK = encodeHeaders(RESPONSE_HEADERS);
 const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
 const COALESCED_BYTES = 16 << 10;
-/** The longest time a timer can wait; a longer deadline is as good as none. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
-/**
- * Deadlines are rounded up to a multiple of this, so that the timers of many calls share a list.
- */
-const DEADLINE_GRAIN_MS = 16;
 
 export class ServerCall implements StreamListener {
   readonly method: Method;
@@ -102,11 +96,9 @@ export class ServerCall implements StreamListener {
     return this.#stream.connection;
   }
 
-  /** Starts the clock of `timeoutMs`, as the client asked. */
-  expireIn(timeoutMs: number): void {
-    const rounded = Math.ceil(timeoutMs / DEADLINE_GRAIN_MS) * DEADLINE_GRAIN_MS;
-    if (rounded > MAX_TIMER_MS) return;
-    this.#deadline = setTimeout(expire, rounded, this);
+  /** @internal Aborts the call after `ms`, unless it has ended by then. */
+  expireIn(ms: number): void {
+    if (!this.#ended) this.#deadline = setTimeout(expire, ms, this);
   }
 
   /** Answers a unary call, or the one answer of a client's stream, with `message`. */

@@ -6,7 +6,6 @@
 import type { Socket } from "node:net";
 import { MAX_REQUEST_FIELDS } from "../../engine/protocol/reader.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
-import type { Headers } from "../http2/hpack.ts";
 import { ServerSession } from "../http2/session.ts";
 import type { ServerStream } from "../http2/stream.ts";
 import { ENCODINGS } from "./compression.ts";
@@ -15,6 +14,7 @@ import { FrameWriter } from "./frame-writer.ts";
 import { endOf, ServerCall } from "./server-call.ts";
 import type { Handler, Route } from "./server-call.ts";
 import * as status from "./status.ts";
+import { Deadlines } from "./deadlines.ts";
 import { parseTimeout } from "./timeout.ts";
 
 export interface ServedService {
@@ -80,16 +80,16 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const budget = { limitBytes: options.maxUnsentBytes ?? 64 * MIB, usedBytes: 0 };
   const incomplete = { limitBytes: options.maxMessageBytes + 32 * MIB, usedBytes: 0 };
   const routes = routesOf(options, incomplete, ended);
+  const deadlines = new Deadlines();
   const ticker = setInterval(() => {
     for (const session of sessions) session.tick();
   }, 1000).unref();
   const opened = (stream: ServerStream): void => {
-    const call = openCall(routes, stream);
+    const call = openCall(routes, stream, deadlines);
     if (call === undefined) return;
     calls += 1;
     if (isStream(call.method)) streams.add(call);
     stream.listener = call;
-    startDeadline(call, stream.headers);
   };
 
   return {
@@ -167,6 +167,7 @@ function routesOf(
 function openCall(
   routes: ReadonlyMap<string, Route>,
   stream: ServerStream,
+  deadlines: Deadlines,
 ): ServerCall | undefined {
   const { headers } = stream;
   if (headers[":method"] !== "POST") return refuseHttp(stream, 405);
@@ -186,21 +187,17 @@ function openCall(
     );
   }
   const timeout = headers["grpc-timeout"];
-  if (timeout !== undefined && parseTimeout(timeout) === undefined) {
+  const timeoutMs = timeout === undefined ? Infinity : parseTimeout(timeout);
+  if (timeoutMs === undefined) {
     return refuse(stream, status.INTERNAL, `malformed grpc-timeout ${timeout}`);
   }
-  return new ServerCall(route, stream);
+  const call = new ServerCall(route, stream);
+  deadlines.add(call, timeoutMs);
+  return call;
 }
 
 const isGrpc = (type: string): boolean =>
   type === "application/grpc" || /^application\/grpc(\+proto)?($|;)/.test(type);
-
-function startDeadline(call: ServerCall, headers: Headers): void {
-  const timeout = headers["grpc-timeout"];
-  if (timeout === undefined) return;
-  const milliseconds = parseTimeout(timeout);
-  if (milliseconds !== undefined) call.expireIn(milliseconds);
-}
 
 /** Answers when the request is complete: plain HTTP clients take an earlier reset for a failure. */
 function refuseHttp(stream: ServerStream, httpStatus: number): undefined {

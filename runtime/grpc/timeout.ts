@@ -11,9 +11,16 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 
 /** Milliseconds, at least 1 where the text says more than 0; undefined where it is malformed. */
 export function parseTimeout(text: string): number | undefined {
-  const match = /^(\d{1,8})([HMSmun])$/.exec(text);
-  if (match === null) return undefined;
-  return Math.ceil(Number(match[1]) * (UNIT_MS[match[2] ?? ""] ?? 0));
+  const digits = text.length - 1;
+  const unitMs = UNIT_MS[text.charAt(digits)];
+  if (unitMs === undefined || digits < 1 || digits > 8) return undefined;
+  let count = 0;
+  for (let i = 0; i < digits; i++) {
+    const digit = text.charCodeAt(i) - 0x30;
+    if (digit < 0 || digit > 9) return undefined;
+    count = 10 * count + digit;
+  }
+  return Math.ceil(count * unitMs);
 }
 
 export function formatTimeout(ms: number): string {

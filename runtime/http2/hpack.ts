@@ -73,6 +73,8 @@ const STATIC: readonly (readonly [name: string, value: string])[] = [
 const ENTRY_OVERHEAD_BYTES = 32;
 
 const MAX_KNOWN_NAMES = 64;
+/** The prototype of header lists. An object without one is a hash table, which is slow to fill. */
+const NO_FIELDS = Object.freeze(Object.create(null) as object);
 
 /** Header fields by lower-case name; a name that came twice has both values, joined by commas. */
 export type Headers = Readonly<Record<string, string>>;
@@ -122,7 +124,7 @@ export class HeaderDecoder {
   }
 
   #list(): DecodedHeaders {
-    const headers: Record<string, string> = Object.create(null) as Record<string, string>;
+    const headers: Record<string, string> = Object.create(NO_FIELDS) as Record<string, string>;
     let bytes = 0;
     let regular = false;
     let invalid: string | undefined;
@@ -151,7 +153,7 @@ export class HeaderDecoder {
         invalid ??= `the headers have more than ${this.#maxListBytes} bytes`;
         continue;
       }
-      const pseudo = name.startsWith(":");
+      const pseudo = name.charCodeAt(0) === 0x3a;
       const known = headers[name];
       if ((pseudo && (regular || known !== undefined)) || !this.#isName(name)) {
         invalid ??= `the header ${JSON.stringify(name)} is malformed or out of place`;

@@ -3,6 +3,8 @@
  * All frames of one turn of the event loop leave in one write.
  */
 import type { Socket } from "node:net";
+import { ByteQueue } from "../byte-queue.ts";
+import { FRAME_HEADER_BYTES, writeFrameHeader } from "./frames.ts";
 
 /** Shared by the connections of a server. */
 export interface SendBudget {
@@ -14,6 +16,7 @@ export interface SendBudget {
 export const CONNECTION_UNSENT_BYTES: number = 8 << 20;
 /** Further data waits in its stream, where a reset frees it and control frames overtake it. */
 const SOCKET_BYTES = 1 << 20;
+const SLAB_BYTES = 16 << 10;
 
 export class Outbox {
   /** Frames that the kernel has not taken yet. */
@@ -23,7 +26,8 @@ export class Outbox {
   readonly #socket: Socket;
   readonly #budget: SendBudget;
   readonly #written: () => void;
-  #frames: Buffer[] = [];
+  readonly #frames = new ByteQueue(SLAB_BYTES);
+  #queuedBytes = 0;
   #closed = false;
 
   constructor(socket: Socket, budget: SendBudget, written: () => void) {
@@ -50,22 +54,35 @@ export class Outbox {
     this.#budget.usedBytes += bytes;
   }
 
-  /** Keeps `frame`. */
-  push(frame: Buffer): void {
-    this.framedBytes += frame.length;
-    this.count(frame.length);
-    if (this.#frames.push(frame) === 1) queueMicrotask(() => this.flush());
+  /** Where the room of the latest `reserve` is. */
+  get slab(): Buffer {
+    return this.#frames.slab;
+  }
+
+  /** Appends `size` bytes of frames, which the caller fills at once. Returns their offset. */
+  reserve(size: number): number {
+    if (this.#queuedBytes === 0) queueMicrotask(() => this.flush());
+    this.#queuedBytes += size;
+    this.framedBytes += size;
+    this.count(size);
+    return this.#frames.reserve(size);
+  }
+
+  /** Copies `payload`. */
+  frame(type: number, flags: number, stream: number, payload: Uint8Array): void {
+    const at = this.reserve(FRAME_HEADER_BYTES + payload.length);
+    const { slab } = this;
+    slab.set(payload, writeFrameHeader(slab, at, payload.length, type, flags, stream));
   }
 
   flush(): void {
-    const frames = this.#frames;
-    if (frames.length === 0) return;
-    this.#frames = [];
-    if (!this.#socket.writable) return;
-    const bytes = frames.length === 1 ? frames[0]! : Buffer.concat(frames);
-    this.#socket.write(bytes, () => {
-      this.framedBytes -= bytes.length;
-      this.count(-bytes.length);
+    const bytes = this.#queuedBytes;
+    if (bytes === 0) return;
+    this.#queuedBytes = 0;
+    if (!this.#socket.writable) return void this.#frames.take();
+    this.#frames.writeTo(this.#socket, () => {
+      this.framedBytes -= bytes;
+      this.count(-bytes);
       if (!this.#closed) this.#written();
     });
   }

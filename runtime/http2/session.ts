@@ -4,6 +4,7 @@
  * breaks the protocol loses its connection, with a GOAWAY that states the cause.
  */
 import type { Socket } from "node:net";
+import { RecentMap } from "../recent-map.ts";
 import * as frames from "./frames.ts";
 import type { Frame } from "./frames.ts";
 import { ConnectionError, unpadded } from "./connection-error.ts";
@@ -41,13 +42,17 @@ const GOAWAY_WITHIN_MS = 1000;
 /** A dynamic table size update to 0: the encoder uses no table (RFC 7541, section 4.2). */
 const TABLE_SIZE_UPDATE = Buffer.of(0x20);
 
+/** The streams of a client have odd ids. */
+const numberOf = (id: number): number => id >>> 1;
+
 export class ServerSession implements Connection {
   readonly client: Client | undefined;
   readonly outbox: Outbox;
   backlog: Backlog | undefined = undefined;
   readonly #socket: Socket;
   readonly #options: SessionOptions;
-  readonly #streams = new Map<number, ServerStream>();
+  /** By `numberOf` their id. */
+  readonly #streams = new RecentMap<ServerStream>(256);
   readonly #reader = new frames.FrameReader();
   readonly #blocks: HeaderBlocks;
   /** Streams that wait for the connection's window or for the socket. */
@@ -110,8 +115,8 @@ export class ServerSession implements Connection {
   }
 
   closed(stream: ServerStream): void {
-    this.#streams.delete(stream.id);
-    this.#blocked.delete(stream);
+    this.#streams.take(numberOf(stream.id));
+    if (this.#blocked.size > 0) this.#blocked.delete(stream);
     if (this.#unacknowledged.size > 0) this.#unacknowledged.delete(stream);
     this.#endIfDrained();
   }
@@ -162,7 +167,7 @@ export class ServerSession implements Connection {
   }
 
   #send(type: number, flags: number, stream: number, payload: Buffer): void {
-    this.outbox.push(frames.frameOf(type, flags, stream, payload));
+    this.outbox.frame(type, flags, stream, payload);
   }
 
   #endIfDrained(): void {
@@ -175,10 +180,10 @@ export class ServerSession implements Connection {
   #lost(cause: string | undefined): void {
     if (this.#gone) return;
     this.#gone = true;
-    const streams = [...this.#streams.values()];
-    this.#streams.clear();
+    const streams = this.#streams.entries();
+    for (const [number] of streams) this.#streams.take(number);
     this.#blocked.clear();
-    for (const stream of streams) stream.abort();
+    for (const [, stream] of streams) stream.abort();
     this.outbox.close();
     this.#options.closed(cause);
   }
@@ -282,18 +287,18 @@ export class ServerSession implements Connection {
   /** Undefined for a closed stream. */
   #streamOf({ stream: id }: Frame): ServerStream | undefined {
     if (id % 2 === 0 || id > this.#lastStream) protocolError(`frame on idle stream ${id}`);
-    return this.#streams.get(id);
+    return this.#streams.get(numberOf(id));
   }
 
   /** A whole header block: a new stream, or the trailers of one. */
   #onBlock({ stream: id, ended, decoded }: HeaderBlock): void {
-    const known = this.#streams.get(id);
+    if (id % 2 === 0) protocolError(`client stream id ${id} is even`);
+    const known = id > this.#lastStream ? undefined : this.#streams.get(numberOf(id));
     if (known !== undefined) {
       if (known.remoteEnded) return known.reset(frames.STREAM_CLOSED);
       const isValid = ended && decoded.ok && validation.areValidTrailers(decoded.headers);
       return isValid ? known.receive(undefined, true) : known.reset(frames.PROTOCOL_ERROR);
     }
-    if (id % 2 === 0) protocolError(`client stream id ${id} is even`);
     if (id <= this.#lastReset) return;
     if (id <= this.#lastStream) {
       throw new ConnectionError(frames.STREAM_CLOSED, `HEADERS on closed stream ${id}`);
@@ -306,7 +311,7 @@ export class ServerSession implements Connection {
       return this.sendReset(id, frames.PROTOCOL_ERROR);
     }
     const stream = new ServerStream(this, id, decoded.headers, this.#initialWindow);
-    this.#streams.set(id, stream);
+    this.#streams.add(numberOf(id), stream);
     this.#options.opened(stream);
     if (ended) stream.receive(undefined, true);
   }
@@ -334,7 +339,7 @@ export class ServerSession implements Connection {
     }
     this.#send(frames.SETTINGS, frames.ACK, 0, Buffer.alloc(0));
     if (this.#initialWindow === before) return;
-    for (const stream of this.#streams.values()) {
+    for (const [, stream] of this.#streams.entries()) {
       stream.window += this.#initialWindow - before;
       validation.checkWindow(stream.window);
       stream.flush();

@@ -118,9 +118,11 @@ export class ServerStream {
     this.connection.sent(body.length);
     const head = this.connection.headerBlock(headers);
     const size = 3 * frames.FRAME_HEADER_BYTES + head.length + body.length + trailers.length;
-    const bytes = Buffer.allocUnsafe(size);
+    const { outbox } = this.connection;
+    let at = outbox.reserve(size);
+    const bytes = outbox.slab;
     const { id } = this;
-    let at = frames.writeFrameHeader(bytes, 0, head.length, frames.HEADERS, frames.END_HEADERS, id);
+    at = frames.writeFrameHeader(bytes, at, head.length, frames.HEADERS, frames.END_HEADERS, id);
     bytes.set(head, at);
     at = frames.writeFrameHeader(bytes, at + head.length, body.length, frames.DATA, 0, id);
     bytes.set(body, at);
@@ -134,7 +136,6 @@ export class ServerStream {
       id,
     );
     bytes.set(trailers, at);
-    this.connection.outbox.push(bytes);
     this.#finish();
   }
 
@@ -162,7 +163,7 @@ export class ServerStream {
       const part = this.#take(room);
       this.window -= part.length;
       this.connection.sent(part.length);
-      this.connection.outbox.push(frames.frameOf(frames.DATA, 0, this.id, part));
+      this.connection.outbox.frame(frames.DATA, 0, this.id, part);
     }
     const flushed = this.#flushed;
     this.#flushed = undefined;
@@ -196,7 +197,7 @@ export class ServerStream {
 
   #sendHeaders(flags: number, block: Buffer): void {
     const payload = this.connection.headerBlock(block);
-    this.connection.outbox.push(frames.frameOf(frames.HEADERS, flags, this.id, payload));
+    this.connection.outbox.frame(frames.HEADERS, flags, this.id, payload);
   }
 
   /** At most `room` bytes of the first that wait. */

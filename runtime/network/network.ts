@@ -19,6 +19,7 @@
  * when its next retransmission is due, which may take as long as the cut has lasted.
  */
 import type { Socket } from "node:net";
+import { ByteQueue } from "../byte-queue.ts";
 import { formatAddress } from "./address.ts";
 import type { Address } from "./address.ts";
 import { PEER_MAGIC } from "./demux.ts";
@@ -55,10 +56,7 @@ export interface TransportOptions {
 }
 
 export interface Transport {
-  /**
-   * Queues a message. Leaves at the end of the current turn, in one write with the others. Borrows
-   * `bytes` until then.
-   */
+  /** Copies a message. It leaves at the end of the current turn, in one write with the others. */
   send(to: number, bytes: Uint8Array): void;
   /** Takes over a connection that another node has made. */
   accept(socket: Socket): void;
@@ -75,6 +73,7 @@ export const MAX_FRAME_BYTES: number = 64 << 20;
  * reported.
  */
 export const MAX_QUEUED_BYTES: number = 64 << 20;
+const SLAB_BYTES = 64 << 10;
 const CONNECT_WITHIN_MS = 3000;
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 2000;
@@ -160,7 +159,9 @@ class Peer {
   #connecting = false;
   #connected = false;
   #closed = false;
-  #queue: Uint8Array[] = [];
+  readonly #queue = new ByteQueue(SLAB_BYTES);
+  /** Messages in the queue, and their bytes. */
+  #count = 0;
   #queued = 0;
   #flushing = false;
   #connectedAt = 0;
@@ -193,7 +194,10 @@ class Peer {
       this.dropped += 1;
       return;
     }
-    this.#queue.push(bytes);
+    const at = this.#queue.reserve(4 + bytes.length);
+    const { slab } = this.#queue;
+    slab.set(bytes, slab.writeUInt32BE(bytes.length, at));
+    this.#count += 1;
     this.#queued += bytes.length;
     if (this.#connected) this.#flushSoon();
     else if (!this.#connecting) void this.#connect();
@@ -216,7 +220,7 @@ class Peer {
 
   close(): void {
     this.#closed = true;
-    this.#queue = [];
+    this.#queue.take();
     this.#socket?.destroy();
   }
 
@@ -241,28 +245,19 @@ class Peer {
   #flush(): void {
     this.#flushing = false;
     const socket = this.#socket;
-    if (!this.#connected || socket === undefined || this.#queue.length === 0) return;
-    this.#announceLevels();
-    const bytes = Buffer.allocUnsafe(this.#queued + 4 * this.#queue.length);
-    let at = 0;
-    for (const message of this.#queue) {
-      at = bytes.writeUInt32BE(message.length, at);
-      bytes.set(message, at);
-      at += message.length;
-    }
-    this.#queue = [];
-    this.#queued = 0;
-    socket.write(bytes);
+    if (!this.#connected || socket === undefined || this.#count === 0) return;
+    this.#announceLevels(socket);
+    this.#count = this.#queued = 0;
+    this.#queue.writeTo(socket);
   }
 
-  #announceLevels(): void {
+  #announceLevels(socket: Socket): void {
     const levels = levelsOf(this.#options.self());
     if (levels.active === this.#announced) return;
     if (levels.active === BASE_LEVEL && this.#supported <= BASE_LEVEL) return;
     this.#announced = levels.active;
-    const frame = encodeLevels(levels);
-    this.#queue.unshift(frame);
-    this.#queued += frame.length;
+    const message = encodeLevels(levels);
+    socket.write(Buffer.of(0, 0, 0, message.length, ...message));
   }
 
   async #connect(): Promise<void> {
@@ -315,9 +310,9 @@ class Peer {
     this.#connected = false;
     this.#socket = undefined;
     this.#saturated = false;
-    this.dropped += this.#queue.length;
-    this.#queue = [];
-    this.#queued = 0;
+    this.dropped += this.#count;
+    this.#count = this.#queued = 0;
+    this.#queue.take();
     this.#retryAt = performance.now() + this.#backoffMs;
     this.#options.unreachable(this.#id);
   }

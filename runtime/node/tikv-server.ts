@@ -191,6 +191,7 @@ class Store {
       perform: (effect) => this.#perform(effect),
       tick: { type: "tick" },
       tickMs: state.config.tickMs,
+      grouping: { holds: engine.holdsWrites, maxMs: engine.MAX_HOLD_MS },
       failed: (error) => this.#failed(describeError(error)),
     });
     this.#jobs = new JobRunner({
@@ -202,9 +203,12 @@ class Store {
       logger,
     });
     this.#requests = new Requests({
-      request: (ticket, method, request) =>
+      request: (ticket, method, request) => {
         // The service table pairs each method with its request.
-        this.#driver.push({ type: "request", ticket, call: { method, request } as TikvCall }),
+        const input = { type: "request", ticket, call: { method, request } as TikvCall } as const;
+        if (engine.isGroupedWrite(method)) this.#driver.pushGrouped(input);
+        else this.#driver.push(input);
+      },
       cancelled: (ticket) => {
         this.#plugins.dequeue(ticket);
         this.#driver.push({ type: "cancelled", ticket });
@@ -337,7 +341,7 @@ class Store {
   #perform(effect: StoreEffect): void {
     switch (effect.type) {
       case "send":
-        this.transport.send(effect.to, engine.encodeStoreMessage(effect.message, this.#wire));
+        this.transport.send(effect.to, engine.lendStoreMessage(effect.message, this.#wire));
         return;
       case "write":
         this.#disk.perform(effect, this.#driver.push);

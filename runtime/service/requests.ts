@@ -3,6 +3,7 @@
  * answer finds the one who asked, or nobody where they have gone.
  */
 import { Ticket, nextTicket } from "../../engine/base/ids.ts";
+import { RecentMap } from "../recent-map.ts";
 
 /** Who waits for the answer to one call. */
 export interface Waiter {
@@ -23,7 +24,7 @@ export interface Asker {
 
 export class Requests {
   readonly #asker: Asker;
-  readonly #waiting = new Map<Ticket, Waiter>();
+  readonly #waiting = new RecentMap<Waiter>(4096);
   #last = Ticket(0);
 
   constructor(asker: Asker) {
@@ -36,7 +37,7 @@ export class Requests {
 
   ask(method: string, request: unknown, waiter: Waiter): Ticket {
     this.#last = nextTicket(this.#last);
-    this.#waiting.set(this.#last, waiter);
+    this.#waiting.add(this.#last, waiter);
     this.#asker.request(this.#last, method, request);
     return this.#last;
   }
@@ -52,28 +53,23 @@ export class Requests {
   }
 
   answer(ticket: Ticket, response: unknown): void {
-    this.#take(ticket)?.answered(response);
+    this.#waiting.take(ticket)?.answered(response);
   }
 
   refuse(ticket: Ticket, code: number, message: string): void {
-    this.#take(ticket)?.refused(code, message);
+    this.#waiting.take(ticket)?.refused(code, message);
   }
 
   /** Nobody waits for `ticket` any more. */
   cancel(ticket: Ticket): void {
-    const waiter = this.#take(ticket);
+    const waiter = this.#waiting.take(ticket);
     if (waiter === undefined) return;
     waiter.cancelled?.();
     this.#asker.cancelled(ticket);
   }
 
   cancelAll(call: object): void {
-    for (const [ticket, waiter] of this.#waiting) if (waiter.call === call) this.cancel(ticket);
-  }
-
-  #take(ticket: Ticket): Waiter | undefined {
-    const waiter = this.#waiting.get(ticket);
-    this.#waiting.delete(ticket);
-    return waiter;
+    for (const [ticket] of this.#waiting.entries((waiter) => waiter.call === call))
+      this.cancel(Ticket(ticket));
   }
 }

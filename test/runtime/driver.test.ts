@@ -53,4 +53,63 @@ test("a stopped driver drops deferred inputs", async () => {
   assert.equal(log, []);
 });
 
+/** Its state says whether grouped inputs are held: "sync" sets that, and "synced" clears it. */
+function groupingDriver(steps: string[], maxMs: number): Driver<boolean, string> {
+  return createDriver<boolean, string, never>({
+    machine: {
+      step(state, _now, inputs) {
+        steps.push(inputs.join());
+        const isBusy = inputs.includes("sync") || (state && !inputs.includes("synced"));
+        return { state: isBusy, effects: [] };
+      },
+    },
+    state: false,
+    effects: [],
+    perform: () => undefined,
+    tick: "tick",
+    tickMs: 1000,
+    grouping: { holds: (isBusy, count) => isBusy && count < 3, maxMs },
+    failed: (error) => steps.push(`failed ${String(error)}`),
+  });
+}
+
+test("grouped inputs wait in order while the machine is busy, and others pass them", async () => {
+  const steps: string[] = [];
+  const driver = groupingDriver(steps, 60_000);
+  driver.pushGrouped("sync");
+  await turn();
+  driver.pushGrouped("a");
+  driver.push("read");
+  await turn();
+  driver.pushGrouped("b");
+  await turn();
+  assert.equal(steps, ["sync", "read"]);
+  driver.push("synced");
+  await turn();
+  assert.equal(steps, ["sync", "read", "synced", "a,b"]);
+});
+
+test("grouped inputs go when there are enough of them", async () => {
+  const steps: string[] = [];
+  const driver = groupingDriver(steps, 60_000);
+  driver.push("sync");
+  await turn();
+  for (const input of ["a", "b", "c", "d"]) driver.pushGrouped(input);
+  await turn();
+  assert.equal(steps, ["sync", "a,b,c"]);
+  driver.stop();
+});
+
+test("a machine that stays busy gets each group after the time limit", async () => {
+  const steps: string[] = [];
+  const driver = groupingDriver(steps, 1);
+  driver.push("sync");
+  await turn();
+  for (const input of ["a", "b"]) {
+    driver.pushGrouped(input);
+    while (steps.at(-1) !== input) await turn();
+  }
+  assert.equal(steps, ["sync", "a", "b"]);
+});
+
 test.run();

@@ -1,11 +1,16 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import { RawGetRequest, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { idKey } from "../../engine/base/big-endian.ts";
+import { Ticket } from "../../engine/base/ids.ts";
+import * as tree from "../../engine/base/tree.ts";
+import { RawGetRequest, RawPutRequest, RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
 import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import { suite } from "../harness.ts";
 import { bytes, contextOf } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
+import type { Node } from "./harness.ts";
 
 const test = suite("store/load");
 
@@ -26,6 +31,41 @@ test("a region is split between two keys that are read much, but not for one", (
   };
   assert.is(regionsAfterReading("a"), 1);
   assert.is(regionsAfterReading("a", "z", "a", "z"), 2);
+});
+
+test("each request of a step is counted once, whether it is answered in that step or later", () => {
+  const cluster = new RunningCluster(3, { storeHeartbeatMs: 60_000 });
+  const { node, replica } = cluster.leaderAt("a");
+  const context = contextOf(replica);
+  const put = (key: string, value: string): TikvCall => ({
+    method: "RawPut",
+    request: RawPutRequest.make({ context, key: Key(key), value: bytes(value) }),
+  });
+  const get = (key: string): TikvCall => ({
+    method: "RawGet",
+    request: RawGetRequest.make({ context, key: Key(key) }),
+  });
+  const scan: TikvCall = { method: "RawScan", request: RawScanRequest.make({ context, limit: 1 }) };
+  const flowOf = ({ state }: Node): readonly number[] => {
+    const flow = tree.get(state!.load.window.regions, idKey(replica.region.id))!;
+    return [flow.reads, flow.readKeys, flow.readBytes, flow.writes, flow.writtenBytes];
+  };
+  cluster.call(node, put("a", "12345"));
+  const calls = [get("a"), get("a"), scan, get("a"), put("b", "1"), put("c", "12"), get("x")];
+  // Tickets need not ascend.
+  for (const [i, call] of calls.entries())
+    node.inbox.push({ type: "request", ticket: Ticket(1000 + (i ^ 1)), call });
+  cluster.run(100);
+  assert.equal(flowOf(node), [5, 5, 3 * 5 + 6, 3, 6 + 2 + 3]);
+
+  const follower = cluster.nodes.find((other) => other !== node)!;
+  const request = RawGetRequest.make({
+    context: { ...contextOf(cluster.replicaAt(follower, "a")), replicaRead: true },
+    key: Key("a"),
+  });
+  cluster.call(follower, { method: "RawGet", request });
+  cluster.run(100);
+  assert.equal(flowOf(follower), [1, 1, 5, 0, 0]);
 });
 
 test("a stalled log write raises the slow score in the health feedback", () => {

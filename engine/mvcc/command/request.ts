@@ -9,7 +9,8 @@ import type { Refusal } from "../refusal.ts";
  * the greatest one stand for "none" and "the newest"; neither is anybody's.
  */
 export function checkTimestamps(fields: Readonly<Record<string, bigint>>): Refusal | undefined {
-  for (const [name, value] of Object.entries(fields)) {
+  for (const name of Object.keys(fields)) {
+    const value = fields[name];
     if (value === 0n || value === MAX_TIMESTAMP) {
       return { type: "invalid_request", detail: `${name} is ${value}` };
     }
@@ -21,7 +22,8 @@ export function checkTimestamps(fields: Readonly<Record<string, bigint>>): Refus
 export function checkOptionalTimestamps(
   fields: Readonly<Record<string, bigint>>,
 ): Refusal | undefined {
-  for (const [name, value] of Object.entries(fields)) {
+  for (const name of Object.keys(fields)) {
+    const value = fields[name];
     if (value === MAX_TIMESTAMP) return { type: "invalid_request", detail: `${name} is ${value}` };
   }
   return undefined;

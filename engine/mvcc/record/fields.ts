@@ -11,9 +11,9 @@
  */
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, EMPTY_KEY, type Key, keyFromRange, writeKey } from "../../base/bytes.ts";
-import { readU64, writeU64 } from "../../base/big-endian.ts";
+import { highWord, joinWords, lowWord, readU64, writeU64 } from "../../base/big-endian.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { readVarint, writeVarint } from "../../base/varint.ts";
+import { readVarint, varintSize, writeVarint } from "../../base/varint.ts";
 
 /** Most bytes that a varint of 64 bits takes. */
 export const MAX_VARINT64_BYTES = 10;
@@ -29,28 +29,35 @@ export const hasLongValue = ({
   readonly shortValue: Uint8Array | undefined;
 }): boolean => type === "put" && shortValue === undefined;
 
+/** V8 keeps an array of up to this size on its heap. A larger one takes twenty times as long. */
+const ON_HEAP_BYTES = 64;
+
 export class FieldWriter {
-  private readonly bytes: Uint8Array;
+  private readonly capacity: number;
+  private bytes: Uint8Array = new Uint8Array(ON_HEAP_BYTES);
   private at = 0;
 
   /** `capacity` is enough for everything that will be written. */
   constructor(capacity: number) {
-    this.bytes = new Uint8Array(capacity);
+    this.capacity = capacity;
   }
 
   /** The byte of an ASCII character. */
   tag(character: string): void {
+    this.reserve(1);
     this.bytes[this.at++] = character.charCodeAt(0);
   }
 
   /** A count or a duration: a safe integer that is not negative. */
   count(value: number): void {
+    this.reserve(varintSize(value));
     this.at = writeVarint(value, this.bytes, this.at);
   }
 
   varint(value: bigint): void {
-    let low = Number(value & 0xffff_ffffn);
-    let high = Number(value >> 32n);
+    this.reserve(MAX_VARINT64_BYTES);
+    let low = lowWord(value);
+    let high = highWord(value);
     while (high > 0 || low >= 0x80) {
       this.bytes[this.at++] = (low & 0x7f) | 0x80;
       low = ((low >>> 7) | ((high & 0x7f) << 25)) >>> 0;
@@ -60,16 +67,19 @@ export class FieldWriter {
   }
 
   u64(value: bigint): void {
+    this.reserve(8);
     this.at = writeU64(value, this.bytes, this.at);
   }
 
   key(key: Key): void {
     this.count(key.length * 2);
+    this.reserve(key.length);
     this.at = writeKey(key, this.bytes, this.at);
   }
 
   short(value: Uint8Array): void {
     assert(value.length <= SHORT_VALUE_BYTES, "a value within a record is short");
+    this.reserve(1 + value.length);
     this.bytes[this.at++] = value.length;
     this.bytes.set(value, this.at);
     this.at += value.length;
@@ -78,8 +88,15 @@ export class FieldWriter {
   /** What was written. */
   done(): Uint8Array {
     assert(this.at <= this.bytes.length, "a record has the capacity for its fields");
-    // V8 keeps up to 64 bytes on its heap. A longer copy would be a second native allocation.
-    return this.at <= 64 ? this.bytes.slice(0, this.at) : this.bytes.subarray(0, this.at);
+    const { bytes, at } = this;
+    return at <= ON_HEAP_BYTES ? bytes.slice(0, at) : bytes.subarray(0, at);
+  }
+
+  private reserve(count: number): void {
+    const { bytes, capacity } = this;
+    if (this.at + count <= bytes.length || capacity <= bytes.length) return;
+    this.bytes = new Uint8Array(capacity);
+    this.bytes.set(bytes);
   }
 }
 
@@ -131,7 +148,7 @@ export class FieldReader {
       } else high |= bits << (shift - 32);
       if (byte >= 0x80) continue;
       if ((shift === 63 && byte > 1) || (byte === 0 && shift > 0)) break;
-      return (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
+      return joinWords(high >>> 0, low >>> 0);
     }
     this.at -= 1;
     this.fail();

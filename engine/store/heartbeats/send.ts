@@ -32,7 +32,7 @@ import { withoutGaps } from "../../region/feed-gaps.ts";
 export function report(turn: HeartbeatsTurn): void {
   const { settings: config } = turn;
   const now = turn.now.monotonicMs;
-  if (takeDueHeartbeat(turn)) reportStore(turn, turn.replicas.all());
+  if (takeDueHeartbeat(turn)) reportStore(turn);
   const changed = changedRegions(turn.events);
   for (const replica of turn.replicas.active()) {
     if (isLeader(replica.raft)) {
@@ -75,7 +75,8 @@ function heartbeatIntervalMs({ region }: Replica, usualMs: number): number {
   return isGrowing ? usualMs / 10 : usualMs;
 }
 
-function reportStore(turn: HeartbeatsTurn, replicas: readonly Replica[]): void {
+function reportStore(turn: HeartbeatsTurn): void {
+  const replicas = turn.replicas.unsettled();
   const capacity = turn.settings.capacityBytes;
   const freeShare = Math.floor(turn.disk.freeBytes / (turn.settings.storesOnDisk ?? 1));
   const seconds = Math.floor(turn.now.wallMs / 1000);
@@ -88,7 +89,7 @@ function reportStore(turn: HeartbeatsTurn, replicas: readonly Replica[]): void {
       method: "StoreHeartbeat",
       request: StoreHeartbeatRequest.make({
         header: header(turn),
-        evidence: evidenceOf(turn, replicas),
+        evidence: evidenceOf(turn),
         problems: checkStalls(turn, replicas),
         stats: StoreStats.make({
           storeId: turn.store,
@@ -96,7 +97,7 @@ function reportStore(turn: HeartbeatsTurn, replicas: readonly Replica[]): void {
           isStopping: turn.pd.stoppingSince !== undefined,
           capacity,
           available: isReportedFull ? 0 : Math.min(capacity, freeShare),
-          regionCount: replicas.length,
+          regionCount: turn.replicas.count(),
           sendingSnapCount: replicas.reduce((sum, { outgoing }) => sum + outgoing.length, 0),
           damagedRegionsId: replicas.filter(({ damaged }) => damaged !== undefined).map(regionId),
           receivingSnapCount: replicas.filter(({ incoming }) => incoming !== undefined).length,

@@ -1,36 +1,88 @@
-/** Records the size of each read and write of a step. */
+/** Records the flow of a step's reads and writes. */
 import type { Key } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
-import type { StoreInput } from "../types.ts";
+import type { StoreEffect, StoreInput } from "../types.ts";
 import type { FlowEvent } from "./state.ts";
 import type { LoadTurn } from "./turn.ts";
+import type { Mutable } from "../context.ts";
 
-type Events = FlowEvent | undefined;
+type Reply = Extract<StoreEffect, { readonly type: "reply" }>;
 
 export function recordFlow(turn: LoadTurn, inputs: readonly StoreInput[]): void {
   if (!allows(turn.level, "scheduling") || !turn.disk.opened) return;
-  let { events } = turn.load;
+  const { window, health } = turn.load;
+  const flow = new StepFlow(turn);
   // With API version 2, raw keys are stored encoded like transactional ones.
   const rawRead = turn.config.raw.apiV2 === true ? "read" : "raw_read";
-  for (const input of inputs)
-    if (input.type === "request") events = withRequest(events, input.ticket, input.call, rawRead);
-  for (const effect of turn.effects)
-    if (effect.type === "reply") events = withReply(events, effect.ticket, effect.reply);
-  if (events !== turn.load.events)
-    turn.load = { events, window: turn.load.window, health: turn.load.health };
+  const replies = turn.effects.filter((effect) => effect.type === "reply");
+  const unpaired: Reply[] = [];
+  let at = 0;
+  for (const input of inputs) {
+    if (input.type !== "request") continue;
+    const { ticket, call } = input;
+    if (call.method === "RawGet" || call.method === "KvGet") {
+      // Most gets are answered in their own step, in order.
+      while (at < replies.length && replies[at]!.ticket < ticket) unpaired.push(replies[at++]!);
+      const region = call.request.context?.regionId ?? 0;
+      const reply = replies[at]?.ticket === ticket ? replies[at]!.reply : undefined;
+      if (reply?.method === call.method) {
+        const type = call.method === "RawGet" ? rawRead : "read";
+        flow.add(type, undefined, region, call.request.key, 1, reply.response.value.length);
+        at += 1;
+        continue;
+      }
+    }
+    addRequest(flow, ticket, call, rawRead);
+  }
+  for (const { ticket, reply } of unpaired) addReply(flow, ticket, reply);
+  for (; at < replies.length; at++) addReply(flow, replies[at]!.ticket, replies[at]!.reply);
+  if (flow.newest !== undefined) turn.load = { events: flow.newest, window, health };
 }
 
-function withRequest(
-  previous: Events,
+class StepFlow {
+  /** The latest event of this step, which no state holds yet. */
+  newest: (Mutable<FlowEvent> & { readonly firstKeys: Key[] | undefined }) | undefined;
+  private readonly turn: LoadTurn;
+
+  constructor(turn: LoadTurn) {
+    this.turn = turn;
+  }
+
+  add(
+    type: FlowEvent["type"],
+    ticket: Ticket | undefined,
+    region: number,
+    key: Key | undefined,
+    keys: number,
+    bytes: number,
+  ): void {
+    const { load, config } = this.turn;
+    let event = this.newest;
+    if (event?.type !== type || event.region !== region || (ticket ?? event.ticket) !== undefined) {
+      const isSampled = key !== undefined && load.window.candidates.has(region);
+      const firstKeys = isSampled ? [] : undefined;
+      const previous = event ?? load.events;
+      event = { type, ticket, region, requests: 0, firstKeys, keys: 0, bytes: 0, previous };
+      this.newest = event;
+    }
+    if (type !== "result") event.requests += 1;
+    event.keys += keys;
+    event.bytes += bytes;
+    if (key !== undefined && key.length <= config.maxKeyBytes) event.firstKeys?.push(key);
+  }
+}
+
+function addRequest(
+  flow: StepFlow,
   ticket: Ticket,
   { method, request }: TikvCall,
   rawRead: FlowEvent["type"],
-): Events {
-  const event = (type: FlowEvent["type"], key: Key | undefined, keys = 0, bytes = 0): Events => {
+): void {
+  const event = (type: FlowEvent["type"], key: Key | undefined, keys = 0, bytes = 0): void => {
     const region = "context" in request ? (request.context?.regionId ?? 0) : 0;
-    return { type, ticket, region, key, keys, bytes, previous };
+    flow.add(type, type === "write" ? undefined : ticket, region, key, keys, bytes);
   };
   switch (method) {
     case "RawGet":
@@ -70,20 +122,13 @@ function withRequest(
         request.keys.reduce((sum, key) => sum + key.length, 0),
       );
     default:
-      return previous;
+      return;
   }
 }
 
-function withReply(previous: Events, ticket: Ticket, { method, response }: TikvReply): Events {
-  const result = (keys: number, bytes: number): Events => ({
-    type: "result",
-    ticket,
-    region: 0,
-    key: undefined,
-    keys,
-    bytes,
-    previous,
-  });
+function addReply(flow: StepFlow, ticket: Ticket, { method, response }: TikvReply): void {
+  const result = (keys: number, bytes: number): void =>
+    flow.add("result", ticket, 0, undefined, keys, bytes);
   switch (method) {
     case "RawGet":
     case "KvGet":
@@ -100,7 +145,7 @@ function withReply(previous: Events, ticket: Ticket, { method, response }: TikvR
       return result(scanned?.processedVersions ?? 0, scanned?.processedVersionsSize ?? 0);
     }
     default:
-      return previous;
+      return;
   }
 }
 

@@ -20,8 +20,8 @@ export function sumFlow(turn: LoadTurn): void {
   const openReads = new Map(window.openReads.size > MAX_OPEN_READS ? [] : window.openReads);
   const changed = new Map<number, Counters>();
   for (const event of events.reverse()) {
-    const { type, ticket, keys, bytes } = event;
-    const region = type === "result" ? (openReads.get(ticket) ?? 0) : event.region;
+    const { type, ticket, requests, keys, bytes } = event;
+    const region = type === "result" ? (openReads.get(ticket!) ?? 0) : event.region;
     let counters = changed.get(region);
     if (counters === undefined) {
       if (!Number.isSafeInteger(region) || turn.replicas.get(region as RegionId) === undefined)
@@ -39,21 +39,20 @@ export function sumFlow(turn: LoadTurn): void {
       changed.set(region, counters);
     }
     if (type === "write") {
-      counters.writes += 1;
+      counters.writes += requests;
       counters.writtenKeys += keys;
       counters.writtenBytes += bytes;
-    } else if (type === "result") {
-      openReads.delete(ticket);
+    } else {
+      if (type === "result") openReads.delete(ticket!);
+      else if (ticket !== undefined) openReads.set(ticket, region);
+      counters.reads += requests;
       counters.readKeys += keys;
       counters.readBytes += bytes;
-    } else {
-      openReads.set(ticket, region);
-      counters.reads += 1;
     }
   }
   const regions = tree.edit(window.regions);
   for (const [region, counters] of changed) regions.set(idKey(region), counters);
-  const candidates = withSamples(turn, window.candidates, events);
+  const candidates = withSamples(window.candidates, events);
   turn.load = {
     events: undefined,
     window: { sinceMs: window.sinceMs, regions: regions.done(), openReads, candidates },

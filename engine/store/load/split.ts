@@ -21,23 +21,22 @@ const MIN_SAMPLES = 20;
 const MAX_SAMPLES = 256;
 
 export function withSamples(
-  turn: LoadTurn,
   candidates: Candidates,
   events: readonly FlowEvent[],
 ): Candidates {
   if (candidates.size === 0) return candidates;
   const next = new Map<number, SplitCandidate>();
   for (const [region, { sinceMs, samples }] of candidates) {
-    const reads = events.filter(
-      (event) =>
-        event.region === region &&
-        event.key !== undefined &&
-        event.key.length <= turn.config.maxKeyBytes,
-    );
-    const stride = Math.ceil(reads.length / SAMPLES_PER_TICK);
-    const added = reads
-      .filter((_, i) => i % stride === 0)
-      .map(({ type, key }) => (type === "read" ? encodeMemcomparable(key!) : key!));
+    const reads = events.filter((event) => event.region === region && event.firstKeys !== undefined);
+    const count = reads.reduce((sum, { firstKeys }) => sum + firstKeys!.length, 0);
+    const stride = Math.ceil(count / SAMPLES_PER_TICK);
+    const added: Key[] = [];
+    let at = 0;
+    for (const { type, firstKeys = [] } of reads) {
+      for (; at < firstKeys.length; at += stride)
+        added.push(type === "read" ? encodeMemcomparable(firstKeys[at]!) : firstKeys[at]!);
+      at -= firstKeys.length;
+    }
     next.set(region, { sinceMs, samples: [...samples, ...added].slice(-MAX_SAMPLES) });
   }
   return next;

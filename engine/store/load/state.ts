@@ -5,19 +5,22 @@ import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 
 export interface Load {
-  /** Since the last tick, newest first. A list, so that a request costs one allocation. */
+  /** Since the last tick, newest first. */
   readonly events: FlowEvent | undefined;
   readonly window: FlowWindow;
   readonly health: Health;
 }
 
 export interface FlowEvent {
-  /** `result` is the reply to a read, and has no region. */
+  /** `result` is the reply to an open read, and has no region. */
   readonly type: "raw_read" | "read" | "write" | "result";
-  readonly ticket: Ticket;
+  /** Of a read whose reply is not in this event, and of that reply. */
+  readonly ticket: Ticket | undefined;
   readonly region: number;
-  /** The first key of a read. */
-  readonly key: Key | undefined;
+  /** Consecutive writes or answered gets of one region and step share an event. */
+  readonly requests: number;
+  /** The first key of each read, if the region is a candidate for a split. */
+  readonly firstKeys: readonly Key[] | undefined;
   readonly keys: number;
   readonly bytes: number;
   readonly previous: FlowEvent | undefined;

@@ -4,8 +4,7 @@ import type { LocksTurn } from "./turn.ts";
 import { Ticket } from "../../base/ids.ts";
 import type { Key } from "../../base/bytes.ts";
 import { assert } from "../../base/assert.ts";
-import * as tree from "../../base/tree.ts";
-import { idKey } from "../../base/big-endian.ts";
+import * as idMap from "../../base/id-map.ts";
 
 /** False if the write has to wait. A later `releaseLatches` then returns its ticket. */
 export function acquireLatches(
@@ -13,14 +12,14 @@ export function acquireLatches(
   ticket: Ticket,
   keys: readonly Key[],
 ): boolean {
-  assert(!tree.has(locks.latches.holders, idKey(ticket)), "a write holds one set of latches");
+  assert(!idMap.has(locks.latches.holders, ticket), "a write holds one set of latches");
   const { latches, granted } = acquire(locks.latches, ticket, keys);
   locks.latches = latches;
   return granted;
 }
 
 export const hasLatches = ({ locks }: LocksTurn, ticket: Ticket): boolean =>
-  tree.has(locks.latches.holders, idKey(ticket));
+  idMap.has(locks.latches.holders, ticket);
 
 /** Returns the waiting writes that now hold all their latches. */
 export function releaseLatches({ locks }: LocksTurn, ticket: Ticket): readonly Ticket[] {

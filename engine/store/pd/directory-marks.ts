@@ -7,7 +7,6 @@ import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { ZERO_TIMESTAMP, maxTimestamp } from "../../base/timestamp.ts";
 import type { CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
-import type { Replica } from "../../region/replica.ts";
 import { logRecords } from "../disk/io.ts";
 import { NO_MARKS } from "./state.ts";
 import { WATERMARK, tombstoneWatermark, writeTombstone } from "../disk/tombstone-records.ts";
@@ -49,18 +48,13 @@ export function onMarkDurable({ pd }: PdTurn, ticket: Ticket): void {
     pd.marks = { ...pd.marks, durable: writing.windowEnd, writing: undefined };
 }
 
-export function evidenceOf(turn: PdTurn, replicas: readonly Replica[]): StoreEvidence | undefined {
+export function evidenceOf(turn: PdTurn): StoreEvidence | undefined {
   if (!allows(turn.level, "directory_marks")) return undefined;
   const { last, durable, isReceived } = turn.pd.marks;
-  let maxId: number = turn.store;
-  for (const { region, peer } of replicas) {
-    maxId = Math.max(maxId, region.id, peer.id);
-    for (const { id } of region.peers) maxId = Math.max(maxId, id);
-  }
   return {
     mark: last,
     directoryMark: durable,
-    maxId,
+    maxId: Math.max(turn.store, turn.replicas.maxId()),
     synced: isReceived && turn.safePoint !== undefined,
     txnSafePoint: [...turn.keyspaceSafePoints.values()].reduce(
       (a, b) => maxTimestamp(a, b),

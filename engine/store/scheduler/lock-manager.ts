@@ -4,12 +4,11 @@
  */
 import { assert } from "../../base/assert.ts";
 import { encodeKey } from "../../mvcc/keys.ts";
-import { idKey } from "../../base/big-endian.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import { EMPTY_BYTES, type Key, keyToBytes } from "../../base/bytes.ts";
 import { fingerprint64 } from "../../base/farmhash.ts";
 import { Timestamp } from "../../base/timestamp.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
 import type { Evaluation, ReleasedLock } from "../../mvcc/evaluation.ts";
 import { WaitForEntry } from "../../protocol/gen/deadlock.ts";
@@ -273,5 +272,5 @@ const hashOf = ({ key }: Wait): bigint => fingerprint64(keyToBytes(key));
 /** Answers a call that holds no latches. */
 function finish(turn: SchedulerTurn, { ticket }: Running, answer: TikvReply): void {
   reply(turn, ticket, answer);
-  turn.scheduler.running = tree.remove(turn.scheduler.running, idKey(ticket));
+  turn.scheduler.running = idMap.remove(turn.scheduler.running, ticket);
 }

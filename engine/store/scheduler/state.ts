@@ -1,6 +1,6 @@
 /** The state of the transaction scheduler. */
-import { idKey } from "../../base/big-endian.ts";
 import type { RegionId, StoreId, Ticket, Term } from "../../base/ids.ts";
+import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { MvccWrite, Part } from "../../mvcc/calls.ts";
@@ -14,20 +14,20 @@ import type { DestroyRangeCall } from "../../region/destroy-range-messages.ts";
 import type { PendingPart } from "../../region/replica.ts";
 
 export interface Scheduler {
-  /** Writes that are not answered yet, by `idKey` of the ticket. */
-  readonly running: Tree<Running>;
+  /** Writes that are not answered yet, by ticket. */
+  readonly running: idMap.IdMap<Running>;
   readonly waitQueues: WaitQueues;
   readonly destroying: Destroying;
 }
 
 export const emptyScheduler = (): Scheduler => ({
-  running: tree.empty(),
+  running: idMap.empty(),
   waitQueues: noWaiters(),
   destroying: tree.empty(),
 });
 
 export const runningOf = ({ running }: Scheduler, ticket: Ticket): Running | undefined =>
-  tree.get(running, idKey(ticket));
+  idMap.get(running, ticket);
 
 /** A transactional write in progress. */
 export interface Running {
@@ -57,6 +57,26 @@ export interface Running {
     | { readonly term: Term; readonly applied: number; readonly runs: TombstoneRuns | undefined }
     | undefined;
 }
+
+type Progress = "part" | "response" | "memoryLocks" | "released" | "operations" | "skipped";
+
+/** One literal for the changes that every write goes through: a spread costs ten times more. */
+export const withProgress = (running: Running, progress: Pick<Running, Progress>): Running => ({
+  ticket: running.ticket,
+  region: running.region,
+  call: running.call,
+  part: progress.part,
+  response: progress.response,
+  memoryLocks: progress.memoryLocks,
+  released: progress.released,
+  operations: progress.operations,
+  gate: running.gate,
+  answered: running.answered,
+  waitsUntil: running.waitsUntil,
+  deadlineAt: running.deadlineAt,
+  from: running.from,
+  skipped: progress.skipped,
+});
 
 /** The calls under way, by `idKey` of their ticket. */
 export type Destroying = Tree<Destruction>;

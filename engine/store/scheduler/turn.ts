@@ -6,8 +6,7 @@ import type { Scheduler, Batch, Running } from "./state.ts";
 import { RegionId } from "../../base/ids.ts";
 import type { RawProposal } from "../../region/propose.ts";
 import type { Wait } from "../../concurrency/deadlock.ts";
-import * as tree from "../../base/tree.ts";
-import { idKey } from "../../base/big-endian.ts";
+import * as idMap from "../../base/id-map.ts";
 
 export interface SchedulerTurn extends Uses<ReadsTurn & FlowTurn> {
   readonly scheduler: Mutable<Scheduler>;
@@ -25,5 +24,5 @@ export interface Staged {
 }
 
 export function setRunning({ scheduler }: SchedulerTurn, running: Running): void {
-  scheduler.running = tree.set(scheduler.running, idKey(running.ticket), running);
+  scheduler.running = idMap.set(scheduler.running, running.ticket, running);
 }

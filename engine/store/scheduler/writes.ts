@@ -3,10 +3,9 @@
  * after apply (docs/design/010-transactions.md).
  */
 import { assert, unreachable } from "../../base/assert.ts";
-import { idKey } from "../../base/big-endian.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
-import * as tree from "../../base/tree.ts";
+import * as idMap from "../../base/id-map.ts";
 import {
   evaluateWrite,
   footprintOf,
@@ -51,7 +50,7 @@ import { isInside, refuseInvalid } from "../admission/keys.ts";
 import { takeInMemory, dropReplacedLocks } from "../locks/memory.ts";
 import { checkTimestamp } from "../timestamps/oracle.ts";
 import { setRunning, type SchedulerTurn } from "./turn.ts";
-import { type Running, runningOf } from "./state.ts";
+import { type Running, runningOf, withProgress } from "./state.ts";
 import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
 import { findPart, readForWrite } from "./budget.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
@@ -100,7 +99,7 @@ export function onMvccWrite(
   assert(runningOf(turn.scheduler, ticket) === undefined, "a ticket names one write");
   setRunning(turn, running);
   if (running.part === undefined) confirm(turn, running);
-  else latch(turn, running, running.part);
+  else if (acquireLatches(turn, ticket, running.part.keys)) confirm(turn, running);
 }
 
 /** Acquires the latches of `part`. The command continues when it holds them all. */
@@ -272,8 +271,9 @@ function replicate(
     return;
   }
   showLocks(turn, memoryLocks);
-  setRunning(turn, { ...running, response, memoryLocks, released, operations });
-  const { ticket, call } = running;
+  const { ticket, call, part, skipped } = running;
+  const progress = { part, response, memoryLocks, released, operations, skipped };
+  setRunning(turn, withProgress(running, progress));
   addToBatch(turn, replica, operations, { ticket, method: call.method, commands: 0 });
 }
 
@@ -351,14 +351,14 @@ function endWith(turn: SchedulerTurn, running: Running, error: RegionError): voi
 /** Answers the command and releases its latches. */
 function end(turn: SchedulerTurn, running: Running, answer: TikvReply): void {
   if (!running.answered) reply(turn, running.ticket, answer);
-  turn.scheduler.running = tree.remove(turn.scheduler.running, idKey(running.ticket));
+  turn.scheduler.running = idMap.remove(turn.scheduler.running, running.ticket);
   free(turn, running);
 }
 
 /** Completes the commands that have an apply result, and fails the others with `error`. */
 export function abandonWrites(turn: SchedulerTurn, error: RegionError): void {
   for (const result of turn.applyResults.splice(0)) onApplyResult(turn, result);
-  for (const [, running] of tree.entries(turn.scheduler.running)) endWith(turn, running, error);
+  for (const running of idMap.values(turn.scheduler.running)) endWith(turn, running, error);
   expireDestructions(turn, Number.POSITIVE_INFINITY);
 }
 

@@ -17,7 +17,8 @@ export function truncateFlushedLogs(
 ): void {
   for (const replica of replicas) {
     const { flushed } = replica;
-    if (flushed > 0) truncateLog(turn, replica, truncationIndex(turn, replica, flushed));
+    if (flushed === 0 || flushed === replica.raft.log.base) continue;
+    truncateLog(turn, replica, truncationIndex(turn, replica, flushed));
   }
 }
 

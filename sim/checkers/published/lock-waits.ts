@@ -1,8 +1,8 @@
 /**
  * Lock waits last as long as requested, reach the deadlock detector, and end if they form a cycle.
  */
+import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { TikvReply } from "../../../engine/protocol/services.ts";
@@ -75,13 +75,13 @@ function waitersProblem(step: StoreStep): Problem {
   for (const { ticket, startTs, until } of current.filter((waiter) => !old.includes(waiter))) {
     if (knowsDetector && !isHandled(step, startTs))
       return `does not report the wait of transaction ${startTs}`;
-    const call = tree.get(after.scheduler.running, idKey(ticket))?.call;
+    const call = idMap.get(after.scheduler.running, ticket)?.call;
     if (call?.method !== "KvPessimisticLock") return "lets a request wait that takes no lock";
     const allowedMs = Math.min(
       Number(call.request.waitTimeout) || Infinity,
       after.config.pessimistic.waitMs,
     );
-    const isFirstWait = tree.get(before.scheduler.running, idKey(ticket))?.waitsUntil === undefined;
+    const isFirstWait = idMap.get(before.scheduler.running, ticket)?.waitsUntil === undefined;
     if (isFirstWait && until !== nowMs + allowedMs)
       return `lets a request wait for ${until - nowMs} ms instead of ${allowedMs}`;
   }
@@ -116,7 +116,7 @@ export function checkLockReply(
 ): void {
   if (method !== "KvPessimisticLock") {
     const { running } = step.after.scheduler;
-    if (running.size === 0 || !tree.has(running, idKey(ticket))) return;
+    if (running.size === 0 || !idMap.has(running, ticket)) return;
     return verify(step, "latches", `answers ${method} before its write is applied`);
   }
   const chain = response.errors[0]?.deadlock?.waitChain;

@@ -2,6 +2,7 @@
  * In-memory pessimistic locks last as long as their leader, follow a split, and are replicated
  * before a transfer. Clients tolerate a lost lock, so no history would show a fault here.
  */
+import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
@@ -47,8 +48,8 @@ function lockedKeys({ locks }: StoreState, { region, raft }: Replica): readonly 
 function lossProblem({ before, after }: StoreStep, old: Replica, replica: Replica): Problem {
   if (before.scheduler.destroying.size > 0) return undefined;
   const isWritten = (key: Key): boolean =>
-    [...tree.entries(before.scheduler.running)].some(
-      ([, { operations }]) =>
+    idMap.values(before.scheduler.running).some(
+      ({ operations }) =>
         replica.applied > old.applied &&
         operations.some((one) => one.type === "delete_range" || one.key === key),
     );

@@ -6,7 +6,7 @@
  */
 import { inRange, type Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
-import * as tree from "../../../engine/base/tree.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
 import type { MemoryLock } from "../../../engine/mvcc/evaluation.ts";
 import { decodeKey } from "../../../engine/mvcc/keys.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
@@ -48,9 +48,9 @@ export function checkPendingCommits(
   const isLatest = ts === MAX_TIMESTAMP;
   if (isLatest ? leader !== step.after || !hasArrivedIn(step, call) : ts > request.issuedTs) return;
   const { id } = replica.region;
-  for (const [ticket, { region, memoryLocks }] of tree.entries(leader.scheduler.running)) {
+  for (const { ticket, region, memoryLocks } of idMap.values(leader.scheduler.running)) {
     if (region !== id || memoryLocks.length === 0) continue;
-    if (isLatest && tree.get(step.before.scheduler.running, ticket)?.memoryLocks !== memoryLocks)
+    if (isLatest && idMap.get(step.before.scheduler.running, ticket)?.memoryLocks !== memoryLocks)
       continue;
     const passed = memoryLocks.find((lock) => blocks(lock, call, step.after))?.lock;
     const problem =

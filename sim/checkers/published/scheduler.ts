@@ -1,6 +1,6 @@
 /** The bounds that the transaction scheduler maintains: `max_ts`, `min_commit_ts` and latches. */
+import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
 import { keyOfVersion } from "../../../engine/mvcc/keys.ts";
 import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
@@ -16,11 +16,10 @@ export function checkScheduler(step: StoreStep): void {
   if (step.after.timestamps.concurrency.maxTs < step.before.timestamps.concurrency.maxTs)
     verify(step, "max_ts", "lowers max_ts");
   if (before.running === after.running) return;
-  for (const cursor = tree.first(after.running); cursor.valid; cursor.next()) {
-    const write = cursor.value;
+  for (const write of idMap.values(after.running)) {
     if (
       write.operations.length === 0 ||
-      tree.get(before.running, cursor.key)?.operations === write.operations
+      idMap.get(before.running, write.ticket)?.operations === write.operations
     )
       continue;
     verify(step, "latches", latchProblem(step, write), write.region);
@@ -100,7 +99,7 @@ function checkWakeUps(step: StoreStep): void {
   for (const effect of step.effects) {
     if (effect.type !== "reply") continue;
     const { response, method } = effect.reply;
-    const write = tree.get(before.running, idKey(effect.ticket));
+    const write = idMap.get(before.running, effect.ticket);
     if (write === undefined || ("regionError" in response && response.regionError !== undefined))
       continue;
     for (const operation of write.operations) {

@@ -1,6 +1,8 @@
 /**
  * A store's counters equal what they count, and each latch, waiter and index entry has an owner.
  */
+import * as idMap from "../../../engine/base/id-map.ts";
+import { isUnsettled } from "../../../engine/region/registry.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
@@ -22,8 +24,13 @@ export function checkAccounting(step: StoreStep): void {
 function registryProblem({ replicas }: StoreState): Problem {
   const { byId, byStart, activity } = replicas;
   let [logBytes, initialized, leaderless, sending] = [0, 0, 0, 0];
-  for (const [key, { raft, region, generation, outgoing }] of tree.entries(byId)) {
+  let pendingWrites = 0;
+  for (const [key, replica] of tree.entries(byId)) {
+    const { raft, region, generation, outgoing, pending } = replica;
+    if (isUnsettled(replica) !== idMap.has(replicas.unsettled, region.id))
+      return `indexes region ${region.id} wrongly as settled or unsettled`;
     logBytes += raft.log.bytes;
+    for (const { parts } of pending) pendingWrites += parts.length;
     if (isInitialized(region)) initialized += 1;
     const isLeaderless = tree.get(activity.queued, key)?.reason === "election";
     if (isLeaderless) leaderless += 1;
@@ -41,6 +48,8 @@ function registryProblem({ replicas }: StoreState): Problem {
   }
   if (logBytes !== replicas.logBytes)
     return `counts ${replicas.logBytes} bytes of Raft log and has ${logBytes}`;
+  if (pendingWrites !== replicas.pendingWrites)
+    return `counts ${replicas.pendingWrites} pending writes and has ${pendingWrites}`;
   if (sending !== replicas.sendingCount)
     return `counts ${replicas.sendingCount} outgoing snapshots and has ${sending}`;
   if (activity.awake.size + activity.hibernating.size + leaderless !== byId.size)
@@ -63,21 +72,21 @@ function ownerProblem({
   locks: { latches },
   timestamps: { concurrency },
 }: StoreState): Problem {
-  for (const [key, { ticket }] of tree.entries(latches.holders)) {
-    if (!tree.has(running, key)) return `keeps the latches of finished command ${ticket}`;
+  for (const { ticket } of idMap.values(latches.holders)) {
+    if (!idMap.has(running, ticket)) return `keeps the latches of finished command ${ticket}`;
   }
   for (const [, queue] of tree.entries(latches.queues)) {
-    if (queue.length === 0 || queue.some((ticket) => !tree.has(latches.holders, idKey(ticket))))
+    if (queue.length === 0 || queue.some((ticket) => !idMap.has(latches.holders, ticket)))
       return "keeps a latch queue without an owner";
   }
   for (const [, queue] of tree.entries(waitQueues)) {
-    if (queue.length === 0 || queue.some(({ ticket }) => !tree.has(running, idKey(ticket))))
+    if (queue.length === 0 || queue.some(({ ticket }) => !idMap.has(running, ticket)))
       return "keeps a lock wait queue without an owner";
     if (queue.some(({ startTs }, at) => startTs < (queue[at - 1]?.startTs ?? 0n)))
       return "does not queue lock waiters oldest first";
   }
   let owned = 0;
-  for (const [, { memoryLocks }] of tree.entries(running)) owned += memoryLocks.length;
+  for (const { memoryLocks } of idMap.values(running)) owned += memoryLocks.length;
   if (owned !== concurrency.locks.size)
     return `has ${concurrency.locks.size} async-commit locks in memory; its commands own ${owned}`;
   return undefined;

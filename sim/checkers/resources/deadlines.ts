@@ -2,8 +2,8 @@
  * Every timeout fires, also during faults. An audit after a tick lists what is past its deadline,
  * by the server's own clock. Nothing may be on two consecutive lists.
  */
+import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import { idKey } from "../../../engine/base/big-endian.ts";
 import { itemsOf, queueOf } from "../../../engine/base/queue.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
@@ -150,7 +150,7 @@ function* overdueInScheduler({ after, nowMs }: StoreStep): Overdue {
     for (const { ticket, until, retryAt } of queue) {
       const dueMs = Math.min(until, retryAt);
       if (nowMs > dueMs) yield `a lock waiter due at ${dueMs}`;
-      const raft = replicaIn(after, tree.get(running, idKey(ticket))?.region ?? 0)?.raft;
+      const raft = replicaIn(after, idMap.get(running, ticket)?.region ?? 0)?.raft;
       if (raft !== undefined && raft.role !== "leader") yield `lock waiter ${ticket} on a follower`;
     }
   }

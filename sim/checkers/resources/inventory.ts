@@ -1,4 +1,5 @@
 /** Lists what a server holds for work in progress. An item keeps its name as long as it exists. */
+import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { catalogFile } from "../../../engine/placement/snapshot/file.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
@@ -32,9 +33,9 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
     state;
   for (const [ticket, { call }] of processRecord(world, machine).requests)
     yield `unanswered request ${ticket} (${call.method})`;
-  for (const [, { ticket, call }] of tree.entries(scheduler.running))
+  for (const { ticket, call } of idMap.values(scheduler.running))
     yield `command ${ticket} (${call.method})`;
-  for (const [, { ticket }] of tree.entries(locks.latches.holders))
+  for (const { ticket } of idMap.values(locks.latches.holders))
     yield `the latches of command ${ticket}`;
   for (const [, { lock }] of tree.entries(timestamps.concurrency.locks))
     yield `an async-commit lock of ${lock.startTs}`;

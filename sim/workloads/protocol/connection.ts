@@ -14,7 +14,7 @@ import type { Call, Client, Machine, Outcome, StoreMachine, World } from "../../
 import type { Scenario } from "../../scenario.ts";
 import { beginCall } from "../../transport.ts";
 import { answerOf, endpointsOf, storeAt } from "../async-client.ts";
-import * as tree from "../../../engine/base/tree.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
 
 const CALL_US = 1_500_000;
 
@@ -137,7 +137,7 @@ export class Connection {
 
 const isRunning = ({ state }: StoreMachine, call: TikvCall): boolean =>
   state !== undefined &&
-  [...tree.entries(state.scheduler.running)].some(([, running]) => running.call === call);
+  idMap.values(state.scheduler.running).some((running) => running.call === call);
 
 /**
  * True if the request may still take effect. PD gives UNAVAILABLE also for what it has proposed.
