@@ -32,7 +32,12 @@ export const declare: Declare = (program) =>
       whole(10, 2000),
       1000,
     )
-    .option("--regions <count>", "regions of the hibernation and restart parts", whole(100, 100_000), 10_000)
+    .option(
+      "--regions <count>",
+      "regions of the hibernation and restart parts",
+      whole(100, 100_000),
+      10_000,
+    )
     .action(async (options: Options) => {
       for (const part of options.parts) await PARTS[part]?.(options);
     });

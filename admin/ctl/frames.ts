@@ -2,7 +2,13 @@
  * Goes through a file of frames (a log segment, a manifest) as far as it can be read,
  * and further: behind damage it goes on at the next frame that proves itself.
  */
-import { HEADER_BYTES, dataEnd, decodeHeader, findFrame, readFrame } from "../../engine/storage/frame.ts";
+import {
+  HEADER_BYTES,
+  dataEnd,
+  decodeHeader,
+  findFrame,
+  readFrame,
+} from "../../engine/storage/frame.ts";
 import type { FileHeader } from "../../engine/storage/frame.ts";
 
 export type FramePart =

@@ -39,7 +39,8 @@ async function ask(client: GrpcClient, key: Key): Promise<RegionView | undefined
   const { region, leader, pendingPeers, downPeers } = found.response;
   const behind = new Set([...pendingPeers, ...downPeers.map(({ peer }) => peer)].map((p) => p?.id));
   const voters = region.peers.filter(({ id, role }) => role === VOTER && !behind.has(id)).length;
-  if (leader === undefined || leader.storeId === 0) return { id: region.id, voters, leader: undefined };
+  if (leader === undefined || leader.storeId === 0)
+    return { id: region.id, voters, leader: undefined };
   const request = GetStore.request.make({ header, storeId: leader.storeId });
   const store = await client.unary(GetStore, request, options);
   return { id: region.id, voters, leader: store.ok ? store.response.store?.address : undefined };

@@ -87,7 +87,12 @@ export const DEFAULT_CONFIG: Omit<PlacementConfig, "members" | "id" | "seed" | "
     maxInflightBytes: 16 << 20,
     maxUncommittedBytes: 16 << 20,
   },
-  storage: { segmentBytes: 8 << 20, preallocateBytes: 64 << 10, sliceBytes: 1 << 20, lsm: DEFAULT_LSM },
+  storage: {
+    segmentBytes: 8 << 20,
+    preallocateBytes: 64 << 10,
+    sliceBytes: 1 << 20,
+    lsm: DEFAULT_LSM,
+  },
   maxReplicas: 3,
   locationLabels: [],
   windowMs: 3_000,

@@ -9,7 +9,7 @@ import type { RegionId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import { NEVER_MS } from "../raft/progress.ts";
-import { firstIndex, leader } from "../raft/query.ts";
+import { firstIndex, isLeader, leader } from "../raft/query.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
@@ -22,7 +22,7 @@ export interface Replicas {
   readonly logBytes: number;
   /** Replicas that make or send a snapshot. */
   readonly sendingCount: number;
-  /** Requests whose entries are proposed and not applied yet. */
+  /** Requests whose entries leaders have proposed and not applied yet. */
   readonly pendingWrites: number;
   /** The regions for which `isUnsettled` holds, so that a store heartbeat visits no others. */
   readonly unsettled: idMap.IdMap<RegionId>;
@@ -73,8 +73,9 @@ export const isUnsettled = ({ raft, outgoing, incoming, damaged, merge }: Replic
   raft.peers.some(({ matched }) => matched + 1 < firstIndex(raft));
 
 function pendingWritesOf(replica: Replica | undefined): number {
+  if (replica === undefined || !isLeader(replica.raft)) return 0;
   let count = 0;
-  if (replica !== undefined) for (const { parts } of replica.pending) count += parts.length;
+  for (const { parts } of replica.pending) count += parts.length;
   return count;
 }
 
@@ -139,8 +140,7 @@ export class Registry {
     }
     this.logBytes += replica.raft.log.bytes - (before?.raft.log.bytes ?? 0);
     this.sendingCount += sendsOf(replica) - sendsOf(before);
-    if (replica.pending !== before?.pending)
-      this.pendingWrites += pendingWritesOf(replica) - pendingWritesOf(before);
+    this.pendingWrites += pendingWritesOf(replica) - pendingWritesOf(before);
     if (!isUnsettled(replica)) this.unsettledIds = idMap.remove(this.unsettledIds, region);
     else if (!idMap.has(this.unsettledIds, region))
       this.unsettledIds = idMap.set(this.unsettledIds, region, region);

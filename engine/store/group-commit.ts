@@ -7,7 +7,7 @@ import type { TikvCall } from "../protocol/services.ts";
 import type { StoreState } from "./state.ts";
 
 /** The longest that a write is held. */
-export const MAX_HOLD_MS = 4;
+export const MAX_HOLD_MS = 10;
 /** With fewer writes in replication, the next ones do not wait for them. */
 const BUSY_WRITES = 16;
 

@@ -1,4 +1,9 @@
-export { decodeStoreMessage, describeStoreMessage, encodeStoreMessage, lendStoreMessage } from "../region/codec.ts";
+export {
+  decodeStoreMessage,
+  describeStoreMessage,
+  encodeStoreMessage,
+  lendStoreMessage,
+} from "../region/codec.ts";
 export type { Replica } from "../region/replica.ts";
 export { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "./group-commit.ts";
 export { open, type OpenStore } from "./open.ts";

@@ -6,7 +6,7 @@ import type { ServerCall } from "./server-call.ts";
 
 /** The longest time a timer can wait; a longer deadline is as good as none. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
-/** Deadlines are rounded up to a multiple of this, so that the timers of many calls share a list. */
+/** Deadlines are rounded up to a multiple of this, so that many timers share a list. */
 const GRAIN_MS = 16;
 
 export class Deadlines {

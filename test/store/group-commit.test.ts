@@ -47,4 +47,15 @@ test("writes wait for the replication of a larger group, but not for that of a f
   assert.not.ok(holdsWrites(node.state!, 1));
 });
 
+test("the writes of a leader that has lost its quorum hold up no others", () => {
+  const cluster = new RunningCluster(3);
+  const { node } = cluster.leaderAt("a");
+  node.misses = () => true;
+  put(cluster, 20);
+  assert.ok(holdsWrites(node.state!, 1));
+  cluster.run(3000);
+  assert.is(cluster.replicaAt(node, "a").pending.length, 20);
+  assert.not.ok(holdsWrites(node.state!, 1));
+});
+
 test.run();

@@ -55,7 +55,9 @@ export function nextBatch(state: StorageState): BatchWrite {
   const { file, size: at } = current;
   const mayHaveZeros = allows(log.segmentLevel, "log_preallocation");
   operations.push(
-    mayHaveZeros ? { type: "append", file, bytes: frame, at } : { type: "append", file, bytes: frame },
+    mayHaveZeros
+      ? { type: "append", file, bytes: frame, at }
+      : { type: "append", file, bytes: frame },
     { type: "sync", file },
   );
   const next: LogState = {

@@ -20,14 +20,13 @@ const SAMPLES_PER_TICK = 4;
 const MIN_SAMPLES = 20;
 const MAX_SAMPLES = 256;
 
-export function withSamples(
-  candidates: Candidates,
-  events: readonly FlowEvent[],
-): Candidates {
+export function withSamples(candidates: Candidates, events: readonly FlowEvent[]): Candidates {
   if (candidates.size === 0) return candidates;
   const next = new Map<number, SplitCandidate>();
   for (const [region, { sinceMs, samples }] of candidates) {
-    const reads = events.filter((event) => event.region === region && event.firstKeys !== undefined);
+    const reads = events.filter(
+      (event) => event.region === region && event.firstKeys !== undefined,
+    );
     const count = reads.reduce((sum, { firstKeys }) => sum + firstKeys!.length, 0);
     const stride = Math.ceil(count / SAMPLES_PER_TICK);
     const added: Key[] = [];

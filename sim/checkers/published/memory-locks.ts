@@ -48,11 +48,13 @@ function lockedKeys({ locks }: StoreState, { region, raft }: Replica): readonly 
 function lossProblem({ before, after }: StoreStep, old: Replica, replica: Replica): Problem {
   if (before.scheduler.destroying.size > 0) return undefined;
   const isWritten = (key: Key): boolean =>
-    idMap.values(before.scheduler.running).some(
-      ({ operations }) =>
-        replica.applied > old.applied &&
-        operations.some((one) => one.type === "delete_range" || one.key === key),
-    );
+    idMap
+      .values(before.scheduler.running)
+      .some(
+        ({ operations }) =>
+          replica.applied > old.applied &&
+          operations.some((one) => one.type === "delete_range" || one.key === key),
+      );
   for (const key of lockedKeys(before, old)) {
     if (key < old.region.startKey) continue;
     const owner = key >= replica.region.startKey ? replica : splitOffAt(after, key);

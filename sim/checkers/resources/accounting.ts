@@ -30,7 +30,7 @@ function registryProblem({ replicas }: StoreState): Problem {
     if (isUnsettled(replica) !== idMap.has(replicas.unsettled, region.id))
       return `indexes region ${region.id} wrongly as settled or unsettled`;
     logBytes += raft.log.bytes;
-    for (const { parts } of pending) pendingWrites += parts.length;
+    if (raft.role === "leader") for (const { parts } of pending) pendingWrites += parts.length;
     if (isInitialized(region)) initialized += 1;
     const isLeaderless = tree.get(activity.queued, key)?.reason === "election";
     if (isLeaderless) leaderless += 1;
