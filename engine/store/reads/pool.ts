@@ -22,6 +22,7 @@ import { deadlineOf } from "../admission/checks.ts";
 import { runCoprocessor } from "./coprocessor.ts";
 import { withExecDetails } from "./details.ts";
 import { overMemoryLimit, pinTables } from "./pins.ts";
+import { getNow } from "./point.ts";
 import { START } from "./slice.ts";
 import { takeSnapshot } from "./snapshot.ts";
 import { EMPTY_POOL } from "./state.ts";
@@ -47,22 +48,26 @@ export function startRead(
   const refusal = isTransactional ? tooOld(turn, region.id, call) : undefined;
   if (refusal !== undefined) return reply(turn, ticket, refusal);
   const { work } = turn;
+  const { stepWork, replyBytes } = work.config;
+  const runsNow = work.newReads < stepWork;
+  const isGet = runsNow && call.method === "RawGet";
+  const answer = isGet ? getNow(turn, replica, ticket, call) : undefined;
+  if (answer !== undefined) return reply(turn, ticket, answer);
   let task: ReadTask | undefined = {
     ticket,
     call,
     region,
     snapshot: takeSnapshot(turn, replica, isTransactional),
     queuedAt: turn.now.monotonicMs,
-    startedAt: undefined,
+    startedAt: isGet ? turn.now.monotonicMs : undefined,
     deadlineAt: deadlineOf(turn, call.request.context, DEFAULT_DEADLINE_MS),
     at: START,
     skipped: undefined,
     parts: undefined,
     bytes: 0,
   };
-  const { stepWork, replyBytes } = turn.work.config;
   const unstarted = task;
-  if (work.newReads < stepWork) task = run(turn, task, "newReads", true);
+  if (runsNow && !isGet) task = run(turn, task, "newReads", true);
   if (task === undefined) return;
   const { tasks } = turn.readPool;
   if (tasks.length + work.suspendedReads.length >= MAX_TASKS) {
