@@ -1,6 +1,6 @@
 /** All scenarios, in the order in which they are listed and run. */
 import type { Scenario } from "../sim/scenario.ts";
-import { backups } from "./backups.ts";
+import { backups, logBackups } from "./backups.ts";
 import { bank } from "./bank.ts";
 import { bridgePartitions } from "./bridge-partitions.ts";
 import { briefStays } from "./brief-stays.ts";
@@ -109,6 +109,7 @@ export const SCENARIOS: readonly Scenario[] = [
   keyspaces,
   permissions,
   backups,
+  logBackups,
   sharedLocks,
   lockContention,
   plugins,

@@ -4,7 +4,7 @@ import { swarmTransactions } from "./swarm.ts";
 
 /**
  * The keyspaces' own clients always split, read from any replica, delete ranges and collect
- * garbage. The drawn workloads use TiDB's keys, which need no keyspace.
+ * garbage. The drawn workloads use TiDB's keys, which need no keyspace; backups are of keyspaces.
  */
 export const swarmKeyspaces: Scenario = {
   ...swarmTransactions,
@@ -16,6 +16,8 @@ export const swarmKeyspaces: Scenario = {
     "merges",
     "balancing",
     "ingestion",
+    "backup",
+    "log backup",
     "mixed versions",
     "coprocessor",
     "flashback",

@@ -23,6 +23,7 @@ export const SWARM_FEATURES = [
   "balancing",
   "ingestion",
   "backup",
+  "log backup",
   "mixed versions",
   "coprocessor",
   "flashback",
@@ -166,6 +167,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     chance: 400_000,
     enable: withWorkload({ backups: 1 }),
     happened: hasSucceeded(/^backup: (full|incremental)/),
+  },
+  "log backup": {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ logBackups: 1 }),
+    happened: hasSucceeded(/^log backup: point/),
   },
   // Less likely, because merges, balancing and ingestion wait for the end of the upgrade.
   "mixed versions": {

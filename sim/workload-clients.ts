@@ -25,6 +25,8 @@ import { ETCD_CLIENTS } from "./workloads/etcd/workload.ts";
 import { tableBorder, tableClient } from "./workloads/table/client.ts";
 import { ingestionClient } from "./workloads/ingestion.ts";
 import { backupClient } from "./workloads/backup/client.ts";
+import { keyspaceBackupClient } from "./workloads/backup/keyspace-client.ts";
+import { logBackupClient } from "./workloads/backup/log-client.ts";
 import { sharedLockClient } from "./workloads/shared-locks.ts";
 import { seededDraws } from "./decisions/decisions.ts";
 import { pluginClient } from "./workloads/plugin-calls.ts";
@@ -62,6 +64,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.importers ?? 0) +
     (workload.keyspaces === true ? KEYSPACES.length : 0) +
     (workload.backups ?? 0) +
+    (workload.logBackups ?? 0) +
     (workload.sharedLockers ?? 0) +
     (workload.pluginUsers ?? 0) +
     (workload.rangeDeleters ?? 0) +
@@ -158,7 +161,18 @@ export function addClients(
     add((node, name) => sharedLockClient(world, node, name, thinkUs));
   }
   for (let i = 0; i < (workload.backups ?? 0); i++) {
-    add((node, name) => backupClient(world, node, name, scenario));
+    add((node, name) =>
+      workload.keyspaces === true
+        ? keyspaceBackupClient(world, node, name, "backup: full")
+        : backupClient(world, node, name, scenario),
+    );
+  }
+  for (let i = 0; i < (workload.logBackups ?? 0); i++) {
+    add((node, name) =>
+      workload.keyspaces === true
+        ? keyspaceBackupClient(world, node, name, "log backup: point")
+        : logBackupClient(world, node, name, scenario),
+    );
   }
   for (const [count = 0, make] of [
     [workload.rangeDeleters, rangeDeleteClient],

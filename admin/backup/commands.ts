@@ -1,7 +1,7 @@
 /** The actions of `rutile backup` and `rutile restore`: from flags to requests, and the summary. */
 import { type Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
-import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
+import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { takeBackup } from "../../engine/client/backup/backup.ts";
 import {
   type Chain,
@@ -11,8 +11,10 @@ import {
 } from "../../engine/client/backup/chain.ts";
 import { quoted } from "../../engine/client/backup/entries.ts";
 import { keysLeftOut } from "../../engine/client/backup/left-out.ts";
+import { lastSegmentNumber } from "../../engine/client/backup/log-segment.ts";
 import { MANIFEST } from "../../engine/client/backup/manifest.ts";
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
+import { type CheckedLog, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
 import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { type EncodingFlags, parseBytes } from "../cli/bytes.ts";
@@ -30,6 +32,15 @@ import {
 import type { BackupDirectory } from "./directory.ts";
 import { type HostOptions, withRun } from "./host.ts";
 import { directoryAt, type LocationFlags } from "./locations.ts";
+import {
+  describeLog,
+  describeTimestamp,
+  follow,
+  type Point,
+  summaryOfLog,
+  timeOf,
+  withPoint,
+} from "./log.ts";
 import { PdAccess } from "./pd-access.ts";
 import {
   countsOf,
@@ -39,7 +50,7 @@ import {
   restorePlacement,
   savePlacement,
 } from "./placement.ts";
-import { formatSize, plural } from "./progress.ts";
+import { formatSize, plural, warn } from "./progress.ts";
 
 interface CommonFlags extends ConnectionFlags, EncodingFlags, LocationFlags {
   readonly keyspace?: string;
@@ -61,17 +72,26 @@ export interface BackupFlags extends CommonFlags {
   /** Seconds. */
   readonly gcTtl: number;
   readonly verifyOnly?: true;
+  readonly follow?: true;
+  /** Milliseconds. */
+  readonly flushInterval?: number;
 }
 
 export interface RestoreFlags extends CommonFlags {
   readonly addPrefix?: string;
   readonly placement?: boolean;
+  readonly at?: Timestamp | "latest";
+  readonly allowInexact?: true;
 }
 
 /** A resumed restore does not need the barrier of an earlier run. */
 const RESTORE_GC_TTL_SECONDS = 300;
+const FLUSH_INTERVAL_MS = 10_000;
 
 export async function backup(path: string, flags: BackupFlags): Promise<void> {
+  if (flags.flushInterval !== undefined && flags.follow !== true) {
+    throw new CommandError(EXIT.usage, "--flush-interval needs --follow");
+  }
   const options = hostOptions(flags, flags.gcTtl);
   const [directory, ...bases] = directoriesOf(path, flags, options);
   const request: BackupRequest = {
@@ -88,29 +108,49 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
   const connection = flags.verifyOnly
     ? connectionOf(flags)
     : await reachCluster(connectionOf(flags));
+  if (flags.follow) {
+    return withRun(connection, options, (run) => {
+      const onPlanned = async (plan: Stored): Promise<void> => {
+        for (const what of await saveCluster(run, connection, plan))
+          warn(`not in the backup: ${what}`);
+      };
+      const own = { flushInterval: FLUSH_INTERVAL_MS, ...flags };
+      return directory.whileLocked(() => follow(run, { ...request, onPlanned }, own));
+    });
+  }
   let wasComplete = false;
-  const [chain, file] = await withRun(connection, options, async (run) => {
+  const [chain, file, log] = await withRun(connection, options, async (run) => {
     const found = flags.verifyOnly
       ? await openChain(directory, request.bases, run.digest)
       : await directory.whileLocked(async () => {
           wasComplete = (await directory.list()).includes(MANIFEST);
-          const onPlanned = (plan: Stored): Promise<void> => saveCluster(run, connection, plan);
+          const onPlanned = async (plan: Stored): Promise<void> =>
+            void (await saveCluster(run, connection, plan));
           return takeBackup(run, { ...request, onPlanned });
         });
     if (flags.verifyOnly) await checkFiles(run, found, found[0]);
-    return [found, await readClusterFile(found[0])] as const;
+    const extent = flags.verifyOnly && (await logExtent(run, found[0]));
+    const checked =
+      extent && extent.segments > 0 ? await checkLog(run, found[0], extent) : undefined;
+    return [found, await readClusterFile(found[0]), checked] as const;
   });
   if (wasComplete) warn(`${directory.path} already held a complete backup; nothing new was saved`);
-  printBackup(chain, file, flags);
+  printBackup(chain, file, log, flags);
 }
 
-async function saveCluster(run: Run, connection: Connection, plan: Stored): Promise<void> {
+/** Returns what the backup leaves out. */
+async function saveCluster(run: Run, connection: Connection, plan: Stored): Promise<string[]> {
   const file = await savePlacement(new PdAccess(run, connection), plan);
   const leftOut = [...(await keysLeftOut(run, plan)), ...file.leftOut];
   await writeClusterFile(plan, { ...file, leftOut });
+  return leftOut;
 }
 
 export async function restore(path: string, flags: RestoreFlags): Promise<void> {
+  const { at, allowInexact } = flags;
+  if (allowInexact && at === undefined) {
+    throw new CommandError(EXIT.usage, "--allow-inexact needs --at");
+  }
   const options = hostOptions(flags, RESTORE_GC_TTL_SECONDS);
   const [directory, ...bases] = directoriesOf(path, flags, options);
   const fields = {
@@ -121,7 +161,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     verify: flags.verify === true,
   };
   const connection = await reachCluster(connectionOf(flags));
-  const { result, leftOut, restored, problems } = await withRun(
+  const { result, timestamp, inexact, leftOut, restored, problems } = await withRun(
     connection,
     options,
     async (run) => {
@@ -129,15 +169,26 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
       const file = await readClusterFile(request.chain[0]);
       if (file === undefined && flags.placement === true)
         refuse(`${directory.path} has no ${CLUSTER_FILE}`);
-      const result = await restoreBackup(run, request);
+      const write = async ({ chain, inexact }: Point) => ({
+        result: await restoreBackup(run, { ...request, chain }),
+        timestamp: chain[0].timestamp,
+        inexact,
+      });
+      if (at === undefined && (await lastSegmentNumber(request.chain[0])) > 0) {
+        warn(`${directory.path} has a log, but without --at only its snapshot is restored`);
+      }
+      const written = await (at === undefined
+        ? write({ chain: request.chain, inexact: [] })
+        : withPoint(run, request.chain, { at, allowInexact, range: fields.range }, write));
       const saved = file ?? NO_PLACEMENT;
       const placement =
         (flags.placement ?? isWholeCluster(request))
           ? await restorePlacement(new PdAccess(run, connection), saved)
           : skippedPlacement(saved);
-      return { result, leftOut: [...outsideBackup(request), ...leftOutOf(file)], ...placement };
+      return { ...written, leftOut: [...outsideBackup(request), ...leftOutOf(file)], ...placement };
     },
   );
+  for (const what of inexact) warn(what);
   if (!flags.json) for (const what of leftOut) warn(`not in the backup: ${what}`);
   const fails = flags.placement === true && problems.length > 0;
   if (fails || !flags.json) for (const what of problems) warn(`not restored: ${what}`);
@@ -149,11 +200,19 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   }
   const counts = countsOf(restored);
   const parts = [`restored ${plural(result.keys, "key")} (${formatSize(result.bytes)})`];
+  if (at !== undefined) parts[0] += ` as of ${describeTimestamp(timestamp)}`;
   if (describeCounts(counts) !== "") parts.push(describeCounts(counts));
   if (result.expired > 0) parts.push(`${plural(result.expired, "key")} had expired`);
   if (result.present > 0) parts.push(`${plural(result.present, "key")} already present`);
   if (fields.verify) parts.push("verified");
-  const summary = { ...result, verified: fields.verify, ...counts, leftOut, notRestored: problems };
+  const summary = {
+    ...result,
+    ...(at !== undefined && { timestamp, time: timeOf(timestamp), inexact }),
+    verified: fields.verify,
+    ...counts,
+    leftOut,
+    notRestored: problems,
+  };
   console.log(flags.json ? printableJson(summary) : parts.join("; "));
 }
 
@@ -184,9 +243,12 @@ const leftOutOf = (file: ClusterFile | undefined): readonly string[] =>
     `resource groups, placement rules, region labels and keys of another kind, if there were any (${CLUSTER_FILE} is missing, as in a backup of release 0.2.0)`,
   ];
 
-const warn = (text: string): void => console.error(`warning: ${printable(text)}`);
-
-function printBackup(chain: Chain, file: ClusterFile | undefined, flags: BackupFlags): void {
+function printBackup(
+  chain: Chain,
+  file: ClusterFile | undefined,
+  log: CheckedLog | undefined,
+  flags: BackupFlags,
+): void {
   const [{ directory, mode, keyspace, timestamp, files }, ...bases] = chain;
   const sum = (field: "puts" | "deletes" | "bytes"): number =>
     files.reduce((total, file) => total + file[field], 0);
@@ -196,7 +258,7 @@ function printBackup(chain: Chain, file: ClusterFile | undefined, flags: BackupF
     mode,
     keyspace,
     timestamp,
-    time: new Date(physicalOf(timestamp)).toISOString(),
+    time: timeOf(timestamp),
     bases: bases.map((base) => base.directory.path),
     keys: sum("puts"),
     deletes: sum("deletes"),
@@ -205,6 +267,7 @@ function printBackup(chain: Chain, file: ClusterFile | undefined, flags: BackupF
     verified: flags.verify === true || flags.verifyOnly === true,
     ...counts,
     leftOut: leftOutOf(file),
+    log: log && summaryOfLog(log),
   };
   const isFull = bases.length === 0;
   if (isFull && mode !== "raw" && summary.keys === 0) {
@@ -218,6 +281,7 @@ function printBackup(chain: Chain, file: ClusterFile | undefined, flags: BackupF
     `  ${plural(summary.keys, `${mode} key`)}${deletes}, ${formatSize(summary.bytes)} in ${plural(files.length, "file")}`,
     ...(describeCounts(counts) === "" ? [] : [`  ${describeCounts(counts)}`]),
     `  timestamp ${timestamp} (${summary.time})`,
+    ...(log === undefined ? [] : describeLog(log)).map((line) => `  ${line}`),
     ...(keyspace === undefined ? [] : [`  keyspace ${keyspace}`]),
     ...summary.bases.map((path) => `  needs ${path}`),
     "  without the cluster's settings, schedulers and store labels",

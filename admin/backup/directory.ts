@@ -95,6 +95,10 @@ export class BackupDirectory implements Directory {
     if (this.#bucket === undefined) return at(resolve(withoutLinks(this.path), path));
     return at(`s3://${this.#bucket}${posix.join(prefixOf(this.path), path)}`);
   }
+
+  folder(name: string): BackupDirectory {
+    return this.resolve(name);
+  }
 }
 
 const prefixOf = (url: string): string => S3_URL.exec(url)![2] || "/";

@@ -1,5 +1,6 @@
 /** Prints the progress of a backup or restore on standard error. */
 import type { Progress } from "../../engine/client/backup/ports.ts";
+import { printable } from "../../runtime/cli/printable.ts";
 
 const TERMINAL_INTERVAL_MS = 250;
 const LOG_INTERVAL_MS = 5000;
@@ -10,6 +11,8 @@ export class ProgressPrinter {
 
   begin(progress: Readonly<Progress>): void {
     this.end();
+    // It has no end, and its own reports.
+    if (progress.phase === "following") return;
     this.#phase = { progress, startMs: performance.now() };
     const intervalMs = process.stderr.isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS;
     this.#timer = setInterval(() => this.#print(false), intervalMs);
@@ -25,13 +28,15 @@ export class ProgressPrinter {
     if (this.#phase === undefined) return;
     const { phase, parts, partsDone, keys, bytes } = this.#phase.progress;
     const seconds = Math.max(performance.now() - this.#phase.startMs, 1) / 1000;
-    const unit = phase === "checking files" ? "file" : "range";
+    const unit = phase === "checking files" || phase === "reading the log" ? "file" : "range";
     const amount = `, ${plural(keys, "key")}, ${formatSize(bytes)}, ${formatSize(bytes / seconds)}/s`;
     const line = `${phase}: ${partsDone} of ${plural(parts, unit)}${keys === 0 ? "" : amount}`;
     const { isTTY } = process.stderr;
     process.stderr.write(`${isTTY ? "\r\x1b[K" : ""}${line}${isTTY && !isLast ? "" : "\n"}`);
   }
 }
+
+export const warn = (text: string): void => console.error(`warning: ${printable(text)}`);
 
 export const plural = (count: number, noun: string): string =>
   `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;

@@ -1,6 +1,6 @@
 /** The flags of `rutile backup` and `rutile restore`. Nodes do not load the actions. */
 import { type Command, Option } from "commander";
-import { MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";
 import type { BackupFlags, RestoreFlags } from "../backup/commands.ts";
 import { encodingOption } from "./bytes.ts";
 import { addConnectionFlags } from "./connection.ts";
@@ -10,11 +10,16 @@ import { refuse, whole } from "../../runtime/cli/numbers.ts";
 
 const TIMEOUT_SECONDS = 120;
 const MAX_GC_TTL_SECONDS = 7 * 24 * 3600;
+const MAX_FLUSH_INTERVAL_MS = 3_600_000;
+const TIMESTAMP = /^[1-9]\d{16,19}$/;
+/** RFC 3339. */
+const TIME = /^([2-3]\d{3}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d(?:\.\d{1,9})?) ?(Z|[+-]\d\d:?\d\d)$/;
 
 export function addBackup(program: Command): void {
   const cf = new Option("--cf <name>", "column family of raw data");
   const gcTtl = new Option("--gc-ttl <duration>", "how long an interrupted backup holds back GC");
   const verifyOnly = new Option("--verify-only", "check the files of a backup, without a cluster");
+  const follow = new Option("--follow", "after the snapshot, store all changes until stopped");
   const selecting = ["raw", "cf", "timestamp", "resume", "keyspace", "prefix", "start", "end"];
   const command = program
     .command("backup")
@@ -26,6 +31,12 @@ export function addBackup(program: Command): void {
     .option("--base <directory>", "store only the changes since this backup", append)
     .option("--timestamp <ts>", "of the snapshot (default: now)", timestampOf)
     .option("--resume", "continue an interrupted backup")
+    .addOption(follow.conflicts(["raw", "cf", "verifyOnly"]))
+    .option(
+      "--flush-interval <duration>",
+      "how often --follow stores the changes (default: 10s)",
+      flushIntervalOf,
+    )
     .addOption(gcTtl.argParser(gcTtlOf).default(3600, "1h"))
     .option("--verify", "read the files back and compare them with the snapshot")
     .addOption(verifyOnly.conflicts(selecting));
@@ -39,6 +50,8 @@ export function addRestore(program: Command): void {
     .command("restore")
     .description("load a backup into an empty key range of a running cluster")
     .argument("<directory>", "a full or incremental backup; a path or s3://BUCKET/PREFIX")
+    .option("--at <time>", "a time in the backup's log: RFC 3339, a timestamp, or latest", timeOf)
+    .option("--allow-inexact", "accept a time at which an import or range deletion left a gap")
     .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
     .option("--add-prefix <key>", "put this before every restored key")
     .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
@@ -69,9 +82,25 @@ function addCommonFlags(command: Command): Command {
 const append = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
 
 const timestampOf = (text: string): Timestamp =>
-  /^[1-9]\d{16,19}$/.test(text) && BigInt(text) < MAX_TIMESTAMP
+  TIMESTAMP.test(text) && BigInt(text) < MAX_TIMESTAMP
     ? Timestamp(BigInt(text))
     : refuse("a timestamp of the cluster's oracle, such as 445644800199491586");
+
+function timeOf(text: string): Timestamp | "latest" {
+  if (text === "latest") return text;
+  if (TIMESTAMP.test(text)) return timestampOf(text);
+  const [, date = "", time, zone] = TIME.exec(text) ?? [];
+  const ms = Date.parse(`${date}T${time}${zone}`);
+  // `Date.parse` takes the 31st of a shorter month for a day of the next.
+  return ms > 0 && new Date(date).toISOString().startsWith(date)
+    ? composeTimestamp(ms, 0)
+    : refuse("a time with its zone, such as 2026-03-01T12:30:00Z, a timestamp, or latest");
+}
+
+function flushIntervalOf(text: string): number {
+  const ms = Number(as("duration")(text));
+  return ms >= 1000 && ms <= MAX_FLUSH_INTERVAL_MS ? ms : refuse("from 1s to 1h");
+}
 
 function gcTtlOf(text: string): number {
   const seconds = Math.floor(Number(as("duration")(text)) / 1000);

@@ -161,7 +161,11 @@ const encode = (text: string): string =>
     (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
   );
 
-function bucketUrl({ endpoint, bucket, forcePathStyle }: BucketOptions): string {
+export function bucketUrl({
+  endpoint,
+  bucket,
+  forcePathStyle,
+}: Omit<BucketOptions, "credentials">): string {
   const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
   if (!url || !/^https?:$/.test(url.protocol) || url.href !== url.origin + url.pathname) {
     throw new StorageError("an S3 endpoint must have the form http[s]://HOST[:PORT]");

@@ -7,6 +7,7 @@ import { escaped, type Key, keyFromBytes, keyToBytes } from "../../engine/base/b
 import type { KeyMode } from "../../engine/base/keyspace.ts";
 import type { KeyValue } from "../../engine/client/bytes.ts";
 import type { World } from "../model.ts";
+import { RESTORED_PREFIX } from "./backups.ts";
 import { passed, violated } from "./verdict.ts";
 
 /** Each transaction writes all of these, with its number. */
@@ -60,6 +61,8 @@ export class KeyspaceChecker {
     let last: Key | undefined;
     for (const pair of pairs) {
       const [key, value] = [keyFromBytes(pair.key), keyFromBytes(pair.value)];
+      // A backup of any keyspace may have been restored into this one.
+      if (key.startsWith(`${RESTORED_PREFIX}${this.#keyspace}/`)) continue;
       const number = Number.parseInt(value, 10);
       const isOwn = value === keyFromBytes(this.value(mode, key, number));
       this.expect(

@@ -84,7 +84,7 @@ function lateCommit(
     if (!decoded.ok || !isChange(decoded.write) || decoded.write.overlappedRollback) continue;
     // The last batches of an interrupted restore can outlive its barrier. Nobody uses those keys
     // yet.
-    if (decodeKey(keyOfVersion(operation.key))?.startsWith(RESTORED_PREFIX) === true) continue;
+    if (decodeKey(keyOfVersion(operation.key))?.includes(RESTORED_PREFIX) === true) continue;
     return { commitTs, safePoint };
   }
   return undefined;

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connectTxn } from "../../runtime/client/index.ts";
 import { LocalStorage } from "../../runtime/objects/local.ts";
-import { elementsOf, S3Bucket } from "../../runtime/objects/s3-bucket.ts";
+import { bucketUrl, elementsOf, S3Bucket } from "../../runtime/objects/s3-bucket.ts";
 import { PART_BYTES, type S3Options, S3Storage } from "../../runtime/objects/s3.ts";
 import { type ObjectStorage, StorageError } from "../../runtime/objects/storage.ts";
 import { afterRun, suite } from "../harness.ts";
@@ -96,6 +96,17 @@ async function checkContract(storage: ObjectStorage): Promise<void> {
 test("a directory keeps files by name", () => checkContract(new LocalStorage(join(root, "new/a"))));
 
 test("a bucket keeps files by name", async () => checkContract(await bucketAt("new/a b")));
+
+test("the bucket goes into the path, or on request into a host name", () => {
+  const urlOf = (endpoint: string, forcePathStyle?: boolean): string =>
+    bucketUrl({ endpoint, bucket: "db", forcePathStyle });
+  assert.is(urlOf("https://s3.invalid/"), "https://s3.invalid/db");
+  assert.is(urlOf("https://s3.invalid:9000", false), "https://db.s3.invalid:9000");
+  assert.is(urlOf("http://[::1]:9000", false), "http://[::1]:9000/db");
+  for (const bad of ["", "s3.invalid:9000", "ftp://s3.invalid", "https://a:b@s3.invalid"]) {
+    assert.throws(() => urlOf(bad), /must have the form/);
+  }
+});
 
 test("a listing goes on after its first page", async () => {
   const storage = await bucketAt("many", { pageNames: 2 });

@@ -42,6 +42,7 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
     await request.onPlanned?.(plan);
     chain = [{ ...plan, files: await writeMissingFiles(run, job) }, ...bases];
     if (request.verify) await verify(run, job, chain);
+    await request.onCopied?.(chain[0]);
     await directory.write(MANIFEST, encodeManifest(chain[0], run.digest));
   };
   const held = (body: () => Promise<void>): Promise<void> => barrier?.holdDuring(body) ?? body();
@@ -84,7 +85,7 @@ async function writeMissingFiles(run: Run, job: BackupJob): Promise<readonly Fil
 }
 
 /** One file is saved while the next is filled. */
-async function cutIntoFiles(
+export async function cutIntoFiles(
   entries: Entries,
   range: KeyRange,
   fileBytes: number,

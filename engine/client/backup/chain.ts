@@ -71,7 +71,8 @@ export const readChain = (chain: readonly Stored[], range: KeyRange, digest: Dig
     .map((backup) => readBackup(backup, range, digest))
     .reduceRight((base, changes) => withChanges(base, changes));
 
-async function* readBackup(backup: Stored, range: KeyRange, digest: Digest): Entries {
+/** The puts and deletes of one backup, without its bases. */
+export async function* readBackup(backup: Stored, range: KeyRange, digest: Digest): Entries {
   for (const file of filesIn(backup, range)) {
     yield* (await openFile(backup, file, digest)).chunks(range);
   }

@@ -125,21 +125,23 @@ function manifestOf(fields: Fields): Manifest {
     end: fields.key("end"),
     timestamp: Timestamp(fields.u64("timestamp")),
     base: base && { path: base.text("path"), sha256: base.text("sha256") },
-    files: fields.list("files").map((file) => ({
-      name: file.text("name", DATA_FILE),
-      start: file.key("start"),
-      end: file.key("end"),
-      bytes: file.number("bytes", MAX_FILE_BYTES),
-      puts: file.number("puts"),
-      deletes: file.number("deletes"),
-      expiring: file.number("expiring"),
-      sha256: file.text("sha256"),
-    })),
+    files: fields.list("files").map((file) => fileOf(file, DATA_FILE)),
   };
 }
 
+export const fileOf = (file: Fields, names: RegExp): FileInfo => ({
+  name: file.text("name", names),
+  start: file.key("start"),
+  end: file.key("end"),
+  bytes: file.number("bytes", MAX_FILE_BYTES),
+  puts: file.number("puts"),
+  deletes: file.number("deletes"),
+  expiring: file.number("expiring"),
+  sha256: file.text("sha256"),
+});
+
 /** Checked access to a JSON object. */
-class Fields {
+export class Fields {
   readonly #values: Readonly<Record<string, unknown>>;
   readonly #fail: (problem: string) => never;
 
@@ -191,7 +193,7 @@ class Fields {
 const recordOf = (value: unknown): Record<string, unknown> =>
   value instanceof Object ? (value as Record<string, unknown>) : {};
 
-function parseJson(bytes: Uint8Array): unknown {
+export function parseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(readUtf8(bytes, 0, bytes.length) ?? "");
   } catch {
@@ -199,12 +201,15 @@ function parseJson(bytes: Uint8Array): unknown {
   }
 }
 
-const hexRange = ({ start, end }: KeyRange): object => ({ start: hex(start), end: hex(end) });
+export const hexRange = ({ start, end }: KeyRange): object => ({
+  start: hex(start),
+  end: hex(end),
+});
 
 const checksumOf = (body: object, digest: Digest): string =>
   hex(digest(utf8(JSON.stringify(body))));
 
-function utf8(text: string): Uint8Array {
+export function utf8(text: string): Uint8Array {
   const bytes = new Uint8Array(utf8Size(text));
   writeUtf8(text, bytes, 0);
   return bytes;

@@ -22,6 +22,7 @@ export interface ClusterInfo {
   readonly stores: number;
   /** False if a store runs release 0.1.0, which ignores expiry times and cannot ingest. */
   readonly isUpgraded: boolean;
+  readonly hasChangeFeed: boolean;
 }
 
 export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterInfo> {
@@ -34,6 +35,7 @@ export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterIn
     apiVersion: stores.some(({ apiVersion }) => apiVersion === 2) ? 2 : 1,
     stores: stores.length,
     isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
+    hasChangeFeed: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "change_feed")),
   };
 }
 
@@ -70,7 +72,7 @@ export class GcBarrier {
   readonly #run: Run;
   readonly #cluster: Cluster;
   readonly #id: string;
-  readonly #timestamp: bigint;
+  #timestamp: bigint;
 
   constructor(run: Run, cluster: Cluster, id: string, timestamp: bigint) {
     this.#run = run;
@@ -90,6 +92,11 @@ export class GcBarrier {
       done.abort();
       await renewing;
     }
+  }
+
+  /** Takes effect with the next renewal. */
+  moveTo(timestamp: bigint): void {
+    this.#timestamp = timestamp;
   }
 
   /** A barrier that cannot be removed expires. */

@@ -23,6 +23,8 @@ export interface BackupRequest {
   readonly verify: boolean;
   /** Lets the host add files. Every run calls it between the plan and the data files. */
   readonly onPlanned?: (plan: Stored) => Promise<void>;
+  /** Called before the manifest is written, while the barrier still holds back GC. */
+  readonly onCopied?: (backup: Stored) => Promise<void>;
 }
 
 export interface BackupJob {

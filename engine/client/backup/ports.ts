@@ -16,6 +16,8 @@ export interface Directory {
   /** A relative path that `resolve` turns back into `other`. */
   pathTo(other: Directory): string;
   resolve(path: string): Directory;
+  /** A folder inside it, which its first file creates. */
+  folder(name: string): Directory;
 }
 
 export const DIGEST_BYTES = 32;
@@ -30,7 +32,14 @@ export interface Totals {
 
 /** Updated in place while its phase runs. */
 export interface Progress extends Totals {
-  readonly phase: "checking files" | "checking target" | "backing up" | "restoring" | "verifying";
+  readonly phase:
+    | "following"
+    | "reading the log"
+    | "checking files"
+    | "checking target"
+    | "backing up"
+    | "restoring"
+    | "verifying";
   /** Files or key ranges. */
   readonly parts: number;
   partsDone: number;

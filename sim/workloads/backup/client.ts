@@ -11,7 +11,6 @@ import { MANIFEST, PLAN } from "../../../engine/client/backup/manifest.ts";
 import { timestampAbove } from "../../../engine/client/backup/pd-calls.ts";
 import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
@@ -23,7 +22,7 @@ import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { crcDigest, Volume } from "./directory.ts";
-import { simulatedRun } from "./host.ts";
+import { judgeFailure, simulatedRun } from "./host.ts";
 import { rawRoundTrip } from "./raw.ts";
 
 const THINK_US = 400_000;
@@ -58,33 +57,32 @@ export function backupClient(world: World, node: number, name: string, scenario:
   });
 }
 
+/** Of the keys that only ordinary transactions write. */
+export const transactionalPrefixes = ({ workload }: Scenario): readonly string[] => [
+  ...(workload.bank > 0 ? ["bank/"] : ["list/", "register/", "set/", "unique/"]),
+  ...(workload.deleters > 0 ? ["grave/"] : []),
+];
+
+export const hasClockFaults = ({ faults, faultRules }: Scenario): boolean =>
+  faultRules !== undefined || faults.some(({ type }) => type.startsWith("clock"));
+
 class BackupOperator {
   readonly #world: World;
   readonly #name: string;
   readonly #ports: Ports;
   readonly #library: Library;
   readonly #volume = new Volume();
-  /** Of the keys that only ordinary transactions write. */
   readonly #prefixes: readonly string[];
   readonly #hasClockFaults: boolean;
   #latest: Chain | undefined;
 
-  constructor(
-    world: World,
-    name: string,
-    ports: Ports,
-    { workload, faults, faultRules }: Scenario,
-  ) {
+  constructor(world: World, name: string, ports: Ports, scenario: Scenario) {
     this.#world = world;
     this.#name = name;
     this.#ports = ports;
     this.#library = libraryOf(world, ports);
-    this.#prefixes = [
-      ...(workload.bank > 0 ? ["bank/"] : ["list/", "register/", "set/", "unique/"]),
-      ...(workload.deleters > 0 ? ["grave/"] : []),
-    ];
-    this.#hasClockFaults =
-      faultRules !== undefined || faults.some(({ type }) => type.startsWith("clock"));
+    this.#prefixes = transactionalPrefixes(scenario);
+    this.#hasClockFaults = hasClockFaults(scenario);
   }
 
   begin(kind: Kind, number: number, random: Random): { kind: Kind; task: Task } {
@@ -98,15 +96,8 @@ class BackupOperator {
     return { kind: base === undefined ? "full" : kind, task: this.#backUp(path, base, random) };
   }
 
-  /** `unknown` if the task can be resumed. */
   judge(error: unknown): "unknown" | "refused" {
-    if (error instanceof ClientError) return "unknown";
-    if (!(error instanceof BackupError)) throw error;
-    if (error.reason === "io" || error.message.includes("above the GC safe point"))
-      return "unknown";
-    const isExpected = error.reason === "expired" || error.message.includes("feature level 2");
-    if (!isExpected) this.#fail(error.message);
-    return "refused";
+    return judgeFailure(error, (text) => this.#fail(text));
   }
 
   #backUp(path: string, base: Chain | undefined, first: Random): Task {

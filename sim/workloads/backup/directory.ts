@@ -31,6 +31,7 @@ export class Volume {
       remove: (name) => this.beforeChange().then(() => void files.delete(name)),
       pathTo: (other) => other.path,
       resolve: (other) => this.directory(other),
+      folder: (name) => this.directory(`${path}/${name}`),
     };
   }
 }

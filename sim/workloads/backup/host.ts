@@ -1,6 +1,7 @@
 /** Runs a backup or restore in the simulator, with small files and sometimes an interruption. */
 import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import type { World } from "../../model.ts";
@@ -17,9 +18,9 @@ export function simulatedRun(
   volume: Volume,
   random: Random,
   gcTtlSeconds: number,
+  interruption: (typeof INTERRUPTIONS)[number] = pick(random, INTERRUPTIONS),
 ): Run {
   const [stop, killed] = [new Ending(), new Ending()];
-  const interruption = pick(random, INTERRUPTIONS);
   const writeMs = pick(random, [1, 10, 100]);
   let stepsLeft = below(random, 16);
   /** Counts a call to a store or a change of a file. */
@@ -44,7 +45,7 @@ export function simulatedRun(
   };
   const own: Ports = { ...ports, transport: { ...ports.transport, tikv }, closed: killed };
   return {
-    connect: (mode) => new Cluster(own, endpointsOf(world), mode),
+    connect: (mode, keyspace) => new Cluster(own, endpointsOf(world), mode, keyspace),
     digest: crcDigest,
     stop,
     timeoutMs: PATIENCE.timeoutMs,
@@ -58,4 +59,13 @@ export function simulatedRun(
     },
     onPhase: () => undefined,
   };
+}
+
+/** `unknown` if the run can be resumed. Calls `fail` for what no fault explains. */
+export function judgeFailure(error: unknown, fail: (text: string) => void): "unknown" | "refused" {
+  if (error instanceof ClientError) return "unknown";
+  if (!(error instanceof BackupError)) throw error;
+  if (error.reason === "io" || error.message.includes("above the GC safe point")) return "unknown";
+  if (error.reason !== "expired" && !error.message.includes("feature level")) fail(error.message);
+  return "refused";
 }

@@ -1,0 +1,164 @@
+/**
+ * The log of a backup (docs/formats.md): numbered segments in the folder `log`, each with all
+ * commits of one interval of time. A segment is a data file. Its keys are a commit timestamp
+ * followed by the user's key, and its last entry is its description in JSON.
+ */
+import { readU64, writeU64 } from "../../base/big-endian.ts";
+import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
+import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
+import { Timestamp } from "../../base/timestamp.ts";
+import type { Stored } from "./chain.ts";
+import { DataFileReader, DataFileWriter, type FileInfo, MAX_FILE_BYTES } from "./data-file.ts";
+import type { Entry } from "./entries.ts";
+import { Fields, fileOf, gapsOf, hexRange, parseJson, utf8 } from "./manifest.ts";
+import { damaged, type Digest, type Directory, refuse } from "./ports.ts";
+
+export const LOG_FOLDER = "log";
+const VERSION = 1;
+const SEGMENT = /^\d{10}\.log$/;
+const CAPTURE_FILE = /^\d{1,20}-\d{6,12}\.data$/;
+const TIMESTAMP_BYTES = 8;
+const DESCRIPTION_KEY = "\xff".repeat(TIMESTAMP_BYTES) as Key;
+
+/** Keys that have changed in a way that the change feed does not carry. */
+export interface Gap extends KeyRange {
+  /** `expired`: GC had passed the end of the log. */
+  readonly cause: "ingestion" | "range_deletion" | "expired";
+  /** The range is inexact from after this time up to the end of each segment that lists the gap. */
+  readonly after: Timestamp;
+  /** All keys of the range at the end of the segment, if they were read for it. */
+  readonly files: readonly FileInfo[];
+}
+
+export interface Segment {
+  /** From 1. */
+  readonly number: number;
+  /** Exclusive: the end of the previous segment, or the timestamp of the snapshot. */
+  readonly from: Timestamp;
+  readonly to: Timestamp;
+  /** Disjoint, in key order. */
+  readonly gaps: readonly Gap[];
+}
+
+export interface ReadSegment extends Segment {
+  readonly bytes: number;
+  /** In commit order. Their keys begin with a timestamp: see `timestampKey`. */
+  readonly changes: readonly Entry[];
+}
+
+export const logOf = ({ directory }: Stored): Directory => directory.folder(LOG_FOLDER);
+
+const segmentName = (number: number): string => `${String(number).padStart(10, "0")}.log`;
+
+export function timestampKey(timestamp: bigint): Key {
+  const bytes = new Uint8Array(TIMESTAMP_BYTES);
+  writeU64(timestamp, bytes, 0);
+  return keyFromBytes(bytes);
+}
+
+export const userKeyOf = ({ key }: Entry): Key => key.slice(TIMESTAMP_BYTES) as Key;
+
+/** `changes` has got its entries in ascending order. Returns the size of the file. */
+export async function writeSegment(
+  backup: Stored,
+  { number, from, to, gaps }: Segment,
+  changes: DataFileWriter,
+  digest: Digest,
+): Promise<number> {
+  const description = {
+    version: VERSION,
+    from: String(from),
+    to: String(to),
+    gaps: gaps.map((gap) => ({
+      ...hexRange(gap),
+      cause: gap.cause,
+      after: String(gap.after),
+      files: gap.files.map((file) => ({ ...file, ...hexRange(file) })),
+    })),
+  };
+  changes.add({ key: DESCRIPTION_KEY, value: utf8(JSON.stringify(description)), expiresAt: 0 });
+  const { info, bytes } = changes.finish(segmentName(number), backup.id, EVERYWHERE, digest);
+  if (bytes.length > MAX_FILE_BYTES) refuse(`the commit at ${to} exceeds ${MAX_FILE_BYTES} bytes`);
+  await logOf(backup).write(info.name, bytes);
+  return bytes.length;
+}
+
+/** The highest number of a segment; 0 without a log. */
+export async function lastSegmentNumber(backup: Stored): Promise<number> {
+  const names = (await logOf(backup).list()).filter((name) => SEGMENT.test(name));
+  return names.reduce((last, name) => Math.max(last, Number.parseInt(name, 10)), 0);
+}
+
+export async function readSegment(
+  backup: Stored,
+  number: number,
+  digest: Digest,
+): Promise<ReadSegment> {
+  const [log, name] = [logOf(backup), segmentName(number)];
+  const fail = (problem: string): never => damaged(log, name, problem);
+  const bytes = (await log.read(name, MAX_FILE_BYTES)) ?? fail("is missing");
+  const reader = new DataFileReader(log, name, bytes, digest);
+  if (reader.id !== backup.id) fail("belongs to another backup");
+  const changes = [...reader.chunks(EVERYWHERE)].flat();
+  const last = changes.pop();
+  if (last?.key !== DESCRIPTION_KEY || last.value === undefined) return fail("has no description");
+  const fields = new Fields(parseJson(last.value), fail);
+  const version = fields.number("version");
+  if (version !== VERSION) {
+    refuse(`${log.path} has log format ${version}; this release reads format ${VERSION}`);
+  }
+  const [from, to] = [Timestamp(fields.u64("from")), Timestamp(fields.u64("to"))];
+  const isInside = (change: Entry | undefined): boolean =>
+    change === undefined || (commitTsOf(change) > from && commitTsOf(change) <= to);
+  const isAscending = changes.every(({ key }, i) => i === 0 || changes[i - 1]!.key < key);
+  if (!isAscending || !isInside(changes[0]) || !isInside(changes.at(-1))) fail("is out of order");
+  const gaps = fields.list("gaps").map(gapOf);
+  const isCovered = (gap: Gap): boolean =>
+    gap.files.length === 0 || gapsOf(gap, gap.files)?.length === 0;
+  if (gapsOf(backup, gaps) === undefined || !gaps.every(isCovered)) fail("has invalid key ranges");
+  return { number, from, to, gaps, changes, bytes: bytes.length };
+}
+
+/** Segments 1 to `last`, each of which must begin where the one before it ends. */
+export async function* readLog(
+  backup: Stored,
+  last: number,
+  readAhead: number,
+  digest: Digest,
+): AsyncGenerator<ReadSegment, void, undefined> {
+  const reading: Promise<ReadSegment>[] = [];
+  for (let number = 1, end = backup.timestamp; number <= last; number++) {
+    while (reading.length < readAhead && number + reading.length <= last) {
+      reading.push(readSegment(backup, number + reading.length, digest));
+      // The consumer may stop before it awaits this one.
+      reading.at(-1)!.catch(() => undefined);
+    }
+    const segment = await reading.shift()!;
+    if (segment.from !== end) {
+      damaged(logOf(backup), segmentName(number), `begins at ${segment.from}, not at ${end}`);
+    }
+    end = segment.to;
+    yield segment;
+  }
+}
+
+/** The files of a gap, as a full backup of its range. */
+export const captureOf = (backup: Stored, { start, end, files }: Gap): Stored => ({
+  ...backup,
+  directory: logOf(backup),
+  base: undefined,
+  start,
+  end,
+  files,
+});
+
+const commitTsOf = ({ key }: Entry): bigint =>
+  readU64(keyToBytes(key.slice(0, TIMESTAMP_BYTES).padEnd(TIMESTAMP_BYTES, "\0") as Key), 0);
+
+const gapOf = (fields: Fields): Gap => ({
+  start: fields.key("start"),
+  end: fields.key("end"),
+  cause: fields.text("cause", /^(ingestion|range_deletion|expired)$/) as Gap["cause"],
+  after: Timestamp(fields.u64("after")),
+  files: fields.list("files").map((file) => fileOf(file, CAPTURE_FILE)),
+});

@@ -1,0 +1,138 @@
+/**
+ * A client that backs up a whole keyspace while its tenant writes, and restores it into any
+ * keyspace. The files and the copy must equal a snapshot that was read at the time.
+ */
+import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import type { Timestamp } from "../../../engine/base/timestamp.ts";
+import { takeBackup } from "../../../engine/client/backup/backup.ts";
+import { type Chain, openChain, readChain } from "../../../engine/client/backup/chain.ts";
+import { ClusterData } from "../../../engine/client/backup/cluster-data.ts";
+import type { Entries } from "../../../engine/client/backup/entries.ts";
+import { followBackup } from "../../../engine/client/backup/follow.ts";
+import { chainAt, logExtent } from "../../../engine/client/backup/point-in-time.ts";
+import type { Directory, Run } from "../../../engine/client/backup/ports.ts";
+import { restoreBackup } from "../../../engine/client/backup/restore.ts";
+import { RESTORED_PREFIX } from "../../checkers/backups.ts";
+import { passed, violated } from "../../checkers/verdict.ts";
+import type { Client, World } from "../../model.ts";
+import { below, pick } from "../../random.ts";
+import { asyncClient } from "../async-client.ts";
+import { countOutcome } from "../history.ts";
+import { KEYSPACES } from "../keyspaces/workload.ts";
+import { crcDigest, Volume } from "./directory.ts";
+import { judgeFailure, simulatedRun } from "./host.ts";
+
+const THINK_US = 1_000_000;
+const TTL_SECONDS = 4;
+const FOLLOW_MS = 1500;
+/** The tenants' keys. Range deletions and restores change only later ones. */
+const COMPARED = { start: Key(""), end: Key("q") };
+
+/** A backup, and what the keyspace held at its time. Undefined if that time is inexact. */
+type Taken = readonly [chain: Chain, held: string] | undefined;
+
+export function keyspaceBackupClient(
+  world: World,
+  node: number,
+  name: string,
+  kind: "backup: full" | "log backup: point",
+): Client {
+  const fail = (text: string): void =>
+    violated(world, "backups", `${name}: ${text}`, { nodes: [name] });
+  return asyncClient(world, node, name, (ports, operate) =>
+    operate(THINK_US, async (random, number) => {
+      const volume = new Volume();
+      const newRun = (): Run => simulatedRun(world, ports, volume, random, TTL_SECONDS, "none");
+      const [source, target] = [pick(random, KEYSPACES), pick(random, KEYSPACES)];
+      const compare = (found: string, held: string): void => {
+        if (found === held) passed(world, "backups");
+        else fail(`a backup of keyspace ${source} gives [${found}], not [${held}]`);
+      };
+      const work = async (): Promise<"ok" | "refused"> => {
+        const take = kind === "backup: full" ? takeSnapshot : takeLog;
+        const [chain, held] = (await take(newRun, source, volume.directory("backup"))) ?? [];
+        if (chain === undefined || held === undefined) return "refused";
+        compare(await textOf(readChain(chain, COMPARED, crcDigest), 0), held);
+        if (below(random, 2) === 0) return "ok";
+        const [run, addPrefix] = [newRun(), Key(`${RESTORED_PREFIX}${target}/${name}/${number}/`)];
+        const flags = { range: COMPARED, keyspace: target, resume: false, verify: false };
+        await restoreBackup(run, { chain, addPrefix, ...flags });
+        const data = dataOf(run, target);
+        const copy = data.scan({ start: addPrefix, end: prefixEnd(addPrefix) }, await data.now());
+        compare(await textOf(copy, addPrefix.length), held);
+        return "ok";
+      };
+      const outcome = await work().catch((error: unknown) => judgeFailure(error, fail));
+      countOutcome(world, name, kind, outcome);
+    }),
+  );
+}
+
+async function takeSnapshot(
+  newRun: () => Run,
+  keyspace: string,
+  directory: Directory,
+): Promise<Taken> {
+  const run = newRun();
+  const [timestamp, held] = await readNow(run, keyspace);
+  const request = { directory, keyspace, timestamp, bases: [], resume: false, verify: false };
+  return [await takeBackup(run, request), held];
+}
+
+async function takeLog(newRun: () => Run, keyspace: string, directory: Directory): Promise<Taken> {
+  const run = newRun();
+  const { clock } = dataOf(run, keyspace).cluster.ports;
+  // Fails unless the keyspace exists and is served.
+  await readNow(run, keyspace);
+  let reading: Promise<readonly [Timestamp, string]> | undefined;
+  let wanted: Timestamp | undefined;
+  const read = async (): Promise<readonly [Timestamp, string]> => {
+    await clock.sleep(FOLLOW_MS, run.stop);
+    return readNow(run, keyspace);
+  };
+  void clock.sleep(5 * FOLLOW_MS, run.stop).then(() => run.stop.abort());
+  await followBackup(run, {
+    directory,
+    keyspace,
+    bases: [],
+    verify: false,
+    flushIntervalMs: 0,
+    onStatus({ timestamp }) {
+      if (wanted !== undefined && timestamp >= wanted) run.stop.abort();
+      reading ??= read();
+      void reading.then(
+        ([at]) => (wanted = at),
+        () => run.stop.abort(),
+      );
+    },
+    onGap: () => undefined,
+    onRetry: () => undefined,
+  }).finally(() => run.stop.abort());
+  if (reading === undefined) return undefined;
+  const [[timestamp, held], later] = [await reading, newRun()];
+  const chain = await openChain(directory, [], crcDigest);
+  const log = await logExtent(later, chain[0]);
+  if (log.to < timestamp) return undefined;
+  const scratch = directory.folder("scratch");
+  const point = await chainAt(later, { chain, log, timestamp, range: COMPARED, scratch });
+  return point.gaps.length > 0 ? undefined : [point.chain, held];
+}
+
+const dataOf = (run: Run, keyspace: string): ClusterData =>
+  new ClusterData(run, { ...COMPARED, mode: "transactional", cf: "default", keyspace });
+
+async function readNow(run: Run, keyspace: string): Promise<readonly [Timestamp, string]> {
+  const data = dataOf(run, keyspace);
+  const timestamp = await data.now();
+  return [timestamp, await textOf(data.scan(COMPARED, timestamp), 0)];
+}
+
+async function textOf(entries: Entries, prefixBytes: number): Promise<string> {
+  const pairs: string[] = [];
+  for await (const chunk of entries) {
+    for (const { key, value } of chunk) {
+      pairs.push(`${key.slice(prefixBytes)}=${keyFromBytes(value!).replace(/ +/g, " ")}`);
+    }
+  }
+  return pairs.join();
+}

@@ -1,0 +1,212 @@
+/**
+ * A client that follows a backup with interruptions, and reads or restores it at times in its log.
+ * `checkers/backups.ts` compares the keys of ordinary transactions with the history. Imports and
+ * range deletions have no place there, so the client makes them on keys of its own, and notes what
+ * these hold at times in between.
+ */
+import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import type { Timestamp } from "../../../engine/base/timestamp.ts";
+import { type Chain, openChain, readChain } from "../../../engine/client/backup/chain.ts";
+import { followBackup } from "../../../engine/client/backup/follow.ts";
+import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
+import { chainAt, checkLog, logExtent } from "../../../engine/client/backup/point-in-time.ts";
+import type { Run } from "../../../engine/client/backup/ports.ts";
+import { restoreBackup } from "../../../engine/client/backup/restore.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
+import { RESTORED_PREFIX } from "../../checkers/backups.ts";
+import { passed, violated } from "../../checkers/verdict.ts";
+import type { Client, World } from "../../model.ts";
+import { below, between, pick, type Random } from "../../random.ts";
+import type { Scenario } from "../../scenario.ts";
+import { asyncClient } from "../async-client.ts";
+import { countOutcome } from "../history.ts";
+import { type Library, libraryOf, PATIENCE } from "../library.ts";
+import { hasClockFaults, transactionalPrefixes } from "./client.ts";
+import { crcDigest, Volume } from "./directory.ts";
+import { judgeFailure, simulatedRun } from "./host.ts";
+import { OwnKeys } from "./own-keys.ts";
+
+const THINK_US = 300_000;
+const [SHORT_TTL_SECONDS, LONG_TTL_SECONDS] = [2, 30];
+const POINTS_PER_RUN = 4;
+
+export function logBackupClient(
+  world: World,
+  node: number,
+  name: string,
+  scenario: Scenario,
+): Client {
+  return asyncClient(world, node, name, async (ports, operate) => {
+    let backup: FollowedBackup | undefined;
+    await operate(THINK_US, async (random, number) => {
+      backup ??= new FollowedBackup(world, name, ports, scenario, number, random);
+      if (!(await backup.followAndCheck(random, number))) backup = undefined;
+    });
+  });
+}
+
+class FollowedBackup {
+  readonly #world: World;
+  readonly #name: string;
+  readonly #ports: Ports;
+  readonly #library: Library;
+  readonly #volume = new Volume();
+  readonly #prefix: Key;
+  readonly #ttlSeconds: number;
+  readonly #hasClockFaults: boolean;
+  /** Undefined if the backup is of the keys of other clients. */
+  readonly #own: OwnKeys | undefined;
+  #protectedUntilUs = 0;
+
+  constructor(
+    world: World,
+    name: string,
+    ports: Ports,
+    scenario: Scenario,
+    number: number,
+    random: Random,
+  ) {
+    this.#world = world;
+    this.#name = name;
+    this.#ports = ports;
+    this.#library = libraryOf(world, ports);
+    const isOwn = below(random, 2) === 0;
+    const other = pick(random, transactionalPrefixes(scenario));
+    this.#prefix = Key(isOwn ? `${RESTORED_PREFIX}${name}/source ${number}/` : other);
+    this.#own = isOwn ? new OwnKeys(this.#prefix, world, ports, this.#library) : undefined;
+    this.#ttlSeconds = pick(random, [SHORT_TTL_SECONDS, LONG_TTL_SECONDS, LONG_TTL_SECONDS]);
+    this.#hasClockFaults = hasClockFaults(scenario);
+  }
+
+  /** False if the backup cannot go on. */
+  async followAndCheck(random: Random, number: number): Promise<boolean> {
+    const run = this.#run(random);
+    const writing = this.#own?.change(run.stop, random);
+    void this.#ports.clock
+      .sleep(between(random, 1500, 4500), run.stop)
+      .then(() => run.stop.abort());
+    const outcome = await this.#count("follow", this.#follow(run, random));
+    run.stop.abort();
+    await writing;
+    if (this.#volume.files("backup").has(MANIFEST)) {
+      await this.#count("check", this.#check(random, number));
+    }
+    // The barrier may expire meanwhile.
+    if (this.#ttlSeconds === SHORT_TTL_SECONDS && this.#world.clientsActive) {
+      await this.#ports.clock.sleep(pick(random, [0, 3000]), undefined);
+    }
+    return outcome !== "refused" && this.#own?.isKnown !== false;
+  }
+
+  #follow(run: Run, random: Random): Promise<void> {
+    const world = this.#world;
+    const [beganUs, protectedUntilUs] = [world.timeUs, this.#protectedUntilUs];
+    const stopsInGap = below(random, 3) === 0;
+    return followBackup(run, {
+      directory: this.#volume.directory("backup"),
+      range: { start: this.#prefix, end: prefixEnd(this.#prefix) },
+      bases: [],
+      verify: false,
+      flushIntervalMs: pick(random, [0, 0, 1500]),
+      onStatus: ({ bytes, gaps }) => {
+        if (stopsInGap && bytes > 0 && gaps > 0) run.stop.abort();
+        if (this.#ttlSeconds === SHORT_TTL_SECONDS || this.#hasClockFaults) return;
+        this.#protectedUntilUs = beganUs + (this.#ttlSeconds / 2) * 1e6;
+      },
+      onGap: ({ cause }) => {
+        countOutcome(world, this.#name, `log backup: gap by ${cause}`, "ok");
+        if (cause === "expired" && world.timeUs < protectedUntilUs) {
+          this.#fail("GC has passed the barrier of the log");
+        }
+      },
+      onRetry: () => undefined,
+    });
+  }
+
+  async #check(random: Random, number: number): Promise<void> {
+    const run = this.#run(random, "none");
+    const chain = await openChain(this.#volume.directory("backup"), [], crcDigest);
+    const [snapshot] = chain;
+    const log = await logExtent(run, snapshot);
+    const { inexact } = await checkLog(run, snapshot, log);
+    const times =
+      this.#own?.timesIn(snapshot.timestamp, log.to) ?? this.#commitTimes(chain, log.to);
+    for (let i = 0; i < POINTS_PER_RUN && times.length > 0; i++) {
+      const timestamp = times.splice(i === 1 ? -1 : below(random, times.length), 1)[0]!;
+      const scratch = this.#volume.directory(`scratch ${number}.${i}`);
+      const point = await chainAt(run, { chain, log, timestamp, range: snapshot, scratch });
+      const isListed = inexact.some(({ after, to }) => after < timestamp && timestamp <= to);
+      if (isListed !== point.gaps.length > 0)
+        this.#fail(`the gaps at ${timestamp} are misreported`);
+      countOutcome(this.#world, this.#name, "log backup: point", isListed ? "refused" : "ok");
+      if (isListed) continue;
+      const isRestored = i === 0 && below(random, 3) === 0;
+      const values = await (isRestored
+        ? this.#restore(run, point.chain, number)
+        : read(point.chain));
+      const what = `${isRestored ? "the restore of " : ""}the log of "${this.#prefix}"`;
+      const { start, end } = snapshot;
+      if (this.#own === undefined) {
+        this.#world.checks.backups.push({
+          client: this.#name,
+          what,
+          start,
+          end,
+          timestamp,
+          values,
+        });
+        continue;
+      }
+      const [found, held] = [[...values.keys()].join(), this.#own.keysAt(timestamp).join()];
+      if (found === held) passed(this.#world, "backups");
+      else this.#fail(`${what} has [${found}], and the keys were [${held}] at ${timestamp}`);
+    }
+  }
+
+  /** Both ends of the log, and the times at and just before commits to its keys. */
+  #commitTimes([{ timestamp: from }]: Chain, to: Timestamp): Timestamp[] {
+    const commits = [...this.#world.checks.authors.values()].flatMap(({ told, writes }) =>
+      told.type === "committed" && [...writes.keys()].some((key) => key.startsWith(this.#prefix))
+        ? [told.commitTs - 1n, told.commitTs]
+        : [],
+    );
+    return [from, to, ...commits].filter((time) => time >= from && time <= to) as Timestamp[];
+  }
+
+  async #restore(run: Run, chain: Chain, number: number): Promise<Map<Key, Uint8Array>> {
+    const prefix = Key(`${RESTORED_PREFIX}${this.#name}/${number}/`);
+    await restoreBackup(run, { chain, addPrefix: prefix, resume: false, verify: false });
+    const snapshot = await this.#library.txn.snapshot(undefined, PATIENCE);
+    const values = new Map<Key, Uint8Array>();
+    for await (const { key, value } of snapshot.scan({ ...PATIENCE, prefix })) {
+      values.set(keyFromBytes(key.subarray(prefix.length)), value);
+    }
+    return values;
+  }
+
+  async #count(kind: string, work: Promise<void>): Promise<"ok" | "unknown" | "refused"> {
+    const outcome = await work.then(
+      () => "ok" as const,
+      (error: unknown) => judgeFailure(error, (text) => this.#fail(text)),
+    );
+    countOutcome(this.#world, this.#name, `log backup: ${kind}`, outcome);
+    return outcome;
+  }
+
+  #run(random: Random, interruption?: "none"): Run {
+    const [world, ttlSeconds] = [this.#world, this.#ttlSeconds];
+    return simulatedRun(world, this.#ports, this.#volume, random, ttlSeconds, interruption);
+  }
+
+  #fail(text: string): void {
+    violated(this.#world, "backups", `${this.#name}: ${text}`, { nodes: [this.#name] });
+  }
+}
+
+async function read(chain: Chain): Promise<Map<Key, Uint8Array>> {
+  const values = new Map<Key, Uint8Array>();
+  for await (const chunk of readChain(chain, chain[0], crcDigest)) {
+    for (const { key, value } of chunk) values.set(key, value!);
+  }
+  return values;
+}
