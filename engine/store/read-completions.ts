@@ -2,6 +2,7 @@
 import { unreachable } from "../base/assert.ts";
 import type { RegionId, Ticket } from "../base/ids.ts";
 import { resumeApply } from "../region/drive.ts";
+import { setFeeds } from "./feed/turn.ts";
 import { tickGc } from "./gc/worker.ts";
 import { resumeWokenReads } from "./reads/pool.ts";
 import { continueScans } from "./resolved-ts/rounds.ts";
@@ -35,6 +36,10 @@ export function resumeWaiters(turn: StoreTurn): void {
         break;
       case "ttl":
         deleteExpired(turn);
+        break;
+      case "feed_scan":
+      case "feed_values":
+        setFeeds(turn, { isUrgent: true });
         break;
       case "optional":
         turn.tables.reads.release(kind, id);

@@ -21,6 +21,8 @@ export type WaiterKind =
   | "region_size"
   | "split_keys"
   | "import"
+  | "feed_scan"
+  | "feed_values"
   /** Gives up if it has to wait. */
   | "optional";
 

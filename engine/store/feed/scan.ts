@@ -7,7 +7,7 @@ import type { Key } from "../../base/bytes.ts";
 import { isEmptyRange } from "../../base/range.ts";
 import { keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
 import { scanLocks } from "../../mvcc/read/locks.ts";
-import { MvccReader } from "../../mvcc/read/reader.ts";
+import { MvccReader, type RecordDamage } from "../../mvcc/read/reader.ts";
 import type { Lock } from "../../mvcc/record/lock.ts";
 import { isChange, type Write } from "../../mvcc/record/write.ts";
 import type { Error as FeedError } from "../../protocol/gen/cdcpb.ts";
@@ -23,11 +23,33 @@ export type Scanned =
   | { readonly ok: true; readonly subscription: Subscription }
   | { readonly ok: false; readonly error: FeedError };
 
-/** Queues the rows of one slice from the stored key `from` on. */
+/** Queues the rows of one slice from the stored key `from` on, unless it waits for the disk. */
 export function scanSlice(turn: FeedTurn, subscription: Subscription, from: Key): Scanned {
-  const { range, request, region } = subscription;
+  const { range, request, region, stream } = subscription;
   const collected = gcErrorOf(turn, range, request.checkpointTs);
   if (collected !== undefined) return { ok: false, error: collected };
+  const read = (): Slice => readSlice(turn, subscription, from);
+  const slice = turn.tables.reads.attempt("feed_scan", stream, read, true);
+  const error = damageErrorOf(turn, region, slice?.damage);
+  if (error !== undefined) return { ok: false, error };
+  if (slice === undefined) return { ok: true, subscription };
+  const { rows, found, scanFrom } = slice;
+  for (const [key, lock, value] of found)
+    if (scanFrom === undefined || key < scanFrom) rows.lock(key, lock, value);
+  if (scanFrom === undefined) rows.initialized();
+  return { ok: true, subscription: { ...rows.done(), scanFrom } };
+}
+
+interface Slice {
+  /** Has the commits. */
+  readonly rows: Rows;
+  readonly found: readonly [Key, Lock, Uint8Array | undefined][];
+  readonly scanFrom: Key | undefined;
+  readonly damage: RecordDamage | undefined;
+}
+
+function readSlice(turn: FeedTurn, subscription: Subscription, from: Key): Slice {
+  const { range, request } = subscription;
   const rows = new Rows(subscription, true);
 
   const locks = readerOf(turn, "lock");
@@ -49,13 +71,8 @@ export function scanSlice(turn: FeedTurn, subscription: Subscription, from: Key)
   }
 
   chargeWork(turn, "resumedReads", locks.budget.used + writes.budget.used);
-  const error = damageErrorOf(turn, region, locks.reader.damage ?? writes.reader.damage);
-  if (error !== undefined) return { ok: false, error };
   const scanFrom = writes.budget.stoppedAt ?? locks.budget.stoppedAt;
-  for (const [key, lock, value] of found)
-    if (scanFrom === undefined || key < scanFrom) rows.lock(key, lock, value);
-  if (scanFrom === undefined) rows.initialized();
-  return { ok: true, subscription: { ...rows.done(), scanFrom } };
+  return { rows, found, scanFrom, damage: locks.reader.damage ?? writes.reader.damage };
 }
 
 function readerOf(

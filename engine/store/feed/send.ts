@@ -38,7 +38,9 @@ export function serveFeeds(turn: FeedTurn): void {
   const { streams, isUrgent, served } = turn.feeds;
   if (!isUrgent && (streams.size === 0 || !turn.work.resumes)) return;
   const limit = turn.work.resumedReads + turn.work.config.resumeWork;
-  const due = idMap.values(streams).filter(canSend);
+  const isDue = (stream: FeedStream): boolean =>
+    canSend(stream) && !awaitsDisk(turn, stream.ticket);
+  const due = idMap.values(streams).filter(isDue);
   const tickets = due.map(({ ticket }) => ticket);
   const inTurn = [...tickets.filter((t) => t > served), ...tickets.filter((t) => t <= served)];
   for (const ticket of inTurn) {
@@ -47,11 +49,14 @@ export function serveFeeds(turn: FeedTurn): void {
     setFeeds(turn, { served: ticket });
   }
   enforceQuota(turn);
-  setFeeds(turn, { isUrgent: idMap.findId(turn.feeds.streams, 0, canSend) !== undefined });
+  setFeeds(turn, { isUrgent: idMap.findId(turn.feeds.streams, 0, isDue) !== undefined });
 }
 
 export const canSend = ({ blockedAt, resolved, errors, ready }: FeedStream): boolean =>
   blockedAt === undefined && resolved.length + errors.length + ready.length > 0;
+
+const awaitsDisk = ({ tables: { reads } }: FeedTurn, ticket: Ticket): boolean =>
+  reads.isWaiting("feed_scan", ticket) || reads.isWaiting("feed_values", ticket);
 
 function send(turn: FeedTurn, stream: FeedStream, fields: Partial<ChangeDataEvent>): void {
   const reply = { method: stream.method, response: ChangeDataEvent.make(fields) };
@@ -85,7 +90,8 @@ function sendEvents(turn: FeedTurn, ticket: Ticket, limit: number): void {
   setStream(turn, { ...before, errors: queueOf(laterErrors), ready: queueOf() });
   let at = 0;
   // An error must precede the rows of a later subscription with the same ids.
-  while (at < ready.length && laterErrors.length === 0 && turn.work.resumedReads < limit)
+  const canRead = (): boolean => turn.work.resumedReads < limit && !awaitsDisk(turn, ticket);
+  while (at < ready.length && laterErrors.length === 0 && canRead())
     if (takeTurn(turn, ready[at]!, message, limit)) at += 1;
   const after = streamOf(turn, ticket);
   const stream = {
@@ -99,7 +105,7 @@ function sendEvents(turn: FeedTurn, ticket: Ticket, limit: number): void {
 
 /**
  * Sends what is queued, and then scans one slice. False if the subscription keeps its turn, as it
- * does until the rows of that slice are sent.
+ * does until the rows of that slice are sent, and while it waits for the disk.
  */
 function takeTurn(turn: FeedTurn, ref: SubscriptionRef, message: Message, limit: number): boolean {
   const found = findSubscription(turn, ref);
@@ -107,7 +113,7 @@ function takeTurn(turn: FeedTurn, ref: SubscriptionRef, message: Message, limit:
   if (found.queue.length > 0) takeItems(turn, found, message, limit);
   if (!hasScanRows(found)) continueScan(turn, ref);
   const rest = findSubscription(turn, ref);
-  if (rest !== undefined && hasScanRows(rest)) return false;
+  if (rest !== undefined && (hasScanRows(rest) || awaitsDisk(turn, rest.stream))) return false;
   if (rest !== undefined) setSubscription(turn, { ...rest, isListed: false });
   return true;
 }
@@ -127,24 +133,29 @@ function takeItems(turn: FeedTurn, given: Subscription, message: Message, limit:
   let resolved: Resolved | undefined;
   let oldest: bigint | undefined;
   let at = 0;
-  for (; at < items.length && !budget.isExhausted; at++) {
-    const item = items[at]!;
-    if (item.type === "resolved") resolved = { region, id, requestId, ts: item.ts };
-    else if (item.oldValue === undefined) entries.push(item.row);
-    else {
-      const row = withOldValue(reader, item.row, item.oldValue);
-      if (budget.interrupted) break;
-      if (oldest === undefined || item.oldValue.bound < oldest) oldest = item.oldValue.bound;
-      entries.push(row);
+  const read = (): Event_Row[] => {
+    for (; at < items.length && !budget.isExhausted; at++) {
+      const item = items[at]!;
+      if (item.type === "resolved") resolved = { region, id, requestId, ts: item.ts };
+      else if (item.oldValue === undefined) entries.push(item.row);
+      else {
+        const row = withOldValue(reader, item.row, item.oldValue);
+        if (budget.interrupted) break;
+        if (oldest === undefined || item.oldValue.bound < oldest) oldest = item.oldValue.bound;
+        entries.push(row);
+      }
+      bytes -= item.bytes;
+      if (item.type === "row") budget.used += bytesOfRow(item.row);
     }
-    bytes -= item.bytes;
-    if (item.type === "row") budget.used += bytesOfRow(item.row);
-  }
+    return entries;
+  };
+  const isRead = turn.tables.reads.attempt("feed_values", given.stream, read) !== undefined;
   chargeWork(turn, "resumedReads", budget.used);
   const error =
-    damageErrorOf(turn, region, reader.damage) ??
+    damageErrorOf(turn, region, isRead ? reader.damage : undefined) ??
     (oldest === undefined ? undefined : gcErrorOf(turn, given.range, oldest));
   if (error !== undefined) return endSubscription(turn, given, error);
+  if (!isRead) return undefined;
 
   const eventOf = (event: Event["event"]): Event =>
     Event.make({ regionId: region, requestId, event });
