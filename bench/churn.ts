@@ -12,6 +12,7 @@ import { ChurnLoad, TTL_SECONDS } from "./churn/load.ts";
 import { countElections, directoryBytes } from "./churn/observe.ts";
 import type { ProbeReport } from "./churn/probe.ts";
 import { type Cluster, startCluster } from "./cluster/rutile.ts";
+import { slowReads } from "./disk/slow-read.ts";
 import { printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
 
@@ -20,6 +21,7 @@ interface Options {
   readonly memory: number;
   readonly rate: number;
   readonly seconds: number;
+  readonly readUs: number;
   readonly upgradeFrom?: string;
 }
 
@@ -37,6 +39,7 @@ export const declare: Declare = (program) =>
     .option("--memory <MiB>", "memory-usage-limit of each store", whole(64), 256)
     .option("--rate <MB>", "written per second, at most", whole(1), 10)
     .option("--seconds <n>", "duration of the load, after the upgrade if any", whole(1), 60)
+    .option("--read-us <n>", "added to each disk read (needs a C compiler)", whole(0), 0)
     .option("--upgrade-from <checkout>", "start with this built release, upgrade under load", cliOf)
     .action(run);
 
@@ -57,6 +60,7 @@ async function run(options: Options): Promise<void> {
     env: {
       NODE_OPTIONS: `${process.env["NODE_OPTIONS"] ?? ""} --import ${probe}`,
       RUTILE_PROBE: directory,
+      ...slowReads(directory, options.readUs),
     },
     ...(options.upgradeFrom === undefined ? {} : { firstCli: options.upgradeFrom }),
   });

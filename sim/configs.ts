@@ -205,6 +205,7 @@ const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => 
       restartInterval: knobs.restartInterval,
       compression: knobs.compression,
       filterBits: knobs.filterBits,
+      partitionBlocks: knobs.partitionBlocks,
     },
     tableBytes: knobs.tableBytes,
     levelZeroTables: knobs.levelZeroTables,

@@ -65,6 +65,7 @@ export interface Knobs {
   readonly compression: "none" | "lz4";
   readonly compressFrom: number;
   readonly filterBits: number;
+  readonly partitionBlocks: number;
   readonly tableBytes: number;
   readonly levelZeroTables: number;
   readonly levelBytes: number;
@@ -232,6 +233,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
   const drawnHosts = pick(seededDraws(decisions, "knob/hosts"), shape.hosts ?? [0]);
   const wantedHosts = settle(decisions, "hosts", drawnHosts, Math.min(...(shape.hosts ?? [0])));
   const hosts = wantedHosts < stores ? wantedHosts : 0;
+  const partitionBlocks = pick(seededDraws(decisions, "knob/partitionBlocks"), [2, 4, 128]);
   const electionMs = setting("electionMs", 1000, [600, 2000]);
   return {
     stores,
@@ -268,6 +270,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     compression: setting("compression", "none", ["lz4"]),
     compressFrom: setting("compressFrom", 7, [1, 2]),
     filterBits: setting("filterBits", 10, [0, 1]),
+    // A schedule without the setting has no partitions.
+    partitionBlocks: settle(decisions, "partitionBlocks", partitionBlocks, 1 << 30),
     tableBytes: setting("tableBytes", 1 << 13, [300, 2000, 1 << 20]),
     levelZeroTables: setting("levelZeroTables", 4, [1, 2, 8]),
     levelBytes: setting("levelBytes", 1 << 14, [500, 4000, 1 << 20]),

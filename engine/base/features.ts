@@ -35,6 +35,7 @@ const FEATURES = {
   destroy_range_forwarding: 3,
   directory_marks: 3,
   log_preallocation: 3,
+  partitioned_tables: 3,
   store_problems: 3,
   full_store_reports: 3,
   removal_notices: 3,

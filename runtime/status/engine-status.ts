@@ -102,6 +102,13 @@ export function engineFamilies({
       { labels: { ...KV, type: "block_cache_hit" }, value: tables.hits },
       { labels: { ...KV, type: "block_cache_miss" }, value: tables.misses },
     ]),
+    counter("disk_reads", "Reads of the store's thread", () => [
+      { labels: { ...KV, type: "blocking" }, value: tables.reads.blockingReads },
+      { labels: { ...KV, type: "async" }, value: tables.reads.asyncReads },
+    ]),
+    gauge("disk_reads_in_flight", "Asynchronous reads that have not completed", () =>
+      one(tables.reads.inFlight),
+    ),
     gauge("num_immutable_mem_table", "Layers that wait for their turn", () => one(behind().layers)),
     gauge("pending_compaction_bytes", "Bytes of levels 0 and 1 that should have gone down", () =>
       one(behind().debtBytes),

@@ -56,6 +56,7 @@ const STORAGE: Rules<StorageConfig> = {
       restartInterval: "size",
       compression: "switch",
       filterBits: "switch",
+      partitionBlocks: "size",
     },
     tableBytes: "size",
     levelZeroTables: "size",

@@ -37,6 +37,7 @@ const tablesOf = ({ state }: Node): string[] =>
 
 /** Completes the reads in rounds, until the call is answered. */
 function roundsOf(cluster: RunningCluster, node: Node, call: TikvCall): [number, unknown] {
+  cluster.releaseReads(node);
   node.heldReads = [];
   const ticket = cluster.ask(node, call);
   for (let rounds = 0; ; rounds++) {

@@ -7,6 +7,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { estimateCounts } from "../../base/tree-estimates.ts";
 import type { TableCache } from "../table/cache.ts";
+import { sealedSize } from "../table/open-table.ts";
 import type { TableMeta } from "../table/types.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { ColumnFamily } from "../types.ts";
@@ -114,25 +115,40 @@ function ofTable(
   const isWhole = liesWithin(table, range);
   if (isWhole && size <= grain)
     return [{ cf, start: smallest, end: endOf(table), bytes: size, entries }];
-  const index = tables.table(table)?.index;
-  if (index === undefined) return [];
-  // A block belongs to where it begins, and the first one to where the table does.
-  const from = isWhole ? 0 : Math.max(0, index.find(range.start));
-  const to = isWhole || range.end === EMPTY_KEY ? index.count : Math.max(0, index.find(range.end));
-  const { offsets } = index;
-  const each = size / offsets[index.count]!;
+  const whole = tables.table(table);
+  if (whole === undefined) return [];
+  const each = size / whole.index.offsets.at(-1)!;
   const estimates: SizeEstimate[] = [];
-  for (let at = from, next = at; at < to; at = next) {
-    do next += 1;
-    while (next < to && (offsets[next + 1]! - offsets[at]!) * each <= grain);
-    const share = (offsets[next]! - offsets[at]!) * each;
+  const add = (start: Key, end: Key | undefined, bytes: number): void => {
     estimates.push({
       cf,
-      start: index.start(at)!,
-      end: index.start(next) ?? endOf(table),
-      bytes: share,
-      entries: (entries * share) / size,
+      start,
+      end: end ?? endOf(table),
+      bytes,
+      entries: (entries * bytes) / size,
     });
+  };
+  const isOpenEnded = isWhole || range.end === EMPTY_KEY;
+  const first = isWhole ? 0 : whole.partitionOf(range.start);
+  const last = isOpenEnded ? whole.partitionCount - 1 : whole.partitionOf(range.end);
+  for (let part = first; part <= last; part++) {
+    const end = whole.directory && whole.index.start(part + 1);
+    const bytes = whole.directory && sealedSize(whole.index, part) * each;
+    if (bytes !== undefined && bytes <= grain && (isWhole || (part > first && part < last))) {
+      add(whole.index.start(part)!, end, bytes);
+      continue;
+    }
+    const index = tables.partition(whole, part)?.index;
+    if (index === undefined) continue;
+    // A block belongs to where it begins, and the first one to where the table does.
+    const from = isWhole ? 0 : Math.max(0, index.find(range.start));
+    const to = isOpenEnded || part < last ? index.count : Math.max(0, index.find(range.end));
+    const { offsets } = index;
+    for (let at = from, next = at; at < to; at = next) {
+      do next += 1;
+      while (next < to && (offsets[next + 1]! - offsets[at]!) * each <= grain);
+      add(index.start(at)!, index.start(next) ?? end, (offsets[next]! - offsets[at]!) * each);
+    }
   }
   return estimates;
 }

@@ -4,6 +4,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
+import { allows } from "../../base/features.ts";
 import type { KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
 import type { DiskOperation } from "../disk.ts";
@@ -14,6 +15,7 @@ import type { TableMeta, TableOptions } from "../table/types.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { StorageEffect } from "../types.ts";
 import { NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
+import { tableBytesAt } from "./config.ts";
 import { paceOf } from "./compaction/debt.ts";
 import { appendEdit, isOvergrown, rewriteManifest } from "./manifest/manifest.ts";
 import { isEmpty } from "./memtable/memtable.ts";
@@ -73,7 +75,7 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
     const left = extractions.filter((other) => other !== next);
     return beginExtraction(withTree(state, { ...state.tree, extractions: left }), effects);
   }
-  const { lsm } = state.config;
+  const lsm = lsmOf(state);
   const families = COLUMN_FAMILIES.map((cf) => ({ cf, runs: runsWithin(state.tree, next, cf) }));
   const bytes = totalBytes(families.flatMap(({ runs }) => runs.flat()));
   const isUnwritten = bytes > next.roomBytes;
@@ -136,7 +138,7 @@ function beginCompaction(state: StorageState, effects: StorageEffect[]): Storage
   const { compactions, damaged, pointers, resting, version } = now;
   if (now.settled || now.stalled || compactions.length >= config.lsm.compactions) return state;
   const running = compactions.map(({ merge }) => merge);
-  const picking = { version, pointers, running, damaged, resting, config: config.lsm };
+  const picking = { version, pointers, running, damaged, resting, config: lsmOf(state) };
   const { toPurge, maxMergeBytes } = now;
   const choice = nextCompaction({ ...picking, toPurge, maxMergeBytes });
   if (choice === undefined) {
@@ -157,7 +159,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
   const job: Job = {
     type: "compaction",
     ...common,
-    options: optionsAt(config.lsm, toLevel),
+    options: optionsAt(lsmOf(state), toLevel),
     bytesPerSecond: paceOf(now.debt, config.lsm),
     cf,
     runs,
@@ -199,23 +201,34 @@ function quarantinedRanges(
   return ranges;
 }
 
+/** The settings for new tables. Large ones need partitions, which need their feature level. */
+function lsmOf({ config: { lsm }, log, tree: { version } }: StorageState): LsmConfig {
+  if (!allows(log.level, "partitioned_tables"))
+    return { ...lsm, table: { ...lsm.table, partitionBlocks: undefined } };
+  let bytes = 0;
+  for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) bytes += level.bytes;
+  return { ...lsm, tableBytes: tableBytesAt(lsm, bytes) };
+}
+
 /** How a table of this level is written: what will be read for long is worth compressing. */
 const optionsAt = ({ table, compressFrom }: LsmConfig, level: number): TableOptions =>
   level < compressFrom ? table : { ...table, compression: "lz4" };
 
 /** What every job is given; its numbers are `numbers` from the next one on. */
 function commonOf(
-  { config, tree: now }: StorageState,
+  state: StorageState,
   numbers: number,
 ): Pick<
   Job,
   "firstNumber" | "numbers" | "options" | "tableBytes" | "sliceBytes" | "bytesPerSecond"
 > {
+  const { config, tree: now } = state;
+  const { table, tableBytes } = lsmOf(state);
   return {
     firstNumber: now.nextNumber,
     numbers,
-    options: config.lsm.table,
-    tableBytes: config.lsm.tableBytes,
+    options: table,
+    tableBytes,
     sliceBytes: config.sliceBytes,
     bytesPerSecond: config.lsm.bytesPerSecond,
   };

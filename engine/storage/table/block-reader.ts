@@ -38,6 +38,8 @@ export class Block implements Resident {
   place = -1;
   /** How often something of it was copied for somebody outside the cache. */
   copies = 0;
+  /** While it is cached: the list that has it at `ordinal`. */
+  siblings: (Block | undefined)[] | undefined = undefined;
 
   /** See `decodeBlock`. Keeps `bytes`. */
   constructor(

@@ -8,18 +8,26 @@ import type { DiskReader } from "../disk.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { CORRUPT, blockWeight } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
+import { TableBlocks } from "./blocks.ts";
 import { EvictionRing } from "./eviction.ts";
 import { Copies } from "./copies.ts";
 import { TableCursor } from "./cursor.ts";
-import type { BlockSource } from "./cursor.ts";
 import { DiskReads } from "./disk-reads.ts";
 import { EntryHead } from "./entry-head.ts";
 import { tableFile } from "./file.ts";
 import { KeyHash, filterHas } from "./filter.ts";
-import { OpenTable, PENDING, damageOf, readBlock, readPartsOf, sealedSize } from "./open-table.ts";
+import {
+  OpenTable,
+  PENDING,
+  damageOf,
+  readBlock,
+  readPartition,
+  readPartsOf,
+  sealedSize,
+} from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
 import { Spares, roomOf } from "./spares.ts";
-import { KeptReadAhead, StreamedBlocks } from "./stream.ts";
+import { BlockStream, KeptReadAhead, StreamedBlocks } from "./stream.ts";
 import type { ReadAhead } from "./stream.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
@@ -28,6 +36,8 @@ import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
 const SHARED_FROM = 4;
 /** After this many consecutive blocks, a scan no longer evicts others from the cache. */
 const LONG_SCAN_BLOCKS = 16;
+/** An asynchronous read of a footer takes this much with it: mostly all that opens the table. */
+const TAIL_BYTES = 8 << 10;
 /**
  * What `get` finds in a block that is on its way. It ends the lookup, so no older table is read in
  * vain. In place of a long value it lets a scan go on to order the next.
@@ -72,7 +82,8 @@ export class TableCache {
    * Undefined too where damage keeps it from being known, which is noted.
    */
   get(meta: TableMeta, key: Key): Entry | undefined {
-    const table = this.table(meta);
+    const whole = this.table(meta);
+    const table = whole && this.partition(whole, whole.partitionOf(key));
     if (table === undefined || !this.passes(table, key, filterKeyLength(meta.cf, key))) {
       return undefined;
     }
@@ -91,20 +102,24 @@ export class TableCache {
 
   /** As `get`, for the first entry from `key` on. Unlike a cursor, it copies no block. */
   ceiling(meta: TableMeta, key: Key): readonly [Key, Entry] | undefined {
-    const table = this.table(meta);
-    if (table === undefined) return undefined;
+    const whole = this.table(meta);
+    if (whole === undefined) return undefined;
     const { head } = this;
-    for (let at = Math.max(table.index.find(key), 0); at < table.index.count; at++) {
-      const block = this.block(table, at);
-      if (block === undefined) break;
-      const value = block.ceiling(key, head);
-      if (value >= 0) {
-        const own = keyFromRange(block.bytes, head.keyStart, head.keyEnd);
-        return [(key.slice(0, head.shared) + own) as Key, this.entryAt(block, value)];
+    for (let part = whole.partitionOf(key); part < whole.partitionCount; part++) {
+      const table = this.partition(whole, part);
+      if (table === undefined) return undefined;
+      for (let at = Math.max(table.index.find(key), 0); at < table.index.count; at++) {
+        const block = this.block(table, at);
+        if (block === undefined) return undefined;
+        const value = block.ceiling(key, head);
+        if (value >= 0) {
+          const own = keyFromRange(block.bytes, head.keyStart, head.keyEnd);
+          return [(key.slice(0, head.shared) + own) as Key, this.entryAt(block, value)];
+        }
+        if (value !== CORRUPT) continue;
+        this.noteDisorder(table, at);
+        return undefined;
       }
-      if (value !== CORRUPT) continue;
-      this.noteDisorder(table, at);
-      break;
     }
     return undefined;
   }
@@ -143,7 +158,13 @@ export class TableCache {
 
   /** False where the table has no key whose filter key this is. */
   mayContain(meta: TableMeta, filterKey: Key): boolean {
-    const table = this.table(meta);
+    const whole = this.table(meta);
+    if (whole === undefined) return false;
+    const part = whole.partitionOf(filterKey);
+    // The versions of a key may begin in the next partition.
+    if (part + 1 < whole.partitionCount && whole.index.start(part + 1)!.startsWith(filterKey))
+      return true;
+    const table = this.partition(whole, part);
     return table !== undefined && this.passes(table, filterKey, filterKey.length);
   }
 
@@ -172,9 +193,7 @@ export class TableCache {
       known.used = true;
       return known;
     }
-    // About the size of filter and index, so that one read brings them with the footer.
-    const tailBytes = 1024 + 2 * meta.entries + (meta.size >>> 7);
-    this.reads.expect(tableFile(meta.number), Math.max(0, meta.size - tailBytes), meta.size);
+    this.reads.expect(tableFile(meta.number), Math.max(0, meta.size - TAIL_BYTES), meta.size);
     const parts = readPartsOf(this.disk, meta);
     if (!parts.ok) {
       this.isPending = parts.flaw === PENDING;
@@ -188,8 +207,27 @@ export class TableCache {
     return table;
   }
 
+  /** As `table`, for a partition of it. */
+  partition(table: OpenTable, ordinal: number): OpenTable | undefined {
+    const known = table.directory === undefined ? table : table.partitions[ordinal];
+    if (known !== undefined) {
+      known.used = true;
+      return known;
+    }
+    const read = readPartition(this.disk, table, ordinal);
+    if (!read.ok) {
+      this.noteFlaw(table, ordinal, read.flaw);
+      return undefined;
+    }
+    if (table.place < 0) return read.value;
+    table.partitions[ordinal] = read.value;
+    this.ring.add(read.value);
+    this.shrink(0);
+    return read.value;
+  }
+
   /**
-   * A block of an open table, good until the cache is asked for another. Undefined where it cannot
+   * A block of a partition, good until the cache is asked for another. Undefined where it cannot
    * be read, which is noted.
    */
   block(table: OpenTable, ordinal: number): Block | undefined {
@@ -238,7 +276,7 @@ export class TableCache {
   /** Notes what is wrong with a block of the table. */
   noteFlaw(table: OpenTable, ordinal: number, flaw: Flaw): void {
     this.isPending = flaw === PENDING;
-    if (!this.isPending) this.note(damageOf(table.meta, flaw, table.index, ordinal));
+    if (!this.isPending) this.note(table.damageAt(ordinal, flaw));
   }
 
   /** Notes that a block which passed its checksum is not in order. */
@@ -278,6 +316,7 @@ export class TableCache {
     // A cursor may outlive the place of its table; and there may be less room than this in all.
     if (table.place < 0 || this.ring.weight + block.weight > this.capacityBytes) return;
     table.blocks[block.ordinal] = block;
+    block.siblings = table.blocks;
     this.ring.add(block);
   }
 
@@ -293,11 +332,13 @@ export class TableCache {
   private dropBlock(block: Block): void {
     this.ring.remove(block);
     this.reuse(block);
-    this.tables.get(block.table)!.blocks[block.ordinal] = undefined;
+    block.siblings![block.ordinal] = undefined;
   }
 
   private drop(table: OpenTable): void {
-    this.tables.delete(table.meta.number);
+    if (table.parent === undefined) this.tables.delete(table.meta.number);
+    else table.parent.partitions[table.ordinal] = undefined;
+    for (const partition of table.partitions) if (partition !== undefined) this.drop(partition);
     this.ring.remove(table);
     for (const [ordinal, block] of table.blocks.entries()) {
       if (block === undefined) continue;
@@ -309,60 +350,37 @@ export class TableCache {
 }
 
 /** One table's blocks as a cursor asks for them. */
-class CachedBlocks implements BlockSource {
-  protected readonly cache: TableCache;
-  protected readonly meta: TableMeta;
-  protected table: OpenTable | undefined;
-
-  constructor(cache: TableCache, meta: TableMeta) {
-    this.cache = cache;
-    this.meta = meta;
+class CachedBlocks extends TableBlocks<TableCache> {
+  override block(ordinal: number): Block | undefined {
+    return this.tables.copied(this.used(), ordinal);
   }
 
-  get isPending(): boolean {
-    return this.cache.isPending;
-  }
-
-  index(): OpenTable["index"] | undefined {
-    this.table = this.cache.table(this.meta);
-    return this.table?.index;
-  }
-
-  block(ordinal: number): Block | undefined {
-    const table = this.table!;
-    table.used = true;
-    return this.cache.copied(table, ordinal);
-  }
-
-  corrupt(ordinal: number): void {
-    this.cache.noteDisorder(this.table!, ordinal);
+  protected used(): OpenTable {
+    const partition = this.partition!;
+    partition.used = true;
+    if (partition.parent !== undefined) partition.parent.used = true;
+    return partition;
   }
 }
 
 /** A long ascending scan uses cached blocks without copies, and reads ahead past a full cache. */
 class ScannedBlocks extends CachedBlocks {
-  private streamed: StreamedBlocks | undefined;
+  private stream: BlockStream | undefined;
   private expected = 0;
   private consecutive = 0;
 
   override block(ordinal: number): Block | undefined {
+    const { tables } = this;
+    const partition = this.used();
     this.consecutive = ordinal === this.expected ? this.consecutive + 1 : 0;
-    this.expected = ordinal + 1;
-    if (this.consecutive < LONG_SCAN_BLOCKS) return super.block(ordinal);
-    const { cache } = this;
-    const table = this.table!;
-    table.used = true;
-    if (table.blocks[ordinal] !== undefined || !cache.isNearlyFull) {
-      const block = cache.block(table, ordinal);
+    this.expected = (ordinal + 1) % partition.index.count;
+    if (this.consecutive < LONG_SCAN_BLOCKS) return tables.copied(partition, ordinal);
+    if (partition.blocks[ordinal] !== undefined || !tables.isNearlyFull) {
+      const block = tables.block(partition, ordinal);
       if (block !== undefined) block.copies = SHARED_FROM;
       return block;
     }
-    cache.misses += 1;
-    if (this.streamed === undefined) {
-      const streamed = new StreamedBlocks(cache, this.meta, new KeptReadAhead());
-      if (streamed.index() === undefined) return undefined;
-      this.streamed = streamed;
-    }
-    return this.streamed.block(ordinal);
+    tables.misses += 1;
+    return (this.stream ??= new BlockStream(tables, new KeptReadAhead())).block(partition, ordinal);
   }
 }

@@ -13,8 +13,10 @@ import type { Entry, EntryCursor, Sink } from "./types.ts";
 export interface BlockSource {
   /** After a failure: true if the bytes are only on their way. */
   readonly isPending?: boolean;
-  /** Undefined where the table cannot be opened: noted. */
-  index(): TableIndex | undefined;
+  /** Enters the partition of `key`, or the last. Undefined where it cannot be opened: noted. */
+  index(key: Key | undefined): TableIndex | undefined;
+  /** The same for the next or previous partition. Undefined too where there is none. */
+  neighbour(step: 1 | -1): TableIndex | undefined;
   /** Undefined where the block cannot be read: noted. */
   block(ordinal: number): Block | undefined;
   /** Notes that a block that was read is not in order. */
@@ -54,7 +56,7 @@ export class TableCursor implements EntryCursor {
 
   seek(key: Key): void {
     this.leave();
-    const index = this.open();
+    const index = this.enterIndex(this.source.index(key));
     if (index === undefined || index.count === 0) return;
     const ordinal = Math.max(index.find(key), 0);
     if (!this.enterBlock(ordinal)) return;
@@ -65,9 +67,9 @@ export class TableCursor implements EntryCursor {
 
   seekBefore(key: Key): void {
     this.leave();
-    const index = this.open();
-    if (index === undefined || index.count === 0) return;
     const isBounded = key !== EMPTY_KEY;
+    const index = this.enterIndex(this.source.index(isBounded ? key : undefined));
+    if (index === undefined || index.count === 0) return;
     const ordinal = isBounded ? index.find(key) : index.count - 1;
     if (ordinal < 0 || !this.enterBlock(ordinal)) return;
     const block = this.block!;
@@ -141,7 +143,7 @@ export class TableCursor implements EntryCursor {
     this.at = 0;
     if (++this.groupNumber < this.block!.groups) return true;
     this.groupNumber = 0;
-    return this.ordinal + 1 < this.index!.count && this.enterBlock(this.ordinal + 1);
+    return this.enterNeighbour(1);
   }
 
   /** From behind a group to the first entry of the next. */
@@ -150,9 +152,7 @@ export class TableCursor implements EntryCursor {
     if (this.at === group.count) {
       const last = group.key(group.count - 1);
       const isLastGroup = this.groupNumber + 1 === this.block!.groups;
-      if (isLastGroup) {
-        if (this.ordinal + 1 === this.index!.count || !this.enterBlock(this.ordinal + 1)) return;
-      }
+      if (isLastGroup && !this.enterNeighbour(1)) return;
       if (!this.enterGroup(isLastGroup ? 0 : this.groupNumber + 1)) return;
       if (group.key(0) <= last) return this.source.corrupt(this.ordinal);
       this.at = 0;
@@ -166,7 +166,7 @@ export class TableCursor implements EntryCursor {
     if (this.at < 0) {
       const first = group.key(0);
       const isFirstGroup = this.groupNumber === 0;
-      if (isFirstGroup && (this.ordinal === 0 || !this.enterBlock(this.ordinal - 1))) return;
+      if (isFirstGroup && !this.enterNeighbour(-1)) return;
       const before = isFirstGroup ? this.block!.groups - 1 : this.groupNumber - 1;
       if (!this.enterGroup(before)) return;
       if (group.key(group.count - 1) >= first) return this.source.corrupt(this.ordinal);
@@ -175,10 +175,17 @@ export class TableCursor implements EntryCursor {
     this.isValid = true;
   }
 
-  private open(): TableIndex | undefined {
-    this.index ??= this.source.index();
-    this.isPending = this.index === undefined && this.source.isPending === true;
-    return this.index;
+  private enterIndex(index: TableIndex | undefined): TableIndex | undefined {
+    this.isPending = index === undefined && this.source.isPending === true;
+    return (this.index = index);
+  }
+
+  /** Enters the next or previous block. False if there is none. */
+  private enterNeighbour(step: 1 | -1): boolean {
+    const ordinal = this.ordinal + step;
+    if (ordinal >= 0 && ordinal < this.index!.count) return this.enterBlock(ordinal);
+    const index = this.enterIndex(this.source.neighbour(step));
+    return index !== undefined && this.enterBlock(step === 1 ? 0 : index.count - 1);
   }
 
   private enterBlock(ordinal: number): boolean {

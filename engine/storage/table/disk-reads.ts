@@ -62,6 +62,7 @@ export class DiskReads implements DiskReader {
   /** Reads since the start, for the metrics. */
   blockingReads: number = 0;
   asyncReads: number = 0;
+  readBytes: number = 0;
   /** True if the running attempt lacks bytes. */
   hasMissed: boolean = false;
   readonly #disk: DiskReader;
@@ -173,6 +174,7 @@ export class DiskReads implements DiskReader {
 
   complete({ ticket, result, waitedUs }: ReadInput): void {
     this.asyncReads += 1;
+    if (result.ok) this.readBytes += result.bytes.length;
     this.latency.observeAsync(waitedUs);
     const extent = this.#extents.complete(ticket, result);
     for (const waiter of extent.holders) {
@@ -243,6 +245,7 @@ export class DiskReads implements DiskReader {
 
   #observe(bytes: number): void {
     this.blockingReads += 1;
+    this.readBytes += bytes;
     if (this.#lastReadUs !== undefined) this.latency.observeBlocking(this.#lastReadUs(), bytes);
   }
 

@@ -5,14 +5,14 @@
  * ```
  * table                          footer, 40 bytes
  *  data blocks                    0  8  number under which the table was written
- *  filter block, or nothing       8  4  size of all data blocks, sealed
- *  index block                   12  4  size of the filter block, sealed; 0 without one
- *  properties block              16  4  size of the index block, sealed
- *  footer                        20  4  size of the properties block, sealed
- *                                24  4  reserved: 0
+ *  partitions, or nothing         8  4  size of all data blocks, sealed
+ *  filter block, or nothing      12  4  size of the filter block, sealed; 0 without one
+ *  index block                   16  4  size of the index block, sealed
+ *  properties block              20  4  size of the properties block, sealed
+ *  footer                        24  4  size of all partitions (`partitions.ts`), sealed
  *                                28  4  XXH32 of bytes 0 to 28, seed 0
  *                                32  7  "RUTILET"
- *                                39  1  version, 1
+ *                                39  1  version: 2 with partitions, else 1
  * ```
  *
  * The number is that of the store that wrote the table; one that received the file knows it by
@@ -25,11 +25,8 @@ import { xxh32 } from "../../base/xxhash.ts";
 
 export const FOOTER_BYTES = 40;
 
-/**
- * The version that this program writes, and the only one it reads. DO NOT CHANGE without reading
- * both.
- */
-export const TABLE_VERSION = 1;
+/** The highest version that this program reads. */
+export const TABLE_VERSION = 2;
 
 const MAGIC = "RUTILET";
 const COVERED = 28;
@@ -42,6 +39,8 @@ export interface Footer {
   readonly filterSize: number;
   readonly indexSize: number;
   readonly propertiesSize: number;
+  /** Absent without partitions. */
+  readonly partitionsSize?: number;
 }
 
 export type ReadFooter =
@@ -63,14 +62,15 @@ export function tableSeed(number: number): number {
 export function encodeFooter(footer: Footer): Uint8Array {
   const bytes = new Uint8Array(FOOTER_BYTES);
   writeSafeU64(footer.number, bytes, 0);
-  const sizes = [footer.dataSize, footer.filterSize, footer.indexSize, footer.propertiesSize];
+  const { dataSize, filterSize, indexSize, propertiesSize, partitionsSize = 0 } = footer;
+  const sizes = [dataSize, filterSize, indexSize, propertiesSize, partitionsSize];
   for (const [i, size] of sizes.entries()) {
     assert(size <= 0xffff_ffff, "a table is smaller than 4 GiB");
     writeU32(size, bytes, 8 + 4 * i);
   }
   writeU32(xxh32(bytes, 0, COVERED, 0), bytes, COVERED);
   for (let i = 0; i < MAGIC.length; i++) bytes[MAGIC_AT + i] = MAGIC.charCodeAt(i);
-  bytes[MAGIC_AT + MAGIC.length] = TABLE_VERSION;
+  bytes[MAGIC_AT + MAGIC.length] = partitionsSize === 0 ? 1 : 2;
   return bytes;
 }
 
@@ -85,8 +85,8 @@ export function decodeFooter(bytes: Uint8Array, fileSize: number): ReadFooter {
     }
   }
   const version = bytes[MAGIC_AT + MAGIC.length]!;
-  if (version !== TABLE_VERSION) {
-    const detail = `version ${version} of the table format is unknown; this program knows ${TABLE_VERSION}`;
+  if (version === 0 || version > TABLE_VERSION) {
+    const detail = `version ${version} of the table format is unknown; this program knows 1 to ${TABLE_VERSION}`;
     return { ok: false, reason: "unreadable", detail };
   }
   const number = readSafeU64(bytes, 0);
@@ -97,10 +97,18 @@ export function decodeFooter(bytes: Uint8Array, fileSize: number): ReadFooter {
   const filterSize = readU32(bytes, 12);
   const indexSize = readU32(bytes, 16);
   const propertiesSize = readU32(bytes, 20);
-  if (dataSize + filterSize + indexSize + propertiesSize + FOOTER_BYTES !== fileSize) {
+  const partitionsSize = readU32(bytes, 24);
+  // The checksum does not cover the version.
+  if ((version === 1) !== (partitionsSize === 0))
+    return corrupt("the footer contradicts its version");
+  if (
+    dataSize + partitionsSize + filterSize + indexSize + propertiesSize + FOOTER_BYTES !==
+    fileSize
+  ) {
     return corrupt("the sizes in the footer do not add up to the file size");
   }
-  return { ok: true, footer: { number, dataSize, filterSize, indexSize, propertiesSize } };
+  const footer = { number, dataSize, filterSize, indexSize, propertiesSize };
+  return { ok: true, footer: version === 1 ? footer : { ...footer, partitionsSize } };
 }
 
 const corrupt = (detail: string): ReadFooter => ({ ok: false, reason: "corrupt", detail });

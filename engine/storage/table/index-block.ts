@@ -72,12 +72,18 @@ export class TableIndex {
    */
   private readonly digests: Float64Array;
 
-  constructor(prefix: Key, rests: Uint8Array, places: Uint32Array, offsets: Uint32Array) {
+  constructor(
+    prefix: Key,
+    rests: Uint8Array,
+    places: Uint32Array,
+    offsets: Uint32Array,
+    digests: Float64Array,
+  ) {
     this.offsets = offsets;
     this.prefix = prefix;
     this.rests = rests;
     this.places = places;
-    this.digests = new Float64Array(places.length - 1);
+    this.digests = digests;
     for (let i = 0; i < this.digests.length; i++) {
       this.digests[i] = digestOfRange(rests, places[i]!, places[i + 1]!);
     }
@@ -158,16 +164,17 @@ function digestOfRange(rests: Uint8Array, from: number, end: number): number {
   return value;
 }
 
-/** Reads the index of data blocks that take `dataSize` bytes; undefined where it is none. */
+/** Reads the index of data blocks that fill [from, dataSize); undefined where it is none. */
 export function decodeIndex(
   bytes: Uint8Array,
   size: number,
   dataSize: number,
+  from: number = 0,
 ): TableIndex | undefined {
   const starts = new Starts(size);
-  const offsets: number[] = [0];
+  const offsets: number[] = [from];
   let at = 0;
-  let end = 0;
+  let end = from;
   while (at < size) {
     const shared = readVarint(bytes, at);
     if (!shared.ok) return undefined;
@@ -183,7 +190,7 @@ export function decodeIndex(
     offsets.push(end);
   }
   if (end !== dataSize) return undefined;
-  return starts.finish(Uint32Array.from(offsets));
+  return starts.finish(offsets);
 }
 
 /** Starts as they are read, whole, one behind the other. */
@@ -193,7 +200,7 @@ class Starts {
 
   /** `size` of the index: whole, its starts take a little more, or much. */
   constructor(size: number) {
-    this.bytes = new Uint8Array(2 * size);
+    this.bytes = new Uint8Array(3 * size);
   }
 
   /**
@@ -208,7 +215,7 @@ class Starts {
     const length = shared + end - begin;
     if (at + length > this.bytes.length) this.bytes = grown(this.bytes, at, at + length);
     const { bytes } = this;
-    bytes.copyWithin(at, last, last + shared);
+    for (let i = 0; i < shared; i++) bytes[at + i] = bytes[last + i]!;
     for (let i = begin; i < end; i++) bytes[at + shared + i - begin] = from[i]!;
     if (places.length > 1 && !this.ascends(last, at, at + length, shared)) return false;
     places.push(at + length);
@@ -216,19 +223,24 @@ class Starts {
   }
 
   /** Leaves out what all have in common. */
-  finish(offsets: Uint32Array): TableIndex {
+  finish(ends: readonly number[]): TableIndex {
     const { bytes, places } = this;
     const count = places.length - 1;
     const keyAt = (i: number): Key => keyFromRange(bytes, places[i]!, places[i + 1]!);
     const prefix = count === 0 ? 0 : sharedLength(keyAt(0), keyAt(count - 1));
-    const rests = new Uint8Array(places[count]! - count * prefix);
-    const restsAt = new Uint32Array(count + 1);
+    // One buffer for all arrays: allocating and freeing one costs more than filling it.
+    const buffer = new ArrayBuffer(BYTES_PER_BLOCK * count + 8 + places[count]! - count * prefix);
+    const digests = new Float64Array(buffer, 0, count);
+    const offsets = new Uint32Array(buffer, 8 * count, count + 1);
+    const restsAt = new Uint32Array(buffer, 12 * count + 4, count + 1);
+    const rests = new Uint8Array(buffer, 16 * count + 8);
+    offsets.set(ends);
     for (let i = 0; i < count; i++) {
       let to = restsAt[i]!;
       for (let at = places[i]! + prefix; at < places[i + 1]!; at++) rests[to++] = bytes[at]!;
       restsAt[i + 1] = to;
     }
-    return new TableIndex(keyFromRange(bytes, 0, prefix), rests, restsAt, offsets);
+    return new TableIndex(keyFromRange(bytes, 0, prefix), rests, restsAt, offsets, digests);
   }
 
   /** Whether the start in `[middle, end)` is above the one in `[from, middle)`. */

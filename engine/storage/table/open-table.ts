@@ -11,6 +11,7 @@ import { isFilter } from "./filter.ts";
 import { FOOTER_BYTES, decodeFooter, tableSeed } from "./footer.ts";
 import { decodeIndex } from "./index-block.ts";
 import type { TableIndex } from "./index-block.ts";
+import { decodeDirectory, decodePartition, type Partition } from "./partitions.ts";
 import { areOf, decodeProperties } from "./properties.ts";
 import type { Properties } from "./properties.ts";
 import { unseal } from "./seal.ts";
@@ -22,14 +23,12 @@ export type Flaw = Pick<TableDamage, "offset" | "reason" | "detail">;
 export type Checked<T> =
   { readonly ok: true; readonly value: T } | { readonly ok: false; readonly flaw: Flaw };
 
-/** What a table says besides its data blocks. */
-export interface TableParts {
+/** What a table says besides its data blocks. With partitions, it has an index of them. */
+export interface TableParts extends Partition {
   /** Of the checksums of all its blocks. */
   readonly seed: number;
-  readonly index: TableIndex;
-  /** Its first `filterSize` bytes; undefined for a table without one. */
-  readonly filter: Uint8Array | undefined;
-  readonly filterSize: number;
+  /** The offset of each partition, and the end of the last. */
+  readonly directory: Uint32Array | undefined;
   readonly properties: Properties;
 }
 
@@ -38,29 +37,81 @@ const TABLE_OVERHEAD = 2200;
 /** Of a block, whether it is remembered or not: its place in an array. */
 const BLOCK_PLACE = 8;
 
-/** A table that was opened, and those of its blocks that are remembered. */
+/**
+ * An open table or partition, and what is remembered below it: blocks, or partitions. A table
+ * without partitions is its own only one.
+ */
 export class OpenTable implements Resident {
   readonly meta: TableMeta;
   readonly seed: number;
   readonly index: TableIndex;
   readonly filter: Uint8Array | undefined;
   readonly filterSize: number;
+  readonly directory: Uint32Array | undefined;
   readonly blocks: (Block | undefined)[];
+  readonly partitions: (OpenTable | undefined)[];
+  /** Of a partition: its table, and its place there. */
+  readonly parent: OpenTable | undefined;
+  readonly ordinal: number;
   readonly weight: number;
   used = false;
   place = -1;
 
-  constructor(meta: TableMeta, parts: TableParts) {
+  constructor(
+    meta: TableMeta,
+    parts: Omit<TableParts, "properties">,
+    parent?: OpenTable,
+    ordinal: number = 0,
+  ) {
+    const { count, weight } = parts.index;
+    const isDivided = parts.directory !== undefined;
     this.meta = meta;
     this.seed = parts.seed;
     this.index = parts.index;
     this.filter = parts.filter;
     this.filterSize = parts.filterSize;
-    this.blocks = Array<Block | undefined>(parts.index.count).fill(undefined);
-    const filterBytes = parts.filter?.buffer.byteLength ?? 0;
-    const { count, weight } = parts.index;
-    this.weight = TABLE_OVERHEAD + filterBytes + weight + BLOCK_PLACE * count;
+    this.directory = parts.directory;
+    this.blocks = Array<Block | undefined>(isDivided ? 0 : count).fill(undefined);
+    this.partitions = Array<OpenTable | undefined>(isDivided ? count : 0).fill(undefined);
+    this.parent = parent;
+    this.ordinal = ordinal;
+    const bytes = (parts.filter ?? parts.directory)?.buffer.byteLength ?? 0;
+    this.weight = TABLE_OVERHEAD + bytes + weight + BLOCK_PLACE * count;
   }
+
+  get partitionCount(): number {
+    return Math.max(this.partitions.length, 1);
+  }
+
+  /** The partition in which `key` would be; the first if it is before all. */
+  partitionOf(key: Key): number {
+    return this.directory === undefined ? 0 : Math.max(this.index.find(key), 0);
+  }
+
+  /** The damage that makes a block or a partition below this unknown. */
+  damageAt(ordinal: number, flaw: Flaw): TableDamage {
+    const damage = damageOf(this.meta, flaw, this.index, ordinal);
+    const end = this.index.start(ordinal + 1) ?? this.parent?.index.start(this.ordinal + 1);
+    return end === undefined ? damage : { ...damage, end };
+  }
+}
+
+/** Reads a partition of a table that has some. */
+export function readPartition(
+  disk: DiskReader,
+  table: OpenTable,
+  ordinal: number,
+): Checked<OpenTable> {
+  const { meta, seed, index, directory } = table;
+  const offset = directory![ordinal]!;
+  const size = directory![ordinal + 1]! - offset;
+  const part = readPart(disk, tableFile(meta.number), offset, size, seed);
+  if (!part.ok) return part;
+  const found = decodePartition(part.value.bytes.subarray(0, part.value.size), index, ordinal);
+  if (found === undefined) return flawed(offset, "the partition does not match the table's index");
+  const { index: own, filter, filterSize } = found;
+  const parts = { seed, index: own, filter, filterSize, directory: undefined };
+  return { ok: true, value: new OpenTable(meta, parts, table, ordinal) };
 }
 
 interface Part {
@@ -80,28 +131,37 @@ export function readParts(disk: DiskReader, number: number, fileSize: number): C
     const { reason, detail } = read;
     return { ok: false, flaw: { offset: footerAt, reason, detail } };
   }
-  const { dataSize, filterSize, indexSize, propertiesSize } = read.footer;
+  const { dataSize, filterSize, indexSize, propertiesSize, partitionsSize = 0 } = read.footer;
   const seed = tableSeed(read.footer.number);
-  const indexAt = dataSize + filterSize;
+  const filterAt = dataSize + partitionsSize;
+  const indexAt = filterAt + filterSize;
   const propertiesAt = indexAt + indexSize;
-  const filter = filterSize === 0 ? NO_FILTER : readPart(disk, file, dataSize, filterSize, seed);
-  if (!filter.ok) return filter;
-  if (filterSize > 0 && !isFilter(filter.value.bytes, filter.value.size)) {
-    return flawed(dataSize, "the Bloom filter is malformed");
-  }
+  // All three are read before any is checked, so that an attempt orders them at once.
+  const filter = filterSize === 0 ? NO_FILTER : readPart(disk, file, filterAt, filterSize, seed);
   const indexPart = readPart(disk, file, indexAt, indexSize, seed);
+  const propertiesPart = readPart(disk, file, propertiesAt, propertiesSize, seed);
+  if (!filter.ok) return filter;
+  const { bytes, size } = filter.value;
+  const hasFilter = filterSize > 0 && partitionsSize === 0;
+  if (hasFilter && !isFilter(bytes, size)) return flawed(filterAt, "the Bloom filter is malformed");
   if (!indexPart.ok) return indexPart;
   const index = decodeIndex(indexPart.value.bytes, indexPart.value.size, dataSize);
   if (index === undefined) return flawed(indexAt, "the index does not match the data blocks");
-  const propertiesPart = readPart(disk, file, propertiesAt, propertiesSize, seed);
+  const directory =
+    partitionsSize === 0
+      ? undefined
+      : decodeDirectory(bytes.subarray(0, size), index.count, dataSize, filterAt);
+  if (partitionsSize > 0 && directory === undefined)
+    return flawed(filterAt, "the directory does not match the partitions");
   if (!propertiesPart.ok) return propertiesPart;
   const properties = decodeProperties(propertiesPart.value.bytes, propertiesPart.value.size);
   if (properties === undefined) return flawed(propertiesAt, "the table properties are malformed");
   const value = {
     seed,
     index,
-    filter: filterSize === 0 ? undefined : filter.value.bytes,
-    filterSize: filter.value.size,
+    filter: hasFilter ? bytes : undefined,
+    filterSize: hasFilter ? size : 0,
+    directory,
     properties,
   };
   return { ok: true, value };

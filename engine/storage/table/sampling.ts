@@ -28,13 +28,17 @@ export function readSample(
   i: number,
   expiryOf: (entry: Entry, key: Key) => number,
 ): Sample | undefined {
-  const index = tables.table(table)?.index;
+  const whole = tables.table(table);
+  if (whole === undefined) return undefined;
+  const all = whole.index.offsets;
+  const position = ((i + jitter(table.number, i)) / sampleCount(table)) * all.at(-1)!;
+  const part = whole.directory === undefined ? 0 : all.findIndex((at) => at > position) - 1;
+  const index = tables.partition(whole, part)?.index;
   if (index === undefined) return undefined;
-  const { offsets, count } = index;
-  const position = ((i + jitter(table.number, i)) / sampleCount(table)) * offsets[count]!;
+  const { offsets } = index;
   const block = offsets.findIndex((offset) => offset > position) - 1;
   const blockBytes = offsets[block + 1]! - offsets[block]!;
-  const end = index.start(block + 1);
+  const end = index.start(block + 1) ?? (whole.directory && whole.index.start(part + 1));
 
   const entries: Sample[] = [];
   let total = 0;

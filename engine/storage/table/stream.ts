@@ -3,27 +3,17 @@
  * the same array again and again, and none is remembered. Left to the collector, what a merge has
  * read lay there by the ten megabytes.
  */
-import type { DiskReader } from "../disk.ts";
 import type { Block } from "./block-reader.ts";
-import type { BlockSource } from "./cursor.ts";
+import { TableBlocks, type Tables } from "./blocks.ts";
 import { EntryHead } from "./entry-head.ts";
 import { tableFile } from "./file.ts";
 import { openBlock, readBlock, sealedSize } from "./open-table.ts";
-import type { Flaw, OpenTable } from "./open-table.ts";
+import type { OpenTable } from "./open-table.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { TableMeta } from "./types.ts";
 
 /** Bytes that are asked for at once, unless a block is larger. */
 const AHEAD_BYTES = 64 << 10;
-
-/** Opens tables, and is told what is wrong with them. */
-export interface Tables {
-  readonly disk: DiskReader;
-  readonly isPending: boolean;
-  table(meta: TableMeta): OpenTable | undefined;
-  noteFlaw(table: OpenTable, ordinal: number, flaw: Flaw): void;
-  noteDisorder(table: OpenTable, ordinal: number): void;
-}
 
 /** Where a stream reads to; for one table after another. Small as long as they are. */
 export class ReadAhead {
@@ -45,34 +35,35 @@ export class KeptReadAhead extends ReadAhead {
 }
 
 /** A block, and the entries that a cursor makes of it, are good until another one is asked for. */
-export class StreamedBlocks implements BlockSource {
+export class StreamedBlocks extends TableBlocks<Tables> {
+  private readonly stream: BlockStream;
+
+  constructor(tables: Tables, meta: TableMeta, ahead: ReadAhead) {
+    super(tables, meta);
+    this.stream = new BlockStream(tables, ahead);
+  }
+
+  override block(ordinal: number): Block | undefined {
+    return this.stream.block(this.partition!, ordinal);
+  }
+}
+
+/** Reads the blocks of one table through a `ReadAhead`. */
+export class BlockStream {
   private readonly tables: Tables;
-  private readonly meta: TableMeta;
   private readonly head: EntryHead = new EntryHead();
-  private table: OpenTable | undefined;
   /** Holds [start, end) of the file. */
   private readonly ahead: ReadAhead;
   private start = 0;
   private end = 0;
 
-  constructor(tables: Tables, meta: TableMeta, ahead: ReadAhead) {
+  constructor(tables: Tables, ahead: ReadAhead) {
     this.tables = tables;
-    this.meta = meta;
     this.ahead = ahead;
   }
 
-  get isPending(): boolean {
-    return this.tables.isPending;
-  }
-
-  index(): OpenTable["index"] | undefined {
-    this.table = this.tables.table(this.meta);
-    return this.table?.index;
-  }
-
-  block(ordinal: number): Block | undefined {
-    const table = this.table!;
-    const { number } = this.meta;
+  block(table: OpenTable, ordinal: number): Block | undefined {
+    const { number } = table.meta;
     const sealed = this.sealed(table, ordinal);
     // Where many blocks could not be read at once, perhaps this one can.
     const read =
@@ -84,10 +75,6 @@ export class StreamedBlocks implements BlockSource {
     return undefined;
   }
 
-  corrupt(ordinal: number): void {
-    this.tables.noteDisorder(this.table!, ordinal);
-  }
-
   /** The bytes of the block as they lie in the file; undefined where they could not be read. */
   private sealed(table: OpenTable, ordinal: number): Uint8Array | undefined {
     const { ahead } = this;
@@ -97,7 +84,7 @@ export class StreamedBlocks implements BlockSource {
     if (offset < this.start || offset + size > this.end) {
       const wanted = Math.min(Math.max(AHEAD_BYTES, size), index.offsets[index.count]! - offset);
       ahead.reserve(wanted);
-      const file = tableFile(this.meta.number);
+      const file = tableFile(table.meta.number);
       const read = this.tables.disk.readInto(file, offset, wanted, ahead.bytes);
       this.start = offset;
       this.end = read.ok ? offset + read.length : offset;

@@ -45,6 +45,8 @@ export interface TableOptions {
   readonly compression: "none" | "lz4";
   /** Bits of the filter for each filter key; 0 for no filter. */
   readonly filterBits: number;
+  /** A table with more data blocks gets partitions of so many (`partitions.ts`). Absent: never. */
+  readonly partitionBlocks?: number | undefined;
 }
 
 /** Bytes of a table that cannot be trusted, and the keys that cannot be known therefore. */

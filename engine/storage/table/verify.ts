@@ -9,8 +9,15 @@ import type { Block } from "./block-reader.ts";
 import { EntryHead } from "./entry-head.ts";
 import { tableFile } from "./file.ts";
 import { KeyHash, filterHas } from "./filter.ts";
-import { damageOf, readBlock, readBytes, readPartsOf } from "./open-table.ts";
-import type { Flaw, TableParts } from "./open-table.ts";
+import {
+  damageOf,
+  OpenTable,
+  readBlock,
+  readBytes,
+  readPartition,
+  readPartsOf,
+} from "./open-table.ts";
+import type { Flaw } from "./open-table.ts";
 import type { TableDamage, TableMeta } from "./types.ts";
 
 /** Bytes of one read. */
@@ -27,7 +34,7 @@ export function verifyTable(disk: DiskReader, meta: TableMeta): TableDamage[] {
   }
   const parts = readPartsOf(disk, meta);
   if (!parts.ok) return [damageOf(meta, parts.flaw)];
-  const blocks = new BlockVerifier(disk, meta, parts.value).run();
+  const blocks = new BlockVerifier(disk, meta, new OpenTable(meta, parts.value)).run();
   if (blocks.length > 0 || meta.crc32 === 0) return blocks;
   const crc = fileCrc(disk, meta);
   if (!crc.ok) return [damageOf(meta, crc.flaw)];
@@ -55,7 +62,9 @@ function fileCrc(
 class BlockVerifier {
   private readonly disk: DiskReader;
   private readonly meta: TableMeta;
-  private readonly parts: TableParts;
+  private readonly table: OpenTable;
+  /** The partition that is being checked. */
+  private parts: OpenTable;
   private readonly head: EntryHead = new EntryHead();
   private readonly group: Group = new Group();
   private readonly hash: KeyHash = new KeyHash();
@@ -64,19 +73,26 @@ class BlockVerifier {
   private firstKey: Key = EMPTY_KEY;
   private lastKey: Key = EMPTY_KEY;
 
-  constructor(disk: DiskReader, meta: TableMeta, parts: TableParts) {
+  constructor(disk: DiskReader, meta: TableMeta, table: OpenTable) {
     this.disk = disk;
     this.meta = meta;
-    this.parts = parts;
+    this.table = this.parts = table;
   }
 
   run(): TableDamage[] {
-    const { meta } = this;
-    const { index } = this.parts;
+    const { meta, table } = this;
     const damage: TableDamage[] = [];
-    for (let ordinal = 0; ordinal < index.count; ordinal++) {
-      const flaw = this.checkBlock(ordinal);
-      if (flaw !== undefined) damage.push(damageOf(meta, flaw, index, ordinal));
+    for (let part = 0; part < table.partitionCount; part++) {
+      const read = table.directory && readPartition(this.disk, table, part);
+      if (read?.ok === false) {
+        damage.push(table.damageAt(part, read.flaw));
+        continue;
+      }
+      this.parts = read?.value ?? table;
+      for (let ordinal = 0; ordinal < this.parts.index.count; ordinal++) {
+        const flaw = this.checkBlock(ordinal);
+        if (flaw !== undefined) damage.push(this.parts.damageAt(ordinal, flaw));
+      }
     }
     if (damage.length > 0) return damage;
     const detail = this.checkTotals();
@@ -96,7 +112,8 @@ class BlockVerifier {
   private checkEntries(block: Block, ordinal: number): string | undefined {
     const { group, head } = this;
     const start = this.parts.index.start(ordinal)!;
-    const next = this.parts.index.start(ordinal + 1);
+    const next =
+      this.parts.index.start(ordinal + 1) ?? this.parts.parent?.index.start(this.parts.ordinal + 1);
     for (let number = 0; number < block.groups; number++) {
       if (!group.read(block, number, head)) return "the entries of the block are out of order";
       for (let i = 0; i < group.count; i++) {

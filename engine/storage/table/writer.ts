@@ -16,6 +16,7 @@ import { BlockBuilder } from "./block.ts";
 import { FilterBuilder } from "./filter.ts";
 import { FOOTER_BYTES, encodeFooter, tableSeed } from "./footer.ts";
 import { IndexBuilder, blockStart } from "./index-block.ts";
+import { encodeDirectory, encodePartition } from "./partitions.ts";
 import { encodeProperties } from "./properties.ts";
 import { SEAL_BYTES, Sealer } from "./seal.ts";
 import { TOMBSTONE } from "./types.ts";
@@ -41,7 +42,15 @@ export class TableWriter {
   private readonly cf: ColumnFamily;
   private readonly blockBytes: number;
   private readonly block: BlockBuilder;
-  private readonly index: IndexBuilder = new IndexBuilder();
+  private readonly partitionBlocks: number;
+  /** Finished partitions and their size; the index of them. */
+  private readonly partitions: Uint8Array[] = [];
+  private partitionBytes = 0;
+  private top: IndexBuilder | undefined;
+  /** Of the partition that is being filled. */
+  private first: { readonly start: Key; readonly offset: number } | undefined;
+  private blocks = 0;
+  private index: IndexBuilder = new IndexBuilder();
   private readonly filter: FilterBuilder | undefined;
   /** Of the data blocks. */
   private readonly sealer: Sealer;
@@ -80,6 +89,8 @@ export class TableWriter {
     this.number = number;
     this.cf = cf;
     this.blockBytes = options.blockBytes;
+    this.partitionBlocks = options.partitionBlocks ?? Number.POSITIVE_INFINITY;
+    assert(this.partitionBlocks > 0, "a partition has blocks");
     this.block = new BlockBuilder(options.restartInterval);
     this.filter = filter;
     this.travels = travels;
@@ -88,7 +99,7 @@ export class TableWriter {
 
   /** Bytes of the file if it ended here, about. */
   get size(): number {
-    const rest = this.block.size + (this.filter?.size ?? 0) + this.index.size;
+    const rest = this.block.size + (this.filter?.size ?? 0) + this.index.size + this.partitionBytes;
     return this.end + rest + 4 * SEAL_BYTES + FOOTER_BYTES;
   }
 
@@ -101,6 +112,7 @@ export class TableWriter {
     } else {
       assert(key > this.lastKey, "the keys of a table ascend");
       if (this.block.isEmpty) this.start = blockStart(this.lastKey, key);
+      if (this.blocks >= this.partitionBlocks) this.finishPartition();
     }
     this.block.add(key, entry);
     this.filter?.add(key, filterKeyLength(this.cf, key));
@@ -141,18 +153,35 @@ export class TableWriter {
     const tail = new Sealer(seed, "none");
     const bounds = this.bounds();
     const dataSize = this.end;
-    const filterSize = this.filter === undefined ? 0 : this.seal(tail, this.filter.finish());
-    const indexSize = this.seal(tail, this.index.finish());
+    if (this.top !== undefined) this.finishPartition();
+    const sizes = this.partitions.map((partition) => this.seal(tail, partition));
+    const partitionsSize = this.end - dataSize;
+    const filter = this.top === undefined ? this.filter?.finish() : encodeDirectory(sizes);
+    const filterSize = filter === undefined ? 0 : this.seal(tail, filter);
+    const indexSize = this.seal(tail, (this.top ?? this.index).finish());
     const { cf, entries, tombstones, rangeTombstones } = this;
     const properties = { cf, entries, tombstones, rangeTombstones, ...bounds };
     const propertiesSize = this.seal(tail, encodeProperties(properties));
     const { number } = this;
-    this.append(encodeFooter({ number, dataSize, filterSize, indexSize, propertiesSize }));
+    this.append(
+      encodeFooter({ number, dataSize, filterSize, indexSize, propertiesSize, partitionsSize }),
+    );
     const meta = { number, size: this.end, ...properties, crc32: this.crc };
     return { parts: this.take(), meta };
   }
 
+  private finishPartition(): void {
+    const { start, offset } = this.first!;
+    (this.top ??= new IndexBuilder()).add(start, this.end - offset);
+    const partition = encodePartition(this.filter?.finish() ?? EMPTY_BYTES, this.index.finish());
+    this.partitions.push(partition);
+    this.partitionBytes += partition.length + SEAL_BYTES;
+    this.index = new IndexBuilder();
+    this.blocks = 0;
+  }
+
   private finishBlock(): void {
+    if (this.blocks++ === 0) this.first = { start: this.start, offset: this.end };
     this.index.add(this.start, this.seal(this.sealer, this.block.finish()));
   }
 

@@ -122,6 +122,7 @@ export const anyOptions: fc.Arbitrary<TableOptions> = fc.record({
   restartInterval: fc.constantFrom(1, 2, 4, 16),
   compression: fc.constantFrom("none", "lz4"),
   filterBits: fc.constantFrom(0, 1, 10),
+  partitionBlocks: fc.constantFrom(undefined, 1, 3),
 });
 
 function rangeTombstonesBetween(bounds: readonly Key[], isOpen: boolean): KeyRange[] {
