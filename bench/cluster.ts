@@ -13,7 +13,8 @@
  * `--spill MB` there are eight times as many data as that. What each process held at most, on
  * either side of the restart, and what lies on its disk in the end is told beside the figures.
  */
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { time, whole } from "../runtime/cli/numbers.ts";
@@ -23,7 +24,7 @@ import { measure, preload, SHAPES } from "./cluster/loadgen.ts";
 import type { CpuGroups, KeySpace, RawLoad, Report, Target } from "./cluster/loadgen.ts";
 import { startCluster } from "./cluster/rutile.ts";
 import { describeSizes, type SizeFlags, sizesOf } from "./cluster/sizes.ts";
-import { printSamples, RUTILE } from "./cluster/table.ts";
+import { ENCRYPTED, printSamples, RUTILE } from "./cluster/table.ts";
 import { buildGo } from "./go.ts";
 import { type Declare, listOption } from "./options.ts";
 import { peakMemory, spaceBelow } from "./storage/resources.ts";
@@ -66,6 +67,7 @@ interface Options extends SizeFlags {
   readonly directory: string;
   readonly only: readonly (typeof SYSTEMS)[number][];
   readonly etcd?: readonly string[];
+  readonly encryption?: true;
 }
 
 interface Contestant {
@@ -87,6 +89,7 @@ export const declare: Declare = (program) =>
       new Option("--keys <n>", "keys, all of them present (default: 100000)").argParser(whole(1)),
     )
     .option("--value <bytes>", "size of a value (default: 128, or 512 with --spill)", whole(1))
+    .option("--encryption", "also run Rutile with encryption at rest, and compare the two")
     .option("--memory <mb>", "budget of each store of ours", whole(1))
     .addOption(
       new Option("--spill <mb>", "that budget, and data of eight times as much")
@@ -102,6 +105,11 @@ async function run(options: Options, command: Command): Promise<void> {
   if (only.includes("rutile")) {
     const start = (directory: string): Promise<System> => rutile(directory, sizes.memory);
     contestants.push({ name: RUTILE, course: rutileCourse, start });
+    if (options.encryption === true) {
+      const encrypted = (directory: string): Promise<System> =>
+        rutile(directory, sizes.memory, encryptionIn(directory));
+      contestants.push({ name: ENCRYPTED, course: rutileCourse, start: encrypted });
+    }
   }
   const loadgen = await buildGo("bench/cluster/loadgen");
   if (loadgen === undefined) {
@@ -200,8 +208,18 @@ async function etcd(binary: string, directory: string): Promise<System> {
   };
 }
 
-async function rutile(directory: string, memory: number | undefined): Promise<System> {
-  const config = memory === undefined ? {} : { storeConfig: `memory-usage-limit = "${memory}MB"` };
+/** Makes a master key, and returns the settings that use it. */
+function encryptionIn(directory: string): string {
+  const path = join(directory, "master.key");
+  writeFileSync(path, `${randomBytes(32).toString("hex")}\n`);
+  return `[security.encryption]
+data-encryption-method = "aes256-ctr"
+master-key = { type = "file", path = ${JSON.stringify(path)} }`;
+}
+
+async function rutile(directory: string, memory: number | undefined, shared = ""): Promise<System> {
+  const limit = memory === undefined ? "" : `memory-usage-limit = "${memory}MB"\n`;
+  const config = { storeConfig: limit + shared, pdConfig: shared };
   const cluster = await startCluster({ directory, pds: 1, stores: 3, ...config });
   const nodes = [...cluster.pds, ...cluster.stores];
   const pids = (of: typeof nodes): number[] => of.flatMap((node) => node.pid() ?? []);

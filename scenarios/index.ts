@@ -59,6 +59,7 @@ import { lockContention } from "./lock-contention.ts";
 import { lostPlacement, oldCopies, unsafeRecovery } from "./disasters.ts";
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
+import { encryption } from "./encryption.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -108,6 +109,7 @@ export const SCENARIOS: readonly Scenario[] = [
   changeFeed,
   keyspaces,
   permissions,
+  encryption,
   backups,
   logBackups,
   sharedLocks,

@@ -26,6 +26,7 @@ export const swarmKeyspaces: Scenario = {
     "GC barriers",
     "rare reads",
     "permissions",
+    "encryption",
   ],
   safetyMs: 20_000,
   deviations: { ...keyspaces.deviations },

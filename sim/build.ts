@@ -13,7 +13,7 @@ import type { Inserts } from "./workloads/inserts.ts";
 import { checksOf } from "./checkers/checks.ts";
 import { type Clock, clockOf } from "./clock/clock.ts";
 import { placementConfig, storeConfig } from "./configs.ts";
-import { decisionsOf, drawsOf, seededDraws } from "./decisions/decisions.ts";
+import { decisionsOf, drawsOf, seededLater, seededDraws } from "./decisions/decisions.ts";
 import type { EventLog } from "./debug/event-log.ts";
 import { type Schedule, WHOLE } from "./decisions/schedule.ts";
 import type { DecisionLog } from "./decisions/decision-log.ts";
@@ -48,6 +48,8 @@ import type { CheckName } from "./checkers/verdict.ts";
 import { addTenants } from "./workloads/keyspaces/workload.ts";
 import { keyspaceAudit } from "./workloads/keyspaces/audit.ts";
 import { FeedWorkload } from "./workloads/feed/workload.ts";
+import { EncryptedDisk } from "./disk/encrypted-disk.ts";
+import { encryptionChecker } from "./checkers/encryption.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -169,11 +171,11 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     timeline: options.timeline,
     eventLog: options.eventLog,
   };
-  for (let i = 0; i < knobs.stores; i++) stores.push(storeMachine(world, i));
+  for (let i = 0; i < knobs.stores; i++) stores.push(storeMachine(world, i, scenario));
   for (const store of stores) installPlugins(store, scenario.plugins ?? new Map());
   const all = Array.from({ length: knobs.members }, (_, i) => memberOf(i));
   for (let i = 0; i < knobs.members; i++) {
-    members.push(placementMachine(world, knobs.stores + i, all, i));
+    members.push(placementMachine(world, knobs.stores + i, all, i, scenario));
   }
   (world.servers as Machine[]).push(...stores, ...members);
   const inserts: Inserts = {
@@ -232,10 +234,16 @@ function clockFor(world: World, name: string): Clock {
   );
 }
 
+function diskFor(world: World, name: string, { encrypted }: Scenario): SimulatedDisk {
+  if (encrypted !== true) return new SimulatedDisk();
+  const random = seededLater(world.decisions, `encryption/${name}`);
+  return new EncryptedDisk(random, encryptionChecker(world, name));
+}
+
 /** Here and below field by field: machines of one kind then have one shape in every run. */
-function storeMachine(world: World, i: number): StoreMachine {
+function storeMachine(world: World, i: number, scenario: Scenario): StoreMachine {
   const name = `store ${i + 1}`;
-  const disk = new SimulatedDisk();
+  const disk = diskFor(world, name, scenario);
   return {
     kind: "store",
     node: i,
@@ -279,6 +287,7 @@ function placementMachine(
   node: number,
   members: readonly Member[],
   i: number,
+  scenario: Scenario,
 ): PlacementMachine {
   const name = `pd ${i + 1}`;
   return {
@@ -286,7 +295,7 @@ function placementMachine(
     node,
     name,
     clock: clockFor(world, name),
-    disk: new SimulatedDisk(),
+    disk: diskFor(world, name, scenario),
     diskRandomness: diskRandomnessOf(world.decisions, name),
     status: "down",
     trap: undefined,

@@ -68,6 +68,8 @@ export interface Scenario {
   readonly disaster?: "stores" | "placement" | "old-copies";
   /** Some seeds restore PD from an older copy. The workload must use no GC, etcd or keyspaces. */
   readonly restoresPlacement?: boolean;
+  /** All servers encrypt their disks. */
+  readonly encrypted?: boolean;
   /** Faults with a chosen time or target. */
   readonly faultRules?: readonly FaultRule[];
   /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */

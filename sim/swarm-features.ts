@@ -35,6 +35,7 @@ export const SWARM_FEATURES = [
   "rare reads",
   "change feed",
   "permissions",
+  "encryption",
   "keyspaces",
 ] as const;
 
@@ -240,6 +241,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     chance: CLIENTS_CHANCE,
     enable: withWorkload({ users: true }),
     happened: hasPassed("permissions"),
+  },
+  encryption: {
+    chance: 300_000,
+    enable: (scenario) => ({ ...scenario, encrypted: true }),
+    happened: hasPassed("encryption"),
   },
   // Not drawn: API version 2 needs other clients, and has a swarm of its own.
   keyspaces: { chance: 0, happened: hasPassed("keyspaces") },

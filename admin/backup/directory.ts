@@ -6,6 +6,7 @@ import { isAbsolute, posix, relative, resolve } from "node:path";
 import { assert } from "../../engine/base/assert.ts";
 import {
   BackupError,
+  damaged,
   type Digest,
   type Directory,
   refuse,
@@ -14,6 +15,7 @@ import { lockDirectory } from "../../runtime/files/lock.ts";
 import { createDirectory, LocalStorage } from "../../runtime/objects/local.ts";
 import { type ObjectStorage, StorageError } from "../../runtime/objects/storage.ts";
 import { problemOf } from "../../runtime/problem.ts";
+import { BACKUP_HEADER_BYTES, type BackupKey, isEncryptedFile } from "./encryption.ts";
 
 export type OpenBucket = (bucket: string, prefix: string) => ObjectStorage;
 
@@ -27,12 +29,15 @@ export const sha256: Digest = (bytes) => createHash("sha256").update(bytes).dige
 
 export class BackupDirectory implements Directory {
   readonly path: string;
+  /** Encrypts its files, and those of its bases and folders. */
+  readonly key: BackupKey | undefined;
   readonly #storage: ObjectStorage;
   readonly #openBucket: OpenBucket | undefined;
   /** Undefined for a local directory. */
   readonly #bucket: string | undefined;
 
-  constructor(location: string, openBucket?: OpenBucket) {
+  constructor(location: string, openBucket?: OpenBucket, key?: BackupKey) {
+    this.key = key;
     const [, bucket, prefix = ""] = S3_URL.exec(location) ?? [];
     if (bucket === undefined) this.#storage = new LocalStorage(location);
     else {
@@ -68,13 +73,29 @@ export class BackupDirectory implements Directory {
     return names.filter((name) => !IGNORED.test(name));
   }
 
-  read(name: string, maxBytes: number): Promise<Uint8Array | undefined> {
-    return attempt("read", () => this.#storage.read(name, maxBytes));
+  async read(name: string, maxBytes: number): Promise<Uint8Array | undefined> {
+    const { key } = this;
+    const limit = maxBytes + BACKUP_HEADER_BYTES;
+    const stored = await attempt("read", () => this.#storage.read(name, limit + 1));
+    if (stored === undefined) return undefined;
+    const path = `${this.path}/${name}`;
+    if (key === undefined) {
+      if (isEncryptedFile(stored))
+        refuse(`${path} is encrypted: give its key with --encryption-key`);
+      return stored.subarray(0, maxBytes);
+    }
+    if (!isEncryptedFile(stored)) refuse(`${path} is not encrypted, but --encryption-key is given`);
+    // A part of a file cannot be authenticated. This asks only whether it exists.
+    if (maxBytes === 0) return stored.subarray(0, 0);
+    const bytes = stored.length > limit ? "damaged" : key.decrypt(name, stored);
+    if (bytes === "wrong key") refuse(`${path} is encrypted with another key`);
+    return bytes === "damaged" ? damaged(this, name, "fails its authentication") : bytes;
   }
 
   write(name: string, bytes: Uint8Array): Promise<void> {
     const options = { exclusive: name !== REPLACED };
-    return attempt("write", () => this.#storage.write(name, bytes, options));
+    const stored = this.key?.encrypt(name, bytes) ?? bytes;
+    return attempt("write", () => this.#storage.write(name, stored, options));
   }
 
   remove(name: string): Promise<void> {
@@ -90,7 +111,7 @@ export class BackupDirectory implements Directory {
 
   resolve(path: string): BackupDirectory {
     const at = (location: string): BackupDirectory =>
-      new BackupDirectory(location, this.#openBucket);
+      new BackupDirectory(location, this.#openBucket, this.key);
     if (S3_URL.test(path) || isAbsolute(path)) return at(path);
     if (this.#bucket === undefined) return at(resolve(withoutLinks(this.path), path));
     return at(`s3://${this.#bucket}${posix.join(prefixOf(this.path), path)}`);

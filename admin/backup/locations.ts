@@ -5,8 +5,11 @@ import { StorageError } from "../../runtime/objects/storage.ts";
 import type { ConnectionFlags } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { BackupDirectory, type OpenBucket, S3_URL } from "./directory.ts";
+import { readKeyFile } from "../../runtime/encryption/key-file.ts";
+import { BackupKey } from "./encryption.ts";
 
 export interface LocationFlags extends Pick<ConnectionFlags, "timeout"> {
+  readonly encryptionKey?: string;
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
   readonly s3VirtualHost?: true;
@@ -25,7 +28,13 @@ export function directoryAt(
   if (S3_URL.test(location) && location.includes("?")) {
     usage("an S3 URL takes no parameters: use --s3-endpoint, --s3-region and AWS's variables");
   }
-  return new BackupDirectory(location, bucketOpener(flags, signal));
+  const secret = flags.encryptionKey === undefined ? undefined : readKeyFile(flags.encryptionKey);
+  if (typeof secret === "string") usage(secret);
+  return new BackupDirectory(
+    location,
+    bucketOpener(flags, signal),
+    secret && new BackupKey(secret),
+  );
 }
 
 const bucketOpener =

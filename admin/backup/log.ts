@@ -110,7 +110,8 @@ export async function withPoint<T>(
   checkCovered(backup, log, timestamp);
   const path = temporaryDirectory();
   try {
-    const scratch = new BackupDirectory(path);
+    const key = backup.directory instanceof BackupDirectory ? backup.directory.key : undefined;
+    const scratch = new BackupDirectory(path, undefined, key);
     const point = await chainAt(run, { chain, log, timestamp, range, scratch });
     const inexact = point.gaps.map(describeGap);
     if (inexact.length > 0 && flags.allowInexact !== true) {

@@ -70,6 +70,7 @@ function addCommonFlags(command: Command): Command {
     .option("--start <key>", "only keys from it on")
     .option("--end <key>", "only keys before it")
     .addOption(encodingOption())
+    .option("--encryption-key <file>", "the key of an encrypted backup: 64 hexadecimal digits")
     .option("--s3-endpoint <url>", "the S3 server (default: $AWS_ENDPOINT_URL)")
     .option("--s3-region <name>", "its region (default: $AWS_REGION, or us-east-1)")
     .option("--s3-virtual-host", "put the bucket into the host name instead of the path")

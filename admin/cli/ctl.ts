@@ -2,7 +2,7 @@
  * `rutile ctl`, and its commands for the files of a stopped node. For those, status 1 says that
  * something is damaged, 2 that the question could not be asked.
  */
-import { existsSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import type { Command } from "commander";
 import { dump, stringify } from "../ctl/dump.ts";
 import { OneFile } from "../ctl/one-file.ts";
@@ -18,6 +18,10 @@ import { addPermissionCommands } from "./ctl-permissions.ts";
 import { as } from "../../runtime/cli/flags.ts";
 import { addRecoverPd } from "./recover-pd.ts";
 import { refuseUsage } from "../../runtime/cli/serve.ts";
+import { dirname, join } from "node:path";
+import { encryptionUsage, usageLines } from "../ctl/encryption.ts";
+import { decrypted, masterKeyOption } from "./master-key.ts";
+import { readEncryptionHeader } from "../../engine/storage/encryption/header.ts";
 
 const DAMAGED_STATUS = 1;
 
@@ -34,9 +38,16 @@ export function addCtl(program: Command): void {
     .description("check every checksum and every reference of a stopped store or member")
     .requiredOption("--data-dir <directory>", "data directory")
     .option("--json", "print one JSON object")
-    .action((options: { readonly dataDir: string; readonly json?: true }) =>
-      verifyDirectory(options.dataDir, options.json === true),
+    .addOption(masterKeyOption())
+    .action((options: DirectoryFlags) =>
+      verifyDirectory(options.dataDir, options.json === true, options.masterKey),
     );
+  ctl
+    .command("encryption")
+    .description("show how much of a node's data is plain or under an old key; it may be running")
+    .requiredOption("--data-dir <directory>", "data directory")
+    .option("--json", "print one JSON object for each store or member")
+    .action((options: DirectoryFlags) => showEncryption(options.dataDir, options.json === true));
   ctl
     .command("dump")
     .description("print a log segment, a manifest or a table")
@@ -44,16 +55,50 @@ export function addCtl(program: Command): void {
     .option("--json", "one JSON object per line; keys and values in hexadecimal")
     .option("--keys-only", "without values and records")
     .option("--limit <count>", "maximum number of entries, batches or edits", as("count"))
+    .addOption(masterKeyOption())
     .action((file: string, options: DumpFlags) => dumpFile(file, options));
 }
 
+interface DirectoryFlags {
+  readonly dataDir: string;
+  readonly json?: true;
+  readonly masterKey?: string;
+}
+
 interface DumpFlags {
+  readonly masterKey?: string;
   readonly json?: true;
   readonly keysOnly?: true;
   readonly limit?: number;
 }
 
-function verifyDirectory(directory: string, json: boolean): void {
+/** A node with `--stores`, and a playground, have their directories one level down. */
+function showEncryption(top: string, json: boolean): void {
+  let found = 0;
+  try {
+    const below = readdirSync(top, { withFileTypes: true })
+      .filter((entry) => !entry.isFile() && entry.name !== "lost+found")
+      .map(({ name }) => join(top, name))
+      .filter((path) => statSync(path, { throwIfNoEntry: false })?.isDirectory());
+    for (const directory of [top, ...below]) {
+      const reader = new DirectoryReader(directory);
+      if (!reader.list().some(isOurs)) continue;
+      found += 1;
+      const usage = encryptionUsage(reader);
+      reader.close();
+      if (typeof usage === "string") refuseUsage(`${directory}: ${usage}`);
+      say(
+        json ? stringify({ directory, ...usage }) : [directory, ...usageLines(usage)].join("\n  "),
+      );
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    refuseUsage((error as Error).message);
+  }
+  if (found === 0) refuseUsage(`${top} holds no files of a store or member`);
+}
+
+function verifyDirectory(directory: string, json: boolean, masterKey: string | undefined): void {
   if (!existsSync(directory) || !statSync(directory).isDirectory()) {
     refuseUsage(`there is no directory ${directory}`);
   }
@@ -66,7 +111,8 @@ function verifyDirectory(directory: string, json: boolean): void {
   const reader = new DirectoryReader(directory);
   try {
     if (!reader.list().some(isOurs)) refuse(`${directory} holds no files of a store or member`);
-    const steps = verify(reader);
+    const files = decrypted(reader, masterKey);
+    const steps = verify(typeof files === "string" ? refuse(`${directory}: ${files}`) : files);
     let step = steps.next();
     while (step.done !== true) {
       sayProgress(step.value);
@@ -160,7 +206,15 @@ const jsonOf = (report: Report): object => ({
 
 function dumpFile(path: string, flags: DumpFlags): void {
   const file = openFile(path);
-  const lines = dump(file, {
+  // The key dictionary lies beside the file.
+  const isEncrypted = typeof readEncryptionHeader(file, "") !== "string";
+  const beside = new DirectoryReader(dirname(path));
+  const files = isEncrypted ? decrypted(file, flags.masterKey, beside) : file;
+  beside.close();
+  if (typeof files === "string") refuseUsage(`${path}: ${files}`);
+  if (isEncrypted && (files === file || !files.read("", 0, 0).ok))
+    refuseUsage(`${path} is encrypted, and its directory has no key.dict with its data key`);
+  const lines = dump(files, {
     json: flags.json === true,
     keysOnly: flags.keysOnly === true,
     limit: flags.limit ?? Number.POSITIVE_INFINITY,

@@ -52,7 +52,7 @@ export function addPlayground(program: Command): void {
         ...names.split(","),
       ],
     )
-    .option("--secure", "use TLS and permissions, with certificates in the data directory")
+    .option("--secure", "use TLS, permissions and encryption at rest; keys in the data directory")
     .option("--tidb <path>", "also run this tidb-server binary on the cluster")
     .action(async (options: Options) => {
       process.exitCode = await run(options);

@@ -22,10 +22,12 @@ import { CommandError, EXIT, runCommand } from "./failure.ts";
 import { as } from "../../runtime/cli/flags.ts";
 import { printableJson } from "../../runtime/cli/printable.ts";
 import { runningStore, stoppedStore, readInventory } from "./store-inventories.ts";
+import { masterKeyOption } from "./master-key.ts";
 
 interface RecoverFlags extends ConnectionFlags, Consent {
   readonly stores?: readonly string[];
   readonly dataDir?: readonly string[];
+  readonly masterKey?: string;
   readonly allocId?: bigint;
   readonly minTimestamp?: bigint;
   readonly dryRun?: true;
@@ -40,6 +42,7 @@ export function addRecoverPd(ctl: Command): void {
     .description("rebuild a placement driver that has lost its data from the stores")
     .option("--stores <list>", "status addresses of the running stores", as("texts"))
     .option("--data-dir <directories...>", "data directories of stopped stores")
+    .addOption(masterKeyOption())
     .option("--allow-missing-stores", "continue although stores with replicas are not named")
     .option(
       "--raise-feature-level",
@@ -71,7 +74,8 @@ async function recoverPd(flags: RecoverFlags): Promise<void> {
   const target = await pdRequest<{ bootstrapped: boolean; cluster_id: string }>(connection, PATH);
   if (target.bootstrapped) refuse(notEmpty(target.cluster_id));
   try {
-    for (const directory of flags.dataDir ?? []) sources.push(stoppedStore(directory));
+    for (const directory of flags.dataDir ?? [])
+      sources.push(stoppedStore(directory, flags.masterKey));
     let inventories = await Promise.all(
       sources.map((source) => readInventory(source, REPLICAS_START)),
     );

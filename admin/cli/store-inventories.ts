@@ -21,6 +21,7 @@ import { INVENTORY_PATH } from "../../runtime/status/inventory.ts";
 import { pdRequest } from "./pd-http.ts";
 import type { Connection } from "./connection.ts";
 import { CommandError, EXIT } from "./failure.ts";
+import { decrypted } from "./master-key.ts";
 
 export interface InventorySource {
   readonly name: string;
@@ -68,7 +69,7 @@ export function runningStore(connection: Connection, text: string): InventorySou
 }
 
 /** Replays the log in memory, and changes none of the store's files. */
-export function stoppedStore(directory: string): InventorySource {
+export function stoppedStore(directory: string, masterKey?: string): InventorySource {
   const refusal = (cause: string): CommandError =>
     new CommandError(EXIT.usage, `--data-dir ${directory}: ${cause}`);
   if (!existsSync(directory)) throw refusal("there is no such directory");
@@ -82,7 +83,9 @@ export function stoppedStore(directory: string): InventorySource {
     cleanups.push(() => locked.lock.release());
     const reader = new DirectoryReader(directory);
     cleanups.push(() => reader.close());
-    const tables = new TableCache(reader, CACHE_BYTES);
+    const files = decrypted(reader, masterKey);
+    if (typeof files === "string") throw new Error(files);
+    const tables = new TableCache(files, CACHE_BYTES);
     const state = replay(directory, tables);
     const page = (position: Key): Promise<StoreInventory> => {
       const found = inventoryPage(state, tables, readClocks(), position);

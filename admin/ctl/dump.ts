@@ -12,7 +12,7 @@ import type { Entry } from "../../engine/storage/table/types.ts";
 import { batchContents, bound, editContents, hexOf, keyHex } from "./contents.ts";
 import { tableText, tableValue } from "./contents.ts";
 import { framesOf } from "./frames.ts";
-import { OneFile } from "./one-file.ts";
+import type { DiskReader } from "../../engine/storage/disk.ts";
 import { tableByItself } from "./table-file.ts";
 import { plural } from "../../runtime/cli/text.ts";
 
@@ -42,20 +42,20 @@ const MAGICS: ReadonlyMap<string, Kind | "table"> = new Map([
 ]);
 
 /** The lines of `file`; undefined where it is none of ours. */
-export function dump(file: OneFile, options: DumpOptions): Iterable<Line> | undefined {
-  const size = file.size();
+export function dump(file: DiskReader, options: DumpOptions): Iterable<Line> | undefined {
+  const size = file.size("") ?? 0;
   const kind = magicAt(file, 0) ?? (size >= 8 ? magicAt(file, size - 8) : undefined);
   if (kind === undefined) return undefined;
   return kind === "table" ? dumpTable(file, options) : dumpFrames(file, kind, options);
 }
 
-function magicAt(file: OneFile, offset: number): Kind | "table" | undefined {
+function magicAt(file: DiskReader, offset: number): Kind | "table" | undefined {
   const read = file.read("", offset, 7);
   return read.ok ? MAGICS.get(String.fromCharCode(...read.bytes)) : undefined;
 }
 
-function* dumpFrames(file: OneFile, kind: Kind, options: DumpOptions): Generator<Line> {
-  const read = file.read("", 0, file.size());
+function* dumpFrames(file: DiskReader, kind: Kind, options: DumpOptions): Generator<Line> {
+  const read = file.read(file.list()[0] ?? "", 0, file.size("") ?? 0);
   if (!read.ok) return yield damaged(options, 0, `read failed: ${read.reason}`);
   let left = options.limit;
   for (const part of framesOf(kind, read.bytes)) {
@@ -105,7 +105,7 @@ function* dumpFrame(
   return undefined;
 }
 
-function* dumpTable(file: OneFile, options: DumpOptions): Generator<Line> {
+function* dumpTable(file: DiskReader, options: DumpOptions): Generator<Line> {
   const read = tableByItself(file, 0);
   if (!read.ok) return yield damaged(options, read.flaw.offset, read.flaw.detail);
   const meta = read.value;

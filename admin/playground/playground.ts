@@ -28,7 +28,7 @@ export interface PlaygroundPlan {
   readonly stores: number;
   readonly ports: Ports;
   readonly keyspaces?: readonly string[] | undefined;
-  /** TLS, permissions and redacted logs. */
+  /** TLS, permissions, encryption at rest and redacted logs. */
   readonly secure?: boolean | undefined;
 }
 

@@ -1,5 +1,6 @@
-/** `playground --secure`: certificates below the data directory, and the settings that use them. */
-import { existsSync, readFileSync } from "node:fs";
+/** `playground --secure`: certificates and a master key in the data directory, and the settings. */
+import { randomBytes } from "node:crypto";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Certificates } from "../../runtime/network/tls.ts";
 import {
@@ -19,6 +20,9 @@ const RENEW_WITHIN_MS = 30 * 86_400_000;
 
 export const certificatesIn = (directory: string): string => join(directory, "certs");
 
+export const masterKeyIn = (directory: string): string =>
+  join(certificatesIn(directory), "master.key");
+
 /** A directory that was secure stays so. */
 export const isSecureDirectory = (directory: string): boolean =>
   existsSync(filesOf(certificatesIn(directory), NODE).cert);
@@ -27,6 +31,10 @@ export const isSecureDirectory = (directory: string): boolean =>
 export async function prepareCertificates(directory: string): Promise<void> {
   const certs = certificatesIn(directory);
   if (!existsSync(filesOf(certs, AUTHORITY).cert)) await createAuthority(certs, 3650);
+  if (!existsSync(masterKeyIn(directory))) {
+    const key = `${randomBytes(32).toString("hex")}\n`;
+    writeFileSync(masterKeyIn(directory), key, { mode: 0o600, flag: "wx", flush: true });
+  }
   for (const [name, commonName, hosts] of [
     [NODE, NODE_COMMON_NAME, HOSTS],
     [TIDB, TIDB, HOSTS],
@@ -60,6 +68,9 @@ export function securitySettings(directory: string, node: string): readonly stri
           "cert-path": cert,
           "key-path": key,
           "redact-info-log": true,
+          "encryption.data-encryption-method": "aes256-ctr",
+          "encryption.master-key.type": "file",
+          "encryption.master-key.path": resolve(masterKeyIn(directory)),
           "permissions.mode": "enforce",
           "permissions.admin-cn": [ADMIN, TIDB],
           "permissions.audit-log": resolve(directory, `${node}-audit.log`),

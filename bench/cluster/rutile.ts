@@ -29,6 +29,8 @@ export interface ClusterPlan {
   readonly spareStores?: number;
   /** A configuration file for the stores, as its text. */
   readonly storeConfig?: string;
+  /** The same for the members of the placement driver. */
+  readonly pdConfig?: string;
   /** Another build's `cli.js` for each node's first start, so that a restart upgrades it. */
   readonly firstCli?: string;
   /** Raises or lowers what the nodes log; `error` unless told. */
@@ -74,6 +76,11 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
   const initial = members.map(({ name, peer }) => `${name}=http://${peer}`).join(",");
   const endpoints = members.map(({ client }) => client).join(",");
 
+  const configFlag = (name: string, text: string | undefined): { config?: string } => {
+    if (text === undefined) return {};
+    writeFileSync(join(plan.directory, name), text);
+    return { config: join(plan.directory, name) };
+  };
   const pds = members.map(({ name, client, peer }) =>
     node(plan, name, client, `http://${client}/health`, [
       "pd-server",
@@ -83,14 +90,11 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
         "client-urls": `http://${client}`,
         "peer-urls": `http://${peer}`,
         "initial-cluster": initial,
+        ...configFlag("pd.toml", plan.pdConfig),
       }),
     ]),
   );
-  const config: { config?: string } = {};
-  if (plan.storeConfig !== undefined) {
-    config.config = join(plan.directory, "store.toml");
-    writeFileSync(config.config, plan.storeConfig);
-  }
+  const config = configFlag("store.toml", plan.storeConfig);
   const { storesPerNode = 0 } = plan;
   const span = 2 * storesPerNode + 1;
   const first = storesPerNode === 0 ? 0 : await freePortRange(storeCount * span);

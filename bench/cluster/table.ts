@@ -3,6 +3,7 @@ import { median, printTable } from "../measure.ts";
 import type { Report } from "./loadgen.ts";
 
 export const RUTILE = "rutile";
+export const ENCRYPTED = "rutile encrypted";
 
 /** By system, `RUTILE` or an etcd with its version, and then by load: the reports of all rounds. */
 export type Samples = ReadonlyMap<string, ReadonlyMap<string, readonly Report[]>>;
@@ -41,12 +42,27 @@ export function printSamples(samples: Samples): void {
       [...loads].map(([label, reports]) => figureRow(`${system}, ${label}`, reports)),
     ),
   );
-  const peers = [...samples.keys()].filter((system) => system !== RUTILE);
+  printEncryption(samples);
+  const peers = [...samples.keys()].filter((system) => system !== RUTILE && system !== ENCRYPTED);
   if (peers.length === 0 || !samples.has(RUTILE)) return;
   console.log("\nRutile over etcd");
   printTable(
     ["load", "by", ...peers, "the faster etcd"],
     comparisons.map((comparison) => comparisonRow(comparison, samples, peers)),
+  );
+}
+
+function printEncryption(samples: Samples): void {
+  const encrypted = samples.get(ENCRYPTED);
+  if (encrypted === undefined) return;
+  console.log("\nwith encryption over without");
+  printTable(
+    ["load", "ops/s", "ops/CPU-s", "p50"],
+    [...encrypted].map(([load, reports]) => {
+      const [on, off] = [figures(reports), figures(samples.get(RUTILE)?.get(load) ?? [])];
+      const compared = ["opsPerSecond", "opsPerCpuSecond", "p50Us"] as const;
+      return [load, ...compared.map((figure) => (on[figure] / off[figure]).toFixed(2))];
+    }),
   );
 }
 

@@ -105,6 +105,11 @@ export type DiskFill =
 
 /** Synchronous reads of one store's directory. */
 export interface DiskReader {
+  /**
+   * Set by the encryption layer. A node must then append only to files that it has created since
+   * it started, and never write other bytes where it has cut some off.
+   */
+  readonly isEncrypted?: boolean;
   /** All files, in ascending order of name. */
   list(): readonly FileName[];
   /** Size in bytes, or undefined where there is no such file. */

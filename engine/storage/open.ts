@@ -19,7 +19,7 @@ import { heldSegments } from "./log/group.ts";
 import type { GroupLog } from "./log/group.ts";
 import { replayLog } from "./log/replay.ts";
 import type { Replay, ReplayedGroup } from "./log/replay.ts";
-import { emptyLog } from "./log/state.ts";
+import { CLOSED_SEGMENT, emptyLog } from "./log/state.ts";
 import type { LogState } from "./log/state.ts";
 import { noFacts } from "./lsm/manifest/edit.ts";
 import type { Facts } from "./lsm/manifest/edit.ts";
@@ -84,7 +84,8 @@ export function open(
       damaged: damage.map(({ table }) => table),
     }),
   };
-  const state = operations.length === 0 ? settled : repairing(settled, { type: "repairs", ticket });
+  const ready = reader.isEncrypted === true ? withClosedFiles(settled) : settled;
+  const state = operations.length === 0 ? ready : repairing(ready, { type: "repairs", ticket });
   return {
     ok: true,
     state,
@@ -112,6 +113,20 @@ const repairing = (
   nextTicket: Ticket(2),
   log: { ...state.log, writing },
 });
+
+/**
+ * The next batch begins a segment, and the next edit a manifest. A crash can lose a write without
+ * a trace, and writing there again would reuse its key stream.
+ */
+function withClosedFiles(state: StorageState): StorageState {
+  const manifest = state.tree.manifest && { ...state.tree.manifest, torn: true };
+  return {
+    ...state,
+    log: { ...state.log, segmentLevel: CLOSED_SEGMENT },
+    tree: { ...state.tree, manifest },
+    config: { ...state.config, isEncrypted: true },
+  };
+}
 
 interface Files {
   readonly segments: readonly number[];

@@ -154,6 +154,8 @@ export type StorageEffect =
   | { readonly type: "failed"; readonly reason: DiskFailure; readonly file: FileName };
 
 export interface StorageConfig {
+  /** Set by `open`, from the disk: a manifest that may be torn is then replaced instead of cut. */
+  readonly isEncrypted?: true;
   /** Size in bytes at which a log segment is closed and the next one opened. */
   readonly segmentBytes: number;
   /** A segment is extended with zeros up to the next multiple of this; absent or 0: it is not. */

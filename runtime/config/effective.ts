@@ -86,6 +86,7 @@ const nodeValues = (settings: TikvSettings, config: StoreConfig): KeyValues => (
   "security.ca-path": settings.file["security.ca-path"] ?? "",
   "security.cert-path": settings.file["security.cert-path"] ?? "",
   "security.key-path": settings.file["security.key-path"] ?? "",
+  "security.encryption.data-encryption-method": settings.encryption.method,
   "security.redact-info-log": settings.logRedaction,
   "security.permissions.mode": settings.file["security.permissions.mode"] ?? "off",
   "security.cert-allowed-cn": settings.file["security.cert-allowed-cn"] ?? [],

@@ -22,6 +22,8 @@ import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
 import { SCHEDULE_SCHEMA, scheduleProblem, scheduleSettings } from "./schedule.ts";
 import { preAllocProblem } from "./keyspaces.ts";
 import { PERMISSIONS_SCHEMA, type PermissionSettings, permissionSettings } from "./permissions.ts";
+import { ENCRYPTION_SCHEMA, encryptionSettings } from "./encryption.ts";
+import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 
 const MEMBER_SCHEMA = {
   name: "text",
@@ -53,10 +55,12 @@ const MEMBER_SCHEMA = {
 export const PD_SCHEMA: typeof MEMBER_SCHEMA &
   typeof LOG_SCHEMA &
   typeof PERMISSIONS_SCHEMA &
+  typeof ENCRYPTION_SCHEMA &
   typeof SCHEDULE_SCHEMA = {
   ...MEMBER_SCHEMA,
   ...LOG_SCHEMA,
   ...PERMISSIONS_SCHEMA,
+  ...ENCRYPTION_SCHEMA,
   ...SCHEDULE_SCHEMA,
 };
 
@@ -101,6 +105,7 @@ export interface PdSettings extends LogSettings {
   readonly tls: NodeTls | undefined;
   /** Undefined if they are off. */
   readonly permissions: PermissionSettings | undefined;
+  readonly encryption: EncryptionConfig;
   /** Client URLs of the cluster to join; empty for a founding member. */
   readonly join: readonly string[];
   readonly placement: PlacementConfig;
@@ -129,6 +134,8 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
   if (!security.ok) return security;
   const permissions = permissionSettings(file, security.tls);
   if (typeof permissions === "string") return { ok: false, detail: permissions };
+  const encryption = encryptionSettings(file);
+  if (typeof encryption === "string") return { ok: false, detail: encryption };
   const scheme = security.tls === undefined ? "http" : "https";
   const clientUrls = flags.clientUrls ?? file["client-urls"] ?? [`${scheme}://127.0.0.1:2379`];
   const peerUrls = flags.peerUrls ?? file["peer-urls"] ?? [`${scheme}://127.0.0.1:2380`];
@@ -172,6 +179,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       join: join.value,
       tls: security.tls,
       permissions,
+      encryption,
       ...logSettings(flags, file),
       placement: {
         ...DEFAULT_CONFIG,

@@ -6,6 +6,7 @@ import { SPLIT_SCHEMA } from "./split.ts";
 import { LOAD_SCHEMA } from "./load.ts";
 import { PLUGIN_SCHEMA } from "./plugins.ts";
 import { PERMISSIONS_SCHEMA } from "./permissions.ts";
+import { ENCRYPTION_SCHEMA } from "./encryption.ts";
 
 const STORE_SCHEMA = {
   "server.addr": "address",
@@ -67,6 +68,7 @@ export const TIKV_SCHEMA: typeof STORE_SCHEMA &
   typeof LOG_SCHEMA &
   typeof LSM_SCHEMA &
   typeof PERMISSIONS_SCHEMA &
+  typeof ENCRYPTION_SCHEMA &
   typeof PLUGIN_SCHEMA &
   typeof SPLIT_SCHEMA = {
   ...STORE_SCHEMA,
@@ -74,6 +76,7 @@ export const TIKV_SCHEMA: typeof STORE_SCHEMA &
   ...LOG_SCHEMA,
   ...LSM_SCHEMA,
   ...PERMISSIONS_SCHEMA,
+  ...ENCRYPTION_SCHEMA,
   ...PLUGIN_SCHEMA,
   ...SPLIT_SCHEMA,
 };

@@ -21,6 +21,8 @@ import type { PermissionsConfig } from "../../engine/store/types.ts";
 export { TIKV_VERSION } from "./store.ts";
 export { TIKV_SCHEMA } from "./tikv-schema.ts";
 export type { TikvFile } from "./tikv-schema.ts";
+import { encryptionSettings } from "./encryption.ts";
+import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 
 /** What the flags say; they win over the file. */
 export interface TikvFlags extends LogFlags {
@@ -46,6 +48,7 @@ export interface TikvSettings extends LogSettings {
   readonly tls: NodeTls | undefined;
   /** Undefined if they are off. */
   readonly permissions: PermissionSettings | undefined;
+  readonly encryption: EncryptionConfig;
   /** What the configuration file set, for `/config`. */
   readonly file: TikvFile;
   /** Without the addresses, which are known only once the ports are taken. */
@@ -76,6 +79,8 @@ export function tikvSettings(
   if (!security.ok) return security;
   const permissions = permissionSettings(file, security.tls);
   if (typeof permissions === "string") return { ok: false, detail: permissions };
+  const encryption = encryptionSettings(file);
+  if (typeof encryption === "string") return { ok: false, detail: encryption };
   const other = security.tls === undefined ? "https://" : "http://";
   const pdEndpoints: string[] = [];
   for (const text of flags.pdEndpoints ?? file["pd.endpoints"] ?? ["127.0.0.1:2379"]) {
@@ -110,6 +115,7 @@ export function tikvSettings(
       dataDir,
       tls: security.tls,
       permissions,
+      encryption,
       ...logSettings(flags, file),
       file,
       store,

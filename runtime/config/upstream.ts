@@ -29,13 +29,6 @@ const pathsOf = (names: KeyNames): ReadonlySet<string> =>
     ),
   );
 
-const SECURITY: readonly (readonly [string, Restriction])[] = [
-  [
-    "security.encryption.data-encryption-method",
-    [["plaintext", ""], "data is not encrypted at rest"],
-  ],
-];
-
 export const NO_UPSTREAM: Upstream = {
   keys: new Set(),
   restricted: new Map(),
@@ -45,7 +38,6 @@ export const NO_UPSTREAM: Upstream = {
 export const TIKV_UPSTREAM: Upstream = {
   keys: new Set([...pathsOf(TIKV_KEYS), ...pathsOf(RETIRED_TIKV_KEYS)]),
   restricted: new Map<string, Restriction>([
-    ...SECURITY,
     ["dfs", [[{}], "data is stored on the local disk only"]],
   ]),
   translate(key, value) {
@@ -66,7 +58,6 @@ export const PD_UPSTREAM: Upstream = {
   ...NO_UPSTREAM,
   keys: pathsOf(PD_KEYS),
   restricted: new Map<string, Restriction>([
-    ...SECURITY,
     ["force-new-cluster", [[false], "a member cannot drop the others without a quorum"]],
     ["initial-cluster-state", [["new", ""], "initial-cluster only creates a new cluster"]],
     ["replication-mode.replication-mode", [["majority", ""], "writes always commit on a majority"]],

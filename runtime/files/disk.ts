@@ -15,6 +15,7 @@ import type {
   FileName,
   Lane,
   ReadEffect,
+  ReadFailure,
   ReadInput,
   WriteEffect,
 } from "../../engine/storage/disk.ts";
@@ -27,6 +28,13 @@ import { lockDirectory } from "./lock.ts";
 import type { Lock } from "./lock.ts";
 import { Placeholder } from "./placeholder.ts";
 import type { Logger } from "../log.ts";
+import type { KeyRing } from "../../engine/storage/encryption/keys.ts";
+import {
+  EncryptionLayer,
+  type Layout,
+  PLAIN_LAYOUT,
+} from "../../engine/storage/encryption/layer.ts";
+import { NODE_CIPHER } from "../encryption/cipher.ts";
 
 export type OpenDisk =
   | { readonly ok: true; readonly disk: FileDisk }
@@ -64,6 +72,16 @@ export class FileDisk implements DiskReader {
   readonly directory: string;
   /** The duration of the last blocking read, in microseconds. */
   lastReadUs = 0;
+  /** The files as they are stored, without decryption. */
+  readonly stored: DiskReader = {
+    list: () => listFiles(this.directory),
+    size: (file) => sizeOf(this.#pool, file),
+    read: (file, offset, length) => readFrom(this.#pool, file, offset, length),
+    readInto: (file, offset, length, into) => fillFrom(this.#pool, file, offset, length, into),
+    free: () => roomIn(this.directory),
+  };
+  #layer: EncryptionLayer | undefined;
+  #files: DiskReader = this.stored;
   readonly #directoryFd: number;
   readonly #lock: Lock;
   readonly #logger: Logger | undefined;
@@ -88,6 +106,25 @@ export class FileDisk implements DiskReader {
     this.#reader = new AsyncReader(directory, this.#pool, logger);
   }
 
+  /** From now on all reads and writes pass through the returned layer. */
+  encrypt(ring: KeyRing): EncryptionLayer {
+    this.#layer = new EncryptionLayer(this.stored, ring, NODE_CIPHER);
+    this.#files = this.#layer;
+    return this.#layer;
+  }
+
+  get isEncrypted(): boolean {
+    return this.#layer !== undefined;
+  }
+
+  get keys(): KeyRing | undefined {
+    return this.#layer?.ring;
+  }
+
+  get isClosed(): boolean {
+    return this.#closed !== undefined;
+  }
+
   /** Performs `effect` behind all that were given to its lane before. */
   perform(effect: WriteEffect, done: Done): void {
     assert(this.#closed === undefined, "a closed disk is not written to");
@@ -106,13 +143,24 @@ export class FileDisk implements DiskReader {
     failed: (error: unknown) => void,
   ): void {
     assert(this.#closed === undefined, "a closed disk is not read");
-    const { ticket } = effect;
-    this.#reader.read(effect, (outcome, waitedUs) => {
+    const { ticket, offset } = effect;
+    let layout: Layout | ReadFailure;
+    try {
+      layout = this.#layer?.layoutOf(effect.file) ?? PLAIN_LAYOUT;
+    } catch (error) {
+      return queueMicrotask(() => failed(error));
+    }
+    if (typeof layout === "string") {
+      const result = { ok: false, reason: layout } as const;
+      return queueMicrotask(() => done({ type: "read_done", ticket, result, waitedUs: 0 }));
+    }
+    const { start, decrypt } = layout;
+    return this.#reader.read({ ...effect, offset: start + offset }, (outcome, waitedUs) => {
       let result: DiskRead;
       try {
         result =
           outcome instanceof Uint8Array
-            ? { ok: true, bytes: outcome }
+            ? { ok: true, bytes: decrypt(offset, outcome) }
             : { ok: false, reason: readFailure(outcome) };
       } catch (error) {
         return failed(error);
@@ -126,6 +174,11 @@ export class FileDisk implements DiskReader {
    * returned.
    */
   performSlice(operations: readonly DiskOperation[], done: OperationsDone): void {
+    this.performStored(this.#layer?.translate(operations) ?? operations, done);
+  }
+
+  /** As `performSlice`, without encryption. */
+  performStored(operations: readonly DiskOperation[], done: OperationsDone): void {
     assert(this.#closed === undefined, "a closed disk is not written to");
     this.#active += 1;
     queueMicrotask(() =>
@@ -165,23 +218,23 @@ export class FileDisk implements DiskReader {
   }
 
   list(): readonly FileName[] {
-    return listFiles(this.directory);
+    return this.#files.list();
   }
 
   size(file: FileName): number | undefined {
-    return sizeOf(this.#pool, file);
+    return this.#files.size(file);
   }
 
   read(file: FileName, offset: number, length: number): DiskRead {
     const begun = performance.now();
-    const read = readFrom(this.#pool, file, offset, length);
+    const read = this.#files.read(file, offset, length);
     this.lastReadUs = 1000 * (performance.now() - begun);
     return read;
   }
 
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
     const begun = performance.now();
-    const fill = fillFrom(this.#pool, file, offset, length, into);
+    const fill = this.#files.readInto(file, offset, length, into);
     this.lastReadUs = 1000 * (performance.now() - begun);
     return fill;
   }
@@ -200,7 +253,8 @@ export class FileDisk implements DiskReader {
       return;
     }
     const { ticket, operations } = task.effect;
-    performOperations(this.#pool, this.#directoryFd, operations, (failure) => {
+    const stored = this.#layer?.translate(operations) ?? operations;
+    performOperations(this.#pool, this.#directoryFd, stored, (failure) => {
       this.#logFailure(failure);
       task.done(
         failure === undefined

@@ -3,6 +3,7 @@ import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskOperation, DiskReader } from "../../engine/storage/disk.ts";
 import type { Job, JobFailure, JobOutcome, TreeInput } from "../../engine/storage/lsm/types.ts";
 import type { OperationFailure } from "../files/operations.ts";
+import type { KeyRing } from "../../engine/storage/encryption/keys.ts";
 
 /** The pure code of all jobs: yields slices to be performed before it is asked for the next. */
 export type JobCode = (job: Job, disk: DiskReader) => JobSlices;
@@ -16,6 +17,8 @@ export type JobEnded = Extract<TreeInput, { readonly type: "job_done" | "job_fai
 export interface JobOrder {
   readonly ticket: Ticket;
   readonly job: Job;
+  /** Of an encrypted directory, at the time of the order. */
+  readonly keys: KeyRing | undefined;
 }
 
 export const endedWith = (ticket: Ticket, outcome: JobOutcome): JobEnded =>

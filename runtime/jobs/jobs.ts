@@ -81,7 +81,7 @@ export class JobRunner {
       setImmediate(() => this.#nextSlice(ticket, slices, pace));
     } else {
       this.#worker ??= this.#startWorker();
-      this.#worker.postMessage({ ticket, job } satisfies JobOrder);
+      this.#worker.postMessage({ ticket, job, keys: this.#options.disk.keys } satisfies JobOrder);
     }
   }
 

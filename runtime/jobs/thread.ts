@@ -10,6 +10,8 @@ import { bufferCollector } from "./buffer-gc.ts";
 import { endedWith, refused } from "./code.ts";
 import type { JobCode, JobOrder, JobEnded } from "./code.ts";
 import { Pace, bytesOf } from "./pace.ts";
+import { EncryptionLayer } from "../../engine/storage/encryption/layer.ts";
+import { NODE_CIPHER } from "../encryption/cipher.ts";
 
 const BUFFER_SLACK_BYTES = 4 << 20;
 
@@ -30,18 +32,19 @@ export function serveJobs(port: MessagePort, directory: string, code: JobCode): 
 }
 
 async function run(
-  { ticket, job }: JobOrder,
+  { ticket, job, keys }: JobOrder,
   reader: DirectoryReader,
   writer: DirectoryWriter,
   code: JobCode,
   afterSlice: () => void,
 ): Promise<JobEnded> {
   const pace = new Pace(job.bytesPerSecond, performance.now());
-  const slices = code(job, reader);
+  const layer = keys && new EncryptionLayer(reader, keys, NODE_CIPHER);
+  const slices = code(job, layer ?? reader);
   for (;;) {
     const next = slices.next();
     if (next.done === true) return endedWith(ticket, next.value);
-    const failure = writer.perform(next.value);
+    const failure = writer.perform(layer?.translate(next.value) ?? next.value);
     if (failure !== undefined) return refused(ticket, failure);
     afterSlice();
     const delayMs = pace.delay(bytesOf(next.value), performance.now());

@@ -21,7 +21,6 @@ import { watchCertificates } from "../network/certificate-reload.ts";
 import { rejectionLog } from "../network/rejection-log.ts";
 import { listenAll } from "../network/demux.ts";
 import type { Protocols } from "../network/demux.ts";
-import { openDisk } from "../files/disk.ts";
 import type { FileDisk } from "../files/disk.ts";
 import { startCollector } from "./collector.ts";
 import type { Collector } from "./collector.ts";
@@ -60,6 +59,7 @@ import { placementServices } from "./pd-services.ts";
 import type { Scattered } from "../../engine/placement/admin/types.ts";
 import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
+import { openNodeDisk } from "../encryption/node-keys.ts";
 
 const MAX_MESSAGE_BYTES = 16 << 20;
 const RESIGN_MS = 2000;
@@ -72,7 +72,7 @@ export async function startPdServer(
 ): Promise<Started> {
   const problem = auditLogProblem(settings.permissions?.auditLog);
   if (problem !== undefined) return { ok: false, detail: problem };
-  const opened = openDisk(settings.dataDir, logger);
+  const opened = await openNodeDisk(settings.dataDir, settings.encryption, logger);
   if (!opened.ok) return opened;
   const started = await startOnDisk(settings, opened.disk, logger, failed);
   if (started.ok) opened.disk.reserveSpace(MEMBER_RESERVE_BYTES, () => MEMBER_RESERVE_BYTES);

@@ -27,7 +27,7 @@ import { watchCertificates } from "../network/certificate-reload.ts";
 import { rejectionLog } from "../network/rejection-log.ts";
 import { storeAddresses } from "../network/store-addresses.ts";
 import { listen, type Protocols } from "../network/demux.ts";
-import { openDisk, type FileDisk } from "../files/disk.ts";
+import type { FileDisk } from "../files/disk.ts";
 import { ttlProblem, apiVersionProblem } from "../files/raw-ttl.ts";
 import { createDriver, type Driver } from "../driver.ts";
 import { choosing } from "../grpc/server-call.ts";
@@ -58,6 +58,7 @@ import { PluginPool } from "../plugins/pool.ts";
 import { checkingFeatures } from "../service/change-feed.ts";
 import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
+import { openNodeDisk } from "../encryption/node-keys.ts";
 
 const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
@@ -70,7 +71,7 @@ export async function startTikvServer(
 ): Promise<Started> {
   const problem = auditLogProblem(settings.permissions?.auditLog);
   if (problem !== undefined) return { ok: false, detail: problem };
-  const opened = openDisk(settings.dataDir, logger);
+  const opened = await openNodeDisk(settings.dataDir, settings.encryption, logger);
   if (!opened.ok) return opened;
   const started = await startOnDisk(settings, opened.disk, logger, failed);
   if (!started.ok) await opened.disk.close();

@@ -71,6 +71,8 @@ export type CheckName =
   | "shared locks"
   /** A user gets exactly what a recent policy grants, and cannot resolve the locks of others. */
   | "permissions"
+  /** An encrypted disk never holds a marker, and no key stream encrypts two contents. */
+  | "encryption"
   /** Whole replies and records agree with a model of the protocol. */
   | "protocol"
   /** A client that runs prolongs the locks that it has taken. */

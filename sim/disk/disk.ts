@@ -6,6 +6,8 @@
  *
  * The disk draws every choice from the stream it is given, and knows no time: `start` says how long
  * the next work of a track takes, and the world calls `finish` when that has passed.
+ *
+ * Long because all of its operations, faults and crashes work on one private directory.
  */
 import { assert, unreachable } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
@@ -103,7 +105,7 @@ export class SimulatedDisk implements DiskReader {
   /** Performs the started work of a track and answers it. */
   finish(random: Random, track: Track = "log"): DiskInput {
     const { ticket, operations } = this.#tracks.finish(track);
-    for (const operation of operations) {
+    for (const operation of this.translate(operations)) {
       const result = this.perform(operation, random);
       if (!result.ok) {
         const file = operation.type === "sync_directory" ? "." : operation.file;
@@ -146,7 +148,8 @@ export class SimulatedDisk implements DiskReader {
    * partly. Without power everything unsynced is drawn anew; what waits is forgotten.
    */
   crash(kind: Crash, random: Random): void {
-    for (const { operations } of this.#tracks.clear()) this.#interrupt(operations, random);
+    for (const { operations } of this.#tracks.clear())
+      this.#interrupt(this.translate(operations), random);
     this.#stray = undefined;
     this.#syncsToFail = 0;
     this.#readingUs = 0;
@@ -183,7 +186,7 @@ export class SimulatedDisk implements DiskReader {
   }
 
   read(file: FileName, offset: number, length: number): DiskRead {
-    const read = this.#read(file, offset, length);
+    const read = this.peek(file, offset, length);
     this.#reads += 1;
     this.#readingUs += readingUs(this.#model, read.ok ? read.bytes.length : 0);
     return read;
@@ -219,7 +222,7 @@ export class SimulatedDisk implements DiskReader {
 
   /** The same files, read by somebody whose reads cost nothing: a checker. */
   observer(): DiskReader {
-    return readerOf(this, (file, offset, length) => this.#read(file, offset, length));
+    return readerOf(this, (file, offset, length) => this.peek(file, offset, length));
   }
 
   /** The files that the run has ever damaged; they may be gone by now. */
@@ -284,12 +287,20 @@ export class SimulatedDisk implements DiskReader {
     return disk;
   }
 
-  #read(file: FileName, offset: number, length: number): DiskRead {
+  /** A read that takes no time. */
+  protected peek(file: FileName, offset: number, length: number): DiskRead {
     const content = this.#directory.get(file);
     if (content === undefined) return { ok: false, reason: "missing" };
     if (!content.readable(offset, length)) return { ok: false, reason: "io_error" };
     return { ok: true, bytes: content.read(offset, length) };
   }
+
+  /** What is performed for a node's operations. This and `onStored` serve `EncryptedDisk`. */
+  protected translate(operations: readonly DiskOperation[]): readonly DiskOperation[] {
+    return operations;
+  }
+
+  protected onStored(_file: FileName, _offset: number, _bytes: Uint8Array): void {}
 
   #perform(operation: DiskOperation): DiskResult {
     switch (operation.type) {
@@ -354,6 +365,7 @@ export class SimulatedDisk implements DiskReader {
     assert(at <= content.size, "an append leaves no gap");
     const zeros = content.size - at;
     const room = zeros + this.free();
+    this.onStored(file, at, bytes.length > room ? bytes.subarray(0, room) : bytes);
     if (bytes.length > room) {
       // A full disk takes what fits, as write(2) does, and then says no.
       this.#used += room - zeros;

@@ -2,7 +2,11 @@
 import type { DiskFill, DiskRead, DiskReader } from "../../engine/storage/disk.ts";
 
 /** `disk`, with reads that go through `read`. */
-export const readerOf = (disk: DiskReader, read: DiskReader["read"]): DiskReader => ({
+export const readerOf = (
+  disk: Omit<DiskReader, "read" | "readInto">,
+  read: DiskReader["read"],
+): DiskReader => ({
+  isEncrypted: disk.isEncrypted === true,
   list: () => disk.list(),
   size: (file) => disk.size(file),
   read,

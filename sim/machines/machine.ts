@@ -14,10 +14,11 @@ import { sendAnswer } from "../transport.ts";
 import { isAlive, wake } from "./inbox.ts";
 import { finishSlice } from "./jobs.ts";
 import { isTimed } from "./timing.ts";
-import { finishWrite } from "./process.ts";
+import { finishWrite, refuseToStart, stopped } from "./process.ts";
 import * as placement from "./placement.ts";
 import * as store from "./store.ts";
 import { BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import { EncryptedDisk } from "../disk/encrypted-disk.ts";
 
 /** By how much a late step is put off: as by a pause of the garbage collector. */
 const LATE_US = 20_000;
@@ -31,7 +32,11 @@ export function start(world: World, machine: Machine): void {
   machine.turnDue = false;
   machine.busyUntilUs = world.timeUs;
   guarded(world, machine, () => {
-    if (machine.kind === "store") store.open(world, machine);
+    const keys = machine.disk instanceof EncryptedDisk ? machine.disk.unlock() : "ok";
+    if (keys === "retry") stopped(world, machine, "it cannot write its key dictionary");
+    else if (keys !== "ok") {
+      refuseToStart(world, machine, { reason: "keys", file: ".", offset: 0, detail: keys.problem });
+    } else if (machine.kind === "store") store.open(world, machine);
     else placement.open(world, machine);
   });
   machine.busyUntilUs +=

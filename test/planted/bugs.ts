@@ -14,6 +14,7 @@ import { MERGE_BUGS } from "./merges.ts";
 import { ETCD_BUGS } from "./etcd.ts";
 import { KEYSPACE_BUGS } from "./keyspaces.ts";
 import { PERMISSION_BUGS } from "./permissions.ts";
+import { ENCRYPTION_BUGS } from "./encryption.ts";
 import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { RECOVERY_BUGS } from "./recovery.ts";
@@ -30,6 +31,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...ETCD_BUGS,
   ...KEYSPACE_BUGS,
   ...PERMISSION_BUGS,
+  ...ENCRYPTION_BUGS,
   ...TIMING_BUGS,
   {
     id: "C01",

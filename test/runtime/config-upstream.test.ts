@@ -57,11 +57,14 @@ test("misspellings, wrong values and unsupported features are refused together",
 raftdb.max_open_files = 1
 server.labels = ["zone=a"]
 security.redact-info-log = "yes"
-security.encryption = { data-encryption-method = "aes128-ctr" }`;
+dfs = { prefix = "a" }`;
   const loaded = parseConfig(text, "f", TIKV_SCHEMA, TIKV_UPSTREAM);
   const detail = loaded.ok ? "" : loaded.detail;
   assert.match(detail, /^f:1: unknown.*\nf:2: .*mean raftdb.max-open-files.*\nf:3: server.labels/);
-  assert.match(detail, /\nf:4: .*must be true, false or "marker".*\nf:5: .*not encrypted at rest$/);
+  assert.match(
+    detail,
+    /\nf:4: .*must be true, false or "marker".*\nf:5: .*on the local disk only$/,
+  );
 });
 
 test("sizes, durations, levels and lists are read as TiKV and PD write them", () => {

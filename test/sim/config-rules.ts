@@ -47,6 +47,7 @@ const RAFT: Rules<SharedConfig> = {
 };
 
 const STORAGE: Rules<StorageConfig> = {
+  isEncrypted: "own",
   segmentBytes: "size",
   preallocateBytes: "size or 0",
   sliceBytes: "size",

@@ -129,3 +129,6 @@ export function withWriting(log: LogState, writing: LogWriting | undefined): Log
     groups: log.groups,
   };
 }
+
+/** As `segmentLevel`: below every level, so nothing more is written to the last segment. */
+export const CLOSED_SEGMENT: FeatureLevel = 0;

@@ -311,6 +311,7 @@ function writeEdit(
   const before = now.manifest;
   const rewrites =
     before === undefined ||
+    (before.torn && config.isEncrypted === true) ||
     (before.size >= now.rewriteBytes && isOvergrown(before, config.lsm.manifestBytes));
   const { operations, manifest } = rewrites
     ? rewriteManifest(before, now, edit, identity, log.chain, wire)

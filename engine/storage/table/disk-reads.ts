@@ -223,6 +223,10 @@ export class DiskReads implements DiskReader {
     return fill;
   }
 
+  get isEncrypted(): boolean {
+    return this.#disk.isEncrypted === true;
+  }
+
   list(): readonly FileName[] {
     return this.#disk.list();
   }
