@@ -42,6 +42,7 @@ const FEATURES = {
   keyspace_safe_point_keys: 3,
   change_feed: 3,
   permissions: 3,
+  temporary_settings: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,6 +1,7 @@
 /** Shows the cluster's settings, and changes them online. */
 import { nearestName } from "../../engine/base/spelling.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
+import type { PolicyChange } from "../../engine/placement/policy/policy.ts";
 import {
   DEFAULT_SETTINGS,
   isSettingName,
@@ -26,8 +27,8 @@ import {
   isObject,
   list,
   number,
-  refuseTtl,
   string,
+  unsigned,
 } from "./input.ts";
 import type { Fields } from "./input.ts";
 
@@ -47,13 +48,21 @@ export function configRoutes(api: ApiContext): Resource {
   const set =
     (section?: Section): Answer =>
     (_, query, request) => {
-      refuseTtl(query);
       const fields = fieldsOf(request);
       const settings = parseSettings(
         section === undefined ? fields : { [section]: fields },
         fixedJson(driver.state),
       );
-      return changePolicy(api, [{ type: "set_settings", settings }], "The config is updated.");
+      const ttl = query.get("ttlSecond");
+      const change: PolicyChange =
+        ttl === null
+          ? { type: "set_settings", settings }
+          : {
+              type: "set_temporary_settings",
+              settings,
+              untilMs: endOf(unsigned(ttl, "ttlSecond")),
+            };
+      return changePolicy(api, [change], "The config is updated.");
     };
   return {
     "GET /config": () => json(configJson(driver.state)),
@@ -67,6 +76,8 @@ export function configRoutes(api: ApiContext): Resource {
     "POST /config/replicate": set("replication"),
   };
 }
+
+const endOf = (seconds: number): number => (seconds === 0 ? 0 : Date.now() + 1000 * seconds);
 
 function configJson(state: PlacementState): object {
   const settings = settingsOf(state);

@@ -58,7 +58,7 @@ export function durationMs(value: unknown, name: string): number {
 
 /** Ignoring the parameter would make a temporary change permanent. */
 export function refuseTtl(query: URLSearchParams): void {
-  if (query.has("ttlSecond")) badRequest("temporary settings (ttlSecond) are not supported");
+  if (query.has("ttlSecond")) badRequest("temporary store limits (ttlSecond) are not supported");
 }
 
 export const string = (value: unknown, name: string): string =>

@@ -19,6 +19,7 @@ import { ruleGroupRoutes, ruleRoutes } from "./rules.ts";
 import { schedulerRoutes } from "./schedulers.ts";
 import { storePolicyRoutes } from "./store-policy.ts";
 import { storeRoutes } from "./stores.ts";
+import { timestampRoutes } from "./timestamps.ts";
 import { affinityRoutes } from "./affinity.ts";
 import { keyspaceRoutes } from "./keyspaces.ts";
 import { permissionRoutes } from "./permissions.ts";
@@ -47,6 +48,7 @@ const ON_LEADER: Resources = [
   ruleRoutes,
   schedulerRoutes,
   storePolicyRoutes,
+  timestampRoutes,
 ];
 /** Of those, the ones that a follower reads from its own state if the request allows it. */
 const FOLLOWER_READS: Resources = [configRoutes, regionRoutes];

@@ -38,7 +38,7 @@ const BAD_REQUESTS: readonly (readonly [route: string, body: unknown, cause: str
   ["POST /config", { "leader-schedule-limit": 9, "max-replicas": 0 }, "max-replicas must be"],
   ["POST /config", { "split-merge-interval": "soon" }, "must be a duration"],
   ["POST /config", { "tick-interval": "1s" }, "cannot be changed online"],
-  ["POST /config?ttlSecond=5", { "leader-schedule-limit": 0 }, "ttlSecond"],
+  ["POST /config?ttlSecond=5", { "max-replicas": 1 }, "cannot be set temporarily"],
   ["POST /config/schedule", { "max-replicas": 5 }, "section replication"],
   ["POST /config/rule", { ...RULE, role: "boss" }, "rule.role must be one of"],
   ["POST /config/rule", { ...RULE, start_key: "xy" }, "must be in hex"],

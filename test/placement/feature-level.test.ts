@@ -1,6 +1,10 @@
 /** When the cluster's feature level rises, and what it keeps out afterwards. */
 import * as assert from "uvu/assert";
 import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { EMPTY_KEY } from "../../engine/base/bytes.ts";
+import { emptyCatalog } from "../../engine/placement/catalog/catalog.ts";
+import { SECTIONS } from "../../engine/placement/catalog/sections.ts";
+import { settingsOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, type Cluster } from "./cluster.ts";
 import { storeOf } from "./region-kit.ts";
@@ -61,6 +65,29 @@ test("a silent member holds the level back, and a destroyed store does not", () 
   assert.is(levelOf(cluster), BASE_LEVEL);
   restart(cluster, silent, LATEST_LEVEL);
   assert.is(levelOf(cluster), LATEST_LEVEL);
+});
+
+test("temporary settings need level 3, outlast a restart of all members, and then expire", () => {
+  const pause = (cluster: Cluster): string => {
+    const untilMs = cluster.clock(cluster.node(1)).wallMs + 30_000;
+    const settings = { "merge-schedule-limit": 0 };
+    const changes = [{ type: "set_temporary_settings", settings, untilMs }] as const;
+    const answer = cluster.order(cluster.leader(), { type: "change_policy", changes });
+    return answer.type === "admin_done" ? answer.message : answer.type;
+  };
+  assert.match(pause(bootstrapped(1, 1, { maxLevel: 2 })), "temporary settings are not available");
+  const cluster = bootstrapped(1);
+  assert.is(pause(cluster), "");
+  const { catalog } = cluster.stateOf(1);
+  const loaded = SECTIONS.reduce((into, { page, load }) => {
+    const found = page(catalog, EMPTY_KEY, 1 << 20);
+    return found === undefined ? into : load(into, found.data);
+  }, emptyCatalog([]));
+  assert.equal(loaded.policy.temporary, catalog.policy.temporary);
+  restart(cluster, 1, LATEST_LEVEL);
+  assert.is(settingsOf(cluster.stateOf(1))["merge-schedule-limit"], 0);
+  cluster.run(30_000);
+  assert.is(settingsOf(cluster.stateOf(1))["merge-schedule-limit"], 8);
 });
 
 test.run();

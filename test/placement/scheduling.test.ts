@@ -11,7 +11,8 @@ import {
   type RuleRole,
 } from "../../engine/placement/policy/rules.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
-import { PeerStat, type SplitAndScatterRegionsResponse } from "../../engine/protocol/gen/pdpb.ts";
+import { lastOperator } from "../../engine/placement/schedule/operators/controller.ts";
+import { PeerStat, ScatterRegionRequest, type SplitAndScatterRegionsResponse } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("placement/scheduling");
@@ -167,6 +168,16 @@ test("SplitAndScatterRegions answers after the splits, and spreads the new regio
   assert.is(replies[0]?.regionsId.length, 12);
   assert.is(replies[0]?.scatterFinishedPercentage, 100);
   assert.equal(model.loads().peers, [7, 7, 7, 6, 6, 6]);
+});
+
+test("a scatter succeeds where the stores are too few for all replicas", () => {
+  const model = modelOf(3, 2);
+  const { member } = model;
+  member.change({ type: "set_settings", settings: { "max-replicas": 5 } });
+  const regionId = model.regions[0]!.region.id;
+  member.send("ScatterRegion", ScatterRegionRequest.make({ header: member.header, regionId }));
+  settle(model);
+  assert.is(lastOperator(member.context, regionId)?.status, "success");
 });
 
 test("a bundle splits off its range and places each role; an empty one restores the default", () => {

@@ -18,12 +18,15 @@ import { type Turn, withContext } from "../turn.ts";
 import { addAdminOperator, cancelOperator } from "./operators.ts";
 import type { ScheduleOrder } from "./types.ts";
 import { runningOperators } from "./queries.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { ScheduleContext } from "../schedule/state.ts";
 import { scan } from "../catalog/registry.ts";
 import { MAX_OPERATORS } from "../schedule/operators/controller.ts";
 
 const MAX_CHANGES = 1024;
 const MAX_COMMAND_BYTES = 4 << 20;
 const LABEL_EXPIRY_MS = 10_000;
+const SETTING_EXPIRY_MS = 1000;
 
 export function onScheduleOrder(turn: Turn, ticket: Ticket, order: ScheduleOrder): void {
   const done = (problem: string | undefined): void => {
@@ -86,6 +89,7 @@ export function onScheduleTick(turn: Turn): void {
   if (turn.draft.leadership?.ready !== true) return;
   withContext(turn, (context) => {
     tickScheduling(context);
+    expireSettings(turn, context);
     const { rules } = context.catalog.policy.labels;
     if (rules.length === 0 || !isDue(context, "labels")) return;
     setTimer(context, "labels", LABEL_EXPIRY_MS);
@@ -96,6 +100,27 @@ export function onScheduleTick(turn: Turn): void {
       purpose: { type: "expiry" },
     });
   });
+}
+
+function expireSettings(turn: Turn, context: ScheduleContext): void {
+  const { temporary } = context.catalog.policy;
+  if (temporary === undefined || !isDue(context, "settings")) return;
+  setTimer(context, "settings", SETTING_EXPIRY_MS);
+  const { wallMs } = context.now;
+  if ([...temporary.values()].every(({ untilMs }) => untilMs > wallMs)) return;
+  turn.proposals.push({
+    command: { type: "change_policy", changes: [{ type: "expire_settings", wallMs }] },
+    purpose: { type: "expiry" },
+  });
+}
+
+function temporaryProblem({ level, policy }: Catalog, change: PolicyChange): string | undefined {
+  if (change.type === "set_temporary_settings" && !allows(level, "temporary_settings")) {
+    return `temporary settings are ${NEEDS_UPGRADE}`;
+  }
+  if (change.type !== "set_settings") return undefined;
+  const hidden = [...(policy.temporary?.keys() ?? [])].find((name) => name in change.settings);
+  return hidden && `${hidden} has a temporary value: remove it first, with ttlSecond=0`;
 }
 
 function pendingGrowth(turn: Turn): Growth {
@@ -126,7 +151,9 @@ function policyProblem({ draft }: Turn, changes: readonly PolicyChange[]): strin
     return `online configuration is ${NEEDS_UPGRADE}`;
   if (changes.length > MAX_CHANGES) return `at most ${MAX_CHANGES} changes are allowed at once`;
   for (const [i, change] of changes.entries()) {
-    const problem = changeProblem(change, settingsOf({ config, catalog }), catalog.stores);
+    const problem =
+      temporaryProblem(catalog, change) ??
+      changeProblem(change, settingsOf({ config, catalog }), catalog.stores);
     if (problem !== undefined) return problem;
     const next = i + 1 < changes.length ? applyPolicy(catalog, [change]) : catalog;
     if (typeof next === "string") return next;

@@ -13,7 +13,7 @@ import { RECOVERY_SECTION } from "../recovery/codec.ts";
 import type { Catalog } from "./catalog.ts";
 import { message, readRegion } from "./command-codec.ts";
 import { put, unreported } from "./registry.ts";
-import { policyTuple, readPolicy } from "../policy/codec.ts";
+import { policyTuple, readPolicy, readTemporary, temporaryTuple } from "../policy/codec.ts";
 import { DEFAULT_POLICY } from "../policy/policy.ts";
 import { ETCD_SECTIONS } from "../etcd/codec.ts";
 import { keyspacesPage, loadKeyspaces } from "../keyspaces/codec.ts";
@@ -69,6 +69,16 @@ const POLICY: Section = {
   load: (catalog, data) => ({ ...catalog, policy: readPolicy(data) }),
 };
 
+/** Follows `POLICY`, which it adds to. */
+const TEMPORARY_SETTINGS: Section = {
+  name: "temporary_settings",
+  page: ({ policy: { temporary } }) => temporary && { data: temporaryTuple(temporary) },
+  load: (catalog, data) => ({
+    ...catalog,
+    policy: { ...catalog.policy, temporary: readTemporary(data) },
+  }),
+};
+
 const ETCD = ETCD_SECTIONS.map(({ name, page, load }): Section => ({
   name,
   page: ({ etcd }, from, maxBytes) => etcd && page(etcd, from, maxBytes),
@@ -94,4 +104,5 @@ export const SECTIONS: readonly Section[] = [
   RECOVERY_SECTION,
   KEYSPACES,
   ACCESS,
+  TEMPORARY_SETTINGS,
 ];

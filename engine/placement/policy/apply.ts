@@ -17,7 +17,7 @@ import {
 } from "./policy.ts";
 import { type LabelRule, labelRulesOf, liveRules } from "./region-labels.ts";
 import { editRules, isDefaultRule, type RuleEdit } from "./rules.ts";
-import type { Settings } from "./settings.ts";
+import type { SettingName, Settings } from "./settings.ts";
 
 const MAX_STORE_LABELS = 64;
 
@@ -89,6 +89,14 @@ function applyChange(catalog: Catalog, change: PolicyChange): Catalog | string {
     }
     case "expire_labels":
       return withLabelRules(catalog, liveRules(policy.labels, change.wallMs));
+    case "set_temporary_settings": {
+      const added = Object.entries(change.settings).map(
+        ([name, value]) => [name as SettingName, { value, untilMs: change.untilMs }] as const,
+      );
+      return withTemporary(catalog, new Map([...(policy.temporary ?? []), ...added]), 0);
+    }
+    case "expire_settings":
+      return withTemporary(catalog, policy.temporary, change.wallMs);
     default:
       return unreachable(change);
   }
@@ -105,6 +113,14 @@ function withSettings(catalog: Catalog, changes: Partial<Settings>): Catalog {
     { ...catalog, maxPeerCount },
     { settings: { ...catalog.policy.settings, ...others } },
   );
+}
+
+/** Keeps those of `settings` that last beyond `wallMs`. */
+function withTemporary(catalog: Catalog, settings: Policy["temporary"], wallMs: number): Catalog {
+  const live = [...(settings ?? [])].filter(([, { untilMs }]) => untilMs > wallMs);
+  const { temporary: _, ...permanent } = catalog.policy;
+  const policy = live.length === 0 ? permanent : { ...permanent, temporary: new Map(live) };
+  return { ...catalog, policy };
 }
 
 /** Only the one store is drafted: there may be thousands. */

@@ -22,6 +22,7 @@ import {
   SCHEDULER_NAMES,
   type SchedulerPolicy,
   type StorePolicy,
+  type TemporarySetting,
 } from "./policy.ts";
 import type { KeySpan } from "./range-index.ts";
 import { type LabelRule, labelRulesOf, type RegionLabel } from "./region-labels.ts";
@@ -34,7 +35,7 @@ import {
   type RuleGroup,
   ruleSetOf,
 } from "./rules.ts";
-import type { Settings, SettingValue } from "./settings.ts";
+import type { SettingName, Settings, SettingValue } from "./settings.ts";
 
 interface Codec<T> {
   readonly write: (value: T) => unknown;
@@ -100,13 +101,11 @@ const number = plain((value, what) =>
 const key: Codec<Key> = { write: keyToBytes, read: expectKey };
 const name = choice(SCHEDULER_NAMES);
 
-const settingValues = map(
-  text,
-  plain((value, what): SettingValue => {
-    if (typeof value === "string" || typeof value === "boolean") return value;
-    return Array.isArray(value) ? texts.read(value, what) : number.read(value, what);
-  }),
-);
+const settingValue = plain((value, what): SettingValue => {
+  if (typeof value === "string" || typeof value === "boolean") return value;
+  return Array.isArray(value) ? texts.read(value, what) : number.read(value, what);
+});
+const settingValues = map(text, settingValue);
 const settings: Codec<Partial<Settings>> = {
   write: (value) => settingValues.write(new Map(Object.entries(value))),
   read: (value, what) => Object.fromEntries(settingValues.read(value, what)),
@@ -157,6 +156,8 @@ const CHANGES = list(
     edit_rules: { edits: list(ruleEdit) },
     edit_label_rules: { set: labelRules, remove: texts },
     expire_labels: { wallMs: number },
+    set_temporary_settings: { settings, untilMs: number },
+    expire_settings: { wallMs: number },
   }),
 );
 
@@ -167,7 +168,12 @@ const ruleSet = record<Pick<Policy["rules"], "rules" | "groups">>({
 const valid = <T extends object>(result: T | string): T =>
   typeof result === "string" ? malformed(result) : result;
 
-const POLICY = record<Policy>({
+const TEMPORARY = map(
+  text as Codec<SettingName>,
+  record<TemporarySetting>({ value: settingValue, untilMs: number }),
+);
+
+const POLICY = record<Omit<Policy, "temporary">>({
   settings,
   stores: map(
     count,
@@ -205,3 +211,7 @@ export const readChanges = (value: unknown): readonly PolicyChange[] =>
   CHANGES.read(value, "policy changes");
 export const policyTuple = (policy: Policy): unknown => POLICY.write(policy);
 export const readPolicy = (value: unknown): Policy => POLICY.read(value, "policy");
+export const temporaryTuple = (temporary: NonNullable<Policy["temporary"]>): unknown =>
+  TEMPORARY.write(temporary);
+export const readTemporary = (value: unknown): Policy["temporary"] =>
+  TEMPORARY.read(value, "temporary settings");

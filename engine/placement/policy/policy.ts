@@ -4,7 +4,7 @@
 import type { StoreLabel } from "../../protocol/gen/metapb.ts";
 import { type LabelRule, type LabelRules, noLabelRules } from "./region-labels.ts";
 import { defaultRules, type RuleEdit, type RuleSet } from "./rules.ts";
-import type { Settings } from "./settings.ts";
+import type { SettingName, Settings, SettingValue } from "./settings.ts";
 
 export type SchedulerName =
   | "balance-leader-scheduler"
@@ -42,6 +42,13 @@ export interface StorePolicy {
   readonly labels: readonly StoreLabel[];
 }
 
+/** It overrides the permanent value until the leader removes it. */
+export interface TemporarySetting {
+  readonly value: SettingValue;
+  /** Wall-clock time. */
+  readonly untilMs: number;
+}
+
 export interface Policy {
   /** Without `max-replicas`, which is the catalog's `maxPeerCount`. */
   readonly settings: Partial<Settings>;
@@ -49,6 +56,8 @@ export interface Policy {
   readonly schedulers: ReadonlyMap<SchedulerName, SchedulerPolicy>;
   readonly rules: RuleSet;
   readonly labels: LabelRules;
+  /** Absent while there are none. */
+  readonly temporary?: ReadonlyMap<SettingName, TemporarySetting> | undefined;
 }
 
 export type LimitType = "add-peer" | "remove-peer";
@@ -89,7 +98,15 @@ export type PolicyChange =
       readonly remove: readonly string[];
     }
   /** Proposed by the leader itself. */
-  | { readonly type: "expire_labels"; readonly wallMs: number };
+  | { readonly type: "expire_labels"; readonly wallMs: number }
+  /** Until a wall-clock time; 0 removes the temporary values of these settings. */
+  | {
+      readonly type: "set_temporary_settings";
+      readonly settings: Partial<Settings>;
+      readonly untilMs: number;
+    }
+  /** Proposed by the leader itself. */
+  | { readonly type: "expire_settings"; readonly wallMs: number };
 
 export const DEFAULT_STORE_POLICY: StorePolicy = {
   leaderWeight: 1,
@@ -110,3 +127,6 @@ export const DEFAULT_POLICY: Policy = {
 
 export const storePolicy = (policy: Policy, store: number): StorePolicy =>
   policy.stores.get(store) ?? DEFAULT_STORE_POLICY;
+
+export const temporarySettings = ({ temporary }: Policy): Partial<Settings> =>
+  Object.fromEntries([...(temporary ?? [])].map(([name, { value }]) => [name, value]));

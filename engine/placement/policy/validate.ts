@@ -19,7 +19,9 @@ import {
   locationProblem,
   MAX_STORE_LIMIT,
   MIN_STORE_LIMIT,
+  type SettingName,
   type Settings,
+  SETTINGS,
   settingsProblem,
 } from "./settings.ts";
 
@@ -38,6 +40,15 @@ export function changeProblem(
   switch (change.type) {
     case "set_settings":
       return settingsProblem(settings, change.settings);
+    case "set_temporary_settings":
+      return (
+        settingsProblem(settings, change.settings) ??
+        firstProblem(Object.keys(change.settings) as SettingName[], (name) =>
+          SETTINGS[name].section === "schedule" && !name.endsWith("-space-ratio")
+            ? undefined
+            : `${name} cannot be set temporarily`,
+        )
+      );
     case "set_store_weight":
       return [change.leader, change.region].every((weight) => weight >= 0 && weight <= MAX_WEIGHT)
         ? undefined
@@ -68,6 +79,7 @@ export function changeProblem(
     case "remove_tombstones":
     case "evict_leader":
     case "expire_labels":
+    case "expire_settings":
       return undefined;
     default:
       return unreachable(change);

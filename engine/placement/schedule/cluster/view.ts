@@ -12,7 +12,12 @@ import type { Catalog } from "../../catalog/catalog.ts";
 import { isApiV2 } from "../../catalog/stores.ts";
 import type { PlacementConfig } from "../../config.ts";
 import { keyspaceBoundaries } from "../../keyspaces/boundaries.ts";
-import { type SchedulerName, storePolicy, type StorePolicy } from "../../policy/policy.ts";
+import {
+  type SchedulerName,
+  storePolicy,
+  type StorePolicy,
+  temporarySettings,
+} from "../../policy/policy.ts";
 import { itemsAt, type RangeIndex } from "../../policy/range-index.ts";
 import { DEFAULT_RULE, isDefaultRule, type Rule } from "../../policy/rules.ts";
 import { DEFAULT_SETTINGS, type Settings } from "../../policy/settings.ts";
@@ -99,6 +104,7 @@ export function settingsOf({
     "max-store-down-time": config.storeDownMs,
     ...config.schedule,
     ...catalog.policy.settings,
+    ...temporarySettings(catalog.policy),
     "max-replicas": catalog.maxPeerCount > 0 ? catalog.maxPeerCount : config.maxReplicas,
   };
   // With API version 2 the boundaries of raw regions are encoded too.

@@ -7,7 +7,7 @@ import * as tree from "../../../base/tree.ts";
 import { byId, confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
 import type { RuleRole } from "../../policy/rules.ts";
 import { minBy } from "../choice.ts";
-import { fitRegion, isSatisfiedOnAllNodes, type RegionFit } from "../cluster/fit.ts";
+import { fitRegion, isSatisfiedOnAllNodes, type RegionFit, type RuleFit } from "../cluster/fit.ts";
 import { indexMismatches, sharesNodeWith } from "../cluster/nodes.ts";
 import { candidatesOf, keepsIsolation } from "../cluster/store-pool.ts";
 import { type StoreInfo, viewOf } from "../cluster/view.ts";
@@ -54,6 +54,10 @@ export function planScatter(context: JobContext, info: RegionInfo): void {
   if (operator === undefined || step?.type !== "scatter") return;
   const view = viewOf(context);
   const fit = fitRegion(view, info);
+  // With too few stores nothing can move, and BR would repeat a cancelled scatter for half an hour.
+  const lacksStores = ({ rule, pool, peers }: RuleFit): boolean =>
+    peers.length < rule.count && pool.up.length <= peers.length;
+  if (fit.rules.some(lacksStores)) return finishOperator(context, region.id, "success");
   // Repairs go first.
   if (
     !isSatisfiedOnAllNodes(fit) ||
