@@ -30,3 +30,10 @@ export const logBackups: Scenario = {
   knobs: { ...backups.knobs, checkQuorum: true },
   safetyMs: 12_000,
 };
+
+export const br: Scenario = {
+  ...backups,
+  name: "br",
+  summary: "BR backs up to SST files and restores them under load, GC, splits and merges",
+  workload: { ...backups.workload, backups: 0, brUsers: 2, deleters: 2 },
+};

@@ -144,6 +144,8 @@ export interface Workload {
   readonly sharedLockers?: number;
   /** Clients that back up and restore the keys of the bank or of recorded transactions. */
   readonly backups?: number;
+  /** The same through the stores' services for BR. */
+  readonly brUsers?: number;
   /** Clients that follow a backup, and restore it to times in its log. */
   readonly logBackups?: number;
   /** Clients that change a table and query it by the coprocessor. One more splits its regions. */

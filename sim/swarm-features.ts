@@ -37,6 +37,7 @@ export const SWARM_FEATURES = [
   "permissions",
   "encryption",
   "keyspaces",
+  "BR",
 ] as const;
 
 export type SwarmFeature = (typeof SWARM_FEATURES)[number];
@@ -173,6 +174,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     chance: CLIENTS_CHANCE,
     enable: withWorkload({ logBackups: 1 }),
     happened: hasSucceeded(/^log backup: point/),
+  },
+  BR: {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ brUsers: 1 }),
+    happened: hasSucceeded(/^BR: (full|incremental)/),
   },
   // Less likely, because merges, balancing and ingestion wait for the end of the upgrade.
   "mixed versions": {

@@ -24,6 +24,7 @@ import { queueClient } from "./workloads/queue.ts";
 import { ETCD_CLIENTS } from "./workloads/etcd/workload.ts";
 import { tableBorder, tableClient } from "./workloads/table/client.ts";
 import { ingestionClient } from "./workloads/ingestion.ts";
+import { brClient } from "./workloads/br/client.ts";
 import { backupClient } from "./workloads/backup/client.ts";
 import { keyspaceBackupClient } from "./workloads/backup/keyspace-client.ts";
 import { logBackupClient } from "./workloads/backup/log-client.ts";
@@ -65,6 +66,7 @@ export function clientCount({ workload }: Scenario): number {
     (workload.keyspaces === true ? KEYSPACES.length : 0) +
     (workload.backups ?? 0) +
     (workload.logBackups ?? 0) +
+    (workload.brUsers ?? 0) +
     (workload.sharedLockers ?? 0) +
     (workload.pluginUsers ?? 0) +
     (workload.rangeDeleters ?? 0) +
@@ -182,6 +184,9 @@ export function addClients(
     for (let i = 0; i < count; i++) add((node, name) => make(world, node, name));
   }
   if (workload.users === true) addUsers(world, add);
+  for (let i = 0; i < (workload.brUsers ?? 0); i++) {
+    add((node, name) => brClient(world, node, name, workload));
+  }
   const { churn } = workload;
   if (churn !== undefined) {
     add((node, name) => churnClient(world, node, name, churn, (safetyMs / 2) * 1000));

@@ -141,6 +141,7 @@ export class Playground {
         "tikv-server",
         ...this.#config(name, [
           `memory-usage-limit = "${memoryMib}MiB"`,
+          `backup.allowed-storage = ${JSON.stringify([resolvePath(directory, "backups")])}`,
           ...(isV2 ? ["storage.api-version = 2"] : []),
         ]),
         `--pd-endpoints=${this.pdAddress}`,

@@ -45,7 +45,9 @@ const SERVICES: Readonly<Record<string, Classes>> = {
   },
   "import_sstpb.ImportSST": {
     admin: "Write DuplicateDetect",
-    change: "SwitchMode Ingest MultiIngest AddForcePartitionRange RemoveForcePartitionRange",
+    change: `
+      SwitchMode Ingest MultiIngest AddForcePartitionRange RemoveForcePartitionRange
+      Download SetDownloadSpeedLimit`,
   },
   "cdcpb.ChangeData": { feed: "EventFeed EventFeedV2" },
   "backup.Backup": { change: "backup" },

@@ -1,12 +1,14 @@
 /**
- * Checksums of bytes, in plain code: the engine has no native one. Both can be run over pieces: the
+ * Checksums of bytes, in plain code: the engine has no native one. Each can be run over pieces: the
  * checksum of the first piece is the `running` value of the next.
  *
  * CRC-32 (the one of zlib and Ethernet, reflected polynomial EDB88320) guards what we write to
- * disk. CRC-64/XZ (reflected polynomial C96C5795D7870F42) is what TiKV's RawChecksum answers with.
+ * disk. CRC-32C (82F63B78) guards RocksDB's blocks. CRC-64/XZ (reflected polynomial
+ * C96C5795D7870F42) is what TiKV's RawChecksum answers with.
  */
 
 const CRC32_POLYNOMIAL = 0xedb88320;
+const CRC32C_POLYNOMIAL = 0x82f63b78;
 const CRC64_POLYNOMIAL_HIGH = 0xc96c5795;
 const CRC64_POLYNOMIAL_LOW = 0xd7870f42;
 
@@ -14,7 +16,8 @@ const CRC64_POLYNOMIAL_LOW = 0xd7870f42;
  * Eight tables of 256: `[k * 256 + b]` is what byte `b` does to the register when `k` more bytes
  * follow it.
  */
-const CRC32_TABLES: Uint32Array = crc32Tables();
+const CRC32_TABLES: Uint32Array = crc32Tables(CRC32_POLYNOMIAL);
+const CRC32C_TABLES: Uint32Array = crc32Tables(CRC32C_POLYNOMIAL);
 /** The high and low halves of one table of 256. */
 const CRC64_HIGH: Uint32Array = new Uint32Array(256);
 const CRC64_LOW: Uint32Array = new Uint32Array(256);
@@ -30,7 +33,20 @@ export function crc32(
   end: number = bytes.length,
   running: number = 0,
 ): number {
-  const tables = CRC32_TABLES;
+  return crcBy(CRC32_TABLES, bytes, start, end, running);
+}
+
+/** The CRC-32C of `bytes[start, end)`. Borrows `bytes`. */
+export const crc32c = (bytes: Uint8Array, start: number, end: number): number =>
+  crcBy(CRC32C_TABLES, bytes, start, end, 0);
+
+function crcBy(
+  tables: Uint32Array,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  running: number,
+): number {
   let crc = ~running;
   let at = start;
   for (const last = end - 8; at <= last; at += 8) {
@@ -68,11 +84,11 @@ export function crc64(
   return (BigInt(~high >>> 0) << 32n) | BigInt(~low >>> 0);
 }
 
-function crc32Tables(): Uint32Array {
+function crc32Tables(polynomial: number): Uint32Array {
   const tables = new Uint32Array(8 * 256);
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte;
-    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? CRC32_POLYNOMIAL : 0);
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? polynomial : 0);
     tables[byte] = crc;
   }
   for (let i = 256; i < tables.length; i++) {

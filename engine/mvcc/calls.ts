@@ -187,8 +187,12 @@ export function oldestOf(call: MvccCall): Timestamp | undefined {
     case "KvGet":
     case "KvBatchGet":
     case "KvBufferBatchGet":
-    case "KvScan":
       return call.request.version as Timestamp;
+    case "KvScan": {
+      // GC removes the deletes that a scan of changes must find.
+      const { version, changedAfter } = call.request;
+      return (changedAfter > 0n && changedAfter < version ? changedAfter : version) as Timestamp;
+    }
     case "KvPrewrite":
     case "KvPessimisticLock":
       return call.request.startVersion as Timestamp;

@@ -31,6 +31,7 @@ export {
   WATCH_SERVICE as ETCD_WATCH_SERVICE,
 } from "./gen/etcdserverpb.ts";
 export { CHANGE_DATA_SERVICE } from "./gen/cdcpb.ts";
+export { BACKUP_SERVICE } from "./gen/brpb.ts";
 export { HEALTH_SERVICE } from "./gen/health.ts";
 export { IMPORT_SST_SERVICE as IMPORT_SERVICE } from "./gen/import_sstpb.ts";
 export { KEYSPACE_SERVICE } from "./gen/keyspacepb.ts";
@@ -56,12 +57,14 @@ export type ReplyOf<Methods extends { readonly [M in keyof Methods]: MethodTypes
 export type TikvUnaryMethods = Omit<TikvMethods, "BatchCommands">;
 export type TikvCall = CallOf<TikvUnaryMethods>;
 export type TikvReply = ReplyOf<TikvUnaryMethods>;
-export type ImportCall = CallOf<ImportSstMethods>;
-export type ImportReply = ReplyOf<ImportSstMethods>;
 export type FeedCall = CallOf<ChangeDataMethods>;
 export type FeedReply = ReplyOf<ChangeDataMethods>;
 /** What reaches a store as a stream. */
 export type StoreStreamCall = ImportCall | FeedCall;
+/** Downloads are served beside the store (`engine/br/`). */
+type ImportMethods = Omit<ImportSstMethods, "Download" | "SetDownloadSpeedLimit">;
+export type ImportCall = CallOf<ImportMethods>;
+export type ImportReply = ReplyOf<ImportMethods>;
 
 /**
  * A call of the placement driver, or one message of a stream to it (`Tso`, `RegionHeartbeat`, ...).

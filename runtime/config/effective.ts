@@ -1,6 +1,7 @@
 /** The settings that a store uses, defaults included, under the keys of its configuration file. */
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
+import { type BrSettings, brSettings } from "./br.ts";
 import { isTable } from "./kinds.ts";
 import type { Kind } from "./kinds.ts";
 import { DEFAULT_TICK_MS } from "./store.ts";
@@ -33,6 +34,7 @@ export function effectiveValues(settings: TikvSettings, config: StoreConfig): Ta
     ...nodeValues(settings, config),
     ...storageValues(config),
     ...pluginValues(pluginSettings(file)),
+    ...brValues(brSettings(file)),
     ...transactionValues(config),
     ...regionValues(file, config),
   };
@@ -97,6 +99,13 @@ const pluginValues = (plugins: PluginSettings): KeyValues => ({
   "coprocessor-v2.workers": plugins.workers,
   "coprocessor-v2.time-limit": plugins.timeLimitMs,
   "coprocessor-v2.memory-limit": plugins.heapBytes,
+});
+
+/** BR sizes its concurrency by `import.num-threads`. */
+const brValues = (br: BrSettings): KeyValues => ({
+  "backup.num-threads": br.backupThreads,
+  "backup.sst-max-size": br.fileBytes,
+  "import.num-threads": br.importThreads,
 });
 
 function storageValues(config: StoreConfig): KeyValues {

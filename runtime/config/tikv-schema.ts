@@ -1,4 +1,5 @@
 /** The keys that a store implements. A topic with a file of its own adds its schema here. */
+import { BR_SCHEMA } from "./br.ts";
 import type { Values } from "./file.ts";
 import { LOG_SCHEMA } from "./log.ts";
 import { LSM_SCHEMA } from "./lsm.ts";
@@ -64,6 +65,7 @@ const STORE_SCHEMA = {
 } as const;
 
 export const TIKV_SCHEMA: typeof STORE_SCHEMA &
+  typeof BR_SCHEMA &
   typeof LOAD_SCHEMA &
   typeof LOG_SCHEMA &
   typeof LSM_SCHEMA &
@@ -72,6 +74,7 @@ export const TIKV_SCHEMA: typeof STORE_SCHEMA &
   typeof PLUGIN_SCHEMA &
   typeof SPLIT_SCHEMA = {
   ...STORE_SCHEMA,
+  ...BR_SCHEMA,
   ...LOAD_SCHEMA,
   ...LOG_SCHEMA,
   ...LSM_SCHEMA,

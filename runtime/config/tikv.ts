@@ -14,6 +14,7 @@ import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
 import { storeProblem, storeSettings } from "./store.ts";
 import type { TikvFile } from "./tikv-schema.ts";
+import { brProblem } from "./br.ts";
 import { pluginProblem } from "./plugins.ts";
 import { type PermissionSettings, permissionSettings } from "./permissions.ts";
 import type { PermissionsConfig } from "../../engine/store/types.ts";
@@ -73,6 +74,7 @@ export function tikvSettings(
     addressProblem(advertised ?? addr),
     storeProblem(file),
     pluginProblem(file),
+    brProblem(file),
   ]);
   if (problem !== undefined) return { ok: false, detail: problem };
   const security = securityOf(file);

@@ -11,7 +11,6 @@ import { TableCache } from "../../engine/storage/table/cache.ts";
 import {
   CHANGE_DATA_SERVICE,
   HEALTH_SERVICE,
-  IMPORT_SERVICE,
   type StoreStreamCall,
   TIKV_SERVICE,
   type TikvCall,
@@ -19,7 +18,7 @@ import {
 import * as engine from "../../engine/store/index.ts";
 import type { StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
-import { BACKUP_SERVICE, refuseBackup } from "../service/backup.ts";
+import { BrService } from "../br/service.ts";
 import { createBatchHandler } from "../service/batch-commands.ts";
 import { readClocks } from "../clock.ts";
 import type { TikvSettings } from "../config/tikv.ts";
@@ -166,6 +165,7 @@ class Store {
   readonly #driver: Driver<StoreState, StoreInput>;
   readonly #jobs: JobRunner;
   readonly #plugins: PluginPool;
+  readonly #br: BrService;
   readonly #placement: PlacementClient;
   readonly #health: Health;
   readonly #forwarder: Forwarder;
@@ -216,6 +216,7 @@ class Store {
       },
     });
     this.#plugins = new PluginPool(plugins, pluginSettings(settings.file), this.#requests, logger);
+    this.#br = new BrService(settings.file, this.#driver, this.#requests, this.#imports, logger);
     this.#health = createHealth([TIKV_SERVICE.name]);
     this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
     const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;
@@ -294,9 +295,8 @@ class Store {
     return createGrpcServer({
       services: this.guard.services([
         { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
-        { service: IMPORT_SERVICE, handler: this.#imports },
         { service: CHANGE_DATA_SERVICE, handler: checkingFeatures(this.#imports) },
-        { service: BACKUP_SERVICE, handler: refuseBackup },
+        ...this.#br.services,
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ]),
       ...limitsFor(this.#driver.state.config.throttle.memoryBytes),
@@ -361,6 +361,7 @@ class Store {
         return;
       case "stream":
         this.#imports.perform(effect);
+        this.#br.perform(effect);
         return;
       case "ask_placement":
         this.#ask(effect);

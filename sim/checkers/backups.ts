@@ -6,11 +6,21 @@
 import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import type { World } from "../model.ts";
+import type { Authors, Intent } from "./authors.ts";
 import type { KeyRecords } from "./records.ts";
 import { passed, violated } from "./verdict.ts";
 
 /** Backups are restored below it. */
 export const RESTORED_PREFIX = "restored/";
+
+/** BR restores below it, with the timestamps of the original transactions or with new ones. */
+export const COPY_PREFIX: string = `${RESTORED_PREFIX}br/`;
+/** Of that prefix and the name of one restore. */
+export const COPY_PREFIX_BYTES = 32;
+
+/** The final audit writes its probes into every region, also below the prefix. */
+export const isCopy = (key: Key): boolean =>
+  key.startsWith(COPY_PREFIX) && !key.endsWith("\0probe");
 
 export interface BackupContents extends KeyRange {
   readonly client: string;
@@ -41,6 +51,23 @@ export function checkBackups(world: World, records: readonly KeyRecords[]): void
     }
     passed(world, "backups");
   }
+}
+
+/** Each record that BR has restored, also in part, must copy a write to the original key. */
+export function copyProblem(authors: Authors, records: readonly KeyRecords[]): string | undefined {
+  const all = [...authors.values()].filter(({ told }) => told.type !== "refused");
+  for (const { key, versions } of records) {
+    const intents = all.flatMap(
+      ({ writes }) => writes.get(key.slice(COPY_PREFIX_BYTES) as Key) ?? [],
+    );
+    for (const { commitTs, write, value } of versions) {
+      const isSame = (intent: Intent): boolean =>
+        intent.type === write.type &&
+        (write.type === "delete" || (value !== undefined && equalBytes(value, intent.value)));
+      if (!intents.some(isSame)) return `key "${escaped(key)}": version ${commitTs} is not a copy`;
+    }
+  }
+  return undefined;
 }
 
 /** The changes of each key, without those that were certainly rolled back. */

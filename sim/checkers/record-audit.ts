@@ -11,7 +11,7 @@ import { view as viewOf } from "../../engine/store/query.ts";
 import { takesPart } from "../liveness/freeze.ts";
 import type { World } from "../model.ts";
 import type { Author, Authors } from "./authors.ts";
-import { checkBackups } from "./backups.ts";
+import { checkBackups, copyProblem, isCopy } from "./backups.ts";
 import { type Placed, placedReplicas, replicasOf } from "./look.ts";
 import { isExplained } from "./named-tables.ts";
 import { type KeyRecords, type Record, recordsOf } from "./records.ts";
@@ -22,7 +22,7 @@ export function checkRecords(world: World): void {
   const { authors, lost } = world.checks;
   // Nothing can be said of a transaction that is lost in part.
   if (authors.size === 0 || lost.length > 0) return;
-  const keys: KeyRecords[] = [];
+  const [keys, copies]: [KeyRecords[], KeyRecords[]] = [[], []];
   for (const machine of world.stores) {
     for (const replica of replicasOf(machine)) {
       const { region, raft } = replica;
@@ -33,10 +33,11 @@ export function checkRecords(world: World): void {
         violated(world, "records", text, { nodes: [machine.name], group: region.id });
         return;
       }
-      keys.push(...found);
+      for (const one of found) (isCopy(one.key) ? copies : keys).push(one);
     }
   }
-  const problem = judgeRecords(authors, keys, world.checks.replicas.safePoint);
+  const problem =
+    judgeRecords(authors, keys, world.checks.replicas.safePoint) ?? copyProblem(authors, copies);
   if (problem === undefined) {
     passed(world, "records", keys.length);
     return checkBackups(world, keys);

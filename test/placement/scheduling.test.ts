@@ -12,7 +12,11 @@ import {
 } from "../../engine/placement/policy/rules.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import { lastOperator } from "../../engine/placement/schedule/operators/controller.ts";
-import { PeerStat, ScatterRegionRequest, type SplitAndScatterRegionsResponse } from "../../engine/protocol/gen/pdpb.ts";
+import {
+  PeerStat,
+  ScatterRegionRequest,
+  type SplitAndScatterRegionsResponse,
+} from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("placement/scheduling");

@@ -11,7 +11,6 @@ import { json } from "../../runtime/http/server.ts";
 import { openLog } from "../../runtime/log.ts";
 import { withTikvLabels } from "../../runtime/metrics/tikv-labels.ts";
 import { withLogLevel } from "../../runtime/pd-api/log-level.ts";
-import { BACKUP_SERVICE } from "../../runtime/service/backup.ts";
 import { afterRun, suite } from "../harness.ts";
 import { startSmallCluster } from "./small-cluster.ts";
 
@@ -32,7 +31,7 @@ function runNode(code: string, ...flags: string[]): { status: number | null; out
   return { status, output: stdout + stderr };
 }
 
-test("nodes serve TiKV's labels, TiDB's view of settings, and a refusal of BACKUP", async () => {
+test("nodes serve TiKV's labels and TiDB's view of settings", async () => {
   const cluster = await startSmallCluster();
   const { addr = "", "status-addr": statusAddr = "" } = cluster.store.endpoints;
   const client = createGrpcClient(addr);
@@ -55,24 +54,6 @@ test("nodes serve TiKV's labels, TiDB's view of settings, and a refusal of BACKU
     const body = '{"log.level":"info"}';
     const reply = await fetch(`http://${cluster.pd}/pd/api/v1/config`, { method: "POST", body });
     assert.is(reply.status, 200);
-
-    const responses: string[] = [];
-    const backup = BACKUP_SERVICE.methods["backup"]!;
-    const decode = (bytes: Uint8Array) =>
-      ({ ok: true, value: Buffer.from(bytes).toString() }) as const;
-    const code = await new Promise((resolve) =>
-      client
-        .stream(
-          { ...backup, response: { ...backup.response, decode } },
-          {
-            message: (text) => void responses.push(String(text)),
-            ended: (end) => resolve(end.code),
-          },
-        )
-        .send(""),
-    );
-    const error = "\n9\n7Rutile does not serve BACKUP or BR: use `rutile backup`";
-    assert.equal([code, responses], [0, Array.from({ length: 11 }, () => error)]);
   } finally {
     client.close();
     await cluster.stop();

@@ -17,6 +17,8 @@ export const UNREAD_FIELDS: readonly string[] = [
   "Coprocessor.tasks",
   // Superseded by the wake-up mode.
   "KvPessimisticLock.force",
+  // A request that has them is refused.
+  "Download.sortedRewriteRules",
   // It has only its default value.
   "RawChecksum.algorithm",
   // PD takes both from its own catalog.

@@ -62,13 +62,13 @@ test("the log level of PD can be set", async () => {
   assert.equal(await sql("show warnings"), []);
 });
 
-test("BACKUP fails with advice", async () => {
+test("BACKUP to storage that the stores do not allow fails with advice", async () => {
   const sql = await freshDatabase("backups");
   await sql("create table t (id int primary key)");
   const directory = mkdtempSync(join(tmpdir(), "rutile-backup-"));
   afterRun(() => rmSync(directory, { recursive: true, force: true }));
   const outcome = await sql(`backup database backups to 'local://${directory}'`).catch(String);
-  assert.match(String(outcome), "use `rutile backup`");
+  assert.match(String(outcome), "add it to backup.allowed-storage");
 });
 
 test.run();

@@ -47,6 +47,7 @@ const ROOMS: readonly string[] = [
   "placement",
   "client",
   "plugin",
+  "br",
 ];
 
 /** What the top-level folders may import, besides themselves and packages. */
@@ -103,9 +104,9 @@ export const RULES: readonly Rule[] = [
     planted: { path: "sim/x.ts", text: "let count = 0;" },
   },
   {
-    title: "engine, but for the client and plugins, is synchronous",
+    title: "engine, but for the client, plugins and BR, is synchronous",
     check: (file) =>
-      file.path.startsWith("engine/") && !/^engine\/(client|plugin)\//.test(file.path)
+      file.path.startsWith("engine/") && !/^engine\/(client|plugin|br)\//.test(file.path)
         ? offences(file, (line) =>
             /\b(async|await|Promise)\b/.test(codeOf(line)) ? line.trim() : undefined,
           )

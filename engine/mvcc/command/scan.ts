@@ -14,8 +14,8 @@ import {
 import type { KvView } from "../../storage/view.ts";
 import { type Answer, answer } from "../answer.ts";
 import { encodeBound, encodeKey, rangeOf } from "../keys.ts";
-import { done } from "../outcome.ts";
-import { scan, type ScanProgress } from "../read/scan.ts";
+import { done, refused } from "../outcome.ts";
+import { scan, type ScanItem, type ScanProgress } from "../read/scan.ts";
 import { scanLocks } from "../read/locks.ts";
 import { snapshotOf } from "../read/snapshot.ts";
 import { holdersInfoOf, keyErrorOf } from "../refusal.ts";
@@ -38,16 +38,24 @@ export const scanData = (
   answer(view, REFUSE.KvScan, (reader) => {
     const { context, version, limit, keyOnly, reverse, sampleStep } = request;
     const { start: lower, end: upper } = within(rangeOfScan(request), bounds);
-    const range = { lower, upper, limit, keyOnly, reverse, sampleStep };
+    if (request.withTimestamps && reverse) {
+      return refused({ type: "invalid_request", detail: "with_timestamps needs a forward scan" });
+    }
+    const changedAfter = request.withTimestamps ? Timestamp(request.changedAfter) : undefined;
+    const range = { lower, upper, limit, keyOnly, reverse, sampleStep, changedAfter };
     const items = scan(reader, snapshotOf(context, version), range, progress);
     if (!items.ok) return items;
-    const pairs = items.value.map((item) =>
-      item.ok
-        ? KvPair.make({ key: item.key, value: item.value })
-        : KvPair.make({ error: keyErrorOf(item.refusal) }),
-    );
-    return done(ScanResponse.make({ pairs }));
+    return done(ScanResponse.make({ pairs: items.value.map(pairOf) }));
   });
+
+function pairOf(item: ScanItem): KvPair {
+  if (!item.ok) return KvPair.make({ error: keyErrorOf(item.refusal) });
+  const { key, value, version } = item;
+  if (version === undefined) return KvPair.make({ key, value });
+  const { commitTs, write } = version;
+  const isDeleted = write.type === "delete";
+  return KvPair.make({ key, value, commitTs, startTs: write.startTs, isDeleted });
+}
 
 /** The locks of transactions that started at or before `max_version`, of every type. */
 export const scanLock = (

@@ -3,8 +3,8 @@
  * between them. Behind these may lie the remains of any number of locks that are gone, which a
  * cursor would have to pass to find the next one.
  */
-import { type Key, keyAfter } from "../../base/bytes.ts";
-import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import { EMPTY_BYTES, type Key, keyAfter } from "../../base/bytes.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
 import { afterVersions, keyOfVersion, versionKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
@@ -31,11 +31,16 @@ export interface ScanRange {
   readonly reverse: boolean;
   /** Of the keys that are found, every so many-th is taken, beginning with the first; 0: all. */
   readonly sampleStep: number;
+  /**
+   * If set, items have their versions. Above 0, only the keys that changed after it are found,
+   * deleted ones too. Not for reverse scans.
+   */
+  readonly changedAfter?: Timestamp | undefined;
 }
 
 /** A key's data, or the lock that keeps it from being read; the scan goes on behind either. */
 export type ScanItem =
-  | { readonly ok: true; readonly key: Key; readonly value: Uint8Array }
+  | { readonly ok: true; readonly key: Key; readonly value: Uint8Array; readonly version?: Version }
   | { readonly ok: false; readonly refusal: Refusal };
 
 /** Makes a scan resumable. The reader's view charges `budget`, whose scan family is "lock". */
@@ -47,7 +52,6 @@ export interface ScanProgress {
   rest: KeyRange | undefined;
 }
 
-const NO_COMMIT_TS = false;
 /** Keys that are read ahead at most. */
 const AHEAD = 256;
 
@@ -183,7 +187,7 @@ class Walk {
     if (user === undefined || lock === undefined) return "free";
     const conflict = conflictOf(snapshot, user, lock);
     if (conflict === undefined) return "free";
-    const options = { keyOnly: range.keyOnly, needCommitTs: NO_COMMIT_TS };
+    const options = { keyOnly: range.keyOnly, needCommitTs: range.changedAfter !== undefined };
     return isReadable(snapshot, lock, options)
       ? itemOf(user, foundInLock(reader, key, lock, options))
       : { ok: false, refusal: conflict };
@@ -235,7 +239,9 @@ class Data {
       this.leave(key);
       if (!version.ok) return { key, item: version };
       const item = itemOf(user, this.found(key, version.value));
-      if (item !== undefined) return { key, item: done(item) };
+      if (item?.ok !== true) continue;
+      const isPlain = this.range.changedAfter === undefined;
+      return { key, item: done(isPlain ? item : { ...item, version: version.value! }) };
     }
     this.isStopped = budget?.interrupted === true;
     return undefined;
@@ -256,12 +262,16 @@ class Data {
       const newest = versions.newest()?.commitTs ?? ZERO_TIMESTAMP;
       return refused(newerVersion(snapshot, user, newest));
     }
+    const { changedAfter = ZERO_TIMESTAMP } = range;
+    if (changedAfter > 0n) return done(versions.changeBetween(changedAfter, readTs));
     return done(versions.visibleAt(readTs, readTs));
   }
 
   private found(key: Key, version: Version | undefined): Found | undefined {
     if (version === undefined) return undefined;
-    if (this.range.keyOnly) return { value: new Uint8Array(0), commitTs: version.commitTs };
+    if (this.range.keyOnly || version.write.type === "delete") {
+      return { value: EMPTY_BYTES, commitTs: version.commitTs };
+    }
     const value = this.reader.value(key, version.write);
     return value === undefined ? undefined : { value, commitTs: version.commitTs };
   }

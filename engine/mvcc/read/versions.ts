@@ -5,7 +5,7 @@ import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { descendingSuffix } from "../../base/memcomparable.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { timestampOfVersion, versionKey, versionsOf } from "../keys.ts";
-import { type Write, isBehindFence, isRewritten } from "../record/write.ts";
+import { type Write, isBehindFence, isChange, isRewritten } from "../record/write.ts";
 import { NEAR_STEPS, NearCursor } from "./near-cursor.ts";
 import type { MvccReader } from "./reader.ts";
 
@@ -86,6 +86,19 @@ export class Versions {
       if (isBehindFence(write, fence) || write.type === "delete") return undefined;
       if (write.type === "put") return candidate;
       candidate = this.beyond(write);
+    }
+    return undefined;
+  }
+
+  /** The newest put or delete at or below `timestamp`, if it was committed after `after`. */
+  changeBetween(after: Timestamp, timestamp: Timestamp): Version | undefined {
+    let candidate = this.atOrBefore(timestamp);
+    while (candidate !== undefined && candidate.commitTs > after) {
+      const { write } = candidate;
+      if (isBehindFence(write, timestamp)) return undefined;
+      if (isChange(write)) return candidate;
+      // A record also says "none" if a delete is below it.
+      candidate = write.lastChange.type === "none" ? this.older() : this.beyond(write);
     }
     return undefined;
   }

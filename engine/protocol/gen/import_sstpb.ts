@@ -8,6 +8,7 @@ import type { Reader } from "../reader.ts";
 import type { ServiceTable } from "../service.ts";
 import * as writer from "../writer.ts";
 import type { Writer } from "../writer.ts";
+import * as brpb from "./brpb.ts";
 import * as errorpb from "./errorpb.ts";
 import * as kvrpcpb from "./kvrpcpb.ts";
 import * as metapb from "./metapb.ts";
@@ -20,6 +21,18 @@ export const Pair_OP = {
 /** Open: values that are not listed may come from newer peers. */
 export type Pair_OP = number;
 export const Pair_OPName = (value: Pair_OP): string => enumName(Pair_OP, value);
+
+/** The form of the keys in the rule and the range of a download. */
+export const DownloadRequestType = {
+  /** Encoded. */
+  Legacy: 0,
+  /** User keys. */
+  Keyspace: 1,
+} as const;
+/** Open: values that are not listed may come from newer peers. */
+export type DownloadRequestType = number;
+export const DownloadRequestTypeName = (value: DownloadRequestType): string =>
+  enumName(DownloadRequestType, value);
 
 /** Encoded keys. */
 export interface Range {
@@ -83,6 +96,7 @@ export interface SSTMeta {
   readonly regionEpoch: metapb.RegionEpoch | undefined;
   readonly endKeyExclusive: boolean;
   readonly apiVersion: kvrpcpb.APIVersion;
+  readonly cipherIv: Uint8Array;
 }
 
 export const SSTMeta: MessageCodec<SSTMeta> = messageCodec(
@@ -102,6 +116,7 @@ function makeSSTMeta(partial: Partial<SSTMeta> = {}): SSTMeta {
     regionEpoch: partial.regionEpoch,
     endKeyExclusive: partial.endKeyExclusive ?? false,
     apiVersion: partial.apiVersion ?? 0,
+    cipherIv: partial.cipherIv ?? EMPTY_BYTES,
   };
 }
 
@@ -114,6 +129,7 @@ export function readSSTMeta(r: Reader, end: number): SSTMeta {
   let regionEpoch: metapb.RegionEpoch | undefined;
   let endKeyExclusive: boolean = false;
   let apiVersion: kvrpcpb.APIVersion = 0;
+  let cipherIv: Uint8Array = EMPTY_BYTES;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -141,6 +157,9 @@ export function readSSTMeta(r: Reader, end: number): SSTMeta {
       case 88:
         apiVersion = reader.int32(r);
         break;
+      case 98:
+        cipherIv = reader.bytes(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -155,10 +174,14 @@ export function readSSTMeta(r: Reader, end: number): SSTMeta {
     regionEpoch,
     endKeyExclusive,
     apiVersion,
+    cipherIv,
   };
 }
 
 export function writeSSTMeta(w: Writer, m: SSTMeta): void {
+  if (m.cipherIv.length !== 0) {
+    writer.bytesField(w, 98, m.cipherIv);
+  }
   if (m.apiVersion !== 0) {
     writer.int32Field(w, 88, m.apiVersion);
   }
@@ -822,6 +845,360 @@ export function writeDuplicateDetectResponse(w: Writer, m: DuplicateDetectRespon
   }
 }
 
+export interface RewriteRule {
+  readonly oldKeyPrefix: Key;
+  readonly newKeyPrefix: Key;
+  /** Above 0, it replaces the start and commit timestamps. */
+  readonly newTimestamp: bigint;
+  readonly ignoreAfterTimestamp: bigint;
+  readonly ignoreBeforeTimestamp: bigint;
+}
+
+export const RewriteRule: MessageCodec<RewriteRule> = messageCodec(
+  "import_sstpb.RewriteRule",
+  makeRewriteRule,
+  readRewriteRule,
+  writeRewriteRule,
+);
+
+function makeRewriteRule(partial: Partial<RewriteRule> = {}): RewriteRule {
+  return {
+    oldKeyPrefix: partial.oldKeyPrefix ?? EMPTY_KEY,
+    newKeyPrefix: partial.newKeyPrefix ?? EMPTY_KEY,
+    newTimestamp: partial.newTimestamp ?? 0n,
+    ignoreAfterTimestamp: partial.ignoreAfterTimestamp ?? 0n,
+    ignoreBeforeTimestamp: partial.ignoreBeforeTimestamp ?? 0n,
+  };
+}
+
+export function readRewriteRule(r: Reader, end: number): RewriteRule {
+  let oldKeyPrefix: Key = EMPTY_KEY;
+  let newKeyPrefix: Key = EMPTY_KEY;
+  let newTimestamp: bigint = 0n;
+  let ignoreAfterTimestamp: bigint = 0n;
+  let ignoreBeforeTimestamp: bigint = 0n;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        oldKeyPrefix = reader.key(r);
+        break;
+      case 18:
+        newKeyPrefix = reader.key(r);
+        break;
+      case 24:
+        newTimestamp = reader.uint64(r);
+        break;
+      case 32:
+        ignoreAfterTimestamp = reader.uint64(r);
+        break;
+      case 40:
+        ignoreBeforeTimestamp = reader.uint64(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    oldKeyPrefix,
+    newKeyPrefix,
+    newTimestamp,
+    ignoreAfterTimestamp,
+    ignoreBeforeTimestamp,
+  };
+}
+
+export function writeRewriteRule(w: Writer, m: RewriteRule): void {
+  if (m.ignoreBeforeTimestamp !== 0n) {
+    writer.big64Field(w, 40, m.ignoreBeforeTimestamp);
+  }
+  if (m.ignoreAfterTimestamp !== 0n) {
+    writer.big64Field(w, 32, m.ignoreAfterTimestamp);
+  }
+  if (m.newTimestamp !== 0n) {
+    writer.big64Field(w, 24, m.newTimestamp);
+  }
+  if (m.newKeyPrefix.length !== 0) {
+    writer.keyField(w, 18, m.newKeyPrefix);
+  }
+  if (m.oldKeyPrefix.length !== 0) {
+    writer.keyField(w, 10, m.oldKeyPrefix);
+  }
+}
+
+export interface DownloadRequest {
+  /** Its range selects keys after they are rewritten. */
+  readonly sst: SSTMeta | undefined;
+  readonly name: string;
+  readonly rewriteRule: RewriteRule | undefined;
+  readonly storageBackend: brpb.StorageBackend | undefined;
+  /** Also set by `br restore txn`. */
+  readonly isRawKv: boolean;
+  readonly cipherInfo: brpb.CipherInfo | undefined;
+  readonly requestType: DownloadRequestType;
+  readonly sortedRewriteRules: readonly RewriteRule[];
+}
+
+export const DownloadRequest: MessageCodec<DownloadRequest> = messageCodec(
+  "import_sstpb.DownloadRequest",
+  makeDownloadRequest,
+  readDownloadRequest,
+  writeDownloadRequest,
+);
+
+function makeDownloadRequest(partial: Partial<DownloadRequest> = {}): DownloadRequest {
+  return {
+    sst: partial.sst,
+    name: partial.name ?? "",
+    rewriteRule: partial.rewriteRule,
+    storageBackend: partial.storageBackend,
+    isRawKv: partial.isRawKv ?? false,
+    cipherInfo: partial.cipherInfo,
+    requestType: partial.requestType ?? 0,
+    sortedRewriteRules: partial.sortedRewriteRules ?? NO_ITEMS,
+  };
+}
+
+export function readDownloadRequest(r: Reader, end: number): DownloadRequest {
+  let sst: SSTMeta | undefined;
+  let name: string = "";
+  let rewriteRule: RewriteRule | undefined;
+  let storageBackend: brpb.StorageBackend | undefined;
+  let isRawKv: boolean = false;
+  let cipherInfo: brpb.CipherInfo | undefined;
+  let requestType: DownloadRequestType = 0;
+  let sortedRewriteRules: RewriteRule[] | undefined;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 18:
+        sst = readSSTMeta(r, reader.nestedEnd(r));
+        break;
+      case 74:
+        name = reader.string(r);
+        break;
+      case 106:
+        rewriteRule = readRewriteRule(r, reader.nestedEnd(r));
+        break;
+      case 114:
+        storageBackend = brpb.readStorageBackend(r, reader.nestedEnd(r));
+        break;
+      case 120:
+        isRawKv = reader.bool(r);
+        break;
+      case 130:
+        cipherInfo = brpb.readCipherInfo(r, reader.nestedEnd(r));
+        break;
+      case 144:
+        requestType = reader.int32(r);
+        break;
+      case 162:
+        (sortedRewriteRules ??= []).push(readRewriteRule(r, reader.nestedEnd(r)));
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    sst,
+    name,
+    rewriteRule,
+    storageBackend,
+    isRawKv,
+    cipherInfo,
+    requestType,
+    sortedRewriteRules: sortedRewriteRules ?? NO_ITEMS,
+  };
+}
+
+export function writeDownloadRequest(w: Writer, m: DownloadRequest): void {
+  for (let i = m.sortedRewriteRules.length - 1; i >= 0; i--) {
+    const before = w.size;
+    writeRewriteRule(w, m.sortedRewriteRules[i]!);
+    writer.lengthPrefix(w, 162, before);
+  }
+  if (m.requestType !== 0) {
+    writer.int32Field(w, 144, m.requestType);
+  }
+  if (m.cipherInfo !== undefined) {
+    const before = w.size;
+    brpb.writeCipherInfo(w, m.cipherInfo);
+    writer.lengthPrefix(w, 130, before);
+  }
+  if (m.isRawKv) {
+    writer.boolField(w, 120, m.isRawKv);
+  }
+  if (m.storageBackend !== undefined) {
+    const before = w.size;
+    brpb.writeStorageBackend(w, m.storageBackend);
+    writer.lengthPrefix(w, 114, before);
+  }
+  if (m.rewriteRule !== undefined) {
+    const before = w.size;
+    writeRewriteRule(w, m.rewriteRule);
+    writer.lengthPrefix(w, 106, before);
+  }
+  if (m.name.length !== 0) {
+    writer.stringField(w, 74, m.name);
+  }
+  if (m.sst !== undefined) {
+    const before = w.size;
+    writeSSTMeta(w, m.sst);
+    writer.lengthPrefix(w, 18, before);
+  }
+}
+
+/** The answer to `DownloadRequest`. */
+export interface DownloadResponse {
+  readonly range: Range | undefined;
+  readonly error: Error | undefined;
+}
+
+export const DownloadResponse: MessageCodec<DownloadResponse> = messageCodec(
+  "import_sstpb.DownloadResponse",
+  makeDownloadResponse,
+  readDownloadResponse,
+  writeDownloadResponse,
+);
+
+function makeDownloadResponse(partial: Partial<DownloadResponse> = {}): DownloadResponse {
+  return {
+    range: partial.range,
+    error: partial.error,
+  };
+}
+
+export function readDownloadResponse(r: Reader, end: number): DownloadResponse {
+  let range: Range | undefined;
+  let error: Error | undefined;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        range = readRange(r, reader.nestedEnd(r));
+        break;
+      case 26:
+        error = readError(r, reader.nestedEnd(r));
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    range,
+    error,
+  };
+}
+
+export function writeDownloadResponse(w: Writer, m: DownloadResponse): void {
+  if (m.error !== undefined) {
+    const before = w.size;
+    writeError(w, m.error);
+    writer.lengthPrefix(w, 26, before);
+  }
+  if (m.range !== undefined) {
+    const before = w.size;
+    writeRange(w, m.range);
+    writer.lengthPrefix(w, 10, before);
+  }
+}
+
+export interface SetDownloadSpeedLimitRequest {
+  /** Bytes a second; 0 for no limit. */
+  readonly speedLimit: bigint;
+  readonly ttlSeconds: bigint;
+}
+
+export const SetDownloadSpeedLimitRequest: MessageCodec<SetDownloadSpeedLimitRequest> =
+  messageCodec(
+    "import_sstpb.SetDownloadSpeedLimitRequest",
+    makeSetDownloadSpeedLimitRequest,
+    readSetDownloadSpeedLimitRequest,
+    writeSetDownloadSpeedLimitRequest,
+  );
+
+function makeSetDownloadSpeedLimitRequest(
+  partial: Partial<SetDownloadSpeedLimitRequest> = {},
+): SetDownloadSpeedLimitRequest {
+  return {
+    speedLimit: partial.speedLimit ?? 0n,
+    ttlSeconds: partial.ttlSeconds ?? 0n,
+  };
+}
+
+export function readSetDownloadSpeedLimitRequest(
+  r: Reader,
+  end: number,
+): SetDownloadSpeedLimitRequest {
+  let speedLimit: bigint = 0n;
+  let ttlSeconds: bigint = 0n;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 8:
+        speedLimit = reader.uint64(r);
+        break;
+      case 24:
+        ttlSeconds = reader.uint64(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    speedLimit,
+    ttlSeconds,
+  };
+}
+
+export function writeSetDownloadSpeedLimitRequest(
+  w: Writer,
+  m: SetDownloadSpeedLimitRequest,
+): void {
+  if (m.ttlSeconds !== 0n) {
+    writer.big64Field(w, 24, m.ttlSeconds);
+  }
+  if (m.speedLimit !== 0n) {
+    writer.big64Field(w, 8, m.speedLimit);
+  }
+}
+
+/** The answer to `SetDownloadSpeedLimitRequest`. */
+export interface SetDownloadSpeedLimitResponse {}
+
+export const SetDownloadSpeedLimitResponse: MessageCodec<SetDownloadSpeedLimitResponse> =
+  messageCodec(
+    "import_sstpb.SetDownloadSpeedLimitResponse",
+    makeSetDownloadSpeedLimitResponse,
+    readSetDownloadSpeedLimitResponse,
+    writeSetDownloadSpeedLimitResponse,
+  );
+
+function makeSetDownloadSpeedLimitResponse(): SetDownloadSpeedLimitResponse {
+  return {};
+}
+
+export function readSetDownloadSpeedLimitResponse(
+  r: Reader,
+  end: number,
+): SetDownloadSpeedLimitResponse {
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    reader.skip(r, tag);
+  }
+  reader.finish(r, end);
+  return {};
+}
+
+export function writeSetDownloadSpeedLimitResponse(
+  _w: Writer,
+  _m: SetDownloadSpeedLimitResponse,
+): void {}
+
 /** Hints for RocksDB's compactions. Their fields are not read. */
 export interface SwitchModeRequest {}
 
@@ -1004,6 +1381,11 @@ export interface ImportSstMethods {
     readonly request: RemovePartitionRangeRequest;
     readonly response: RemovePartitionRangeResponse;
   };
+  readonly Download: { readonly request: DownloadRequest; readonly response: DownloadResponse };
+  readonly SetDownloadSpeedLimit: {
+    readonly request: SetDownloadSpeedLimitRequest;
+    readonly response: SetDownloadSpeedLimitResponse;
+  };
 }
 
 /** `import_sstpb.ImportSST`. */
@@ -1056,6 +1438,20 @@ export const IMPORT_SST_SERVICE: ServiceTable<ImportSstMethods> = {
       path: "/import_sstpb.ImportSST/RemoveForcePartitionRange",
       request: RemovePartitionRangeRequest,
       response: RemovePartitionRangeResponse,
+      clientStreaming: false,
+      serverStreaming: false,
+    },
+    Download: {
+      path: "/import_sstpb.ImportSST/Download",
+      request: DownloadRequest,
+      response: DownloadResponse,
+      clientStreaming: false,
+      serverStreaming: false,
+    },
+    SetDownloadSpeedLimit: {
+      path: "/import_sstpb.ImportSST/SetDownloadSpeedLimit",
+      request: SetDownloadSpeedLimitRequest,
+      response: SetDownloadSpeedLimitResponse,
       clientStreaming: false,
       serverStreaming: false,
     },

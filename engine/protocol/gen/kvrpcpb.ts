@@ -367,6 +367,10 @@ export interface ScanRequest {
   readonly sampleStep: number;
   /** Not in TiKV. If set, the reply may end after about this many bytes, with `has_more`. */
   readonly pageBytes: number;
+  /** Not in TiKV. Fills `start_ts` and `commit_ts` of each pair. Only for forward scans. */
+  readonly withTimestamps: boolean;
+  /** Not in TiKV. With timestamps and above 0: only keys changed after it, deleted ones too. */
+  readonly changedAfter: bigint;
 }
 
 export const ScanRequest: MessageCodec<ScanRequest> = messageCodec(
@@ -387,6 +391,8 @@ function makeScanRequest(partial: Partial<ScanRequest> = {}): ScanRequest {
     endKey: partial.endKey ?? EMPTY_KEY,
     sampleStep: partial.sampleStep ?? 0,
     pageBytes: partial.pageBytes ?? 0,
+    withTimestamps: partial.withTimestamps ?? false,
+    changedAfter: partial.changedAfter ?? 0n,
   };
 }
 
@@ -400,6 +406,8 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
   let endKey: Key = EMPTY_KEY;
   let sampleStep: number = 0;
   let pageBytes: number = 0;
+  let withTimestamps: boolean = false;
+  let changedAfter: bigint = 0n;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -430,6 +438,12 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
       case 8000:
         pageBytes = reader.uint32(r);
         break;
+      case 8008:
+        withTimestamps = reader.bool(r);
+        break;
+      case 8016:
+        changedAfter = reader.uint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -445,10 +459,18 @@ export function readScanRequest(r: Reader, end: number): ScanRequest {
     endKey,
     sampleStep,
     pageBytes,
+    withTimestamps,
+    changedAfter,
   };
 }
 
 export function writeScanRequest(w: Writer, m: ScanRequest): void {
+  if (m.changedAfter !== 0n) {
+    writer.big64Field(w, 8016, m.changedAfter);
+  }
+  if (m.withTimestamps) {
+    writer.boolField(w, 8008, m.withTimestamps);
+  }
   if (m.pageBytes !== 0) {
     writer.uint32Field(w, 8000, m.pageBytes);
   }
@@ -7832,6 +7854,9 @@ export interface KvPair {
   readonly commitTs: bigint;
   /** Not in TiKV. Expiry of a raw pair in Unix seconds; in `RawBatchPut` it replaces the TTL. */
   readonly expiresAt: number;
+  /** Not in TiKV. For a scan `with_timestamps`. */
+  readonly startTs: bigint;
+  readonly isDeleted: boolean;
 }
 
 export const KvPair: MessageCodec<KvPair> = messageCodec(
@@ -7848,6 +7873,8 @@ function makeKvPair(partial: Partial<KvPair> = {}): KvPair {
     value: partial.value ?? EMPTY_BYTES,
     commitTs: partial.commitTs ?? 0n,
     expiresAt: partial.expiresAt ?? 0,
+    startTs: partial.startTs ?? 0n,
+    isDeleted: partial.isDeleted ?? false,
   };
 }
 
@@ -7857,6 +7884,8 @@ export function readKvPair(r: Reader, end: number): KvPair {
   let value: Uint8Array = EMPTY_BYTES;
   let commitTs: bigint = 0n;
   let expiresAt: number = 0;
+  let startTs: bigint = 0n;
+  let isDeleted: boolean = false;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -7875,6 +7904,12 @@ export function readKvPair(r: Reader, end: number): KvPair {
       case 8000:
         expiresAt = reader.safeUint64(r);
         break;
+      case 8008:
+        startTs = reader.uint64(r);
+        break;
+      case 8016:
+        isDeleted = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -7886,10 +7921,18 @@ export function readKvPair(r: Reader, end: number): KvPair {
     value,
     commitTs,
     expiresAt,
+    startTs,
+    isDeleted,
   };
 }
 
 export function writeKvPair(w: Writer, m: KvPair): void {
+  if (m.isDeleted) {
+    writer.boolField(w, 8016, m.isDeleted);
+  }
+  if (m.startTs !== 0n) {
+    writer.big64Field(w, 8008, m.startTs);
+  }
   if (m.expiresAt !== 0) {
     writer.safe64Field(w, 8000, m.expiresAt);
   }

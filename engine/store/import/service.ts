@@ -34,7 +34,9 @@ export function onImportStream(turn: ImportTurn, input: StreamInput<ImportCall>)
 }
 
 function onOpened(turn: ImportTurn, stream: Ticket, { method, request }: ImportCall): void {
-  const rejection = rejectionOf(turn);
+  const isProbe =
+    method === "SwitchMode" || (method === "MultiIngest" && request.ssts.length === 0);
+  const rejection = rejectionOf(turn, isProbe);
   if (rejection !== undefined) return end(turn, stream, ...rejection);
   switch (method) {
     case "Write":
@@ -55,12 +57,16 @@ function onOpened(turn: ImportTurn, stream: Ticket, { method, request }: ImportC
   }
 }
 
-function rejectionOf(turn: ImportTurn): [code: number, message: string] | undefined {
+/** BR sends its probes before raw restores too. */
+function rejectionOf(
+  turn: ImportTurn,
+  isProbe: boolean,
+): [code: number, message: string] | undefined {
   if (turn.disk.failure !== undefined) return [status.UNAVAILABLE, "the disk has failed"];
   if (turn.identity === undefined || !turn.disk.opened) {
     return [status.UNAVAILABLE, "the store is starting"];
   }
-  if (isRawOnly(turn.config.raw)) {
+  if (isRawOnly(turn.config.raw) && !isProbe) {
     return [
       status.FAILED_PRECONDITION,
       "ingestion is not supported when storage.enable-ttl is set",

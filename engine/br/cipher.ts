@@ -1,0 +1,26 @@
+/** BR's `--crypter.method`: a whole file is encrypted with AES-CTR. */
+import { type CipherInfo, EncryptionMethod, EncryptionMethodName } from "../protocol/gen/brpb.ts";
+import { INVALID_ARGUMENT } from "../protocol/status.ts";
+import { BrError } from "./ports.ts";
+
+export const IV_BYTES = 16;
+
+const KEY_BYTES: ReadonlyMap<number, number> = new Map([
+  [EncryptionMethod.AES128_CTR, 16],
+  [EncryptionMethod.AES192_CTR, 24],
+  [EncryptionMethod.AES256_CTR, 32],
+]);
+
+/** Undefined if files are not encrypted. */
+export function cipherOf(info: CipherInfo | undefined): CipherInfo | undefined {
+  if (info === undefined || info.cipherType <= EncryptionMethod.PLAINTEXT) return undefined;
+  const method = EncryptionMethodName(info.cipherType);
+  const bytes = KEY_BYTES.get(info.cipherType);
+  if (bytes === info.cipherKey.length) return info;
+  throw new BrError(
+    INVALID_ARGUMENT,
+    bytes === undefined
+      ? `the encryption method ${method} is not supported`
+      : `a key for ${method} has ${bytes} bytes`,
+  );
+}

@@ -1,0 +1,153 @@
+/**
+ * `Download`. BR calls it on every replica, but only the leader needs the file: the others get its
+ * pairs through the leader. So every replica remembers the request, and the leader also checks the
+ * file. The ingestion reads it again, on whichever store leads by then.
+ */
+import { assert } from "../base/assert.ts";
+import { EMPTY_KEY, equalBytes, type Key } from "../base/bytes.ts";
+import { idKey } from "../base/big-endian.ts";
+import * as tree from "../base/tree.ts";
+import type { Signal } from "../client/ports.ts";
+import { StorageBackend } from "../protocol/gen/brpb.ts";
+import {
+  DownloadRequest,
+  DownloadResponse,
+  type SetDownloadSpeedLimitRequest,
+  type SSTMeta,
+} from "../protocol/gen/import_sstpb.ts";
+import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../protocol/status.ts";
+import { isLeader } from "../raft/query.ts";
+import { cipherOf, IV_BYTES } from "./cipher.ts";
+import { RateLimiter, type Slots } from "./limiters.ts";
+import { BrError, type BrPorts, checkSignal } from "./ports.ts";
+import { storedKeyOf } from "./records.ts";
+import { SstReader } from "./sst/reader.ts";
+
+const MAX_DOWNLOADS = 16_384;
+const KEEP_MS = 3_600_000;
+const MAX_REQUEST_BYTES = 16 << 10;
+const MAX_FILE_BYTES = 1 << 30;
+const UUID_BYTES = 16;
+/** Checksums of so many bytes are computed in one turn of the thread. */
+const VERIFY_BYTES = 2 << 20;
+
+export type Download = DownloadRequest & { readonly sst: SSTMeta };
+
+export class Downloads {
+  readonly #ports: BrPorts;
+  readonly #slots: Slots;
+  readonly #limiter: RateLimiter;
+  /** By uuid, oldest first. */
+  readonly #known = new Map<Key, { readonly download: Download; readonly untilMs: number }>();
+  #limit = { bytesPerSecond: 0n, untilMs: 0 };
+
+  constructor(ports: BrPorts, slots: Slots) {
+    this.#ports = ports;
+    this.#slots = slots;
+    this.#limiter = new RateLimiter(ports.clock);
+  }
+
+  /** The response has the requested range, which is all that a follower knows. */
+  async download(request: DownloadRequest, signal: Signal): Promise<DownloadResponse> {
+    const problem = problemOf(request);
+    if (problem !== undefined) throw new BrError(INVALID_ARGUMENT, problem);
+    const download = request as Download;
+    cipherOf(download.cipherInfo);
+    this.#ports.storage(download.storageBackend, signal);
+    const { regionId, range } = download.sst;
+    const replica = tree.get(this.#ports.store.state().replicas.byId, idKey(regionId));
+    if (replica !== undefined && isLeader(replica.raft)) {
+      await this.#slots.run(signal, () => this.open(download, signal));
+    }
+    this.#remember(download);
+    return DownloadResponse.make({ range: range ?? { start: EMPTY_KEY, end: EMPTY_KEY } });
+  }
+
+  setSpeedLimit({ speedLimit, ttlSeconds }: SetDownloadSpeedLimitRequest): void {
+    const ttlMs = ttlSeconds === 0n ? Number.POSITIVE_INFINITY : 1000 * Number(ttlSeconds);
+    this.#limit = { bytesPerSecond: speedLimit, untilMs: this.#ports.clock.nowMs() + ttlMs };
+  }
+
+  get(uuid: Key): Download | undefined {
+    return this.#known.get(uuid)?.download;
+  }
+
+  /** The latest download of the file `name` from the storage of `other`. */
+  find(name: string, other: Download): Download | undefined {
+    const storage = StorageBackend.encode(other.storageBackend!);
+    return [...this.#known.values()].findLast(
+      ({ download }) =>
+        download.name === name &&
+        equalBytes(StorageBackend.encode(download.storageBackend!), storage),
+    )?.download;
+  }
+
+  /** Reads and decrypts the file, and verifies all of its blocks. */
+  async open(download: Download, signal: Signal): Promise<SstReader> {
+    const { storage, crypto, clock, decompressors } = this.#ports;
+    const { name, sst } = download;
+    let bytes = await storage(download.storageBackend, signal).read(name, MAX_FILE_BYTES + 1);
+    if (bytes === undefined) {
+      throw new BrError(NOT_FOUND, `${name} is missing: every store must reach all of the backup`);
+    }
+    if (bytes.length > MAX_FILE_BYTES) {
+      throw new BrError(INVALID_ARGUMENT, `${name} is not supported: it is larger than 1 GiB`);
+    }
+    if (sst.length !== 0 && sst.length !== bytes.length) {
+      const cause = `it has ${bytes.length} bytes instead of ${sst.length}`;
+      throw new BrError(DATA_LOSS, `${name} is damaged: ${cause}`);
+    }
+    const { bytesPerSecond, untilMs } = this.#limit;
+    await this.#limiter.consume(
+      bytes.length,
+      clock.nowMs() < untilMs ? bytesPerSecond : 0n,
+      signal,
+    );
+    // As in TiKV, a file without an initialization vector is not encrypted.
+    const cipher = sst.cipherIv.length === 0 ? undefined : cipherOf(download.cipherInfo);
+    if (cipher !== undefined) bytes = await crypto.aesCtr(cipher, sst.cipherIv, bytes);
+    const reader = new SstReader(name, bytes, decompressors);
+    let unpaused = 0;
+    for (const block of reader.blocks) {
+      reader.verify(block);
+      if ((unpaused += block.size) < VERIFY_BYTES) continue;
+      unpaused = 0;
+      await clock.sleep(0, signal);
+      checkSignal(signal);
+    }
+    const [first] = reader.entries();
+    if (first !== undefined) storedKeyOf(reader, first.key);
+    return reader;
+  }
+
+  #remember(download: Download): void {
+    const nowMs = this.#ports.clock.nowMs();
+    this.#known.delete(download.sst.uuid);
+    for (const [uuid, { untilMs }] of this.#known) {
+      if (untilMs > nowMs && this.#known.size < MAX_DOWNLOADS) break;
+      this.#known.delete(uuid);
+    }
+    // A decoded request holds views of its network buffer.
+    const copy = DownloadRequest.decode(DownloadRequest.encode(download).slice());
+    assert(copy.ok, "a request decodes again");
+    this.#known.set(download.sst.uuid, {
+      download: copy.value as Download,
+      untilMs: nowMs + KEEP_MS,
+    });
+  }
+}
+
+function problemOf(request: DownloadRequest): string | undefined {
+  const { name, sst, rewriteRule: rule, sortedRewriteRules } = request;
+  if (DownloadRequest.encode(request).length > MAX_REQUEST_BYTES) {
+    return `a download request has at most ${MAX_REQUEST_BYTES} bytes`;
+  }
+  if (sst?.uuid.length !== UUID_BYTES) return `a download needs a ${UUID_BYTES}-byte uuid`;
+  if (sst.cfName !== "write" && sst.cfName !== "default") {
+    return `${name} is not supported: its column family is neither write nor default`;
+  }
+  if (![0, IV_BYTES].includes(sst.cipherIv.length)) return `cipher_iv has ${IV_BYTES} bytes`;
+  if (sortedRewriteRules.length > 0) return `${name} is not supported: it holds several tables`;
+  const isFiltered = (rule?.ignoreAfterTimestamp || rule?.ignoreBeforeTimestamp || 0n) > 0n;
+  return isFiltered ? `${name} is not supported: it belongs to a log backup` : undefined;
+}

@@ -1,0 +1,85 @@
+/** The files of one range of a backup: TiKV's records of its pairs, and the checksums for BR. */
+import { hex, type Key, keyToBytes } from "../base/bytes.ts";
+import { crc64 } from "../base/checksum.ts";
+import type { KeyRange } from "../base/range.ts";
+import type { Timestamp } from "../base/timestamp.ts";
+import { encodeKey, versionKey } from "../mvcc/keys.ts";
+import { SHORT_VALUE_BYTES } from "../mvcc/record/fields.ts";
+import { UNKNOWN_CHANGE } from "../mvcc/record/last-change.ts";
+import { encodeWrite } from "../mvcc/record/write.ts";
+import { type BackupRequest, File } from "../protocol/gen/brpb.ts";
+import type { KvPair } from "../protocol/gen/kvrpcpb.ts";
+import { encodeValue } from "../raw/value.ts";
+import { cipherOf, IV_BYTES } from "./cipher.ts";
+import { fileKey } from "./keys.ts";
+import type { BrPorts, ExternalStorage } from "./ports.ts";
+import { SstWriter } from "./sst/writer.ts";
+
+class FamilyFile {
+  readonly writer = new SstWriter();
+  readonly totals = { crc64xor: 0n, totalKvs: 0, totalBytes: 0 };
+
+  /** As in the coprocessor's checksum, which BR compares with these totals. */
+  count(key: Key, value: Uint8Array): void {
+    const { totals } = this;
+    totals.crc64xor ^= crc64(value, 0, value.length, crc64(keyToBytes(key)));
+    totals.totalKvs += 1;
+    totals.totalBytes += key.length + value.length;
+  }
+}
+
+export class FileSet {
+  readonly #files = { default: new FamilyFile(), write: new FamilyFile() };
+
+  get bytes(): number {
+    return this.#files.default.totals.totalBytes + this.#files.write.totals.totalBytes;
+  }
+
+  /** Fences, rollback flags and pointers describe other records, which a backup does not hold. */
+  addVersion({ key, value, startTs, commitTs, isDeleted }: KvPair): void {
+    const encoded = encodeKey(key);
+    const isLong = value.length > SHORT_VALUE_BYTES;
+    const { default: values, write: writes } = this.#files;
+    if (isLong) values.writer.add(fileKey(versionKey(encoded, startTs as Timestamp)), value);
+    const record = encodeWrite({
+      type: isDeleted ? "delete" : "put",
+      startTs: startTs as Timestamp,
+      shortValue: isLong || isDeleted ? undefined : value,
+      overlappedRollback: false,
+      gcFence: undefined,
+      lastChange: UNKNOWN_CHANGE,
+      txnSource: 0n,
+    });
+    writes.writer.add(fileKey(versionKey(encoded, commitTs as Timestamp)), record);
+    (isLong ? values : writes).count(key, value);
+  }
+
+  addRaw({ key, value, expiresAt }: KvPair, hasTtl: boolean): void {
+    this.#files.default.writer.add(fileKey(key), encodeValue(value, expiresAt, hasTtl));
+    this.#files.default.count(key, value);
+  }
+
+  /** Writes the files that are not empty. Their names begin with `prefix`. */
+  async save(
+    { crypto, clock }: BrPorts,
+    storage: ExternalStorage,
+    { startVersion, endVersion, cipherInfo }: BackupRequest,
+    prefix: string,
+    { start: startKey, end: endKey }: KeyRange,
+  ): Promise<readonly File[]> {
+    const cipher = cipherOf(cipherInfo);
+    const stem = `${prefix}_${hex(await crypto.sha256(keyToBytes(startKey)))}_${clock.wallMs()}`;
+    const saved: File[] = [];
+    for (const [cf, { writer, totals }] of Object.entries(this.#files)) {
+      if (writer.count === 0) continue;
+      const cipherIv = crypto.randomBytes(cipher === undefined ? 0 : IV_BYTES);
+      const plain = writer.finish();
+      const bytes = cipher === undefined ? plain : await crypto.aesCtr(cipher, cipherIv, plain);
+      const name = `${stem}_${cf}.sst`;
+      await storage.write(name, bytes);
+      const stored = { name, cf, size: bytes.length, sha256: await crypto.sha256(bytes), cipherIv };
+      saved.push(File.make({ ...stored, ...totals, startKey, endKey, startVersion, endVersion }));
+    }
+    return saved;
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * What the services for BR need of their host. They run beside a store and are its clients, so the
+ * store's state machine knows nothing of SST files or external storage.
+ */
+import type { Clock, Signal } from "../client/ports.ts";
+import type { CipherInfo, StorageBackend } from "../protocol/gen/brpb.ts";
+import type { ImportCall, ImportReply, TikvCall, TikvReply } from "../protocol/services.ts";
+import { CANCELLED } from "../protocol/status.ts";
+import type { StreamEffect } from "../protocol/stream.ts";
+import type { StoreState } from "../store/state.ts";
+
+/** A failure that ends a call. `code` is a gRPC status. */
+export class BrError extends Error {
+  readonly code: number;
+
+  constructor(code: number, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+export function checkSignal({ aborted }: Signal): void {
+  if (aborted) throw new BrError(CANCELLED, "the call was cancelled");
+}
+
+export interface BrPorts {
+  readonly store: LocalStore;
+  /** Throws a `BrError` unless the store's configuration allows it. */
+  readonly storage: (backend: StorageBackend | undefined, signal: Signal) => ExternalStorage;
+  readonly clock: Clock & { wallMs(): number };
+  readonly crypto: Crypto;
+  readonly decompressors: Decompressors;
+}
+
+export interface LocalStore {
+  state(): StoreState;
+  /** Rejects with a `BrError` if the store refuses the call. */
+  call(call: TikvCall): Promise<TikvReply["response"]>;
+  /** Opens a stream, and returns the way to pass its further events to the store. */
+  stream(
+    first: ImportCall,
+    perform: (effect: StreamEffect<ImportReply>) => void,
+  ): (event: StreamEvent) => void;
+}
+
+export type StreamEvent =
+  | { readonly event: "message"; readonly call: ImportCall }
+  | { readonly event: "half_closed" | "cancelled" };
+
+/** Failures are `BrError`s. */
+export interface ExternalStorage {
+  /** At most the first `maxBytes`; undefined if the file is absent. */
+  read(name: string, maxBytes: number): Promise<Uint8Array | undefined>;
+  /** Atomic and durable. */
+  write(name: string, bytes: Uint8Array): Promise<void>;
+}
+
+export interface Crypto {
+  sha256(bytes: Uint8Array): Promise<Uint8Array>;
+  /** Encrypts or decrypts. */
+  aesCtr(cipher: CipherInfo, iv: Uint8Array, bytes: Uint8Array): Promise<Uint8Array>;
+  randomBytes(count: number): Uint8Array;
+}
+
+/** Each returns undefined for malformed input. */
+export interface Decompressors {
+  snappy(bytes: Uint8Array): Uint8Array | undefined;
+  zstd(bytes: Uint8Array): Uint8Array | undefined;
+}
+
+export interface BrConfig {
+  /** Ranges that are backed up at once. */
+  readonly backupThreads: number;
+  /** Downloads and ingestions that read files at once. */
+  readonly importThreads: number;
+  /** Bytes of keys and values after which a backup begins new files. */
+  readonly fileBytes: number;
+  /** Bytes of one scan or one message to the store. */
+  readonly pageBytes: number;
+}
+
+export const DEFAULT_BR: BrConfig = {
+  backupThreads: 2,
+  importThreads: 2,
+  fileBytes: 32 << 20,
+  pageBytes: 256 << 10,
+};

@@ -1,0 +1,72 @@
+/** The settings of BR's backups and restores. All keys but `allowed-storage` are TiKV's. */
+import { isAbsolute, resolve } from "node:path";
+import { type BrConfig, DEFAULT_BR } from "../../engine/br/ports.ts";
+import { allProblems, boundsProblem } from "./bounds.ts";
+import type { Values } from "./file.ts";
+
+export const BR_SCHEMA = {
+  "backup.allowed-storage": "texts",
+  "backup.num-threads": "count",
+  "backup.sst-max-size": "size",
+  "import.num-threads": "count",
+} as const;
+
+type BrFile = Values<typeof BR_SCHEMA>;
+
+/** A place that BR may have the store read and write, with all that lies below it. */
+export type AllowedStorage =
+  | { readonly type: "local"; readonly path: string }
+  | {
+      readonly type: "s3";
+      /** As `endpointOf` gives it. */
+      readonly endpoint: string;
+      readonly bucket: string;
+      readonly prefix: string;
+    };
+
+export interface BrSettings extends BrConfig {
+  readonly allowed: readonly AllowedStorage[];
+}
+
+export const brProblem = (file: BrFile): string | undefined =>
+  allProblems([
+    boundsProblem(file, [
+      ["backup.num-threads", 1, 256, "from 1 to 256"],
+      ["import.num-threads", 1, 256, "from 1 to 256"],
+      ["backup.sst-max-size", 1 << 10, 512 << 20, "from 1KiB to 512MiB"],
+    ]),
+    // The entry is not shown: a URL copied from BR's command line may hold a secret.
+    ...(file["backup.allowed-storage"] ?? []).map((entry, i) =>
+      parseAllowed(entry) === undefined
+        ? `entry ${i + 1} of backup.allowed-storage must be an absolute path, or s3://BUCKET/PREFIX?endpoint=URL`
+        : undefined,
+    ),
+  ]);
+
+export const brSettings = (file: BrFile): BrSettings => ({
+  ...DEFAULT_BR,
+  backupThreads: file["backup.num-threads"] ?? DEFAULT_BR.backupThreads,
+  importThreads: file["import.num-threads"] ?? DEFAULT_BR.importThreads,
+  fileBytes: file["backup.sst-max-size"] ?? DEFAULT_BR.fileBytes,
+  allowed: (file["backup.allowed-storage"] ?? []).flatMap((entry) => parseAllowed(entry) ?? []),
+});
+
+/** One spelling for each endpoint; undefined unless it is a plain HTTP or HTTPS URL. */
+export function endpointOf(text: string): string | undefined {
+  if (!URL.canParse(text)) return undefined;
+  const { protocol, origin, pathname, href } = new URL(text);
+  const isPlain = /^https?:$/.test(protocol) && href === origin + pathname;
+  return isPlain ? href.replace(/\/+$/, "") : undefined;
+}
+
+export const trimSlashes = (prefix: string): string => prefix.replace(/^\/+|\/+$/g, "");
+
+function parseAllowed(entry: string): AllowedStorage | undefined {
+  const path = entry.replace(/^local:\/\//, "");
+  if (isAbsolute(path)) return { type: "local", path: resolve(path) };
+  const [, bucket, prefix = "", url = ""] =
+    /^s3:\/\/([\w.-]+)(\/[^?]*)?\?endpoint=([^&]+)$/.exec(entry) ?? [];
+  const endpoint = endpointOf(url);
+  if (bucket === undefined || endpoint === undefined) return undefined;
+  return { type: "s3", endpoint, bucket, prefix: trimSlashes(prefix) };
+}

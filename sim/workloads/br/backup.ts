@@ -1,0 +1,99 @@
+/** A backup as BR drives it: all stores are asked for what is not covered, round after round. */
+import { BrError } from "../../../engine/br/ports.ts";
+import { versionsOf } from "../../../engine/br/records.ts";
+import { SstReader } from "../../../engine/br/sst/reader.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
+import { isEmptyRange } from "../../../engine/base/range.ts";
+import type { Timestamp } from "../../../engine/base/timestamp.ts";
+import { Backoff } from "../../../engine/client/backoff.ts";
+import type { Cluster } from "../../../engine/client/cluster.ts";
+import { LockResolver } from "../../../engine/client/resolver.ts";
+import type { BackupRequest, BackupResponse, File } from "../../../engine/protocol/gen/brpb.ts";
+import { DownloadRequest, Pair_OP } from "../../../engine/protocol/gen/import_sstpb.ts";
+import { Context, type KeyRange, type LockInfo } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { Region } from "../../../engine/protocol/gen/metapb.ts";
+import type { World } from "../../model.ts";
+import { PATIENCE } from "../library.ts";
+import { type StoreServices, withKeyStream } from "./services.ts";
+
+const ROUNDS = 8;
+const ROUND_PAUSE_MS = 200;
+
+/** The files of each range that has some; or else the errors that made BR give up, if any. */
+export async function backUp(
+  world: World,
+  cluster: Cluster,
+  services: StoreServices,
+  request: BackupRequest,
+): Promise<{ readonly ranges?: readonly (readonly File[])[]; readonly errors: readonly string[] }> {
+  const ranges: (readonly File[])[] = [];
+  const errors: string[] = [];
+  const resolvedLocks: bigint[] = [];
+  let { subRanges } = request;
+  for (let round = 0; round < ROUNDS && world.clientsActive && errors.length === 0; round++) {
+    const asked = { ...request, subRanges, context: Context.make({ resolvedLocks }) };
+    const locks: LockInfo[] = [];
+    const respond = (response: BackupResponse): Promise<void> => {
+      const { error, files } = response;
+      if (error?.detail?.case === "kvError") locks.push(error.detail.value.locked!);
+      else if (error !== undefined && error.detail === undefined) errors.push(error.msg);
+      const rest = error === undefined ? without(subRanges, response) : undefined;
+      if (rest !== undefined && files.length > 0) ranges.push(files);
+      subRanges = rest ?? subRanges;
+      return Promise.resolve();
+    };
+    await Promise.all(
+      world.stores.map(({ id }) =>
+        services
+          .call(id, ({ backups }, signal) => backups.backup(asked, respond, signal))
+          .catch((error: unknown) => {
+            if (!(error instanceof BrError)) throw error;
+          }),
+      ),
+    );
+    if (subRanges.length === 0) return { ranges, errors: [] };
+    const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
+    const readTs = request.endVersion as Timestamp;
+    resolvedLocks.push(...(await new LockResolver(cluster).pass(backoff, locks, readTs)).resolved);
+    await cluster.ports.clock.sleep(ROUND_PAUSE_MS, undefined);
+  }
+  return { errors };
+}
+
+/** Undefined if a part of `done` was covered already, by an earlier or later leader. */
+function without(ranges: readonly KeyRange[], done: KeyRange): readonly KeyRange[] | undefined {
+  const around = ranges.find((one) => one.startKey <= done.startKey && done.endKey <= one.endKey);
+  if (around === undefined) return undefined;
+  const sides = [
+    { startKey: around.startKey, endKey: done.startKey },
+    { startKey: done.endKey, endKey: around.endKey },
+  ].filter(({ startKey, endKey }) => !isEmptyRange({ start: startKey, end: endKey }));
+  return ranges.flatMap((one) => (one === around ? sides : one));
+}
+
+/** Applies the files of one range to `values`. Returns how they differ from their description. */
+export function applyFiles(
+  { files: stored }: StoreServices,
+  files: readonly File[],
+  values: Map<Key, Uint8Array>,
+): string | undefined {
+  const open = (cf: string): SstReader | undefined => {
+    const file = files.find((one) => one.cf === cf);
+    const none = { snappy: () => undefined, zstd: () => undefined };
+    return (
+      file && new SstReader(file.name, withKeyStream(file.cipherIv, stored.get(file.name)!), none)
+    );
+  };
+  const { name, startKey, endKey, startVersion, endVersion } = files[0]!;
+  const pairs = [
+    ...versionsOf(DownloadRequest.make(), Region.make(), open("write")!, open("default")),
+  ];
+  for (const { key, value, op, commitTs } of pairs) {
+    if (key < startKey || key >= endKey) return `${name} has a key outside its range`;
+    if (commitTs <= startVersion || commitTs > endVersion) return `${name} has version ${commitTs}`;
+    if (op === Pair_OP.Delete) values.delete(key);
+    else values.set(key, value);
+  }
+  const counted = files.reduce((sum, { totalKvs }) => sum + totalKvs, 0);
+  return counted === pairs.length ? undefined : `${name} has ${pairs.length} of ${counted} pairs`;
+}

@@ -1,0 +1,183 @@
+/**
+ * A client that does what BR does: full and incremental backups of keys that others change, and
+ * their restore under a new prefix. `checkers/backups.ts` compares the results with the history.
+ */
+import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { BrError, DEFAULT_BR } from "../../../engine/br/ports.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
+import { BackupRequest, EncryptionMethod, type File } from "../../../engine/protocol/gen/brpb.ts";
+import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../../../engine/protocol/status.ts";
+import { COPY_PREFIX, COPY_PREFIX_BYTES } from "../../checkers/backups.ts";
+import { violated } from "../../checkers/verdict.ts";
+import { pickNamed } from "../../decisions/choices.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
+import type { Client, World } from "../../model.ts";
+import { below, pick, type Random } from "../../random.ts";
+import type { Workload } from "../../scenario.ts";
+import { asyncClient } from "../async-client.ts";
+import { holdGc } from "../gc-hold.ts";
+import { countOutcome } from "../history.ts";
+import { type Library, libraryOf, PATIENCE } from "../library.ts";
+import { applyFiles, backUp } from "./backup.ts";
+import { type Restore, Restorer, STORAGE } from "./restore.ts";
+import { StoreServices } from "./services.ts";
+
+const THINK_US = 300_000;
+const KINDS = [
+  [1, "full"],
+  [6, "incremental"],
+  [3, "restore"],
+] as const;
+const MAX_CHAIN = 5;
+const CIPHER = { cipherType: EncryptionMethod.AES128_CTR, cipherKey: new Uint8Array(16) };
+
+/** A full backup and the incremental ones after it. */
+interface Chain {
+  readonly prefix: Key;
+  readonly cipherInfo: Restore["cipherInfo"];
+  readonly timestamp: bigint;
+  /** The files of each range of each backup. */
+  readonly backups: readonly (readonly (readonly File[])[])[];
+  readonly values: ReadonlyMap<Key, Uint8Array>;
+}
+
+export function brClient(world: World, node: number, name: string, workload: Workload): Client {
+  return asyncClient(world, node, name, async (ports, operate) => {
+    const operator = new Operator(world, node, name, ports, workload);
+    await operate(THINK_US, async (random, number) => {
+      const kind = operator.choose(pickNamed<(typeof KINDS)[number][1]>(random, "kind", KINDS));
+      operator.services.random = random;
+      const work =
+        kind === "restore" ? operator.restore(random, number) : operator.backUp(random, kind);
+      const isDone = await work.catch((error: unknown) => operator.judge(error));
+      countOutcome(world, name, `BR: ${kind}`, isDone ? "ok" : "unknown");
+    });
+  });
+}
+
+class Operator {
+  readonly services: StoreServices;
+  readonly #world: World;
+  readonly #name: string;
+  readonly #library: Library;
+  readonly #restorer: Restorer;
+  readonly #workload: Workload;
+  #chain: Chain | undefined;
+  /** What is left of the restore in progress. */
+  #steps: { readonly restore: Restore; readonly files: readonly File[] }[] | undefined;
+  #target = Key("");
+
+  constructor(world: World, node: number, name: string, ports: Ports, workload: Workload) {
+    const random = seededDraws(world.decisions, `client/${name}/br`);
+    const sizes = { fileBytes: pick(random, [300, 3000]), pageBytes: pick(random, [200, 4000]) };
+    const config = below(random, 4) === 0 ? DEFAULT_BR : { ...DEFAULT_BR, ...sizes };
+    this.services = new StoreServices(world, node, ports, config);
+    this.#world = world;
+    this.#name = name;
+    this.#library = libraryOf(world, ports);
+    this.#restorer = new Restorer(world, node, this.#library.cluster, this.services);
+    this.#workload = workload;
+  }
+
+  choose(drawn: (typeof KINDS)[number][1]): (typeof KINDS)[number][1] {
+    if (this.#steps !== undefined) return "restore";
+    if (this.#chain === undefined) return "full";
+    return drawn === "incremental" && this.#chain.backups.length >= MAX_CHAIN ? "full" : drawn;
+  }
+
+  async backUp(random: Random, kind: "full" | "incremental"): Promise<boolean> {
+    const { cluster, txn } = this.#library;
+    const base = kind === "full" ? this.#emptyChain(random) : this.#chain!;
+    const { prefix, cipherInfo } = base;
+    const timestamp = await txn.timestamp(PATIENCE);
+    // Without a barrier at its base, an incremental backup must fail once GC has passed that.
+    const isProtected = kind === "incremental" && below(random, 3) !== 0;
+    if (this.#workload.collectors > 0 && !isProtected) {
+      await holdGc(this.#world, cluster, this.#name, timestamp);
+    }
+    const request = BackupRequest.make({
+      subRanges: [{ startKey: prefix, endKey: prefixEnd(prefix) }],
+      startVersion: base.timestamp,
+      endVersion: timestamp,
+      replicaRead: below(random, 4) === 0 && this.#workload.followerReads !== false,
+      storageBackend: STORAGE,
+      cipherInfo,
+    });
+    const { ranges, errors } = await backUp(this.#world, cluster, this.services, request);
+    const unexpected = errors.find((text) => !/^(the storage failed|GC life time)/.test(text));
+    if (unexpected !== undefined) this.#fail(`a backup failed: ${unexpected}`);
+    if (errors.some((text) => text.startsWith("GC life time"))) this.#chain = undefined;
+    if (ranges === undefined) return false;
+    const values = new Map(base.values);
+    for (const files of ranges) {
+      const problem = applyFiles(this.services, files, values);
+      if (problem !== undefined) this.#fail(problem);
+    }
+    this.#chain = { ...base, timestamp, values, backups: [...base.backups, ranges] };
+    this.#record(`the ${kind} backup of BR`, values);
+    return true;
+  }
+
+  async restore(random: Random, number: number): Promise<boolean> {
+    const { txn } = this.#library;
+    if (this.#steps === undefined) {
+      const { backups, cipherInfo } = this.#chain!;
+      const prefix = Key(`${COPY_PREFIX}${this.#name}/${number}/`.padEnd(COPY_PREFIX_BYTES, "/"));
+      const [isTxnStyle, keepsTimestamps] = [below(random, 3) === 0, below(random, 2) === 0];
+      const steps = [];
+      for (const [i, ranges] of backups.entries()) {
+        const newTimestamp = keepsTimestamps || i === 0 ? 0n : await txn.timestamp(PATIENCE);
+        const restore = { prefix, isTxnStyle, newTimestamp, cipherInfo };
+        steps.push(...ranges.map((files) => ({ restore, files })));
+      }
+      [this.#steps, this.#target] = [steps, prefix];
+    }
+    for (; this.#steps.length > 0; this.#steps.shift()) {
+      const { restore, files } = this.#steps[0]!;
+      if (!this.#world.clientsActive || !(await this.#restorer.restore(restore, files)))
+        return false;
+    }
+    const values = new Map<Key, Uint8Array>();
+    const snapshot = await txn.snapshot(undefined, PATIENCE);
+    for await (const { key, value } of snapshot.scan({ ...PATIENCE, prefix: this.#target })) {
+      values.set(keyFromBytes(key.subarray(COPY_PREFIX_BYTES)), value);
+    }
+    this.#record("the restore of BR", values);
+    this.#steps = undefined;
+    return true;
+  }
+
+  /** A file may be refused only if a read of it was damaged. */
+  judge(error: unknown): false {
+    if (error instanceof ClientError) return false;
+    if (!(error instanceof BrError)) throw error;
+    const isRefusal = [DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND].includes(error.code);
+    const isDamaged = this.services.damaged.has(error.message.split(" ")[0]!);
+    if (isRefusal && !isDamaged) this.#fail(`a restore failed: ${error.message}`);
+    this.services.damaged.clear();
+    return false;
+  }
+
+  /** Only ordinary transactions write below these prefixes. */
+  #emptyChain(random: Random): Chain {
+    const { bank, deleters } = this.#workload;
+    const prefixes = [
+      ...(bank > 0 ? ["bank/"] : ["list/", "register/", "set/", "unique/"]),
+      ...(deleters > 0 ? ["grave/", "grave/"] : []),
+    ];
+    const cipherInfo = below(random, 3) === 0 ? CIPHER : undefined;
+    const prefix = Key(pick(random, prefixes));
+    return { prefix, cipherInfo, timestamp: 0n, backups: [], values: new Map() };
+  }
+
+  #record(what: string, values: ReadonlyMap<Key, Uint8Array>): void {
+    const { prefix: start, timestamp } = this.#chain!;
+    const range = { start, end: prefixEnd(start) };
+    this.#world.checks.backups.push({ client: this.#name, what, ...range, timestamp, values });
+  }
+
+  #fail(text: string): void {
+    violated(this.#world, "backups", `${this.#name}: ${text}`, { nodes: [this.#name] });
+  }
+}

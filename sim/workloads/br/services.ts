@@ -1,0 +1,143 @@
+/**
+ * The services for BR of each simulated store. They reach their store over the network instead of
+ * within its process, which adds failures and hides none. They are lost when it restarts.
+ */
+import { BackupService } from "../../../engine/br/backup.ts";
+import { type BrConfig, BrError, type BrPorts, type LocalStore } from "../../../engine/br/ports.ts";
+import { RestoreService } from "../../../engine/br/restore.ts";
+import type { Ports, Signal } from "../../../engine/client/ports.ts";
+import { Ending } from "../../../engine/client/signals.ts";
+import type { ImportCall, ImportReply } from "../../../engine/protocol/services.ts";
+import { FAILED_PRECONDITION, UNAVAILABLE } from "../../../engine/protocol/status.ts";
+import { endStream, readStream, sendStream } from "../../../engine/protocol/stream.ts";
+import { Ticket } from "../../../engine/base/ids.ts";
+import type { StoreMachine, World } from "../../model.ts";
+import { below, MEDIAN, type Random } from "../../random.ts";
+import { openStream } from "../../streams.ts";
+import { crcDigest } from "../backup/directory.ts";
+
+const CALL_MS = 3000;
+const STORAGE_MS = 5;
+const STREAM = Ticket(0);
+
+export interface Services {
+  readonly backups: BackupService;
+  readonly restores: RestoreService;
+}
+
+export class StoreServices {
+  readonly files: Map<string, Uint8Array> = new Map();
+  /** Draws the faults of the storage. */
+  random: Random = MEDIAN;
+  /** The files of which a read has returned a damaged copy. */
+  readonly damaged: Set<string> = new Set();
+  readonly #world: World;
+  readonly #node: number;
+  readonly #ports: Ports;
+  readonly #config: BrConfig;
+  readonly #running = new Map<StoreMachine, Services & { readonly incarnation: number }>();
+
+  constructor(world: World, node: number, ports: Ports, config: BrConfig) {
+    this.#world = world;
+    this.#node = node;
+    this.#ports = ports;
+    this.#config = config;
+  }
+
+  /** One call of BR, which it cancels after a while. */
+  async call<T>(storeId: number, work: (to: Services, signal: Signal) => Promise<T>): Promise<T> {
+    const machine = this.#world.stores.find(({ id }) => id === storeId);
+    if (machine?.state === undefined) throw new BrError(UNAVAILABLE, "the store is down");
+    const ending = new Ending();
+    void this.#ports.clock.sleep(CALL_MS, ending).then(() => ending.abort());
+    try {
+      return await work(this.#servicesOf(machine), ending);
+    } finally {
+      ending.abort();
+    }
+  }
+
+  #servicesOf(machine: StoreMachine): Services {
+    const { incarnation } = machine;
+    const known = this.#running.get(machine);
+    if (known?.incarnation === incarnation) return known;
+    const ports = this.#portsOf(machine);
+    const backups = new BackupService(ports, this.#config);
+    const started = { incarnation, backups, restores: new RestoreService(ports, this.#config) };
+    this.#running.set(machine, started);
+    return started;
+  }
+
+  #portsOf(machine: StoreMachine): BrPorts {
+    const { clock } = this.#ports;
+    const storage = {
+      read: (name: string, maxBytes: number) =>
+        this.#access().then(() => this.#read(name, maxBytes)),
+      write: (name: string, bytes: Uint8Array) =>
+        this.#access().then(() => void this.files.set(name, bytes)),
+    };
+    return {
+      store: this.#storeOf(machine),
+      storage: () => storage,
+      // Names must differ although the same key may be saved twice in a millisecond.
+      clock: { ...clock, wallMs: () => this.#world.timeUs },
+      crypto: {
+        sha256: (bytes) => Promise.resolve(crcDigest(bytes)),
+        aesCtr: (_, iv, bytes) => Promise.resolve(withKeyStream(iv, bytes)),
+        randomBytes: (length) => Uint8Array.from({ length }, () => below(this.random, 256)),
+      },
+      decompressors: { snappy: () => undefined, zstd: () => undefined },
+    };
+  }
+
+  async #access(): Promise<void> {
+    await this.#ports.clock.sleep(STORAGE_MS, undefined);
+    if (below(this.random, 40) === 0) throw new BrError(FAILED_PRECONDITION, "the storage failed");
+  }
+
+  #read(name: string, maxBytes: number): Uint8Array | undefined {
+    const bytes = this.files.get(name)?.slice(0, maxBytes);
+    if (bytes === undefined || below(this.random, 20) !== 0) return bytes;
+    this.damaged.add(name);
+    bytes[below(this.random, bytes.length)]! ^= 1 << below(this.random, 8);
+    return bytes;
+  }
+
+  #storeOf(machine: StoreMachine): LocalStore {
+    const [world, { incarnation, config }] = [this.#world, machine];
+    return {
+      state() {
+        if (machine.state !== undefined && machine.incarnation === incarnation)
+          return machine.state;
+        throw new BrError(UNAVAILABLE, "the store has stopped");
+      },
+      call: async (call) => {
+        const options = { timeoutMs: CALL_MS, signal: undefined };
+        const answer = await this.#ports.transport.tikv(config.address, call, options);
+        if (!answer.ok) throw new BrError(answer.code, answer.message);
+        return answer.reply.response;
+      },
+      stream: (first, perform) => {
+        const stream = openStream<ImportCall, ImportReply>(world, this.#node, machine, first, {
+          message: (reply) => perform(sendStream(STREAM, reply)),
+          ended(code, message) {
+            world.stirred = true;
+            perform(endStream(STREAM, code, message));
+          },
+        });
+        // The simulated stream has its own queue.
+        perform(readStream(STREAM));
+        return (input) => {
+          if (input.event === "message") stream.send(input.call);
+          else if (input.event === "half_closed") stream.halfClose();
+          else stream.cancel();
+          perform(readStream(STREAM));
+        };
+      },
+    };
+  }
+}
+
+/** Stands in for AES-CTR. */
+export const withKeyStream = (iv: Uint8Array, bytes: Uint8Array): Uint8Array =>
+  bytes.map((byte, i) => byte ^ (iv[i % iv.length] ?? 0));
