@@ -24,6 +24,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   compare: () => import("./compare.ts"),
   churn: () => import("./churn.ts"),
   backup: () => import("./backup.ts"),
+  feed: () => import("./feed.ts"),
   scale: () => import("./scale.ts"),
   sql: () => import("./sql.ts"),
   txn: () => import("./txn.ts"),

@@ -11,6 +11,7 @@ import { encodingOption } from "./bytes.ts";
 import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
+import { watch } from "../ctl/live/watch.ts";
 
 const KEYS = [
   encodingOption(),
@@ -66,6 +67,15 @@ export function addLiveCommands(ctl: Command): void {
     new Option("--reverse", "in descending order"),
     new Option("--keys-only", "one key per line, without values"),
     ...PAGE,
+    ...KEYS,
+  ]);
+  add("watch", "print the transactions that change a range", watch, [
+    ...RANGE,
+    new Option("--from <timestamp>", "begin after a timestamp or an ISO 8601 time").argParser(
+      parseTimestamp,
+    ),
+    new Option("--snapshot", "first print the content of the range"),
+    new Option("--count <n>", "end after so many events").argParser(whole(1)),
     ...KEYS,
   ]);
   const implied = new Option("--raw", "implied");

@@ -198,6 +198,13 @@ function storeMetrics({ driver, grpc, transport, calls }: Observed): Metrics {
       "Reads that continue in a later step",
       () => driver.state.readPool.tasks.length,
     ],
+    ["tikv_cdc_subscriptions", "Subscriptions of the change feed", () => driver.state.feeds.count],
+    ["tikv_cdc_scan_tasks", "Incremental scans in progress", () => driver.state.feeds.scans],
+    [
+      "tikv_cdc_sink_memory_bytes",
+      "Unsent rows and tracked locks of the change feed",
+      () => driver.state.feeds.bytes,
+    ],
     [
       "tikv_store_regions_hibernated",
       "Replicas that hibernate",

@@ -14,23 +14,25 @@ import { SecurePlayground } from "../cluster/secure-playground.ts";
 import { runBank } from "./bank.ts";
 import { leaderOf, withCluster } from "./cluster.ts";
 import type { Cluster } from "./cluster.ts";
-import { findClients } from "./real-client.ts";
+import { buildJava, findClients, NO_JAVA } from "./real-client.ts";
 import type { RealClient } from "./real-client.ts";
 import { createTally } from "./tally.ts";
 import { startWrites } from "./write-stream.ts";
+import { followWithJava } from "./change-feed.ts";
 
 const exec = promisify(execFile);
 const tally = createTally();
 /** An election, the client's back-off, and a slow machine. */
 const patienceMs = 60_000;
 const wanted = process.argv.slice(2);
+const isWanted = (name: string): boolean =>
+  wanted.length === 0 || wanted.some((part) => name.includes(part));
 /** Where regions begin for the rules, which look at both sides of "m", and for the bank. */
 const BOUNDS = ["bank/1", "bank/2", "bank/3", "rust/m"].map(Key);
 /** Rust's client does not end a raw scan in the last region, but begins again from the first. */
 const RAW_BOUNDS = ["rust0"].map(Key);
 
-for (const found of await findClients()) {
-  if (wanted.length > 0 && !wanted.some((part) => found.name.includes(part))) continue;
+for (const found of await findClients(isWanted)) {
   if ("missing" in found) {
     tally.skipped(found.name, found.missing);
     continue;
@@ -44,7 +46,17 @@ for (const found of await findClients()) {
     tally.failed(found.name, error);
   }
 }
+await runChangeFeed("CDC client of tikv-client-java 3.2.0");
 tally.end();
+
+async function runChangeFeed(name: string): Promise<void> {
+  if (!isWanted(name)) return;
+  const classPath = await buildJava("java-cdc");
+  if (classPath === undefined) return tally.skipped(name, NO_JAVA);
+  await tally.check(`${name}: gets every commit of its range, before its resolved ts`, () =>
+    withCluster({ pds: 1, stores: 1 }, (cluster) => followWithJava(cluster, classPath)),
+  );
+}
 
 async function runRaw(client: RealClient): Promise<void> {
   const begun = performance.now();

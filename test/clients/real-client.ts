@@ -49,15 +49,20 @@ export type Found =
   | { readonly name: string; readonly client: RealClient }
   | { readonly name: string; readonly missing: string };
 
-/** Builds or installs every client that this machine has the toolchain for. */
-export async function findClients(): Promise<Found[]> {
-  return [
-    await goClient("client-go v2.0.7, the last tagged release", "go.mod"),
-    await goClient("client-go of April 2026", "recent.mod"),
-    await rustClient(),
-    await pythonClient(),
-    await javaClient(),
+/** Builds or installs every wanted client that this machine has the toolchain for. */
+export async function findClients(
+  isWanted: (name: string) => boolean = () => true,
+): Promise<Found[]> {
+  const builders: readonly [string, (name: string) => Promise<Found>][] = [
+    ["client-go v2.0.7, the last tagged release", (name) => goClient(name, "go.mod")],
+    ["client-go of April 2026", (name) => goClient(name, "recent.mod")],
+    ["the crate tikv-client 0.4.0", rustClient],
+    ["tikv-client for Python", pythonClient],
+    ["tikv-client-java 3.3.5", javaClient],
   ];
+  const found: Found[] = [];
+  for (const [name, build] of builders) if (isWanted(name)) found.push(await build(name));
+  return found;
 }
 
 /** The program of `go/` with the dependencies of one module file. */
@@ -82,8 +87,7 @@ export async function goClient(name: string, modfile: string): Promise<Found> {
  * Cargo keeps what it builds outside of the repository, so that a fresh clone finds it: compiling
  * the client takes minutes.
  */
-async function rustClient(): Promise<Found> {
-  const name = "the crate tikv-client 0.4.0";
+async function rustClient(name: string): Promise<Found> {
   try {
     await exec("cargo", ["--version"]);
   } catch {
@@ -114,8 +118,7 @@ async function rustClient(): Promise<Found> {
   };
 }
 
-async function pythonClient(): Promise<Found> {
-  const name = "tikv-client for Python";
+async function pythonClient(name: string): Promise<Found> {
   const environment = join(root, "dist", "python");
   const python = join(environment, "bin", "python");
   const directory = join(root, "test", "clients", "python");
@@ -137,18 +140,25 @@ async function pythonClient(): Promise<Found> {
   };
 }
 
-async function javaClient(): Promise<Found> {
-  const name = "tikv-client-java 3.3.5";
-  if (!(await hasJava())) return { name, missing: "no JDK 17 with Maven on this machine" };
-  const directory = join(root, "test", "clients", "java");
-  await exec("mvn", ["--quiet", "--batch-mode", "compile"], { cwd: directory });
-  const built = join(root, "dist", "java");
-  const path = [join(built, "classes"), join(built, "dependency", "*")].join(delimiter);
+async function javaClient(name: string): Promise<Found> {
+  const path = await buildJava("java");
+  if (path === undefined) return { name, missing: NO_JAVA };
   const args = ["-cp", path, "rutile.Main"];
   return {
     name,
     client: { name, file: "java", args, transactions: "splitting", bank: false, storeConfig: "" },
   };
+}
+
+export const NO_JAVA = "no JDK 17 with Maven on this machine";
+
+/** Returns the class path of the project in `folder`; undefined without Java. */
+export async function buildJava(folder: string): Promise<string | undefined> {
+  if (!(await hasJava())) return undefined;
+  const directory = join(root, "test", "clients", folder);
+  await exec("mvn", ["--quiet", "--batch-mode", "compile"], { cwd: directory });
+  const built = join(root, "dist", folder);
+  return [join(built, "classes"), join(built, "dependency", "*")].join(delimiter);
 }
 
 async function hasJava(): Promise<boolean> {

@@ -66,6 +66,19 @@ test("stores and regions are listed, past a member that is down", async () => {
   assert.equal(column((await json("regions k2")).regions, "start"), ["k2"]);
 });
 
+test("watch prints a snapshot and later transactions, also as JSON", async () => {
+  const { commitTs: from } = await json("put w/1 old");
+  const { commitTs } = await json("delete w/1");
+  assert.match(
+    await ctl(`watch --prefix w/ --from ${from} --snapshot --count 2`),
+    `${from}  PUT  w/1  old\n${commitTs}  DELETE  w/1\n`,
+  );
+  assert.equal(await json(`watch --prefix w/ --from ${from} --count 1`), {
+    commitTs,
+    changes: [{ key: "w/1", value: null, previous: "old" }],
+  });
+});
+
 test("binary keys and values round-trip, and old versions can be read", async () => {
   const value = Buffer.from(Array.from({ length: 512 }, (_, i) => i));
   await ctl("put b\\x00\\xff --value-file -", 0, value);

@@ -23,6 +23,7 @@ import { BOOKKEEPING_BUGS } from "./bookkeeping.ts";
 import { OPERATION_BUGS } from "./operations.ts";
 import { READ_BUGS } from "./reads.ts";
 import { PROTOCOL_BUGS } from "./protocol.ts";
+import { FEED_BUGS } from "./feed.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
@@ -253,6 +254,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...RECOVERY_BUGS,
   ...PUSH_DOWN_BUGS,
   ...BACKUP_BUGS,
+  ...FEED_BUGS,
   ...PROTOCOL_BUGS,
   ...READ_BUGS,
   ...BOOKKEEPING_BUGS,

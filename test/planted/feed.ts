@@ -1,0 +1,130 @@
+/** Planted bugs of the change feed. */
+import type { Edit, PlantedBug, Tier } from "./bug.ts";
+
+const edit = (file: string, find: string, replace: string): Edit => ({
+  file: `engine/store/feed/${file}.ts`,
+  find,
+  replace,
+});
+
+const bug = (
+  id: string,
+  tier: Tier,
+  name: string,
+  source: string,
+  ...edits: Edit[]
+): PlantedBug => ({
+  id,
+  name,
+  source,
+  tier,
+  edits,
+  scenarios: ["change-feed"],
+});
+
+export const FEED_BUGS: readonly PlantedBug[] = [
+  bug(
+    "F01",
+    1,
+    "a resolved ts is sent before the incremental scan has ended",
+    "TiKV #12156",
+    edit("resolve", "confirmed === undefined || scanFrom !== undefined", "confirmed === undefined"),
+    edit("resolve", "{ confirmed, scanFrom, locks,", "{ confirmed, locks,"),
+  ),
+  bug(
+    "F02",
+    2,
+    "a deposed leader advances the resolved ts of its subscriptions",
+    "TiKV #7390",
+    edit(
+      "resolve",
+      "if (hasLease(turn, replica))",
+      "if (hasLease(turn, replica) || !isHibernating(turn, replica))",
+    ),
+  ),
+  bug(
+    "F03",
+    1,
+    "locks outside the range of a region's first subscription are not tracked",
+    "TiKV #16526",
+    edit(
+      "live",
+      "else addOperations(rows, subscription, event.operations);",
+      `else {
+          const [{ range }] = subscriptionsOf(turn, event.region).toSorted((a, b) => a.id - b.id) as [Subscription];
+          addOperations(rows, subscription, event.operations.filter(
+            (one) => one.type !== "put" || one.cf !== "lock" || inRange(one.key, range.start, range.end)));
+        }`,
+    ),
+  ),
+  bug(
+    "F04",
+    2,
+    "the incremental scan overtakes rows that were applied before it",
+    "TiKV #11098",
+    edit(
+      "send",
+      "  handleFeedEvents(turn);\n",
+      "  if (turn.feeds.scans === 0) handleFeedEvents(turn);\n",
+    ),
+  ),
+  bug(
+    "F05",
+    1,
+    "the incremental scan goes on after the error of its subscription",
+    "TiKV #17233",
+    edit(
+      "subscriptions",
+      "  removeSubscription(turn, ended);\n",
+      "  if (ended.scanFrom === undefined) removeSubscription(turn, ended);\n",
+    ),
+  ),
+  bug(
+    "F06",
+    1,
+    "the late end of a stream removes newer subscriptions of its regions",
+    "TiKV #7433",
+    edit(
+      "subscriptions",
+      "if (one.stream === ticket) removeSubscription(turn, one);",
+      "if (one.stream === ticket) for (const other of subscriptionsOf(turn, one.region)) removeSubscription(turn, other);",
+    ),
+  ),
+  bug(
+    "F07",
+    1,
+    "an overlapped rollback gives no ROLLBACK",
+    "TiKV #9446",
+    edit(
+      "live",
+      "      else rows.unlock(key);",
+      `      else if (!operations.some((one) => one.type === "put" && one.cf === "write" && one.key.startsWith(key) && one.value[0] === 0x50)) rows.unlock(key);`,
+    ),
+  ),
+  bug(
+    "F08",
+    1,
+    "a rollback without a write record leaves its lock tracked",
+    "TiKV #9523, #18498",
+    edit(
+      "live",
+      "      else rows.unlock(key);",
+      `      else if (operations.some((one) => one.type === "put" && one.cf === "write" && one.key.startsWith(key))) rows.unlock(key);`,
+    ),
+  ),
+  bug(
+    "F09",
+    1,
+    "the old value of a pessimistic transaction is read at its start timestamp",
+    "TiKV #9275",
+    edit("rows", "maxTimestamp(startTs, forUpdateTs);", "startTs;"),
+    edit("rows", "startTs, forUpdateTs, generation }", "startTs, generation }"),
+  ),
+  bug(
+    "F10",
+    1,
+    "a rewritten lock is sent again without its long value",
+    "TiKV #12612; TiCDC #5468",
+    edit("rows", '    if (type === "put" && value === undefined) return;\n', ""),
+  ),
+];

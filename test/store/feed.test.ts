@@ -1,0 +1,180 @@
+import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { Ticket } from "../../engine/base/ids.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import {
+  ChangeDataRequest,
+  type Event,
+  Event_LogTypeName,
+} from "../../engine/protocol/gen/cdcpb.ts";
+import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
+import { composeTimestamp } from "../../engine/base/timestamp.ts";
+import { TsoRequest, type TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
+import type { StoreConfig } from "../../engine/store/index.ts";
+import { suite } from "../harness.ts";
+import { bytes } from "./calls.ts";
+import { numberedKeys, RunningCluster } from "./clients.ts";
+
+const test = suite("store: change feed");
+
+const STREAM = { type: "stream", ticket: Ticket(1) } as const;
+const text = (value: Uint8Array): string => String.fromCharCode(...value);
+
+/** One store with one stream. */
+class Store extends RunningCluster {
+  #isOpen = false;
+
+  constructor(change: Partial<StoreConfig> = {}) {
+    super(1, change, 3);
+  }
+
+  request(fields: Partial<ChangeDataRequest>, key: string = "", version: string = "5.0.0"): void {
+    const { regionId, regionEpoch } = this.context(key);
+    const header = { clusterId: 0n, ticdcVersion: version };
+    const request = ChangeDataRequest.make({ header, regionId, regionEpoch, ...fields });
+    const event = this.#isOpen ? "message" : "opened";
+    this.#isOpen = true;
+    this.nodes[0]!.inbox.push({ ...STREAM, event, call: { method: "EventFeedV2", request } });
+    this.settle();
+  }
+
+  /** Reads for a while. Repeated lines are given once. */
+  read(): string[] {
+    const lines = new Set<string>();
+    for (let i = 0; i < 12; i++) {
+      for (const effect of this.streamEffects.splice(0)) {
+        if (effect.action !== "send" || effect.reply.method !== "EventFeedV2") continue;
+        const { events, resolvedTs } = effect.reply.response;
+        for (const line of resolvedTs ? ["resolved"] : events.flatMap(linesOf)) lines.add(line);
+        this.nodes[0]!.inbox.push({ ...STREAM, event: "writable" });
+      }
+      this.run(50);
+    }
+    return [...lines];
+  }
+
+  /** Commits in two phases, just below the oracle's time. */
+  write(keys: readonly string[], value: string, txnSource: bigint = 0n): bigint {
+    const startVersion = this.timestamp();
+    const context = { ...this.context(keys[0]), txnSource };
+    const mutations = keys.map((key) => kv.Mutation.make({ key: Key(key), value: bytes(value) }));
+    const fields = { context, mutations, primaryLock: Key(keys[0]!), startVersion };
+    this.send({ method: "KvPrewrite", request: kv.PrewriteRequest.make(fields) }, keys[0]);
+    const commitVersion = this.timestamp();
+    const commit = { context, keys: keys.map(Key), startVersion, commitVersion };
+    this.send({ method: "KvCommit", request: kv.CommitRequest.make(commit) }, keys[0]);
+    return commitVersion;
+  }
+
+  timestamp(): bigint {
+    const reply = this.placement.answer({ method: "Tso", request: TsoRequest.make({ count: 1 }) });
+    const { physical, logical } = (reply.response as TsoResponse).timestamp!;
+    return composeTimestamp(physical, logical);
+  }
+}
+
+function linesOf({ event }: Event): string[] {
+  if (event?.case === "resolvedTs") return ["resolved alone"];
+  if (event?.case === "error") return [Object.entries(event.value).find(([, set]) => set)![0]];
+  return (event?.value.entries ?? []).map(({ type, key, value, oldValue, gap }) =>
+    gap ? "gap" : `${Event_LogTypeName(type)} ${key} ${text(oldValue)}>${text(value)}`,
+  );
+}
+
+const INITIALIZED = "INITIALIZED  >";
+
+test("a scan is followed by live rows of the range, until the subscription is deregistered", () => {
+  const store = new Store();
+  const checkpointTs = store.write(["a", "b"], "1");
+  store.write(["a", "b"], "2");
+  store.request({ checkpointTs, endKey: encodeKey(Key("b")) });
+  assert.equal(store.read(), ["COMMITTED a 1>2", INITIALIZED, "resolved"]);
+  store.write(["a", "b"], "3");
+  const rows = store.read().filter((line) => line !== "resolved");
+  assert.equal(rows, ["PREWRITE a 2>3", "COMMIT a >"]);
+  store.request({ regionId: 0, request: { case: "deregister", value: {} } });
+  store.read();
+  store.write(["a"], "4");
+  assert.equal(store.read(), []);
+});
+
+test("an old client gets resolved timestamps alone, and the whole region for unencoded keys", () => {
+  const store = new Store();
+  store.write(["a"], "1");
+  store.request({ startKey: Key("b") }, "", "4.0.7");
+  assert.equal(store.read(), ["COMMITTED a >1", INITIALIZED, "resolved alone"]);
+});
+
+test("rows are left out by their source, unless the subscription is complete", () => {
+  const rowsFor = (fields: Partial<ChangeDataRequest>): string => {
+    store.request({ ...fields, requestId: (requestId += 1n) });
+    return store
+      .read()
+      .flatMap((line) => /^COMMITTED (.)/.exec(line)?.[1] ?? [])
+      .join("");
+  };
+  const store = new Store();
+  let requestId = 0n;
+  store.write(["a"], "replicated", 1n);
+  store.write(["b"], "by a DDL job", 1n << 8n);
+  assert.equal([{}, { filterLoop: true }, { complete: true }].map(rowsFor), ["a", "", "ab"]);
+});
+
+test("wrong registrations get errors, and a split ends a subscription", () => {
+  const store = new Store();
+  store.request({});
+  store.read();
+  store.request({});
+  store.request({ requestId: 1n, kvApi: 1 });
+  store.request({ requestId: 1n, regionId: 999 });
+  store.split([encodeKey(Key("m"))]);
+  const errors = store.read().filter((line) => line !== "resolved");
+  assert.equal(errors, ["duplicateRequest", "compatibility", "regionNotFound", "epochNotMatch"]);
+  const other = new Store();
+  other.request({}, "", "5.3.0");
+  assert.equal(other.read(), ["clusterIdMismatch"]);
+});
+
+test("a client that does not read loses its subscription at the quota, or after a time", () => {
+  for (const [quotaBytes, waitMs] of [
+    [20_000, 0],
+    [1 << 20, 2100],
+  ] as const) {
+    const store = new Store({ feed: { resolveMs: 200, quotaBytes, stallMs: 2000 } });
+    store.request({});
+    store.write(numberedKeys(100), "v");
+    store.run(waitMs);
+    assert.is(store.nodes[0]!.state!.feeds.bytes, 0);
+    assert.equal(store.read(), [INITIALIZED, "congested"]);
+  }
+});
+
+test("ingestions and range deletions are reported after a split and a restart, if they are new", () => {
+  const store = new Store();
+  const before = store.timestamp();
+  const mutations = [kv.Mutation.make({ key: Key("a") })];
+  const ingested = { context: store.context(), mutations, commitVersion: before };
+  store.send({ method: "KvImport", request: kv.ImportRequest.make(ingested) });
+  const deleted = { context: store.context(), startKey: Key("x"), endKey: Key("y") };
+  store.send({ method: "KvDeleteRange", request: kv.DeleteRangeRequest.make(deleted) });
+  store.split(["b", "m"].map((key) => encodeKey(Key(key))));
+  const after = store.timestamp();
+  store.crash(store.nodes[0]!);
+  store.start(store.nodes[0]!);
+  store.run(4000);
+  let requestId = 0n;
+  const hasGap = (key: string, checkpointTs: bigint): boolean => {
+    store.request({ complete: true, checkpointTs, requestId: (requestId += 1n) }, key);
+    return store.read().includes("gap");
+  };
+  assert.equal(
+    ["a", "c", "x"].map((key) => hasGap(key, before)),
+    [true, false, true],
+  );
+  assert.equal(
+    ["a", "x"].map((key) => hasGap(key, after)),
+    [false, false],
+  );
+});
+
+test.run();
