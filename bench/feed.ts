@@ -36,7 +36,7 @@ interface Session extends Options {
 const PREFIX = "bank/";
 const VALUE_BYTES = 100;
 /** Enough to fill the buffers between a store and its consumer within seconds. */
-const STALL_VALUE_BYTES = 4000;
+const STALL_VALUE_BYTES = 50_000;
 const PATIENT = { timeoutMs: 60_000, attempts: 100 };
 
 export const declare: Declare = (program) =>
@@ -66,7 +66,7 @@ async function run(options: Options): Promise<void> {
           await transaction.put(keyOf(i), "1000".padEnd(VALUE_BYTES));
       }, PATIENT);
     }
-    await transfer(session, sleep(options.seconds * 1000));
+    await transfer(session, sleep(options.seconds * 2000));
     if (options.only.includes("cost")) await measureCost(session);
     if (options.only.includes("faults")) await surviveFaults(session);
     if (options.only.includes("stall")) await stall(session);
@@ -152,6 +152,8 @@ async function measureCost(session: Session): Promise<void> {
   for (let round = 0; round < session.rounds; round++) {
     const early = round % 2 === 0 ? await measure() : undefined;
     const watcher = await startWatcher(session);
+    // A new process compiles its code first.
+    await transfer(session, sleep(session.seconds * 500));
     const watched = await measure();
     delaysMs = delaysMs.concat((await watcher.finish()).delaysMs);
     rates.push([early ?? (await measure()), watched]);

@@ -19,7 +19,7 @@ const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1"
 const copy = new Map<string, number>();
 const delaysMs: number[] = [];
 let until: bigint | undefined;
-let [isLive, total, wrongTotals] = [false, 0, 0];
+let [isLive, isSubscribed, total, wrongTotals] = [false, false, 0, 0];
 process.once("message", (ts: string) => (until = BigInt(ts)));
 
 for await (const event of client.watch({ prefix, snapshot: true, progress: true })) {
@@ -31,9 +31,11 @@ for await (const event of client.watch({ prefix, snapshot: true, progress: true 
   }
   if (!isLive) {
     isLive = event.partial !== true;
-    if (isLive) process.send?.("live");
     continue;
   }
+  // The first event behind the snapshot shows that all regions are subscribed.
+  if (!isSubscribed) process.send?.("subscribed");
+  isSubscribed = true;
   if (total !== before) wrongTotals += 1;
   if (event.changes.length > 0) delaysMs.push(Date.now() - Number(event.commitTs >> 18n));
   if (until === undefined || event.commitTs < until) continue;

@@ -51,9 +51,11 @@ export const FEED_BUGS: readonly PlantedBug[] = [
       "live",
       "else addOperations(rows, subscription, event.operations);",
       `else {
-          const [{ range }] = subscriptionsOf(turn, event.region).toSorted((a, b) => a.id - b.id) as [Subscription];
+          const [{ range }] = subscriptionsOf(turn, event.region)
+            .toSorted((a, b) => a.id - b.id) as [Subscription];
           addOperations(rows, subscription, event.operations.filter(
-            (one) => one.type !== "put" || one.cf !== "lock" || inRange(one.key, range.start, range.end)));
+            (one) => one.type !== "put" || one.cf !== "lock" ||
+              inRange(one.key, range.start, range.end)));
         }`,
     ),
   ),
