@@ -1,7 +1,36 @@
-/** Planted bugs of reads that miss a write in progress. */
+/** Planted bugs of reads that miss a write in progress, or lack a block. */
 import type { PlantedBug } from "./bug.ts";
 
 export const READ_BUGS: readonly PlantedBug[] = [
+  {
+    id: "S40",
+    name: "a read that waits for a block is answered with what it has found so far",
+    source: "design note 032",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/table/disk-reads.ts",
+        find: "      if (this.hasMissed) return undefined;\n      if (continues)",
+        replace: `      if (this.hasMissed) return kind === "read" ? result : undefined;
+      if (continues)`,
+      },
+    ],
+    scenarios: ["splits"],
+  },
+  {
+    id: "S41",
+    name: "compare-and-swap blocks the store on a slow disk",
+    source: "Rutile 0.2.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/apply.ts",
+        find: "return turn.replaying ? read() :",
+        replace: "return turn.replaying || turn.level > 0 ? read() :",
+      },
+    ],
+    scenarios: ["splits"],
+  },
   {
     id: "C08",
     name: "a split resets the safe ts, stores skip zeros, and PD keeps their highest reports",
