@@ -48,7 +48,7 @@ import { joiningMembers } from "./joining-members.ts";
 import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 import { etcdWatches } from "./etcd-watches.ts";
 import { coprocessor } from "./coprocessor.ts";
-import { ingestion } from "./ingestion.ts";
+import { ingestion, tableIngestion } from "./ingestion.ts";
 import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
 import { keyspaces } from "./keyspaces.ts";
@@ -107,6 +107,7 @@ export const SCENARIOS: readonly Scenario[] = [
   flashbacks,
   ingestion,
   changeFeed,
+  tableIngestion,
   keyspaces,
   permissions,
   encryption,

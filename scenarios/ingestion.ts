@@ -14,3 +14,11 @@ export const ingestion: Scenario = {
   network: "calm",
   safetyMs: 12_000,
 };
+
+export const tableIngestion: Scenario = {
+  ...ingestion,
+  name: "table-ingestion",
+  summary: "uploads and restores are ingested as tables under the faults of `ingestion`",
+  workload: { ...ingestion.workload, importers: 2, backups: 1 },
+  extreme: [...ingestion.extreme, "ingestBytes"],
+};

@@ -3,6 +3,8 @@
  * may decide whether a bug shows. In half of the seeds everything has its usual value; in the
  * others each setting is, with an even chance, pushed to an extreme. Independently of that, some
  * seeds keep all timers as they are in production.
+ *
+ * Long because it lists every setting.
  */
 import type { Choice } from "./decisions/choices.ts";
 import type { Decisions } from "./decisions/decisions.ts";
@@ -113,6 +115,10 @@ export interface Knobs {
   /** PD's `split-merge-interval`. */
   readonly mergeIntervalMs: number;
   readonly maxTombstones: number;
+  /** From this size on an upload is ingested as tables. */
+  readonly ingestBytes: number;
+  /** False in schedules that were saved before snapshots reused tables. */
+  readonly wholeTables: boolean;
   /** Interval of space reclamation; 0: off. */
   readonly spaceCheckMs: number;
   readonly ttlEnabled: boolean;
@@ -322,6 +328,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     mergeIntervalMs: scenario.faults.some(({ type }) => type === "merge_region")
       ? setting("mergeIntervalMs", 4000, [500, 10_000])
       : setting("mergeIntervalMs", 8000, [2000]),
+    wholeTables: settle(decisions, "wholeTables", true, false),
+    ingestBytes: setting("ingestBytes", 1 << 20, [1, 200]),
     maxTombstones: setting("maxTombstones", 1024, [3]),
     compactionFilter: flag("compactionFilter", true),
     resolvedTs: flag("resolvedTs", true),

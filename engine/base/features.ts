@@ -43,6 +43,8 @@ const FEATURES = {
   change_feed: 3,
   permissions: 3,
   temporary_settings: 3,
+  table_ingestion: 3,
+  whole_table_snapshots: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

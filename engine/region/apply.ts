@@ -11,6 +11,7 @@ import { readEntry, type RawEntry, type WriteEntry, type RegionEntry } from "./c
 import { isSound } from "./damage.ts";
 import { epochOf } from "./descriptor.ts";
 import { applyFlashback } from "./flashback.ts";
+import { applyIngest } from "./ingest.ts";
 import { applyMembers, readMembers } from "./members.ts";
 import { type Outcome, settle } from "./propose.ts";
 import { quarantine, quarantineForEntry } from "./quarantine.ts";
@@ -79,6 +80,10 @@ function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undef
     } else if (command.type === "gap_timestamp") {
       next = applyGapTimestamp(next, command);
       outcome = { type: "write" };
+    } else if (command.type === "ingest") {
+      const isVoid = command.version !== epochOf(next.region).version;
+      outcome = isVoid ? { type: "void", currentRegions: [next.region] } : { type: "write" };
+      if (!isVoid) next = applyIngest(turn, replica, next, command);
     } else if (command.type === "flashback") {
       const result = applyFlashback(turn, next, command);
       next = result.replica;

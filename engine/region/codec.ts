@@ -11,6 +11,7 @@
  *   merge_ready     [10, region, from, to, version]
  *   disk_full       [16]
  *   destroy_range   [20, …] and [21, …], the tuples of destroy-range-messages.ts
+ *   ingestion       [30, …] to [32, …], the tuples of ingest-messages.ts
  *
  * Keys travel as one-byte strings. A Raft message is the tuple of raft/codec.ts.
  */
@@ -44,6 +45,7 @@ import {
   destroyRangeFromTuple,
   destroyRangeToTuple,
 } from "./destroy-range-messages.ts";
+import { ingestFromTuple, ingestToTuple, isIngestTag } from "./ingest-messages.ts";
 
 const RAFT = 0;
 const SNAPSHOT_CHUNK = 1;
@@ -84,6 +86,10 @@ function toTuple(m: StoreMessage): readonly unknown[] {
     case "destroy_range_request":
     case "destroy_range_response":
       return destroyRangeToTuple(m);
+    case "ingest_chunk":
+    case "ingest_ack":
+    case "ingest_release":
+      return ingestToTuple(m);
     case "detector":
       return [DETECTOR, detectorToTuple(m.message)];
     case "safe_timestamps": {
@@ -121,6 +127,7 @@ function fromTuple(value: unknown): StoreMessage {
   if (t[0] === HIBERNATE_REQUEST || t[0] === HIBERNATE_RESPONSE) return hibernationFromTuple(t);
   if (t[0] === DESTROY_RANGE_REQUEST || t[0] === DESTROY_RANGE_RESPONSE)
     return destroyRangeFromTuple(t);
+  if (isIngestTag(t[0])) return ingestFromTuple(t);
   if (t[0] === DETECTOR) return { type: "detector", message: detectorFromTuple(t[1]) };
   if (t[0] === SAFE_TIMESTAMPS) {
     return { type: "safe_timestamps", regions: expectList(t[1], safeTimestamp, "regions") };
@@ -206,6 +213,12 @@ export function describeStoreMessage(m: StoreMessage): string {
       return `${head} i${m.index} #${m.sequence}${m.last ? " last" : ""} ${m.bytes.length} B`;
     case "snapshot_ack":
       return `${head} i${m.index} ${m.status} next ${m.next}`;
+    case "ingest_chunk":
+      return `${head} id ${m.id} #${m.sequence}${m.last ? " last" : ""} ${m.bytes.length} B`;
+    case "ingest_ack":
+      return `${head} id ${m.id} ${m.status} next ${m.next}`;
+    case "ingest_release":
+      return `${head} id ${m.id} i${m.index}`;
     case "merge_ready":
       return `${head} version ${m.version}`;
     case "peer_removed":

@@ -9,6 +9,7 @@
  *   split                 [2, version, confVer, [[key, region, [peer, …]], …]]
  *   flashback             [4, version, start]       begins, or is over where `start` is 0
  *   merge                 [5, step, version, confVer, other region (metapb.Region bytes)]
+ *   ingest                [6, version, id, start, end]
  *
  * and the context of a configuration entry:
  *
@@ -19,6 +20,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
+import type { KeyRange } from "../base/range.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import { varintSize, writeVarint } from "../base/varint.ts";
 import {
@@ -99,14 +101,30 @@ export interface MergeEntry {
   readonly other: Region;
 }
 
+/**
+ * Adds the tables that the leader of the entry's term has staged under `id`. They lie in the range.
+ */
+export interface IngestEntry extends KeyRange {
+  readonly type: "ingest";
+  readonly version: number;
+  readonly id: number;
+}
+
 export type RegionEntry =
-  MergeEntry | RawEntry | WriteEntry | SplitEntry | FlashbackEntry | GapTimestampEntry;
+  | IngestEntry
+  | MergeEntry
+  | RawEntry
+  | WriteEntry
+  | SplitEntry
+  | FlashbackEntry
+  | GapTimestampEntry;
 
 const RAW = 1;
 const SPLIT = 2;
 const WRITE = 3;
 const FLASHBACK = 4;
 const MERGE = 5;
+const INGEST = 6;
 const WRITE_WITH_GAPS = 8;
 const GAP_TIMESTAMP = 9;
 
@@ -124,6 +142,9 @@ export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {
   if (entry.type === "write") return encodeWrite(entry);
   if (entry.type === "flashback") return wire.encode([FLASHBACK, entry.version, entry.startTs]);
   if (entry.type === "gap_timestamp") return wire.encode([GAP_TIMESTAMP, entry.index, entry.ts]);
+  if (entry.type === "ingest") {
+    return wire.encode([INGEST, entry.version, entry.id, entry.start, entry.end]);
+  }
   if (entry.type === "merge") {
     const { step, version, confVer, other } = entry;
     return wire.encode([MERGE, MERGE_STEPS.indexOf(step), version, confVer, Region.encode(other)]);
@@ -177,6 +198,16 @@ export function decodeEntry(data: Uint8Array, wire: Wire): RegionEntry {
 function readTupleEntry(value: unknown): RegionEntry {
   const kind: unknown = Array.isArray(value) ? value[0] : undefined;
   if (kind === MERGE) return readMerge(expectTuple(value, 5, "merge"));
+  if (kind === INGEST) {
+    const [, version, id, start, end] = expectTuple(value, 5, "ingest");
+    return {
+      type: "ingest",
+      version: expectCount(version, "version"),
+      id: expectCount(id, "ingestion id"),
+      start: expectKeyText(start, "start"),
+      end: expectKeyText(end, "end"),
+    };
+  }
   if (kind === FLASHBACK) {
     const [, version, startTs] = expectTuple(value, 3, "flashback");
     return {

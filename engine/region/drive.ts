@@ -95,8 +95,9 @@ function perform(
     case "apply": {
       const applied = applyEntries(turn, replica, effect.entries);
       if (applied === undefined) return applied;
-      // A merge with a damaged source can end a page: Raft must not hand out the next one.
-      if (applied.damaged !== undefined && applied.mergedAt === applied.applied) {
+      // A merge with a damaged source or an ingest entry without its tables can end a page: Raft
+      // must not hand out the next one.
+      if (applied.damaged !== undefined && applied.applied === effect.entries.at(-1)?.index) {
         inputs.push({ type: "request_snapshot" });
       }
       inputs.push({ type: "applied", index: applied.applied });

@@ -17,12 +17,6 @@ export function quarantine(
   damage: Pick<TableDamage, "file" | "offset" | "detail">,
 ): Replica {
   const region = regionId(replica);
-  abandon(
-    turn,
-    replica,
-    "the replica is quarantined because its data is corrupt",
-    regionNotFound(region),
-  );
   turn.effects.push({
     type: "log",
     level: "error",
@@ -35,6 +29,17 @@ export function quarantine(
       detail: damage.detail,
     },
   });
+  return takeOutOfService(turn, replica, damage);
+}
+
+/** `quarantine` without its log line. */
+export function takeOutOfService(
+  turn: Turn,
+  replica: Replica,
+  damage: Pick<TableDamage, "file" | "offset" | "detail">,
+): Replica {
+  const reason = "the replica is quarantined because its data is corrupt";
+  abandon(turn, replica, reason, regionNotFound(regionId(replica)));
   turn.tree.quarantine(replica.region);
   const damaged: Damaged = {
     file: damage.file,

@@ -10,6 +10,7 @@ import type { RawRead, RawWriteMethod } from "../raw/request.ts";
 import type { FileName } from "../storage/disk.ts";
 import { idOf, peerById, storeIdOf } from "./descriptor.ts";
 import type { SnapshotHead } from "./snapshot/head.ts";
+import type { Receipt, Window } from "./transfer.ts";
 import type { Merging } from "./merge/state.ts";
 import type { ExtractJob } from "../storage/lsm/types.ts";
 import type { RawEntry } from "./command.ts";
@@ -100,17 +101,12 @@ export interface OutgoingSnapshot {
 }
 
 /** How far a transfer has come. */
-export interface Sending {
+export interface Sending extends Window {
   /** Index and term of the snapshot. */
   readonly index: LogIndex;
   readonly term: Term;
   /** Tells this transfer from earlier ones of the same snapshot. */
   readonly attempt: number;
-  /** The piece under way. */
-  readonly sequence: number;
-  /** Monotonic times of the piece's first sending, and of its last. */
-  readonly cutAt: number;
-  readonly sentAt: number;
 }
 
 /** The snapshot of this region that is being generated or kept. Concurrent transfers share it. */
@@ -128,19 +124,13 @@ export interface SnapshotGeneration {
 }
 
 /** A snapshot that is being received: its tables are written piece by piece. */
-export interface IncomingSnapshot {
+export interface IncomingSnapshot extends Receipt {
   readonly from: PeerId;
   readonly index: LogIndex;
   readonly term: Term;
   readonly attempt: number;
   /** With the numbers that the tables have here. */
   readonly head: SnapshotHead;
-  /** The next piece. */
-  readonly wanted: number;
-  /** The table it belongs to, by its place, how much of that is here, and the CRC-32 of that. */
-  readonly table: number;
-  readonly received: number;
-  readonly crc32: number;
   /** Monotonic time at which the last piece came. */
   readonly pieceAt: number;
   /** The write that the last piece waits for, and to which store its answer goes. */

@@ -6,7 +6,7 @@ import type { Wire } from "../base/wire.ts";
 import type { Region } from "../protocol/gen/metapb.ts";
 import type { TikvReply } from "../protocol/services.ts";
 import type { DiskOperation } from "../storage/disk.ts";
-import type { ApplyState } from "../storage/lsm/types.ts";
+import type { ApplyState, IngestionId, StagedTables } from "../storage/lsm/types.ts";
 import type { Workspace } from "../storage/lsm/workspace.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import type { TableDamage, TableMeta } from "../storage/table/types.ts";
@@ -89,7 +89,9 @@ export interface TreePort {
    * Puts these tables on top of everything applied so far. `records` up to now are logged first,
    * the one that names the tables among them, and `data` is another one afterwards.
    */
-  ingest(tables: readonly TableMeta[], applyState: ApplyState): void;
+  ingest(tables: readonly TableMeta[], applyState: ApplyState, staged?: StagedTables): void;
+  /** The durable tables that wait for this ingestion. */
+  staged(ingestion: IngestionId): StagedTables | undefined;
   /** Remembers durably that this region's data is damaged, until an ingestion replaces it. */
   quarantine(region: Region): void;
   /** Tables that were made for followers are not needed any more. */

@@ -12,6 +12,7 @@ import type { DetectorMessage } from "../concurrency/messages.ts";
 import type { RawMode } from "../raw/command.ts";
 import type { DestroyRangeMessage } from "./destroy-range-messages.ts";
 import type { HibernationMessage } from "./hibernation-messages.ts";
+import type { IngestMessage } from "./ingest-messages.ts";
 
 /** What stores say to each other. Encoded by `codec.ts`; may be lost, late, repeated, reordered. */
 export type StoreMessage =
@@ -21,6 +22,7 @@ export type StoreMessage =
   | PeerRemoved
   | HibernationMessage
   | DestroyRangeMessage
+  | IngestMessage
   /** The sender has less free space than its reserve (`store/flow/disk-full.ts`). */
   | { readonly type: "disk_full" }
   | MergeReady
@@ -134,6 +136,8 @@ export interface RegionConfig {
    */
   readonly chunkRetryMs: number;
   readonly snapshotGiveUpMs: number;
+  /** Snapshots reuse tables and keep several pieces in flight. Off only in old schedules. */
+  readonly wholeTables?: boolean;
   /** How many regions a store sends at one time, and how many it receives; 32 by default. */
   readonly maxSnapshots?: number;
   /** A read that could not be confirmed for this long is answered `ReadIndexNotReady`. */

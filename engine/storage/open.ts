@@ -164,6 +164,7 @@ function tablesNamed(
 ): ReadonlyMap<number, TableMeta> {
   const named = new Map<number, TableMeta>();
   for (const { table } of allTables(facts.version)) named.set(table.number, table);
+  for (const table of facts.staged.flatMap(({ tables }) => tables)) named.set(table.number, table);
   for (const { restored } of groups) {
     for (const table of restored?.tables ?? []) named.set(table.number, table);
   }

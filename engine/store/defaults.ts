@@ -11,6 +11,8 @@ const MIB = 1024 * KIB;
 
 export const MAX_TOMBSTONES = 1024;
 export const DEFAULT_MAX_ELECTIONS = 256;
+/** Each ingestion of tables flushes the memtable, which less data is not worth. */
+export const DEFAULT_INGEST_BYTES: number = MIB;
 
 export const defaultReads = (memoryBytes: number): ReadConfig => ({
   sliceWork: 256 << 10,
@@ -88,6 +90,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     },
     load: DEFAULT_LOAD,
     maxTombstones: MAX_TOMBSTONES,
+    ingestBytes: DEFAULT_INGEST_BYTES,
     memtableBytes,
     cacheBytes,
     throttle: {
@@ -150,6 +153,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
       readTimeoutMs: Math.max(2000, 2 * electionMs),
       downAfterMs: 600_000,
       retainedEntries: 10_000,
+      wholeTables: true,
       maxSnapshots: DEFAULT_MAX_SNAPSHOTS,
     },
     storage: {

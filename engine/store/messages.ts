@@ -13,6 +13,8 @@ import { onMergeReady } from "./replicas/merges.ts";
 import { lacksSpaceFor, onDiskFull } from "./flow/disk-full.ts";
 import { wake } from "../region/wake.ts";
 import { onHibernationMessage } from "./hibernation/polls.ts";
+import { onIngestChunk, onIngestRelease } from "./import/receive.ts";
+import { onIngestAck } from "./import/send.ts";
 import { onEnvelope, onRemoved } from "./replicas/raft-messages.ts";
 
 export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage): void {
@@ -38,6 +40,9 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
     onSafeTimestamps(turn, message.regions);
     return;
   }
+  if (message.type === "ingest_ack") return onIngestAck(turn, from, message);
+  if (message.type === "ingest_chunk") return onIngestChunk(turn, from, message);
+  if (message.type === "ingest_release") return onIngestRelease(turn, message);
   const replica = turn.replicas.get(message.region);
   if (replica !== undefined && isDetached(replica)) return;
   if (replica !== undefined && lacksSpaceFor(turn, from, message, replica)) return;

@@ -20,7 +20,7 @@ import { decodeMeta } from "../region/meta.ts";
 import { raftConfig } from "../region/raft-config.ts";
 import { acquaint, newReplica, regionId, type Replica, withReplica } from "../region/replica.ts";
 import { noReplicas, type Replicas } from "../region/registry.ts";
-import { applyStateOf } from "../region/snapshot/restore.ts";
+import { ingestSnapshot } from "../region/snapshot/restore.ts";
 import { decodeHead } from "../region/snapshot/head.ts";
 import type { ApplyState } from "../storage/lsm/types.ts";
 import { open as openStorage } from "../storage/open.ts";
@@ -291,7 +291,7 @@ function recoverSnapshot(
     merge: mergingFrom(head.merge, metadata.index, turn.now.monotonicMs),
   });
   // The first region of a cluster begins without tables.
-  if (tables.length > 0) turn.tree.ingest(tables, applyStateOf(turn, replica));
+  if (tables.length > 0) ingestSnapshot(turn, replica, tables);
   turn.replicas.put(replica);
 }
 

@@ -4,6 +4,8 @@ import type { RegionId, Ticket } from "../base/ids.ts";
 import { resumeApply } from "../region/drive.ts";
 import { setFeeds } from "./feed/turn.ts";
 import { tickGc } from "./gc/worker.ts";
+import { resumeSending } from "./import/send.ts";
+import { resumeSnapshots } from "./replicas/snapshots.ts";
 import { resumeWokenReads } from "./reads/pool.ts";
 import { continueScans } from "./resolved-ts/rounds.ts";
 import { continueSampling } from "./space/obsolete-data.ts";
@@ -40,6 +42,12 @@ export function resumeWaiters(turn: StoreTurn): void {
       case "feed_scan":
       case "feed_values":
         setFeeds(turn, { isUrgent: true });
+        break;
+      case "snapshot_piece":
+        resumeSnapshots(turn);
+        break;
+      case "ingest_piece":
+        resumeSending(turn);
         break;
       case "optional":
         turn.tables.reads.release(kind, id);

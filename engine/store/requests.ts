@@ -20,6 +20,7 @@ import { onGetLockWaitInfo } from "./scheduler/lock-manager.ts";
 import { onMvccWrite } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { healthFeedback } from "./load/health.ts";
+import { takeRawUpload } from "./import/raw.ts";
 import { onImportCall } from "./import/direct.ts";
 import { onRawCoprocessor } from "./admission/plugins.ts";
 import { admitKeys, apiVersionOf, refuseVersion } from "./admission/api-version.ts";
@@ -57,7 +58,8 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "RawBatchDelete":
     case "RawDeleteRange":
     case "RawCompareAndSwap":
-      onRawWrite(turn, ticket, call);
+      if (call.method !== "RawBatchPut" || !takeRawUpload(turn, ticket, call))
+        onRawWrite(turn, ticket, call);
       return;
     case "KvGet":
     case "KvBatchGet":

@@ -13,7 +13,9 @@ import { onFlushed } from "./space/flush.ts";
 import { onRegistrationDurable } from "./pd/registration.ts";
 import type { StoreTurn } from "./turn.ts";
 import { trimTombstones } from "./replicas/tombstones.ts";
-import { onStaged } from "./import/write.ts";
+import { onPiecesWritten, onTablesStaged } from "./import/receive.ts";
+import { onBuilt } from "./import/tables.ts";
+import { onAppended } from "./import/write.ts";
 import { applySendResult } from "./replicas/snapshots.ts";
 
 /** The delay before a failed table write is retried. */
@@ -49,13 +51,20 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
     case "files_written":
     case "files_failed": {
       const { ticket } = effect;
-      onStaged(turn, ticket, effect.type === "files_failed" ? effect.reason : undefined);
+      onAppended(turn, ticket, effect.type === "files_failed" ? effect.reason : undefined);
+      onPiecesWritten(turn, ticket, effect.type === "files_written");
       const replica = takeFileWriter(turn, ticket);
       if (replica === undefined) return;
       const handle = effect.type === "files_written" ? onFilesWritten : onFilesFailed;
       turn.replicas.put(handle(turn, replica, ticket));
       return;
     }
+    case "built":
+      onBuilt(turn, effect.ticket, effect.tables);
+      return;
+    case "staged":
+      onTablesStaged(turn, effect.staged);
+      return;
     case "files_dropped":
       turn.disk.fileWrites = turn.disk.fileWrites.filter(({ ticket }) => ticket !== effect.ticket);
       return;

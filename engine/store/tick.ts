@@ -39,7 +39,7 @@ import { discountStall } from "./hibernation/stall.ts";
 import { deferElection, tickWakeQueue } from "./hibernation/wake-queue.ts";
 import { sumFlow } from "./load/flow.ts";
 import { inspectDisk } from "./load/health.ts";
-import { expireImports } from "./import/service.ts";
+import { tickImports } from "./import/service.ts";
 import { startWaitingSnapshots } from "./replicas/snapshots.ts";
 import { requestGapTimestamp } from "./feed/gaps.ts";
 import { tickFeeds } from "./feed/service.ts";
@@ -58,7 +58,7 @@ export function onTick(turn: StoreTurn): void {
   tickDrain(turn);
   limitSnapshots(turn);
   turn.tables.reads.expire(turn.now.monotonicMs);
-  expireImports(turn);
+  tickImports(turn);
   tickWaiters(turn, (woken) => retry(turn, woken));
   tickMemoryLocks(turn);
   tickDetector(turn);

@@ -141,6 +141,10 @@ export interface StoreConfig {
   readonly load?: LoadConfig;
   /** How many region tombstones are kept; 1,024 by default. */
   readonly maxTombstones?: number;
+  /**
+   * An upload of this size is ingested as tables, a smaller one through the log; 1 MiB by default.
+   */
+  readonly ingestBytes?: number;
   /** When writes are slowed down and refused. */
   readonly throttle: ThrottleConfig;
   /** Logged bytes that force a flush, so that the log can be truncated. */

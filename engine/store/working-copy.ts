@@ -91,6 +91,7 @@ export function openTurn(
       running: scheduler.running,
       waitQueues: scheduler.waitQueues,
       destroying: scheduler.destroying,
+      ingesting: scheduler.ingesting,
     },
     deadlock: state.deadlock,
     space: state.space,

@@ -58,7 +58,12 @@ const WORKER_HEAP_MB = 512;
 const WORKER_YOUNG_MB = 12;
 
 export class JobRunner {
-  readonly counts: JobCounts = { flush: zero(), compaction: zero(), extract: zero() };
+  readonly counts: JobCounts = {
+    flush: zero(),
+    compaction: zero(),
+    extract: zero(),
+    build: zero(),
+  };
   /** The longest a slice of a flush has held up the event loop, in milliseconds. */
   longestSliceMs = 0;
   readonly #options: JobRunnerOptions;

@@ -17,6 +17,7 @@ import { groupChecker } from "./group.ts";
 import { replicaChecker } from "./replicas.ts";
 import { timestampChecker } from "./timestamps.ts";
 import { type MergeChecker, mergeChecker } from "./merges.ts";
+import type { StagingChecker } from "./staging.ts";
 import type { VersionArchive } from "./version-archive.ts";
 import { nothingPublished, type Published } from "./published/state.ts";
 import type { KeyspaceSafePoints } from "../../engine/base/keyspace.ts";
@@ -38,6 +39,7 @@ export interface Checks {
   readonly groups: GroupChecker;
   readonly replicas: ReplicaChecker;
   readonly merges: MergeChecker;
+  readonly staging: StagingChecker;
   /** Empty where nobody runs transactions. */
   readonly authors: Authors;
   readonly backups: BackupContents[];
@@ -79,6 +81,7 @@ export const checksOf = (ignored: readonly CheckName[] = []): Checks => ({
   groups: groupChecker(),
   replicas: replicaChecker(),
   merges: mergeChecker(),
+  staging: { promises: new Set(), lacking: new Set() },
   authors: new Map(),
   backups: [],
   rawKeys: new Set(),

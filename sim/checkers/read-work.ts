@@ -23,7 +23,7 @@ export function checkReadWork(world: World, { name, config }: StoreMachine, work
 
 export function checkBlockingReads(
   world: World,
-  { name, tables, timedReads }: StoreMachine,
+  { name, state, tables, timedReads }: StoreMachine,
   effects: readonly StoreEffect[],
 ): void {
   if (timedReads === undefined) return;
@@ -32,7 +32,13 @@ export function checkBlockingReads(
     if (effects.some(({ type }) => type === "read")) passed(world, "blocking reads");
     return;
   }
-  if (effects.some((one) => one.type === "send" && one.message.type === "snapshot_chunk")) return;
+  // A snapshot that found no room on the disk builds its tables while it sends them.
+  const builds = state?.storage.tree.extractions.some(({ job }) => job?.unwritten !== undefined);
+  if (
+    builds === true &&
+    effects.some((one) => one.type === "send" && one.message.type === "snapshot_chunk")
+  )
+    return;
   const text = `${name} waits for a read of ${file} in a step, although its disk is slow`;
   violated(world, "blocking reads", text, { nodes: [name] });
 }

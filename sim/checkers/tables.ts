@@ -6,6 +6,7 @@ import { verifyTable } from "../../engine/storage/table/verify.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { StoreMachine, World } from "../model.ts";
 import { isExplained, tablesOf } from "./named-tables.ts";
+import { checkLackingTables } from "./staging.ts";
 import { passed, violated } from "./verdict.ts";
 
 /**
@@ -14,7 +15,7 @@ import { passed, violated } from "./verdict.ts";
  */
 export function checkDamage(world: World, machine: StoreMachine, replica: Replica): void {
   const { damaged, region } = replica;
-  if (damaged === undefined) return;
+  if (damaged === undefined || checkLackingTables(world, machine, replica)) return;
   const { file, offset, detail } = damaged;
   // A store that has been started again knows that there was damage, and no more where.
   const { harmed } = machine.disk;

@@ -59,7 +59,7 @@ export type CheckName =
   | "safe points"
   /** A range that was flashed back is what it was, and its past is there. */
   | "flashbacks"
-  /** Reads and duplicate detection show exactly the acknowledged ingestions. */
+  /** Reads show exactly the acknowledged ingestions, and staged tables are kept (`staging.ts`). */
   | "ingestion"
   /** Subscriptions and watches deliver exactly what was committed. */
   | "change feed"

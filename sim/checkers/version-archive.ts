@@ -67,6 +67,8 @@ function archiveEntries(
     archive.applied.set(region.id, index);
     const { type, data } = entryAt(raft.log, index as LogIndex);
     const entry = type === "normal" && data.length > 0 ? decodeEntry(data, wire) : undefined;
+    if (entry?.type === "ingest")
+      archive.gaps.push({ start: entry.start, end: entry.end, atUs: timeUs, isCertain: false });
     if (entry?.type !== "write") continue;
     const puts = entry.operations.filter((operation) => operation.type === "put");
     for (const { cf, key, value } of puts) if (cf === "default") archive.values.set(key, value);

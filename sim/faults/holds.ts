@@ -42,6 +42,9 @@ const MESSAGES: { readonly [Type in Message]: true } = {
   safe_timestamps: true,
   detector: true,
   merge_ready: true,
+  ingest_chunk: true,
+  ingest_ack: true,
+  ingest_release: true,
   hibernate_request: true,
   hibernate_response: true,
 };

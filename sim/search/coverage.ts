@@ -47,6 +47,8 @@ export const COVERAGE_POINTS = {
   "compaction into level 2": "tables of level 1 are merged down",
   "compaction into a deep level": "tables are merged into level 3 or below",
   "tables extracted": "tables are made of a region, to be sent",
+  "table reused by a snapshot": "a snapshot sends a table of the tree as it is",
+  "tables built from an upload": "an upload becomes tables, to be ingested",
   "torn tail cut": "a start cuts off what a crash has left half written",
   "disk full": "tables wait for room on the disk",
   "write refused for want of room": "a client is told that the disk is full",

@@ -99,7 +99,11 @@ export function coverReplica(world: World, before: Replica, replica: Replica): v
 /** A job that a store begins. */
 export function coverJob(world: World, job: Job): void {
   if (job.type === "flush") reached(world, "memtable flushed");
-  else if (job.type === "extract") reached(world, "tables extracted");
+  else if (job.type === "extract") {
+    reached(world, "tables extracted");
+    if (job.families.some(({ reused = [] }) => reused.length > 0))
+      reached(world, "table reused by a snapshot");
+  } else if (job.type === "build") reached(world, "tables built from an upload");
   else if (job.toLevel === 1) reached(world, "compaction into level 1");
   else if (job.toLevel === 2) reached(world, "compaction into level 2");
   else if (job.toLevel > 2) reached(world, "compaction into a deep level");

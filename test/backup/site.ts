@@ -20,7 +20,13 @@ import { afterRun } from "../harness.ts";
 import { type SmallCluster, type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";
 import { messageOf, pairsOf } from "./fixtures.ts";
 
-const SIZES = { fileBytes: 20, pageKeys: 3, batchBytes: 256 << 10, regionBytes: 300 };
+const SIZES = {
+  fileBytes: 20,
+  pageKeys: 3,
+  batchBytes: 256 << 10,
+  uploadBytes: 100,
+  regionBytes: 300,
+};
 
 export const prefixed = (prefix: string): KeyRange => ({
   start: Key(prefix),

@@ -17,6 +17,7 @@ import { PERMISSION_BUGS } from "./permissions.ts";
 import { ENCRYPTION_BUGS } from "./encryption.ts";
 import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
+import { WHOLE_TABLE_BUGS } from "./whole-tables.ts";
 import { RECOVERY_BUGS } from "./recovery.ts";
 import { RESOURCE_BUGS } from "./resources.ts";
 import { BOOKKEEPING_BUGS } from "./bookkeeping.ts";
@@ -253,6 +254,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...RESOURCE_BUGS,
   ...RECOVERY_BUGS,
   ...PUSH_DOWN_BUGS,
+  ...WHOLE_TABLE_BUGS,
   ...BACKUP_BUGS,
   ...FEED_BUGS,
   ...PROTOCOL_BUGS,

@@ -103,6 +103,7 @@ const STORE: Rules<StoreConfig> = {
     inspectMs: "time",
   },
   maxTombstones: "size",
+  ingestBytes: "size",
   throttle: {
     softFrozenBytes: "size",
     hardFrozenBytes: "size",
@@ -145,6 +146,7 @@ const STORE: Rules<StoreConfig> = {
     downAfterMs: "time",
     retainedEntries: "size or 0",
     maxSnapshots: "size",
+    wholeTables: "fixed",
   },
   storage: STORAGE,
 };

@@ -39,6 +39,8 @@ const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "old version removed": "test/sim/swarm-features.test.ts",
   "balance operator finished": "test/sim/swarm-features.test.ts",
   "prewrite between versions": "test/sim/swarm-features.test.ts",
+  "tables built from an upload": "a batch of table-ingestion",
+  "table reused by a snapshot": "test/store/whole-tables.test.ts",
   "merge rolled back": "a batch of merges",
   "merge by snapshot": "test/store/merge.test.ts",
   "stale source removed": "a batch of swarm or missed-merges",

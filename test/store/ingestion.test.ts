@@ -1,10 +1,14 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
+import { createWire } from "../../engine/base/wire.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { Pair, SSTMeta } from "../../engine/protocol/gen/import_sstpb.ts";
 import type { ImportCall } from "../../engine/protocol/services.ts";
 import type { StreamInput } from "../../engine/protocol/stream.ts";
+import { decodeEntry } from "../../engine/region/command.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
+import { view } from "../../engine/store/query.ts";
 import { suite } from "../harness.ts";
 import { bytes, getCall, prewriteCall, said } from "./calls.ts";
 import { numberedKeys, RunningCluster } from "./clients.ts";
@@ -23,6 +27,7 @@ class Store extends RunningCluster {
       this.settle();
     }
     this.run(200);
+    for (let i = 0; i < 100 && this.streamEffects.at(-1)?.action !== "end"; i++) this.run(200);
     const effects = this.streamEffects.splice(0);
     assert.is(effects.at(-1)?.action, "end");
     const errors = effects.map((effect) => {
@@ -37,10 +42,13 @@ class Store extends RunningCluster {
     keys: readonly string[],
     commitTs = 10n,
     last: "half_closed" | "cancelled" = "half_closed",
+    fields: Partial<Pair> = {},
   ): string {
     const { regionId, regionEpoch } = this.context();
     const meta = { case: "meta", value: SSTMeta.make({ uuid, regionId, regionEpoch }) } as const;
-    const pairs = keys.map((key) => Pair.make({ key: Key(key), value: bytes(`v${commitTs}`) }));
+    const pairs = keys.map((key) =>
+      Pair.make({ key: Key(key), value: bytes(`v${commitTs}`), ...fields }),
+    );
     const batch = { case: "batch", value: { commitTs, pairs } } as const;
     return this.stream(
       { ...STREAM, event: "opened", call: { method: "Write", request: { chunk: meta } } },
@@ -56,6 +64,34 @@ class Store extends RunningCluster {
 
   get(key: string, ts = 100n): string {
     return said(this.send(getCall(this.context(), key, ts)));
+  }
+
+  /** How many entries with data the leader sends during `action`. */
+  entriesOf(action: () => string): number {
+    const { node, replica } = this.leaderAt("");
+    const follower = this.nodes.find((other) => other !== node)!;
+    const { misses } = follower;
+    const indexes = new Set<number>();
+    follower.misses = (envelope) => {
+      if (envelope.type === "raft" && envelope.message.type === "append_request") {
+        for (const { index, data } of envelope.message.entries) {
+          const isNew = index > replica.raft.log.last && data.length > 0;
+          if (isNew && decodeEntry(data, createWire()).type !== "gap_timestamp") indexes.add(index);
+        }
+      }
+      return misses(envelope);
+    };
+    assert.is(action(), "");
+    follower.misses = misses;
+    return indexes.size;
+  }
+
+  /** Whether each store has a version of `key`. */
+  copies(key: string): readonly boolean[] {
+    return this.nodes.map(({ state, tables }) => {
+      const first = view(state!, tables).first("write", encodeKey(Key(key)), Key(""));
+      return first !== undefined;
+    });
   }
 
   stagingFile(): string {
@@ -124,6 +160,65 @@ test("invalid, corrupt and outdated uploads are refused and write nothing", () =
   assert.match(store.write(["a", "b"]) + store.ingest(), "is locked by transaction 5");
   assert.is(store.get("a"), "none");
   assert.match(new Store(1, {}, 1).write(["a"]), "feature level 2");
+});
+
+const withTables = (stores: number): Store => new Store(stores, { ingestBytes: 1 }, 3);
+
+test("tables take one log entry, and survive a crash of every store", () => {
+  const store = withTables(3);
+  assert.is(
+    store.entriesOf(() => store.write(numberedKeys(1200)) + store.ingest()),
+    1,
+  );
+  for (const node of store.nodes) store.crash(node);
+  for (const node of store.nodes) store.start(node);
+  store.run(8000);
+  assert.equal([store.get("k1199"), store.get("k1199", 9n)], ["v10", "none"]);
+  assert.equal(store.copies("k0600"), [true, true, true]);
+  assert.equal(
+    store.nodes.flatMap(({ state }) => state!.storage.tree.staged),
+    [],
+  );
+});
+
+test("a replica that has not received the tables gets their data with a snapshot", () => {
+  const store = withTables(3);
+  const follower = store.nodes.find((node) => node !== store.leaderAt("").node)!;
+  follower.misses = ({ type }) => type === "ingest_chunk";
+  store.write(numberedKeys(1200));
+  assert.is(
+    store.entriesOf(() => store.ingest()),
+    1,
+  );
+  store.run(5000);
+  assert.equal(store.copies("k0600"), [true, true, true]);
+});
+
+test("an upload takes the log without a quorum for its tables, and below a newer version", () => {
+  const store = withTables(3);
+  const ingest = (ts: bigint): number =>
+    store.entriesOf(() => store.write(numberedKeys(1200), ts) + store.ingest());
+  assert.equal([ingest(20n), ingest(30n), ingest(30n), ingest(10n)], [1, 1, 0, 3]);
+  for (const node of store.nodes) node.misses = ({ type }) => type === "ingest_chunk";
+  assert.is(ingest(40n), 3);
+  assert.equal(
+    [15n, 25n, 35n, 45n].map((ts) => store.get("k0007", ts)),
+    ["v10", "v20", "v30", "v40"],
+  );
+  store.run(5000);
+  assert.equal(
+    store.nodes.flatMap(({ state }) => state!.storage.tree.staged),
+    [],
+  );
+});
+
+test("pairs keep their own timestamps, in tables and through the log", () => {
+  for (const store of [withTables(1), new Store(1)]) {
+    const value = "long".repeat(100);
+    store.write(["a"], 0n, "half_closed", { commitTs: 8n, value: bytes(value) });
+    assert.is(store.ingest(), "");
+    assert.equal([store.get("a", 7n), store.get("a", 8n)], ["none", value]);
+  }
 });
 
 test.run();

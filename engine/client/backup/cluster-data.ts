@@ -10,9 +10,11 @@ import { pageOf, type PageRequest } from "../paging.ts";
 import { MessageTooLarge, ReplySizer, TARGET_BYTES } from "../reply-size.ts";
 import { LockResolver } from "../resolver.ts";
 import { Snapshot } from "../snapshot.ts";
-import { type Entries, type Entry, quoted } from "./entries.ts";
+import { type Batch, cutBatches, type Entries, type Entry, quoted } from "./entries.ts";
 import type { Scope } from "./manifest.ts";
 import { backoffOf, refuse, type Run } from "./ports.ts";
+
+const UPLOAD_ATTEMPTS = 3;
 
 interface EntryPage {
   readonly entries: readonly Entry[];
@@ -74,6 +76,50 @@ export class ClusterData {
     }
   }
 
+  /**
+   * Sends ascending batches as one upload for each region, and returns the batches that are not
+   * known to be written. An upload is lost if its region splits or changes its leader.
+   */
+  async upload(batches: readonly Batch[], commitTs: Timestamp): Promise<readonly Batch[]> {
+    const failed: Batch[] = [];
+    for (let rest = batches, attempts = 1; rest.length > 0; attempts++) {
+      const located = await this.cluster.locate(this.backoff(), rest[0]![0]!.key);
+      const [inside, behind] = cutBatches(rest, located.end);
+      const isWritten = await this.#uploadTo(located, inside, commitTs);
+      if (!isWritten && attempts < UPLOAD_ATTEMPTS) continue;
+      if (!isWritten) failed.push(...inside);
+      [rest, attempts] = [behind, 0];
+    }
+    return failed;
+  }
+
+  async #uploadTo(
+    located: Located,
+    batches: readonly Batch[],
+    commitTs: Timestamp,
+  ): Promise<boolean> {
+    const { random } = this.cluster.ports;
+    const half = (): string =>
+      Math.floor(random.next() * 2 ** 32)
+        .toString(16)
+        .padStart(8, "0");
+    const uuid = half() + half();
+    let offset = 0;
+    try {
+      for (const [i, batch] of batches.entries()) {
+        const part = { uuid, offset, last: i + 1 === batches.length };
+        const sent = await this.#send(this.backoff(), located, batch, commitTs, part);
+        if (sent.type === "moved" || sent.response.error !== "") return false;
+        if (!sent.response.staged) return false;
+        offset += batch.length;
+      }
+      return true;
+    } catch (error) {
+      if (error instanceof MessageTooLarge) return false;
+      throw error;
+    }
+  }
+
   /** Writes ascending puts. Repeating it is harmless. */
   async ingest(entries: readonly Entry[], commitTs: Timestamp): Promise<void> {
     let backoff = this.backoff();
@@ -101,6 +147,7 @@ export class ClusterData {
     located: Located,
     batch: readonly Entry[],
     commitVersion: Timestamp,
+    upload?: kvrpcpb.UploadPart,
   ): Promise<Sent<"RawBatchPut" | "KvImport">> {
     if (this.isRaw) {
       const pairs = batch.map(({ key, value = EMPTY_BYTES, expiresAt }) =>
@@ -108,7 +155,7 @@ export class ClusterData {
       );
       return this.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
         method: "RawBatchPut",
-        request: kvrpcpb.RawBatchPutRequest.make({ context, pairs, cf: this.#cf }),
+        request: kvrpcpb.RawBatchPutRequest.make({ context, pairs, cf: this.#cf, upload }),
       }));
     }
     const mutations = batch.map(({ key, value = EMPTY_BYTES }) =>
@@ -116,7 +163,7 @@ export class ClusterData {
     );
     return this.cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
       method: "KvImport",
-      request: { mutations, commitVersion, context },
+      request: kvrpcpb.ImportRequest.make({ mutations, commitVersion, context, upload }),
     }));
   }
 

@@ -13,6 +13,25 @@ export interface Entry {
 /** Keys ascend strictly, and no chunk is empty. */
 export type Entries = AsyncGenerator<readonly Entry[], void, undefined>;
 
+/** Ascending, and not empty. */
+export type Batch = readonly Entry[];
+
+/** The entries before `end` and the others. An empty end is no bound. */
+export function cutBatches(
+  batches: readonly Batch[],
+  end: Key,
+): [readonly Batch[], readonly Batch[]] {
+  const at = end === "" ? -1 : batches.findIndex((batch) => batch.at(-1)!.key >= end);
+  if (at < 0) return [batches, []];
+  const batch = batches[at]!;
+  const cut = batch.findIndex(({ key }) => key >= end);
+  const before = cut === 0 ? [] : [batch.slice(0, cut)];
+  return [
+    [...batches.slice(0, at), ...before],
+    [batch.slice(cut), ...batches.slice(at + 1)],
+  ];
+}
+
 /** A full outer join by key. It yields what `select` returns. */
 export async function* join(
   left: Entries,

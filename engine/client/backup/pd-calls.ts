@@ -23,6 +23,7 @@ export interface ClusterInfo {
   /** False if a store runs release 0.1.0, which ignores expiry times and cannot ingest. */
   readonly isUpgraded: boolean;
   readonly hasChangeFeed: boolean;
+  readonly ingestsTables: boolean;
 }
 
 export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterInfo> {
@@ -36,6 +37,7 @@ export async function clusterInfo(run: Run, cluster: Cluster): Promise<ClusterIn
     stores: stores.length,
     isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
     hasChangeFeed: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "change_feed")),
+    ingestsTables: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "table_ingestion")),
   };
 }
 

@@ -64,6 +64,8 @@ export interface Sizes {
   readonly fileBytes: number;
   readonly pageKeys: number;
   readonly batchBytes: number;
+  /** Restore sends this much as one upload, which the stores ingest as tables; 0 for never. */
+  readonly uploadBytes: number;
   /** Restore splits the target into regions of this size. */
   readonly regionBytes: number;
 }
@@ -72,6 +74,7 @@ export const DEFAULT_SIZES: Sizes = {
   fileBytes: 4 << 20,
   pageKeys: 2048,
   batchBytes: 256 << 10,
+  uploadBytes: 24 << 20,
   regionBytes: 64 << 20,
 };
 

@@ -8,6 +8,7 @@ import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { type Chain, checkFiles, filesIn, readChain } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";
 import {
+  type Batch,
   count,
   counted,
   type Entries,
@@ -25,7 +26,10 @@ import { requireNoLocks, requireTtl, splitAndScatter } from "./target.ts";
 import { verifyRanges } from "./verify.ts";
 
 const BATCH_KEYS = 1024;
+/** Bounds the memory of an upload of small pairs. */
+const UPLOAD_KEYS = 128 * BATCH_KEYS;
 /** For each range that is being restored. */
+const UPLOADS_IN_FLIGHT = 3;
 const BATCHES_IN_FLIGHT = 8;
 /** A store that gets one range at a time flushes disjoint tables, which need no compaction. */
 const STORES_PER_RANGE = 3;
@@ -69,6 +73,7 @@ class Restore {
   readonly #range: KeyRange;
   readonly #parts: readonly Part[];
   #expired = 0;
+  #uploads = false;
 
   constructor(run: Run, request: RestoreRequest) {
     const [backup] = request.chain;
@@ -116,6 +121,7 @@ class Restore {
       const parts = this.#parts.filter(({ state }) => state !== "complete");
       const borders = parts.slice(1).map(({ start }) => start);
       const info = await clusterInfo(run, data.cluster);
+      this.#uploads = info.ingestsTables && run.sizes.uploadBytes > 0 && chain[0].cf === "default";
       await splitAndScatter(data, borders, info);
       const concurrency = Math.min(run.concurrency, Math.ceil(info.stores / STORES_PER_RANGE));
       const { keys, bytes } = await runPhase(
@@ -154,13 +160,23 @@ class Restore {
     const entries = isEmpty ? this.#read(part) : this.#missing(part, data.scan(part, commitTs));
     const batches = batchesOf(entries, run.sizes.batchBytes);
     const nowSeconds = physicalOf(commitTs) / 1000;
-    await forEachConcurrently(run, BATCHES_IN_FLIGHT, batches, async (batch) => {
-      // Expired values are written too: only the stores' clocks decide what is visible.
-      await data.ingest(batch, commitTs);
+    const note = (batch: Batch): void => {
       count(batch, progress);
       for (const { expiresAt } of batch) {
         if (expiresAt !== 0 && expiresAt <= nowSeconds) this.#expired += 1;
       }
+    };
+    // Expired values are written too: only the stores' clocks decide what is visible.
+    if (!this.#uploads) {
+      return forEachConcurrently(run, BATCHES_IN_FLIGHT, batches, async (batch) => {
+        await data.ingest(batch, commitTs);
+        note(batch);
+      });
+    }
+    const uploads = uploadsOf(batches, run.sizes.uploadBytes);
+    await forEachConcurrently(run, UPLOADS_IN_FLIGHT, uploads, async (upload) => {
+      for (const batch of await data.upload(upload, commitTs)) await data.ingest(batch, commitTs);
+      upload.forEach(note);
     });
   }
 
@@ -216,4 +232,17 @@ async function* batchesOf(entries: Entries, maxBytes: number): Entries {
       yield chunk.slice(start, end);
     }
   }
+}
+
+async function* uploadsOf(batches: Entries, maxBytes: number): AsyncGenerator<readonly Batch[]> {
+  let upload: Batch[] = [];
+  let totals: Totals = { keys: 0, bytes: 0 };
+  for await (const batch of batches) {
+    upload.push(batch);
+    count(batch, totals);
+    if (totals.bytes < maxBytes && totals.keys < UPLOAD_KEYS) continue;
+    yield upload;
+    [upload, totals] = [[], { keys: 0, bytes: 0 }];
+  }
+  if (upload.length > 0) yield upload;
 }

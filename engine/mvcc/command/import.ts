@@ -31,8 +31,8 @@ export const importVersions = (
   keys: readonly Key[],
 ): Evaluation<ImportResponse> =>
   evaluate(view, REFUSE.KvImport, (work) => {
-    const commitTs = Timestamp(request.commitVersion);
     const versions = request.mutations.map(({ op, value }, i): ImportedVersion => {
+      const commitTs = Timestamp(request.commitVersions[i] ?? request.commitVersion);
       return { key: keys[i]!, commitTs, value: op === Op.Del ? undefined : value };
     });
     const isEmpty = hasNoVersions(work.reader, versions);

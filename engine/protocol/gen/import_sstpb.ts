@@ -257,6 +257,8 @@ export interface Pair {
   readonly key: Key;
   readonly value: Uint8Array;
   readonly op: Pair_OP;
+  /** Not in TiKV. 0 stands for the batch's `commit_ts`. */
+  readonly commitTs: bigint;
 }
 
 export const Pair: MessageCodec<Pair> = messageCodec(
@@ -271,6 +273,7 @@ function makePair(partial: Partial<Pair> = {}): Pair {
     key: partial.key ?? EMPTY_KEY,
     value: partial.value ?? EMPTY_BYTES,
     op: partial.op ?? 0,
+    commitTs: partial.commitTs ?? 0n,
   };
 }
 
@@ -278,6 +281,7 @@ export function readPair(r: Reader, end: number): Pair {
   let key: Key = EMPTY_KEY;
   let value: Uint8Array = EMPTY_BYTES;
   let op: Pair_OP = 0;
+  let commitTs: bigint = 0n;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -290,6 +294,9 @@ export function readPair(r: Reader, end: number): Pair {
       case 24:
         op = reader.int32(r);
         break;
+      case 8000:
+        commitTs = reader.uint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -299,10 +306,14 @@ export function readPair(r: Reader, end: number): Pair {
     key,
     value,
     op,
+    commitTs,
   };
 }
 
 export function writePair(w: Writer, m: Pair): void {
+  if (m.commitTs !== 0n) {
+    writer.big64Field(w, 8000, m.commitTs);
+  }
   if (m.op !== 0) {
     writer.int32Field(w, 24, m.op);
   }

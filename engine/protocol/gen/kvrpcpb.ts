@@ -4050,6 +4050,8 @@ export interface RawBatchPutRequest {
   readonly forCas: boolean;
   /** None, one for all, or one a pair; seconds. */
   readonly ttls: readonly bigint[];
+  /** Not in TiKV. As in `ImportRequest`, for the default column family. */
+  readonly upload: UploadPart | undefined;
 }
 
 export const RawBatchPutRequest: MessageCodec<RawBatchPutRequest> = messageCodec(
@@ -4067,6 +4069,7 @@ function makeRawBatchPutRequest(partial: Partial<RawBatchPutRequest> = {}): RawB
     ttl: partial.ttl ?? 0n,
     forCas: partial.forCas ?? false,
     ttls: partial.ttls ?? NO_ITEMS,
+    upload: partial.upload,
   };
 }
 
@@ -4077,6 +4080,7 @@ export function readRawBatchPutRequest(r: Reader, end: number): RawBatchPutReque
   let ttl: bigint = 0n;
   let forCas: boolean = false;
   let ttls: bigint[] | undefined;
+  let upload: UploadPart | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -4103,6 +4107,9 @@ export function readRawBatchPutRequest(r: Reader, end: number): RawBatchPutReque
       case 48:
         (ttls ??= []).push(reader.uint64(r));
         break;
+      case 8010:
+        upload = readUploadPart(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -4115,10 +4122,16 @@ export function readRawBatchPutRequest(r: Reader, end: number): RawBatchPutReque
     ttl,
     forCas,
     ttls: ttls ?? NO_ITEMS,
+    upload,
   };
 }
 
 export function writeRawBatchPutRequest(w: Writer, m: RawBatchPutRequest): void {
+  if (m.upload !== undefined) {
+    const before = w.size;
+    writeUploadPart(w, m.upload);
+    writer.lengthPrefix(w, 8010, before);
+  }
   if (m.ttls.length !== 0) {
     const before = w.size;
     for (let i = m.ttls.length - 1; i >= 0; i--) {
@@ -4151,6 +4164,8 @@ export function writeRawBatchPutRequest(w: Writer, m: RawBatchPutRequest): void 
 export interface RawBatchPutResponse {
   readonly regionError: errorpb.Error | undefined;
   readonly error: string;
+  /** Not in TiKV. As in `ImportResponse`. */
+  readonly staged: boolean;
 }
 
 export const RawBatchPutResponse: MessageCodec<RawBatchPutResponse> = messageCodec(
@@ -4164,12 +4179,14 @@ function makeRawBatchPutResponse(partial: Partial<RawBatchPutResponse> = {}): Ra
   return {
     regionError: partial.regionError,
     error: partial.error ?? "",
+    staged: partial.staged ?? false,
   };
 }
 
 export function readRawBatchPutResponse(r: Reader, end: number): RawBatchPutResponse {
   let regionError: errorpb.Error | undefined;
   let error: string = "";
+  let staged: boolean = false;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -4179,6 +4196,9 @@ export function readRawBatchPutResponse(r: Reader, end: number): RawBatchPutResp
       case 18:
         error = reader.string(r);
         break;
+      case 8000:
+        staged = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -4187,10 +4207,14 @@ export function readRawBatchPutResponse(r: Reader, end: number): RawBatchPutResp
   return {
     regionError,
     error,
+    staged,
   };
 }
 
 export function writeRawBatchPutResponse(w: Writer, m: RawBatchPutResponse): void {
+  if (m.staged) {
+    writer.boolField(w, 8000, m.staged);
+  }
   if (m.error.length !== 0) {
     writer.stringField(w, 18, m.error);
   }
@@ -10427,6 +10451,10 @@ export interface ImportRequest {
   readonly commitVersion: bigint;
   /** Not in TiKV. */
   readonly context: Context | undefined;
+  /** Not in TiKV. Makes this batch a part of an upload, if the store ingests tables. */
+  readonly upload: UploadPart | undefined;
+  /** Not in TiKV, and only for the store's own batches: the commit timestamp of each mutation. */
+  readonly commitVersions: readonly bigint[];
 }
 
 export const ImportRequest: MessageCodec<ImportRequest> = messageCodec(
@@ -10441,6 +10469,8 @@ function makeImportRequest(partial: Partial<ImportRequest> = {}): ImportRequest 
     mutations: partial.mutations ?? NO_ITEMS,
     commitVersion: partial.commitVersion ?? 0n,
     context: partial.context,
+    upload: partial.upload,
+    commitVersions: partial.commitVersions ?? NO_ITEMS,
   };
 }
 
@@ -10448,6 +10478,8 @@ export function readImportRequest(r: Reader, end: number): ImportRequest {
   let mutations: Mutation[] | undefined;
   let commitVersion: bigint = 0n;
   let context: Context | undefined;
+  let upload: UploadPart | undefined;
+  let commitVersions: bigint[] | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -10460,6 +10492,17 @@ export function readImportRequest(r: Reader, end: number): ImportRequest {
       case 8002:
         context = readContext(r, reader.nestedEnd(r));
         break;
+      case 8010:
+        upload = readUploadPart(r, reader.nestedEnd(r));
+        break;
+      case 8018:
+        commitVersions ??= [];
+        for (const stop = reader.nestedEnd(r); r.at < stop; reader.count(r))
+          commitVersions.push(reader.uint64(r));
+        break;
+      case 8016:
+        (commitVersions ??= []).push(reader.uint64(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -10469,10 +10512,24 @@ export function readImportRequest(r: Reader, end: number): ImportRequest {
     mutations: mutations ?? NO_ITEMS,
     commitVersion,
     context,
+    upload,
+    commitVersions: commitVersions ?? NO_ITEMS,
   };
 }
 
 export function writeImportRequest(w: Writer, m: ImportRequest): void {
+  if (m.commitVersions.length !== 0) {
+    const before = w.size;
+    for (let i = m.commitVersions.length - 1; i >= 0; i--) {
+      writer.big64(w, m.commitVersions[i]!);
+    }
+    writer.lengthPrefix(w, 8018, before);
+  }
+  if (m.upload !== undefined) {
+    const before = w.size;
+    writeUploadPart(w, m.upload);
+    writer.lengthPrefix(w, 8010, before);
+  }
   if (m.context !== undefined) {
     const before = w.size;
     writeContext(w, m.context);
@@ -10488,10 +10545,76 @@ export function writeImportRequest(w: Writer, m: ImportRequest): void {
   }
 }
 
+/** Not in TiKV. The pairs of an upload ascend, and are ingested together with its last part. */
+export interface UploadPart {
+  /** 16 bytes. */
+  readonly uuid: string;
+  /** The number of pairs in earlier parts. */
+  readonly offset: number;
+  readonly last: boolean;
+}
+
+export const UploadPart: MessageCodec<UploadPart> = messageCodec(
+  "kvrpcpb.UploadPart",
+  makeUploadPart,
+  readUploadPart,
+  writeUploadPart,
+);
+
+function makeUploadPart(partial: Partial<UploadPart> = {}): UploadPart {
+  return {
+    uuid: partial.uuid ?? "",
+    offset: partial.offset ?? 0,
+    last: partial.last ?? false,
+  };
+}
+
+export function readUploadPart(r: Reader, end: number): UploadPart {
+  let uuid: string = "";
+  let offset: number = 0;
+  let last: boolean = false;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        uuid = reader.string(r);
+        break;
+      case 16:
+        offset = reader.safeUint64(r);
+        break;
+      case 24:
+        last = reader.bool(r);
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    uuid,
+    offset,
+    last,
+  };
+}
+
+export function writeUploadPart(w: Writer, m: UploadPart): void {
+  if (m.last) {
+    writer.boolField(w, 24, m.last);
+  }
+  if (m.offset !== 0) {
+    writer.safe64Field(w, 16, m.offset);
+  }
+  if (m.uuid.length !== 0) {
+    writer.stringField(w, 10, m.uuid);
+  }
+}
+
 /** The answer to `ImportRequest`. */
 export interface ImportResponse {
   readonly regionError: errorpb.Error | undefined;
   readonly error: string;
+  /** Not in TiKV. False if the store has ignored `upload`, and written the batch by itself. */
+  readonly staged: boolean;
 }
 
 export const ImportResponse: MessageCodec<ImportResponse> = messageCodec(
@@ -10505,12 +10628,14 @@ function makeImportResponse(partial: Partial<ImportResponse> = {}): ImportRespon
   return {
     regionError: partial.regionError,
     error: partial.error ?? "",
+    staged: partial.staged ?? false,
   };
 }
 
 export function readImportResponse(r: Reader, end: number): ImportResponse {
   let regionError: errorpb.Error | undefined;
   let error: string = "";
+  let staged: boolean = false;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -10520,6 +10645,9 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
       case 18:
         error = reader.string(r);
         break;
+      case 8000:
+        staged = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -10528,10 +10656,14 @@ export function readImportResponse(r: Reader, end: number): ImportResponse {
   return {
     regionError,
     error,
+    staged,
   };
 }
 
 export function writeImportResponse(w: Writer, m: ImportResponse): void {
+  if (m.staged) {
+    writer.boolField(w, 8000, m.staged);
+  }
   if (m.error.length !== 0) {
     writer.stringField(w, 18, m.error);
   }

@@ -100,32 +100,3 @@ function readKeyspacePoint(value: unknown): [number, Timestamp] {
  */
 export const holdsOwnRange = ({ region, tables }: SnapshotHead): boolean =>
   tables.every((table) => liesWithin(table, { start: region.startKey, end: region.endKey }));
-
-/** Where a piece of a snapshot lies. */
-export interface PiecePlace {
-  readonly table: TableMeta;
-  readonly offset: number;
-  readonly length: number;
-}
-
-/** How many pieces of at most `pieceBytes` bytes `tables` are cut into, besides the head. */
-export const pieceCount = (tables: readonly TableMeta[], pieceBytes: number): number =>
-  tables.reduce((sum, { size }) => sum + Math.ceil(size / pieceBytes), 0);
-
-/** The place of piece `sequence` (from 1 on); undefined behind the last one. */
-export function pieceAt(
-  tables: readonly TableMeta[],
-  sequence: number,
-  pieceBytes: number,
-): PiecePlace | undefined {
-  let before = sequence - 1;
-  for (const table of tables) {
-    const count = Math.ceil(table.size / pieceBytes);
-    if (before < count) {
-      const offset = before * pieceBytes;
-      return { table, offset, length: Math.min(pieceBytes, table.size - offset) };
-    }
-    before -= count;
-  }
-  return undefined;
-}

@@ -1,4 +1,5 @@
 /** Bounds the snapshots that a store sends, and those that it receives, at one time. */
+import { allows } from "../../base/features.ts";
 import type { Replica } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 
@@ -6,6 +7,12 @@ import type { Turn } from "../turn.ts";
 export const DEFAULT_MAX_SNAPSHOTS = 32;
 
 const limitOf = ({ config }: Turn): number => config.maxSnapshots ?? DEFAULT_MAX_SNAPSHOTS;
+
+/**
+ * Receivers below level 3 take one piece at a time, and need tables that range-delete the region.
+ */
+export const sendsWholeTables = ({ config, level }: Turn): boolean =>
+  config.wholeTables === true && allows(level, "whole_table_snapshots");
 
 /** How many more regions may have tables made for their followers. */
 export const freeSendSlots = (turn: Turn): number => limitOf(turn) - turn.replicas.sendingCount;

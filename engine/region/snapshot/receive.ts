@@ -1,20 +1,18 @@
 /**
  * The receiving side of a snapshot. Pieces are appended to tables of this store's own as they come,
- * and acknowledged when they are written, so that no more than one is in memory. When all are here,
+ * and acknowledged when they are written (`transfer.ts`). When all are here,
  * checked and durable, the snapshot is complete, and Raft's own message about it finds it so (see
  * `restore.ts`), or else the next tick. Until a `restore` record names them the tables are
  * nobody's: a crash leaves files that the next start removes.
  */
-import { crc32 } from "../../base/checksum.ts";
 import type { LogIndex, PeerId, StoreId, Ticket } from "../../base/ids.ts";
 import { committed, hasLostData } from "../../raft/query.ts";
-import type { DiskOperation } from "../../storage/disk.ts";
-import { tableFile } from "../../storage/table/file.ts";
 import { isWellFormed, peerById } from "../descriptor.ts";
 import { type IncomingSnapshot, type Replica, regionId, withReplica } from "../replica.ts";
 import { isLater } from "./attempt.ts";
 import { decodeHead, holdsOwnRange } from "./head.ts";
 import { mayReceive } from "./limit.ts";
+import { AFTER_HEAD, creations, takePieces, withPiece } from "../transfer.ts";
 import type { Turn } from "../turn.ts";
 import type { SnapshotAck, SnapshotChunk } from "../types.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
@@ -52,12 +50,11 @@ export function onChunk(
     answer("more", 0);
     return replica;
   }
-  if (incoming.writing !== undefined || chunk.sequence > incoming.wanted) return replica;
   if (chunk.sequence < incoming.wanted) {
-    answer("more", incoming.wanted);
+    if (incoming.writing === undefined) answer("more", incoming.wanted);
     return replica;
   }
-  return take(turn, replica, incoming, chunk, from);
+  return writePieces(turn, replica, withPiece(incoming, chunk), from);
 }
 
 function acknowledge(
@@ -103,12 +100,7 @@ function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId
   }
   const free = withoutIncoming(turn, replica);
   const tables = head.tables.map((table) => ({ ...table, number: turn.tree.reserve() }));
-  const operations: DiskOperation[] = tables.map(({ number }) => ({
-    type: "create",
-    file: tableFile(number),
-  }));
-  if (tables.length === 0) operations.push({ type: "sync_directory" });
-  const ticket = turn.tree.files(regionId(replica), operations);
+  const ticket = turn.tree.files(regionId(replica), creations(tables));
   return withReplica(free, {
     incoming: {
       from: chunk.from,
@@ -116,10 +108,7 @@ function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId
       term: chunk.term,
       attempt: chunk.attempt,
       head: { ...head, tables },
-      wanted: 1,
-      table: 0,
-      received: 0,
-      crc32: 0,
+      ...AFTER_HEAD,
       pieceAt: turn.now.monotonicMs,
       writing: { ticket, to: from },
       complete: false,
@@ -145,53 +134,24 @@ function whyTaken(turn: Turn, region: Replica["region"]): string {
     : `its range overlaps region ${other.region.id} on this store`;
 }
 
-/** Appends the piece to its table. A table that is whole must be what the head says. */
-function take(
+/** Appends the pieces that are next, unless a write is under way. */
+function writePieces(
   turn: Turn,
   replica: Replica,
   incoming: IncomingSnapshot,
-  { bytes, last }: SnapshotChunk,
   from: StoreId,
 ): Replica {
-  const { tables } = incoming.head;
-  const table = tables[incoming.table];
-  const received = incoming.received + bytes.length;
-  const running = crc32(bytes, 0, bytes.length, incoming.crc32);
-  const isWhole = received === table?.size;
-  const isLast = isWhole && incoming.table + 1 === tables.length;
-  const isSound =
-    table !== undefined &&
-    bytes.length > 0 &&
-    received <= table.size &&
-    last === isLast &&
-    (!isWhole || running === table.crc32);
-  if (!isSound) {
+  if (incoming.writing !== undefined) return withReplica(replica, { incoming });
+  const taken = takePieces(incoming, incoming.head.tables);
+  if (taken === undefined) {
     noteSnapshotFailure(turn, replica, `the data from store ${from} fails its checksum`);
     acknowledge(turn, replica, incoming, from, "refused", 0);
     return withoutIncoming(turn, replica);
   }
-  const file = tableFile(table.number);
-  // The message's buffer is kept no longer than the write.
-  const operations: DiskOperation[] = [{ type: "append", file, bytes }];
-  if (isWhole) operations.push({ type: "sync", file });
-  if (isLast) operations.push({ type: "sync_directory" });
-  const ticket = turn.tree.files(regionId(replica), operations);
-  return withReplica(replica, {
-    incoming: {
-      from: incoming.from,
-      index: incoming.index,
-      term: incoming.term,
-      attempt: incoming.attempt,
-      head: incoming.head,
-      wanted: incoming.wanted + 1,
-      table: isWhole ? incoming.table + 1 : incoming.table,
-      received: isWhole ? 0 : received,
-      crc32: isWhole ? 0 : running,
-      pieceAt: turn.now.monotonicMs,
-      writing: { ticket, to: from },
-      complete: false,
-    },
-  });
+  if (taken.operations.length === 0) return withReplica(replica, { incoming });
+  const writing = { ticket: turn.tree.files(regionId(replica), taken.operations), to: from };
+  const pieceAt = turn.now.monotonicMs;
+  return withReplica(replica, { incoming: { ...incoming, ...taken.receipt, pieceAt, writing } });
 }
 
 /** What was handed to the disk under `ticket` is written: the sender may go on. */
@@ -203,7 +163,10 @@ export function onFilesWritten(turn: Turn, replica: Replica, ticket: Ticket): Re
   if (complete) noteSnapshotSuccess(turn, replica);
   const status = complete ? "done" : "more";
   acknowledge(turn, replica, incoming, to, status, incoming.wanted);
-  return withReplica(replica, { incoming: { ...incoming, writing: undefined, complete } });
+  const written = { ...incoming, writing: undefined, complete };
+  return complete
+    ? withReplica(replica, { incoming: written })
+    : writePieces(turn, replica, written, to);
 }
 
 /** The disk has refused: the transfer ends, and is asked for again later. */

@@ -6,6 +6,8 @@ import { assert } from "../../base/assert.ts";
 import type { LogIndex, PeerId } from "../../base/ids.ts";
 import type { RaftEffect, RaftInput, SnapshotMetadata } from "../../raft/types.ts";
 import type { ApplyState } from "../../storage/lsm/types.ts";
+import type { TableMeta } from "../../storage/table/types.ts";
+import { COLUMN_FAMILIES } from "../../storage/types.ts";
 import { isInitialized, peerById, epochOf } from "../descriptor.ts";
 import { canLeave, clearRange, destroy } from "../destroy.ts";
 import { staleCommand, undetermined } from "../errors.ts";
@@ -75,7 +77,7 @@ export function install(
     merge: mergingFrom(incoming.head.merge, metadata.index, turn.now.monotonicMs),
     flushed: 0 as LogIndex,
   });
-  turn.tree.ingest(tables, applyStateOf(turn, restored));
+  ingestSnapshot(turn, restored, tables);
   learnSafePoint(turn, incoming.head.safePoint);
   turn.keyspaceSafePoints = mergeSafePoints(
     turn.keyspaceSafePoints,
@@ -84,6 +86,16 @@ export function install(
   inputs.push({ type: "applied", index: metadata.index });
   turn.events.push({ type: "epoch_changed", region, cause: "snapshot" });
   return restored;
+}
+
+/** Puts the tables on top. Older data goes, unless the tables range-delete it themselves. */
+export function ingestSnapshot(turn: Turn, replica: Replica, tables: readonly TableMeta[]): void {
+  const { startKey: start, endKey: end } = replica.region;
+  for (const cf of COLUMN_FAMILIES) {
+    const isCovered = tables.some((table) => table.cf === cf && table.rangeTombstones.length > 0);
+    if (!isCovered) turn.data.perform({ type: "delete_range", cf, start, end });
+  }
+  turn.tree.ingest(tables, applyStateOf(turn, replica));
 }
 
 /** How far the replica's data goes, and what it is, as a flush remembers it. */

@@ -1,13 +1,12 @@
 /**
  * The sending side of a snapshot. The tables are made once (see `generation.ts`); then each
- * follower gets them one piece at a time, each acknowledged, each sent again where the answer does
- * not come. A piece is read from the disk whenever it is sent, so a transfer keeps nothing in
- * memory. Where the disk had no room for the tables, each is built again when it is sent.
+ * follower gets their pieces (`transfer.ts`). A piece is read from the disk whenever it is sent, so
+ * a transfer keeps nothing in memory. Where the disk had no room for the tables, each is built
+ * again when it is sent.
  */
 import type { LogIndex, PeerId } from "../../base/ids.ts";
 import { isLeader, term } from "../../raft/query.ts";
 import type { RaftInput } from "../../raft/types.ts";
-import { tableFile } from "../../storage/table/file.ts";
 import { sendMessage } from "../envelope.ts";
 import {
   ended,
@@ -26,7 +25,20 @@ import {
   withReplica,
 } from "../replica.ts";
 import { attemptAt } from "./attempt.ts";
-import { encodeHead, pieceAt, pieceCount, type SnapshotHead } from "./head.ts";
+import { encodeHead, type SnapshotHead } from "./head.ts";
+import {
+  fillWindow,
+  MAX_WINDOW,
+  type Moved,
+  openWindow,
+  pieceAt,
+  pieceCount,
+  readPiece,
+  repeatPiece,
+  slideWindow,
+  windowShare,
+} from "../transfer.ts";
+import { sendsWholeTables } from "./limit.ts";
 import type { Turn } from "../turn.ts";
 import type { SnapshotAck } from "../types.ts";
 import { buildTable } from "../../storage/lsm/jobs/unwritten.ts";
@@ -61,68 +73,90 @@ export function advanceSending(turn: Turn, replica: Replica): Sent {
     if (snapshot.sending !== undefined || !isEnoughFor(snapshot, made.region, index)) continue;
     const now = turn.now.monotonicMs;
     const attempt = attemptAt(term(current.raft), now);
-    const sending = { index, term: at, attempt, sequence: 0, cutAt: now, sentAt: now };
-    const begun = { ...snapshot, sending };
-    current = withOutgoing(current, snapshot, begun);
-    current = sendPiece(turn, current, begun.to, sending, inputs);
+    current = sendPieces(
+      turn,
+      current,
+      snapshot,
+      { index, term: at, attempt },
+      openWindow(now),
+      inputs,
+    );
   }
   return { replica: current, inputs };
 }
 
-/** Sends the piece under way; where it cannot be read, all transfers of these tables end. */
-function sendPiece(
+/** Where a piece cannot be read, all transfers of these tables end. */
+function sendPieces(
   turn: Turn,
   replica: Replica,
-  to: PeerId,
-  { index, term: at, attempt, sequence }: Sending,
+  snapshot: OutgoingSnapshot,
+  transfer: Pick<Sending, "index" | "term" | "attempt">,
+  { window, pieces }: Moved,
   inputs: RaftInput[],
 ): Replica {
+  const { to } = snapshot;
   const store = storeOf(replica, to);
   const { made, source } = replica.generation ?? {};
-  if (store === undefined || made === undefined) return replica;
-  const bytes = pieceOf(turn, made, source, sequence);
-  if (bytes === undefined) {
-    noteSnapshotFailure(turn, replica, "its tables cannot be read");
-    const ended = cancelGeneration(turn, replica);
-    inputs.push(...ended.inputs);
-    return ended.replica;
+  const { index, term: at, attempt } = transfer;
+  const upTo = (next: number): Replica =>
+    withOutgoing(replica, snapshot, { ...snapshot, sending: { ...transfer, ...window, next } });
+  if (store === undefined || made === undefined) return upTo(window.next);
+  const address = { region: regionId(replica), from: replica.peer.id as PeerId, to };
+  for (const sequence of pieces) {
+    const bytes = pieceOf(turn, made, source, to, sequence);
+    if (bytes === "pending") return upTo(sequence);
+    if (bytes === undefined) {
+      noteSnapshotFailure(turn, replica, "its tables cannot be read");
+      const cancelled = cancelGeneration(turn, upTo(sequence));
+      inputs.push(...cancelled.inputs);
+      return cancelled.replica;
+    }
+    const last = sequence === pieceCount(made.tables, turn.config.chunkBytes);
+    const piece = { index, term: at, attempt, sequence, last, bytes };
+    const message = { type: "snapshot_chunk", ...address, ...piece } as const;
+    turn.effects.push({ type: "send", to: store, message });
   }
-  turn.effects.push({
-    type: "send",
-    to: store,
-    message: {
-      type: "snapshot_chunk",
-      region: regionId(replica),
-      from: replica.peer.id as PeerId,
-      to,
-      index,
-      term: at,
-      attempt,
-      sequence,
-      last: sequence === pieceCount(made.tables, turn.config.chunkBytes),
-      bytes,
-    },
-  });
-  return replica;
+  return upTo(window.next);
 }
 
 function pieceOf(
   turn: Turn,
   made: SnapshotHead,
   source: ExtractJob | undefined,
+  to: PeerId,
   sequence: number,
-): Uint8Array | undefined {
+): Uint8Array | "pending" | undefined {
   if (sequence === 0) return encodeHead(made, turn.wire);
   const place = pieceAt(made.tables, sequence, turn.config.chunkBytes);
   if (place === undefined) return undefined;
+  if (source === undefined)
+    return readPiece(turn.tables, { kind: "snapshot_piece", id: to }, place);
   const { table, offset, length } = place;
-  if (source !== undefined) {
-    const built = buildTable(source, table, turn.tables.disk);
-    if (!built.ok && built.damage !== undefined) turn.damage.push(built.damage);
-    return built.ok ? built.bytes.subarray(offset, offset + length) : undefined;
+  const built = buildTable(source, table, turn.tables.disk);
+  if (!built.ok && built.damage !== undefined) turn.damage.push(built.damage);
+  return built.ok ? built.bytes.subarray(offset, offset + length) : undefined;
+}
+
+/** A table that is not on the disk takes a step to build, and goes alone. */
+const windowOf = (turn: Turn, { generation }: Replica): number =>
+  sendsWholeTables(turn) && generation?.source === undefined
+    ? windowShare(MAX_WINDOW, turn.replicas.sendingCount)
+    : 1;
+
+/** Sends the pieces that have waited for the disk. */
+export function sendReadPieces(turn: Turn, replica: Replica): Sent {
+  const inputs: RaftInput[] = [];
+  let current = replica;
+  for (const snapshot of replica.outgoing) {
+    const made = current.generation?.made;
+    const { sending } = snapshot;
+    if (sending === undefined || made === undefined) continue;
+    const last = pieceCount(made.tables, turn.config.chunkBytes);
+    const moved = fillWindow(sending, last, windowOf(turn, current));
+    if (moved.pieces.length > 0)
+      current = sendPieces(turn, current, snapshot, sending, moved, inputs);
   }
-  const read = turn.tables.disk.read(tableFile(table.number), offset, length);
-  return read.ok && read.bytes.length === length ? read.bytes : undefined;
+  return { replica: current, inputs };
 }
 
 /** Goes on after the receiver's answer. */
@@ -134,16 +168,12 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
   if (snapshot?.sending === undefined || made === undefined) return { replica, inputs: NOTHING };
   const { sending } = snapshot;
   if (ack.status === "more") {
-    // 0: the receiver has lost what it had, in a restart.
-    const isNext = ack.next > sending.sequence || ack.next === 0;
-    if (!isNext || ack.next > pieceCount(made.tables, turn.config.chunkBytes)) {
-      return { replica, inputs: NOTHING };
-    }
-    const now = turn.now.monotonicMs;
-    const next = { ...sending, sequence: ack.next, cutAt: now, sentAt: now };
+    const last = pieceCount(made.tables, turn.config.chunkBytes);
+    const size = windowOf(turn, replica);
+    const moved = slideWindow(sending, ack.next, last, size, turn.now.monotonicMs);
+    if (moved === undefined) return { replica, inputs: NOTHING };
     const inputs: RaftInput[] = [];
-    const moved = withOutgoing(replica, snapshot, { ...snapshot, sending: next });
-    return { replica: sendPiece(turn, moved, snapshot.to, next, inputs), inputs };
+    return { replica: sendPieces(turn, replica, snapshot, sending, moved, inputs), inputs };
   }
   if (ack.status === "refused") {
     noteSnapshotFailure(turn, replica, `store ${storeOf(replica, snapshot.to)} refuses it`);
@@ -213,9 +243,7 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
       current = withOutgoing(current, snapshot, undefined);
       inputs.push(ended(snapshot, false));
     } else if (now - sending.sentAt > chunkRetryMs) {
-      const again = { ...sending, sentAt: now };
-      current = withOutgoing(current, snapshot, { ...snapshot, sending: again });
-      current = sendPiece(turn, current, to, again, inputs);
+      current = sendPieces(turn, current, snapshot, sending, repeatPiece(sending, now), inputs);
     }
   }
   const next = advanceSending(turn, current);

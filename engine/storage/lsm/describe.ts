@@ -11,6 +11,11 @@ export function describeTreeInput(input: TreeInput): string {
       return `ingest region=${input.applyState.region} index=${input.applyState.applied} ${list(input.tables)}`;
     case "extract":
       return `extract region=${input.region} ticket=${input.ticket}`;
+    case "build":
+      return `build ticket=${input.ticket} from ${input.file}`;
+    case "stage":
+    case "unstage":
+      return `${input.type} region=${input.staged.region} ${list(input.staged.tables)}`;
     case "files":
       return `files ticket=${input.ticket} ${input.operations.length} operations`;
     case "discard":
@@ -52,6 +57,10 @@ export function describeTreeEffect(effect: TreeEffect): string {
       return `extracted ticket=${effect.ticket} index=${effect.applyState.applied} ${list(effect.tables)}`;
     case "extract_failed":
       return `extract_failed ticket=${effect.ticket} ${effect.failure.reason}`;
+    case "built":
+      return `built ticket=${effect.ticket} ${list(effect.tables)}`;
+    case "staged":
+      return `staged region=${effect.staged.region} ${list(effect.staged.tables)}`;
     case "damaged":
       return `damaged ${effect.damage.file} at ${effect.damage.offset}`;
     case "files_written":
@@ -79,7 +88,8 @@ function describeJob(job: Job): string {
       return `compact ${job.cf} ${job.fromLevel}->${job.toLevel} ${runs} into ${into}`;
     }
     case "extract":
-      return `extract into ${into}`;
+    case "build":
+      return `${job.type} into ${into}`;
     default:
       return unreachable(job);
   }

@@ -3,18 +3,20 @@
  * afterwards, in `work.ts`.
  */
 import { assert, unreachable } from "../../base/assert.ts";
+import type { Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { FileName } from "../disk.ts";
 import { sequenceOfNow } from "../log/state.ts";
 import { withMemtable, withTree } from "../state.ts";
 import type { StorageState } from "../state.ts";
 import { tableFile } from "../table/file.ts";
-import type { TableMeta } from "../table/types.ts";
 import type { StorageEffect } from "../types.ts";
 import { onJobDone, onJobFailed } from "./results.ts";
 import { emptyMemtable, isEmpty } from "./memtable/memtable.ts";
 import { type Extraction, type FilesRequest, readAgain, type TreeState } from "./state.ts";
+import { waitingTables, withoutStaged } from "./staged.ts";
 import type { ApplyState, TreeInput } from "./types.ts";
+import { beginBuild } from "./work.ts";
 
 /** The state after `input`. Adds what is to be said to `effects`. */
 export function enterTreeInput(
@@ -25,9 +27,16 @@ export function enterTreeInput(
   const { tree } = state;
   switch (input.type) {
     case "freeze":
-      return freeze(state, input.applyStates);
+      return freeze(state, input.applyStates, input.borders ?? []);
     case "ingest":
-      return ingest(state, input.tables, input.applyState);
+      return ingest(state, input);
+    case "build":
+      return beginBuild(state, input, effects);
+    case "stage":
+      return withTree(state, { ...tree, staging: [...tree.staging, input.staged] });
+    case "unstage":
+      assert(waitingTables(tree).includes(input.staged), "only waiting tables are given up");
+      return withTree(state, withoutStaged(tree, input.staged));
     case "extract":
       return withTree(state, { ...tree, extractions: [...tree.extractions, begun(tree, input)] });
     case "release":
@@ -68,7 +77,11 @@ export function enterTreeInput(
   }
 }
 
-function freeze(state: StorageState, applyStates: readonly ApplyState[]): StorageState {
+function freeze(
+  state: StorageState,
+  applyStates: readonly ApplyState[],
+  borders: readonly Key[],
+): StorageState {
   const { tree, memtable, log } = state;
   assert(state.identity !== undefined, "a tree belongs to someone");
   for (let i = 1; i < applyStates.length; i++) {
@@ -82,6 +95,7 @@ function freeze(state: StorageState, applyStates: readonly ApplyState[]): Storag
   return withTree(withMemtable(state, emptyMemtable()), {
     ...tree,
     layers: [layer, ...tree.layers],
+    borders,
     // A replica that is gone takes its damage with it.
     condemned: new Map([...tree.condemned].filter(([region]) => alive.has(region))),
     stalled: false,
@@ -92,8 +106,7 @@ function freeze(state: StorageState, applyStates: readonly ApplyState[]): Storag
 
 function ingest(
   state: StorageState,
-  tables: readonly TableMeta[],
-  applyState: ApplyState,
+  { tables, applyState, staged }: Extract<TreeInput, { readonly type: "ingest" }>,
 ): StorageState {
   const { tree, memtable, log } = state;
   assert(isEmpty(memtable), "tables go on top of a memtable that has just been frozen");
@@ -101,9 +114,10 @@ function ingest(
     tables.every(({ number }) => number < tree.nextNumber),
     "numbers of received tables have been reserved",
   );
-  const layer = { type: "ingested", tables, applyState, sequence: sequenceOfNow(log) } as const;
+  const sequence = sequenceOfNow(log);
+  const layer = { type: "ingested", tables, applyState, sequence, staged } as const;
   const condemned = new Map(tree.condemned);
-  condemned.delete(applyState.region);
+  if (staged === undefined) condemned.delete(applyState.region);
   const layers = [layer, ...tree.layers];
   return withTree(state, { ...tree, layers, condemned, resting: false });
 }
@@ -148,6 +162,7 @@ function begun(
     start,
     end,
     roomBytes = Infinity,
+    reuses = false,
   }: Extract<TreeInput, { readonly type: "extract" }>,
 ): Extraction {
   assert(
@@ -155,7 +170,17 @@ function begun(
     "a ticket names one extraction",
   );
   const layersBefore = tree.layers.length;
-  return { ticket, region, start, end, roomBytes, layersBefore, job: undefined, released: false };
+  return {
+    ticket,
+    region,
+    start,
+    end,
+    roomBytes,
+    reuses,
+    layersBefore,
+    job: undefined,
+    released: false,
+  };
 }
 
 function release(tree: TreeState, ticket: Ticket): TreeState {

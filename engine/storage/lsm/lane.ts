@@ -9,6 +9,7 @@ import { withTree } from "../state.ts";
 import { debtOf } from "./compaction/debt.ts";
 import { applyEdit } from "./manifest/edit.ts";
 import { hasRangeTombstones } from "./memtable/memtable.ts";
+import { onStagingEdit, withoutStaged } from "./staged.ts";
 import { readAgain, type TreeState, type TreeWriting } from "./state.ts";
 
 type EditWriting = Extract<TreeWriting, { readonly type: "edit" }>;
@@ -121,7 +122,7 @@ function afterEdit(
     ...before,
     ...facts,
     manifest,
-    doomed: [...before.doomed, ...gone],
+    doomed: [...before.doomed, ...gone, ...onStagingEdit(before, edit, effects)],
     toPurge: before.toPurge.filter(({ number }) => !gone.includes(number)),
     debt: debtOf(facts.version, config.lsm),
     settled: false,
@@ -149,8 +150,9 @@ function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
   effects.push({ type: "flushed", applyStates });
   // What could not be read may be hidden now.
   const rangeTombstones = layer.type === "ingested" || hasRangeTombstones(layer.memtable);
+  const staged = layer.type === "ingested" ? layer.staged : undefined;
   const next: TreeState = {
-    ...now,
+    ...(staged === undefined ? now : withoutStaged(now, staged)),
     layers: now.layers.slice(0, -1),
     flush: { type: "idle" },
     extractions: now.extractions.map((extraction) =>

@@ -26,6 +26,7 @@ export function recoveredTree(
     ...emptyTree(),
     ...facts,
     nextNumber,
+    staging: facts.staged,
     // A torn tail is cut off by the repairs.
     manifest: manifest === undefined ? undefined : { ...manifest, torn: false },
     condemned: new Map([...facts.quarantined].map((region) => [region, undefined])),

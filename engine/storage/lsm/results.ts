@@ -2,7 +2,7 @@
 import { fail } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { StorageEffect } from "../types.ts";
-import type { Extraction, TreeState } from "./state.ts";
+import type { Build, Extraction, TreeState } from "./state.ts";
 import type { JobFailure, JobResult } from "./types.ts";
 
 /** The job of this ticket has made its tables, and they are durable. */
@@ -24,10 +24,13 @@ export function onJobDone(
       ),
     };
   }
+  const build = tree.builds.find(({ job }) => job === ticket);
+  if (build !== undefined) return endBuild(tree, build, result.tables, effects);
   const extraction = extractionOf(tree, ticket);
   const { job } = extraction;
   const source = job.unwritten;
-  const made = source === undefined ? result.tables.map(({ number }) => number) : [];
+  const numbers = source === undefined ? result.tables.map(({ number }) => number) : [];
+  const made = numbers.filter((number) => !job.reused.includes(number));
   if (extraction.released) {
     return without(tree, extraction, made);
   }
@@ -78,11 +81,25 @@ export function onJobFailed(
     effects.push({ type: "stalled", reason, file });
     return { ...left, stalled: true };
   }
+  const build = tree.builds.find(({ job }) => job === ticket);
+  if (build !== undefined) {
+    return endBuild({ ...tree, doomed: [...tree.doomed, ...numbersOf(build)] }, build, [], effects);
+  }
   const extraction = extractionOf(tree, ticket);
   if (!extraction.released) {
     effects.push({ type: "extract_failed", ticket: extraction.ticket, failure });
   }
   return without(tree, extraction, numbersOf(extraction.job));
+}
+
+function endBuild(
+  tree: TreeState,
+  build: Build,
+  tables: JobResult["tables"],
+  effects: StorageEffect[],
+): TreeState {
+  effects.push({ type: "built", ticket: build.ticket, tables });
+  return { ...tree, builds: tree.builds.filter((other) => other !== build) };
 }
 
 /** The numbers that a job may have used. */

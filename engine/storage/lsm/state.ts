@@ -14,7 +14,14 @@ import type { Facts, ManifestEdit } from "./manifest/edit.ts";
 import type { ManifestFile } from "./manifest/manifest.ts";
 import type { Pin } from "./pin.ts";
 import type { Merge } from "./compaction/picking.ts";
-import type { ExtractJob, CompactionFilter, ApplyState, JobResult, Layer } from "./types.ts";
+import type {
+  ExtractJob,
+  CompactionFilter,
+  ApplyState,
+  JobResult,
+  Layer,
+  StagedTables,
+} from "./types.ts";
 
 /** The facts are those that the manifest durably says, but for `nextNumber`, which is ahead. */
 export interface TreeState extends Facts {
@@ -32,6 +39,11 @@ export interface TreeState extends Facts {
   /** Compactions that run, or whose result waits for its edit. */
   readonly compactions: readonly RunningCompaction[];
   readonly extractions: readonly Extraction[];
+  readonly builds: readonly Build[];
+  /** Of the regions at the last freeze. */
+  readonly borders: readonly Key[];
+  /** What `staged` is to become (`staged.ts`). */
+  readonly staging: readonly StagedTables[];
   /** Writes of received tables that wait. */
   readonly files: readonly FilesRequest[];
   /** Tables that nothing names any more; their files go when no job reads them. */
@@ -95,6 +107,7 @@ export interface Extraction {
   readonly start: Key;
   readonly end: Key;
   readonly roomBytes: number;
+  readonly reuses: boolean;
   /** Layers that have to be flushed before. */
   readonly layersBefore: number;
   readonly job: ExtractionJob | undefined;
@@ -107,12 +120,24 @@ export interface ExtractionJob {
   readonly applyState: ApplyState;
   /** Numbers of the tables it reads. */
   readonly inputs: readonly number[];
+  /** Numbers of the tables that are sent as they are. */
+  readonly reused: readonly number[];
   readonly firstNumber: number;
   readonly numbers: number;
   /** The job, if it writes no tables. */
   readonly unwritten: ExtractJob | undefined;
   /** Set when the job is done: numbers of the tables it has made. */
   readonly made: readonly number[] | undefined;
+}
+
+export interface Build {
+  /** The owner's. */
+  readonly ticket: Ticket;
+  readonly job: Ticket;
+  /** The staging file that it reads. */
+  readonly file: number;
+  readonly firstNumber: number;
+  readonly numbers: number;
 }
 
 export interface FilesRequest {
@@ -151,6 +176,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   version: tree.version,
   applyStates: tree.applyStates,
   quarantined: tree.quarantined,
+  staged: tree.staged,
   pointers: tree.pointers,
   nextNumber: tree.nextNumber,
   batch: tree.batch,
@@ -160,6 +186,9 @@ export const shaped = (tree: TreeState): TreeState => ({
   flush: tree.flush,
   compactions: tree.compactions,
   extractions: tree.extractions,
+  builds: tree.builds,
+  borders: tree.borders,
+  staging: tree.staging,
   files: tree.files,
   doomed: tree.doomed,
   undeleted: tree.undeleted,
@@ -184,6 +213,9 @@ export const emptyTree = (): TreeState => ({
   flush: IDLE,
   compactions: [],
   extractions: [],
+  builds: [],
+  borders: [],
+  staging: [],
   files: [],
   doomed: [],
   undeleted: [],
@@ -224,4 +256,5 @@ export const isIdle = (now: TreeState): boolean =>
       now.doomed.length === 0 &&
       now.undeleted.length === 0 &&
       now.compactions.length === 0 &&
-      now.condemned.size === 0;
+      now.condemned.size === 0 &&
+      now.staged.length + now.staging.length === 0;

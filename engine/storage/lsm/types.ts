@@ -56,7 +56,21 @@ export type Layer =
       readonly tables: readonly TableMeta[];
       readonly applyState: ApplyState;
       readonly sequence: number;
+      /** Set if they add to the region's data. Otherwise they are a snapshot, and replace it. */
+      readonly staged?: StagedTables | undefined;
     };
+
+/** Names an ingestion: the leader of `term` has given it the number `id`. */
+export interface IngestionId {
+  readonly region: RegionId;
+  readonly term: Term;
+  readonly id: number;
+}
+
+/** Tables that the manifest keeps for a log entry that may come. Nobody reads them until then. */
+export interface StagedTables extends IngestionId {
+  readonly tables: readonly TableMeta[];
+}
 
 /** For each family its levels: 0 newest first and perhaps overlapping, others ascending. */
 export type Levels = OfFamily<readonly (readonly TableMeta[])[]>;
@@ -84,7 +98,7 @@ export interface Stack {
   readonly version: Version;
 }
 
-export type Job = FlushJob | CompactionJob | ExtractJob;
+export type Job = FlushJob | CompactionJob | ExtractJob | BuildJob;
 
 interface JobCommon {
   /** Numbers of the tables it makes: from here, fewer than `numbers`. */
@@ -119,6 +133,8 @@ export interface CompactionJob extends JobCommon {
   readonly bottom: boolean;
   /** Ascending: no table reaches over one of these. */
   readonly cuts: readonly Key[];
+  /** Ascending: a table that is not small ends at these. */
+  readonly borders?: readonly Key[];
   /**
    * Ascending and disjoint: here tables above hide everything, so nothing is read or kept. That is
    * how damage goes whose region has been replaced.
@@ -149,8 +165,8 @@ export type CompactionFilter =
     };
 
 /**
- * Copies [start, end) as the tables have it into new ones. There is one of each family at least,
- * and those of a family together range-delete the range.
+ * Copies [start, end) as the tables have it into new ones. A family without `reused` gets at least
+ * one, and its tables together range-delete the range.
  */
 export interface ExtractJob extends JobCommon {
   readonly type: "extract";
@@ -162,7 +178,18 @@ export interface ExtractJob extends JobCommon {
   readonly families: readonly {
     readonly cf: ColumnFamily;
     readonly runs: readonly (readonly TableMeta[])[];
+    /**
+     * Ascending, and older than all runs. They are checked, and follow the new tables as they are.
+     */
+    readonly reused?: readonly TableMeta[];
   }[];
+}
+
+/** Turns a staging file (`jobs/staging-file.ts`) of `bytes` bytes into tables. */
+export interface BuildJob extends JobCommon {
+  readonly type: "build";
+  readonly file: number;
+  readonly bytes: number;
 }
 
 export interface JobResult {
@@ -193,17 +220,34 @@ export type TreeInput =
    * The memtable becomes a layer with these apply states: of all groups there are, ascending by
    * region, those of destroyed ones that must be remembered with `applied` 0. An apply state that
    * is not among them is forgotten. Apply states alone are fine where the memtable is empty.
+   * `borders` ascend: compactions prefer to end their tables there.
    */
-  | { readonly type: "freeze"; readonly applyStates: readonly ApplyState[] }
+  | {
+      readonly type: "freeze";
+      readonly applyStates: readonly ApplyState[];
+      readonly borders?: readonly Key[];
+    }
   /**
-   * These tables, whose files are durable and named by a `restore` record that has been logged, go
-   * on top. The memtable has just been frozen.
+   * These tables go on top. Their files are durable, and named by `staged` or by a `restore` record
+   * that has been logged. The memtable has just been frozen.
    */
   | {
       readonly type: "ingest";
       readonly tables: readonly TableMeta[];
       readonly applyState: ApplyState;
+      readonly staged?: StagedTables | undefined;
     }
+  /** Answered by `built`. The ticket is the owner's, and so are the tables. */
+  | {
+      readonly type: "build";
+      readonly ticket: Ticket;
+      readonly file: number;
+      readonly bytes: number;
+    }
+  /** Keep these durable files over restarts, until `ingest` or `unstage`. Answered by `staged`. */
+  | { readonly type: "stage"; readonly staged: StagedTables }
+  /** Delete tables for which `staged` has been reported. */
+  | { readonly type: "unstage"; readonly staged: StagedTables }
   /**
    * Make tables of [start, end) (an empty end is no bound) as it is when all that is frozen now has
    * been flushed. Answered by `extracted` or `extract_failed`. The ticket is the owner's.
@@ -216,6 +260,8 @@ export type TreeInput =
       readonly end: Key;
       /** If the tables might take more than this, they are not written. */
       readonly roomBytes?: number;
+      /** The result may name tables of the tree. They are kept until the release. */
+      readonly reuses?: boolean;
     }
   /** The extracted files, or their making, are not needed any more. */
   | { readonly type: "release"; readonly ticket: Ticket }
@@ -261,7 +307,10 @@ export type TreeEffect =
   | { readonly type: "job"; readonly ticket: Ticket; readonly job: Job }
   /** These apply states are durable: the log may be compacted up to them. */
   | { readonly type: "flushed"; readonly applyStates: readonly ApplyState[] }
-  /** One table a family at least. `applyState` says of which index of the region they are. */
+  /**
+   * Of overlapping tables the newer comes first. `applyState` says of which index of the region
+   * they are.
+   */
   | {
       readonly type: "extracted";
       readonly ticket: Ticket;
@@ -271,6 +320,9 @@ export type TreeEffect =
       readonly source?: ExtractJob;
     }
   | { readonly type: "extract_failed"; readonly ticket: Ticket; readonly failure: JobFailure }
+  /** No tables if the job has failed. */
+  | { readonly type: "built"; readonly ticket: Ticket; readonly tables: readonly TableMeta[] }
+  | { readonly type: "staged"; readonly staged: StagedTables }
   | { readonly type: "files_written"; readonly ticket: Ticket }
   /** They were not begun when their tables were discarded. */
   | { readonly type: "files_dropped"; readonly ticket: Ticket }

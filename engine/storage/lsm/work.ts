@@ -4,6 +4,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
+import { inRange } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import type { KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
@@ -24,9 +25,11 @@ import type { NextEdit } from "./manifest/next-edit.ts";
 import { LAST } from "./compaction/descent.ts";
 import { nextCompaction } from "./compaction/picking.ts";
 import type { Merge } from "./compaction/picking.ts";
+import { BORDER_PART } from "./jobs/output.ts";
+import { withReused } from "./jobs/reuse.ts";
 import { meets } from "./run.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
-import type { ExtractJob, Job, JobFailure, LsmConfig } from "./types.ts";
+import type { ExtractJob, Job, JobFailure, LsmConfig, TreeInput } from "./types.ts";
 import { rangesMeet, totalBytes } from "./version.ts";
 import { overlappingTables } from "./compaction/purge.ts";
 
@@ -61,6 +64,21 @@ function beginFlush(state: StorageState, effects: StorageEffect[]): StorageState
   });
 }
 
+/** The owner limits how many run at once. */
+export function beginBuild(
+  state: StorageState,
+  { ticket, file, bytes }: Extract<TreeInput, { readonly type: "build" }>,
+  effects: StorageEffect[],
+): StorageState {
+  const lsm = lsmOf(state);
+  const numbers = Math.ceil(bytes / lsm.tableBytes) + COLUMN_FAMILIES.length;
+  const common = { ...commonOf(state, numbers), options: optionsAt(lsm, LAST), bytesPerSecond: 0 };
+  const build = { ticket, job: state.nextTicket, file, firstNumber: common.firstNumber, numbers };
+  return beginJob(state, { type: "build", ...common, file, bytes }, effects, {
+    builds: [...state.tree.builds, build],
+  });
+}
+
 /** One runs at a time; others wait in the order they came. */
 function beginExtraction(state: StorageState, effects: StorageEffect[]): StorageState {
   const { extractions } = state.tree;
@@ -76,11 +94,16 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
     return beginExtraction(withTree(state, { ...state.tree, extractions: left }), effects);
   }
   const lsm = lsmOf(state);
-  const families = COLUMN_FAMILIES.map((cf) => ({ cf, runs: runsWithin(state.tree, next, cf) }));
-  const bytes = totalBytes(families.flatMap(({ runs }) => runs.flat()));
-  const isUnwritten = bytes > next.roomBytes;
+  const whole = COLUMN_FAMILIES.map((cf) => ({ cf, runs: runsWithin(state.tree, next, cf) }));
+  const bytesOf = (list: ExtractJob["families"]): number =>
+    totalBytes(list.flatMap(({ runs }) => runs.flat()));
+  const divided = next.reuses ? whole.map((family) => withReused(family, next, lsm)) : whole;
+  const isUnwritten = bytesOf(divided) > next.roomBytes;
+  const families: ExtractJob["families"] = isUnwritten ? whole : divided;
+  const bytes = bytesOf(families);
+  const reused = families.flatMap((family) => family.reused ?? []).map(({ number }) => number);
   const tableBytes = Math.min(lsm.tableBytes, isUnwritten ? UNWRITTEN_TABLE_BYTES : Infinity);
-  const numbers = Math.ceil(bytes / tableBytes) + SPARE_NUMBERS * families.length;
+  const numbers = Math.ceil(bytes / tableBytes) + SPARE_NUMBERS * families.length + reused.length;
   const job: ExtractJob = {
     type: "extract",
     ...commonOf(state, numbers),
@@ -100,6 +123,7 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
       ticket,
       applyState,
       inputs,
+      reused,
       firstNumber,
       numbers,
       unwritten: isUnwritten ? job : undefined,
@@ -153,7 +177,10 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
   const { tree: now, config, nextTicket: ticket } = state;
   const { cf, runs, fromLevel, toLevel, bottom, covered, cuts, hull } = merge;
   const bytes = totalBytes(runs.flat());
-  const numbers = Math.ceil(bytes / config.lsm.tableBytes) + cuts.length + SPARE_NUMBERS;
+  // Only the oldest tables of a region are reused by its snapshots.
+  const borders = bottom ? now.borders.filter((key) => inRange(key, hull.start, hull.end)) : [];
+  const full = Math.ceil(bytes / config.lsm.tableBytes);
+  const numbers = full + cuts.length + Math.min(borders.length, full / BORDER_PART) + SPARE_NUMBERS;
   const common = commonOf(state, numbers);
   const filter = now.filters[cf];
   const job: Job = {
@@ -167,6 +194,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     toLevel,
     bottom,
     cuts,
+    borders,
     covered,
     quarantinedRanges: quarantinedRanges(now, hull),
     filter,
@@ -280,11 +308,13 @@ function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState
 
 /** Some of the files that can go: those that no job reads. */
 function removable(now: TreeState): readonly number[] {
-  const { doomed, compactions, extractions } = now;
+  const { doomed, compactions, extractions, builds } = now;
   if (doomed.length === 0) return doomed;
   const pinned = now.pinned.filter((pin) => !pin.isOf(now));
   const consulted = compactions.flatMap(({ merge }) => overlappingTables(merge.purge));
   const isRead = (number: number): boolean =>
+    extractions.some(({ job }) => job?.reused.includes(number) === true) ||
+    builds.some(({ file }) => file === number) ||
     consulted.some((table) => table.number === number) ||
     compactions.some(({ merge }) => merge.leaving.some((table) => table.number === number)) ||
     extractions.some(

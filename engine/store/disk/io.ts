@@ -1,9 +1,12 @@
 /** A step's access to storage: completions, log batches, memtable freezes and snapshot files. */
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { RegionId, type Ticket } from "../../base/ids.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
+import { sendsWholeTables } from "../../region/snapshot/limit.ts";
 import type { Persisting, TreePort } from "../../region/turn.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
-import type { ApplyState } from "../../storage/lsm/types.ts";
+import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
+import type { ApplyState, IngestionId, StagedTables } from "../../storage/lsm/types.ts";
 import { Workspace } from "../../storage/lsm/workspace.ts";
 import { reserve, stackOf, withMemtable } from "../../storage/state.ts";
 import { step as stepStorage } from "../../storage/storage.ts";
@@ -91,7 +94,17 @@ export function storeMemtable(turn: DiskTurn): void {
 export function freeze(turn: DiskTurn): void {
   assert(turn.records.length === 0, "a flush covers only what has been logged");
   turn.disk.loggedBytes = 0;
-  stepDisk(turn, { type: "freeze", applyStates: applyStatesOf(turn) });
+  stepDisk(turn, { type: "freeze", applyStates: applyStatesOf(turn), borders: bordersOf(turn) });
+}
+
+function bordersOf(turn: DiskTurn): readonly Key[] {
+  if (!sendsWholeTables(turn)) return [];
+  const borders: Key[] = [];
+  for (const { region } of turn.replicas.overlapping(EMPTY_KEY, EMPTY_KEY)) {
+    if (region.startKey > (borders.at(-1) ?? EMPTY_KEY)) borders.push(region.startKey);
+    if (region.endKey > (borders.at(-1) ?? EMPTY_KEY)) borders.push(region.endKey);
+  }
+  return borders;
 }
 
 /** The storage operations that replicas use during a step. */
@@ -122,13 +135,17 @@ export class TurnTree implements TreePort {
     if (numbers.length > 0) stepDisk(this.turn!, { type: "discard", numbers });
   }
 
-  ingest(tables: readonly TableMeta[], applyState: ApplyState): void {
+  ingest(tables: readonly TableMeta[], applyState: ApplyState, staged?: StagedTables): void {
     const turn = this.turn!;
     logRecords(turn);
     storeMemtable(turn);
     freeze(turn);
-    stepDisk(turn, { type: "ingest", tables, applyState });
+    stepDisk(turn, { type: "ingest", tables, applyState, staged });
     reopenData(turn);
+  }
+
+  staged(ingestion: IngestionId): StagedTables | undefined {
+    return waitingTables(this.turn!.storage.tree).find((one) => isSameIngestion(one, ingestion));
   }
 
   quarantine({ id, startKey: start, endKey: end }: Region): void {

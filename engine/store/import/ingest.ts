@@ -1,10 +1,13 @@
-/** `Ingest` and `MultiIngest`: the leader writes staged uploads through Raft, batch by batch. */
+/**
+ * `Ingest` and `MultiIngest`: the leader ingests uploads one after another, each as tables
+ * (`tables.ts`) or else through the log, batch by batch.
+ */
 import { hex } from "../../base/bytes.ts";
-import type { RegionId, Ticket } from "../../base/ids.ts";
+import type { RegionId } from "../../base/ids.ts";
 import { encodeKey } from "../../mvcc/keys.ts";
 import { Error as RegionError } from "../../protocol/gen/errorpb.ts";
-import { IngestResponse, Pair_OP, type SSTMeta } from "../../protocol/gen/import_sstpb.ts";
-import { type Context, type ImportResponse, Mutation, Op } from "../../protocol/gen/kvrpcpb.ts";
+import { IngestResponse, type SSTMeta } from "../../protocol/gen/import_sstpb.ts";
+import type { Context, ImportResponse } from "../../protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { containsKey, epochOf } from "../../region/descriptor.ts";
@@ -12,7 +15,9 @@ import { epochNotMatch, keyNotInRegion, serverIsBusy } from "../../region/errors
 import { checkContext } from "../admission/checks.ts";
 import { throttlingOf } from "../flow/control.ts";
 import { discard, end, finish, keepUpload, setJob, submitBatch, takeUploads } from "./jobs.ts";
-import { readFrame } from "./staging-file.ts";
+import { readFrame } from "./frames.ts";
+import { abandonTables, advanceTables, beginTables, takesTables } from "./tables.ts";
+import { safePointProblem } from "./safe-point.ts";
 import type { IngestJob, Upload } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 
@@ -20,19 +25,17 @@ import type { ImportTurn } from "./turn.ts";
 const RETRY_MS = 100;
 const MAX_STALL_MS = 10_000;
 
-type IngestCall = Pick<IngestJob, "stream" | "method">;
+type IngestCall = Pick<IngestJob, "stream" | "method" | "caller">;
 
 export function beginIngest(
   turn: ImportTurn,
-  stream: Ticket,
-  method: IngestJob["method"],
+  call: IngestCall,
   context: Context | undefined,
   metas: readonly SSTMeta[],
 ): void {
-  const call: IngestCall = { stream, method };
   if (metas.length === 0) return answer(turn, call, writeStall(turn));
   if (context === undefined)
-    return end(turn, stream, INVALID_ARGUMENT, "the request has no context");
+    return end(turn, call.stream, INVALID_ARGUMENT, "the request has no context");
   const uuids = new Set(metas.map(({ uuid }) => uuid));
   const uploads = takeUploads(turn, ({ meta }) => uuids.has(meta.uuid));
   for (const { meta } of uploads) uuids.delete(meta.uuid);
@@ -45,7 +48,13 @@ export function beginIngest(
   for (const upload of uploads) error ??= replica && checkUpload(upload, replica.region);
   if (error !== undefined) return fail(turn, { ...call, uploads }, error);
   const now = turn.now.monotonicMs;
-  const progress = { awaits: undefined, activeAt: now, batchEnd: 0, retryAt: now };
+  const progress = {
+    awaits: undefined,
+    activeAt: now,
+    batchEnd: 0,
+    retryAt: now,
+    tables: undefined,
+  };
   setJob(turn, { type: "ingest", ...call, context, uploads, ...progress });
 }
 
@@ -57,43 +66,54 @@ function writeStall(turn: ImportTurn): RegionError | undefined {
     : undefined;
 }
 
-function checkUpload({ meta, keys }: Upload, region: Region): RegionError | undefined {
+function checkUpload({ meta, keys, isRaw }: Upload, region: Region): RegionError | undefined {
   if (meta.regionId !== region.id || meta.regionEpoch?.version !== epochOf(region).version) {
     return epochNotMatch([region]);
   }
-  const outside = keys?.map(encodeKey).find((key) => !containsKey(region, key));
+  const outside = (isRaw ? keys : keys?.map(encodeKey))?.find((key) => !containsKey(region, key));
   return outside === undefined ? undefined : keyNotInRegion(outside, region);
 }
 
-export function ingestNextBatch(turn: ImportTurn, job: IngestJob): void {
+export function ingestNext(turn: ImportTurn, job: IngestJob): void {
+  const upload = job.uploads[0]!;
+  const isChecked = job.caller?.method === "KvImport";
+  const problem = isChecked ? safePointProblem(turn, job.context, upload.minTs) : undefined;
+  if (problem !== undefined) return fail(turn, abandonTables(turn, job), failure(problem));
+  if (job.tables !== undefined) return advanceTables(turn, job);
+  if (takesTables(turn, job)) return beginTables(turn, job);
+  if (upload.isRaw) return fail(turn, job, failure("the pairs cannot be ingested as tables now"));
   const { disk, reads } = turn.tables;
-  const read = reads.attempt("import", job.stream, () => [readFrame(disk, job.uploads[0]!)], true);
+  const read = reads.attempt("import", job.stream, () => [readFrame(disk, upload)], true);
   if (read === undefined) return;
   const [frame] = read;
   if (frame === undefined) {
     return fail(turn, job, failure("the staging file is corrupt: write the upload again"));
   }
-  const mutations = frame.batch.pairs.map(({ key, value, op }) =>
-    Mutation.make({ op: op === Pair_OP.Delete ? Op.Del : Op.Put, key, value }),
-  );
-  const request = { mutations, commitVersion: frame.batch.commitTs, context: job.context };
-  submitBatch(turn, { ...job, batchEnd: frame.end }, request);
+  submitBatch(turn, { ...job, batchEnd: frame.end }, { ...frame.request, context: job.context });
 }
 
-export function onBatchIngested(turn: ImportTurn, job: IngestJob, response: ImportResponse): void {
+/** The reply to a batch, to the check before tables are built, or to their entry. */
+export function onBatchIngested(
+  turn: ImportTurn,
+  given: IngestJob,
+  response: ImportResponse,
+): void {
   const now = turn.now.monotonicMs;
   const error = response.error === "" ? response.regionError : failure(response.error);
+  const job: IngestJob = { ...given, awaits: undefined, tables: undefined };
   if (error !== undefined) {
     const isTransient = error.serverIsBusy !== undefined || error.readIndexNotReady !== undefined;
-    if (!isTransient || now - job.activeAt >= MAX_STALL_MS) return fail(turn, job, error);
-    return setJob(turn, { ...job, awaits: undefined, retryAt: now + RETRY_MS });
+    if (!isTransient || job.isCancelled === true || now - job.activeAt >= MAX_STALL_MS)
+      return fail(turn, job, error);
+    return setJob(turn, { ...job, retryAt: now + RETRY_MS });
   }
+  if (given.tables?.phase === "admitting") return setJob(turn, { ...given, awaits: undefined });
   const upload: Upload = { ...job.uploads[0]!, ingested: job.batchEnd };
   const uploads = job.uploads.slice(1);
   if (upload.ingested < upload.bytes) uploads.unshift(upload);
   else discard(turn, [upload]);
   if (uploads.length === 0) answer(turn, job, undefined);
-  else setJob(turn, { ...job, uploads, awaits: undefined, activeAt: now });
+  else setJob(turn, { ...job, uploads, activeAt: now });
 }
 
 /** After `ServerIsBusy` a client repeats the call. After any other error it uploads again. */
@@ -102,7 +122,7 @@ function fail(
   job: IngestCall & Pick<IngestJob, "uploads">,
   error: RegionError,
 ): void {
-  if (error.serverIsBusy === undefined) discard(turn, job.uploads);
+  if (error.serverIsBusy === undefined || job.caller !== undefined) discard(turn, job.uploads);
   else for (const upload of job.uploads) keepUpload(turn, upload);
   answer(turn, job, error);
 }

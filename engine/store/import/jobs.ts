@@ -1,12 +1,15 @@
 /** What all import jobs do: update their state, end their stream and submit batches. */
+import type { Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
-import type { ImportRequest } from "../../protocol/gen/kvrpcpb.ts";
+import { type ImportRequest, Mutation } from "../../protocol/gen/kvrpcpb.ts";
 import type { ImportReply } from "../../protocol/services.ts";
 import { endStream, sendStream } from "../../protocol/stream.ts";
+import { reply } from "../../region/turn.ts";
+import { openRange } from "../scheduler/ingesting.ts";
 import { submitWrite } from "../scheduler/intake.ts";
 import { onMvccWrite } from "../scheduler/writes.ts";
 import { takeTicket } from "../context.ts";
-import type { ImportJob, Upload } from "./state.ts";
+import type { Caller, ImportJob, Upload } from "./state.ts";
 import { admitKeys } from "../admission/api-version.ts";
 import type { ImportTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
@@ -21,14 +24,40 @@ export function setJob(turn: ImportTurn, job: ImportJob): void {
 }
 
 /** Ends a call with its last reply. */
-export function finish(turn: ImportTurn, stream: Ticket, reply: ImportReply): void {
-  turn.effects.push(sendStream(stream, reply));
-  end(turn, stream);
+export function finish(turn: ImportTurn, stream: Ticket, answer: ImportReply): void {
+  const { caller, isCancelled } = jobAt(turn, stream) ?? {};
+  if (isCancelled === true) return removeJob(turn, stream);
+  if (caller === undefined) {
+    turn.effects.push(sendStream(stream, answer));
+    return end(turn, stream);
+  }
+  const error = answer.method === "Ingest" ? answer.response.error : undefined;
+  // The client sends the pairs again by themselves, and handles the region errors of that.
+  answerCaller(turn, caller, error?.message ?? "");
+  removeJob(turn, stream);
 }
+
+export function answerCaller(turn: ImportTurn, { ticket, method }: Caller, error: string): void {
+  reply(turn, ticket, { method, response: { regionError: undefined, error, staged: true } });
+}
+
+const jobAt = (turn: ImportTurn, stream: Ticket): ImportJob | undefined =>
+  turn.imports.jobs.find((job) => job.stream === stream);
+
+/** A ticket that no driver uses. */
+export const ownTicket = (turn: ImportTurn): Ticket =>
+  (FIRST_BATCH_TICKET + takeTicket(turn)) as Ticket;
 
 /** Ends a call with a gRPC status. The caller keeps or discards its uploads. */
 export function end(turn: ImportTurn, stream: Ticket, code?: number, message?: string): void {
-  turn.effects.push(endStream(stream, code, message));
+  const { caller, isCancelled } = jobAt(turn, stream) ?? {};
+  if (isCancelled === true) return removeJob(turn, stream);
+  if (caller === undefined) turn.effects.push(endStream(stream, code, message));
+  else answerCaller(turn, caller, message ?? "the upload has failed");
+  removeJob(turn, stream);
+}
+
+function removeJob(turn: ImportTurn, stream: Ticket): void {
   const jobs = turn.imports.jobs.filter((job) => job.stream !== stream);
   turn.imports = { ...turn.imports, jobs };
 }
@@ -36,6 +65,7 @@ export function end(turn: ImportTurn, stream: Ticket, code?: number, message?: s
 /** Ends a call with an error, and deletes its staging files. */
 export function abort(turn: ImportTurn, job: ImportJob, code: number, message: string): void {
   discard(turn, uploadsOf(job));
+  if (job.type === "ingest" && job.tables?.phase === "checking") openRange(turn, job.tables.ticket);
   end(turn, job.stream, code, message);
 }
 
@@ -48,9 +78,10 @@ export function discard(turn: ImportTurn, uploads: readonly Upload[]): void {
 
 /** Removes and returns the waiting uploads that `selects` accepts. */
 export function takeUploads(turn: ImportTurn, selects: (upload: Upload) => boolean): Upload[] {
-  const { jobs, uploads } = turn.imports;
+  const { uploads } = turn.imports;
   const taken = uploads.filter(selects);
-  if (taken.length > 0) turn.imports = { jobs, uploads: uploads.filter((one) => !selects(one)) };
+  if (taken.length > 0)
+    turn.imports = { ...turn.imports, uploads: uploads.filter((one) => !selects(one)) };
   return taken;
 }
 
@@ -65,13 +96,25 @@ export function keepUpload(turn: ImportTurn, upload: Upload): void {
 /**
  * Passes a batch to the transaction scheduler, and lets `job` wait for the reply. An empty batch
  * writes nothing: it confirms that this store leads and has applied all that is committed.
+ * The API version must allow `keys` too.
  */
-export function submitBatch(turn: ImportTurn, job: ImportJob, request: ImportRequest): void {
+export function submitBatch(
+  turn: ImportTurn,
+  job: ImportJob,
+  request: ImportRequest,
+  keys: readonly Key[] = [],
+): void {
   assert(job.awaits === undefined, "an import job has one batch in flight");
-  const ticket = (FIRST_BATCH_TICKET + takeTicket(turn)) as Ticket;
+  const ticket = ownTicket(turn);
   setJob(turn, { ...job, awaits: ticket });
   const given = { method: "KvImport", request } as const;
-  const call = turn.config.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
+  const isV2 = turn.config.raw.apiV2 === true;
+  if (isV2 && keys.length > 0) {
+    const mutations = keys.map((key) => Mutation.make({ key }));
+    if (admitKeys(turn, ticket, { ...given, request: { ...request, mutations } }) === undefined)
+      return;
+  }
+  const call = isV2 ? admitKeys(turn, ticket, given) : given;
   if (call === undefined) return;
   if (request.mutations.length === 0) onMvccWrite(turn, ticket, call, Infinity);
   else submitWrite(turn, { type: "transactional", ticket, call }, Infinity);

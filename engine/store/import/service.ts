@@ -9,14 +9,17 @@ import type { ImportCall } from "../../protocol/services.ts";
 import * as status from "../../protocol/status.ts";
 import type { StreamInput } from "../../protocol/stream.ts";
 import { beginDetect, detectNextSlice, onLeadershipChecked } from "./detect.ts";
-import { beginIngest, ingestNextBatch, onBatchIngested } from "./ingest.ts";
+import { beginIngest, ingestNext, onBatchIngested } from "./ingest.ts";
 import { abort, discard, end, finish, FIRST_BATCH_TICKET, setJob, takeUploads } from "./jobs.ts";
 import type { ImportJob } from "./state.ts";
+import { tickReceiving } from "./receive.ts";
+import { tickSending } from "./send.ts";
+import { canAdvanceTables } from "./tables.ts";
 import { beginWrite, finishWrite, onWriteMessage } from "./write.ts";
 import { isRawOnly } from "../../raw/keys.ts";
 import type { ImportTurn } from "./turn.ts";
 
-const MAX_JOBS = 256;
+export const MAX_JOBS = 256;
 /** Calls without progress, and uploads that are not ingested, are dropped after this time. */
 const IDLE_MS = 600_000;
 
@@ -24,13 +27,22 @@ export function onImportStream(turn: ImportTurn, input: StreamInput<ImportCall>)
   if (input.event === "opened") return onOpened(turn, input.ticket, input.call);
   const job = turn.imports.jobs.find(({ stream }) => stream === input.ticket);
   if (job === undefined || turn.disk.failure !== undefined) return;
-  if (input.event === "cancelled") abort(turn, job, status.CANCELLED, "cancelled");
+  if (input.event === "cancelled") cancel(turn, job, status.CANCELLED, "cancelled");
   else if (job.type === "detect" && input.event === "writable") {
     setJob(turn, { ...job, isWritable: true });
   } else if (job.type === "write" && input.event === "half_closed") finishWrite(turn, job);
   else if (job.type === "write" && input.event === "message" && input.call.method === "Write") {
     onWriteMessage(turn, job, input.call.request);
   }
+}
+
+/** A job stays until the fate of its ingest entry is known. */
+function cancel(turn: ImportTurn, job: ImportJob, code: number, message: string): void {
+  if (job.type !== "ingest" || job.tables?.phase !== "proposed")
+    return abort(turn, job, code, message);
+  discard(turn, job.uploads.slice(1));
+  end(turn, job.stream, code, message);
+  setJob(turn, { ...job, isCancelled: true, uploads: job.uploads.slice(0, 1) });
 }
 
 function onOpened(turn: ImportTurn, stream: Ticket, { method, request }: ImportCall): void {
@@ -42,12 +54,14 @@ function onOpened(turn: ImportTurn, stream: Ticket, { method, request }: ImportC
     case "Write":
       return beginWrite(turn, stream, request);
     case "Ingest":
-      return beginIngest(turn, stream, method, request.context, [request.sst ?? SSTMeta.make()]);
+      return beginIngest(turn, { stream, method }, request.context, [
+        request.sst ?? SSTMeta.make(),
+      ]);
     case "MultiIngest":
-      return beginIngest(turn, stream, method, request.context, request.ssts);
+      return beginIngest(turn, { stream, method }, request.context, request.ssts);
     case "DuplicateDetect":
       return beginDetect(turn, stream, request);
-    // These tune RocksDB for ingested files. Here the pairs take the normal write path.
+    // These tune RocksDB for ingested files. Here ingested tables need no special mode.
     case "SwitchMode":
     case "AddForcePartitionRange":
     case "RemoveForcePartitionRange":
@@ -83,14 +97,15 @@ function rejectionOf(
 export function runImportJob(turn: ImportTurn): void {
   if (turn.imports.jobs.length === 0) return;
   const job = turn.imports.jobs.find((one) => isRunnable(turn, one));
-  if (job?.type === "ingest") ingestNextBatch(turn, job);
+  if (job?.type === "ingest") ingestNext(turn, job);
   else if (job?.type === "detect") detectNextSlice(turn, job);
 }
 
-function isRunnable({ now, tables }: ImportTurn, job: ImportJob): boolean {
-  if (tables.reads.isWaiting("import", job.stream)) return false;
+function isRunnable(turn: ImportTurn, job: ImportJob): boolean {
+  if (turn.tables.reads.isWaiting("import", job.stream)) return false;
   if (job.awaits !== undefined || job.type === "write") return false;
-  return job.type === "ingest" ? job.retryAt <= now.monotonicMs : job.isWritable;
+  if (job.type === "detect") return job.isWritable;
+  return job.retryAt <= turn.now.monotonicMs && canAdvanceTables(turn, job);
 }
 
 /**
@@ -113,14 +128,17 @@ export function collectBatchReplies(turn: ImportTurn): void {
   if (turn.imports.jobs.some((job) => isRunnable(turn, job))) turn.effects.push({ type: "yield" });
 }
 
-export function expireImports(turn: ImportTurn): void {
+export function tickImports(turn: ImportTurn): void {
+  tickSending(turn);
+  tickReceiving(turn);
   const { jobs, uploads } = turn.imports;
   if (jobs.length + uploads.length === 0) return;
   const isIdle = ({ activeAt }: { readonly activeAt: number }): boolean =>
     turn.now.monotonicMs - activeAt >= IDLE_MS;
   discard(turn, takeUploads(turn, isIdle));
   for (const job of jobs.filter(isIdle)) {
-    abort(turn, job, status.DEADLINE_EXCEEDED, `no progress for ${IDLE_MS / 1000} s`);
+    if (job.isCancelled === true) continue;
+    cancel(turn, job, status.DEADLINE_EXCEEDED, `no progress for ${IDLE_MS / 1000} s`);
   }
 }
 

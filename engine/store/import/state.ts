@@ -1,22 +1,31 @@
-/** The state of the ImportSST service (docs/design/026-ingestion.md). None of it is durable. */
+/**
+ * The state of the ImportSST service (docs/design/026-ingestion.md). Only staged tables are
+ * durable.
+ */
 import type { Key } from "../../base/bytes.ts";
-import type { Ticket } from "../../base/ids.ts";
+import type { LogIndex, PeerId, StoreId, Ticket } from "../../base/ids.ts";
 import type { DuplicateScan } from "../../mvcc/read/duplicates.ts";
 import type { DuplicateDetectRequest, SSTMeta } from "../../protocol/gen/import_sstpb.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
+import type { Receipt, Window } from "../../region/transfer.ts";
+import type { StagedTables } from "../../storage/lsm/types.ts";
 
 export interface Imports {
   /** Calls in progress, next to run first. */
   readonly jobs: readonly ImportJob[];
   /** Complete uploads that no job is ingesting. */
   readonly uploads: readonly Upload[];
+  /** Tables that are being received, and staged ones that no job of this store has made. */
+  readonly incoming: readonly IncomingTables[];
 }
 
-export const NO_IMPORTS: Imports = { jobs: [], uploads: [] };
+export const NO_IMPORTS: Imports = { jobs: [], uploads: [], incoming: [] };
 
 export type ImportJob = WriteJob | IngestJob | DetectJob;
 
-/** The pairs of one `Write` stream. Times here are monotonic. */
+/**
+ * The pairs of one `Write` stream, or of the unary calls with one uuid. Times here are monotonic.
+ */
 export interface Upload {
   readonly meta: SSTMeta;
   /** The number of its staging file; undefined while it has none. */
@@ -24,23 +33,42 @@ export interface Upload {
   readonly bytes: number;
   /** The offset in the file up to which it has been ingested. */
   readonly ingested: number;
-  /** Its first and last user key. */
+  readonly isRaw: boolean;
+  /** Its first and last user key; of raw pairs, the stored key. */
   readonly keys: readonly [first: Key, last: Key] | undefined;
+  readonly pairs: number;
+  /** Its least and greatest commit timestamp. */
+  readonly minTs: bigint;
+  readonly maxTs: bigint;
+  /** Set once it is known that it cannot be ingested as tables. */
+  readonly takesLog: boolean;
   readonly activeAt: number;
 }
 
 interface JobBase {
   readonly stream: Ticket;
+  /** Set if the job serves this unary call. `stream` then only names the job. */
+  readonly caller?: Caller | undefined;
+  /** Its call has ended, and it only waits for its ingest entry. */
+  readonly isCancelled?: boolean;
   /** The disk write or batch that it waits for. */
   readonly awaits: Ticket | undefined;
   /** When it last made progress. */
   readonly activeAt: number;
 }
 
+export interface Caller {
+  readonly method: "KvImport" | "RawBatchPut";
+  readonly ticket: Ticket;
+  readonly context: Context;
+  /** The call has the last part of its upload. */
+  readonly isLast: boolean;
+}
+
 export interface WriteJob extends JobBase {
   readonly type: "write";
   readonly upload: Upload;
-  /** False on a follower, which gets the pairs from its leader's log. */
+  /** False on a follower, which gets the pairs from its leader. */
   readonly stages: boolean;
 }
 
@@ -53,6 +81,55 @@ export interface IngestJob extends JobBase {
   /** The offset behind the batch in flight. */
   readonly batchEnd: number;
   readonly retryAt: number;
+  /** Set while the first upload is being ingested as tables. */
+  readonly tables: TableIngestion | undefined;
+}
+
+/** The phases of `tables.ts`, in order. */
+export type TableIngestion =
+  | { readonly phase: "admitting" | "building" }
+  | Sending
+  | Checking
+  | { readonly phase: "proposed"; readonly staged: StagedTables; readonly ticket: Ticket };
+
+export interface Sending {
+  readonly phase: "sending";
+  readonly staged: StagedTables;
+  readonly followers: readonly Follower[];
+}
+
+export interface Follower extends Window {
+  readonly peer: PeerId;
+  readonly store: StoreId;
+  readonly status: "sending" | "staged" | "failed";
+}
+
+export interface Checking {
+  readonly phase: "checking";
+  readonly staged: StagedTables;
+  /** The peers that have staged the tables, with this one. */
+  readonly holders: readonly PeerId[];
+  /** Of the closed range. */
+  readonly ticket: Ticket;
+  /** The end of the log when the range was closed. */
+  readonly index: LogIndex;
+  /** Where the search for conflicts continues. */
+  readonly cf: "lock" | "write";
+  readonly from: Key;
+}
+
+export interface IncomingTables {
+  /** With the numbers that the tables have here. */
+  readonly staged: StagedTables;
+  /** The leader, unless this store has restarted since. */
+  readonly sender: { readonly peer: PeerId; readonly store: StoreId } | undefined;
+  /** Undefined once all files are durable. */
+  readonly receipt: Receipt | undefined;
+  readonly writing: Ticket | undefined;
+  /** When the last piece came, or the leader was last reminded. */
+  readonly activeAt: number;
+  /** They can be deleted once this entry is applied. */
+  readonly releaseAt: LogIndex | undefined;
 }
 
 export interface DetectJob extends JobBase {

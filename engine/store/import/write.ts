@@ -2,10 +2,9 @@
 import { hex } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
-import { encodeKey } from "../../mvcc/keys.ts";
 import {
   Pair_OP,
-  type WriteBatch,
+  type SSTMeta,
   type WriteRequest,
   WriteResponse,
 } from "../../protocol/gen/import_sstpb.ts";
@@ -17,16 +16,34 @@ import { tableFile } from "../../storage/table/file.ts";
 import { stepDisk } from "../disk/io.ts";
 import { isDiskFull } from "../flow/disk-full.ts";
 import { takeTicket } from "../context.ts";
+import { encodeFrames, type UploadedVersion } from "./frames.ts";
+import { beginIngest } from "./ingest.ts";
 import { abort, end, finish, keepUpload, setJob, uploadsOf } from "./jobs.ts";
-import { encodeFrames } from "./staging-file.ts";
 import type { Upload, WriteJob } from "./state.ts";
 import { apiVersionOf } from "../admission/api-version.ts";
 import type { ImportTurn } from "./turn.ts";
 
-const MAX_UPLOADS = 1024;
-const UUID_BYTES = 16;
+export const MAX_UPLOADS = 1024;
+export const UUID_BYTES = 16;
 /** What a log entry needs for one pair, besides the value and two copies of the key. */
 const PAIR_OVERHEAD_BYTES = 128;
+
+export const hasRoomForUpload = ({ imports: { jobs, uploads } }: ImportTurn): boolean =>
+  uploads.length + jobs.flatMap(uploadsOf).length < MAX_UPLOADS;
+
+export const emptyUpload = (turn: ImportTurn, meta: SSTMeta): Upload => ({
+  meta,
+  file: undefined,
+  bytes: 0,
+  ingested: 0,
+  isRaw: false,
+  keys: undefined,
+  pairs: 0,
+  minTs: MAX_TIMESTAMP,
+  maxTs: 0n,
+  takesLog: false,
+  activeAt: turn.now.monotonicMs,
+});
 
 export function beginWrite(turn: ImportTurn, stream: Ticket, { chunk }: WriteRequest): void {
   const meta = chunk?.case === "meta" ? chunk.value : undefined;
@@ -34,51 +51,80 @@ export function beginWrite(turn: ImportTurn, stream: Ticket, { chunk }: WriteReq
     const text = `the first message must be a meta with the store's API version and a ${UUID_BYTES}-byte uuid`;
     return end(turn, stream, INVALID_ARGUMENT, text);
   }
-  const { jobs, uploads } = turn.imports;
-  if (uploads.length + jobs.flatMap(uploadsOf).length >= MAX_UPLOADS) {
+  if (!hasRoomForUpload(turn)) {
     return end(turn, stream, RESOURCE_EXHAUSTED, `${MAX_UPLOADS} uploads wait for ingestion`);
   }
   const raft = turn.replicas.get(meta.regionId as RegionId)?.raft;
   const stages = raft !== undefined && (isLeader(raft) || leader(raft) === undefined);
-  const activeAt = turn.now.monotonicMs;
-  const upload: Upload = {
-    meta,
-    file: undefined,
-    bytes: 0,
-    ingested: 0,
-    keys: undefined,
-    activeAt,
-  };
+  const upload = emptyUpload(turn, meta);
+  const { activeAt } = upload;
   readNext(turn, { type: "write", stream, awaits: undefined, activeAt, upload, stages });
 }
 
 export function onWriteMessage(turn: ImportTurn, job: WriteJob, { chunk }: WriteRequest): void {
   if (chunk?.case !== "batch") return abort(turn, job, INVALID_ARGUMENT, "a batch is expected");
-  const { pairs } = chunk.value;
+  const { pairs, commitTs: batchTs } = chunk.value;
   if (pairs.length === 0) return readNext(turn, job);
-  const problem = problemOf(turn, job.upload, chunk.value);
-  if (problem !== undefined) return abort(turn, job, INVALID_ARGUMENT, problem);
-  const keys = [job.upload.keys?.[0] ?? pairs[0]!.key, pairs.at(-1)!.key] as const;
-  if (!job.stages) return readNext(turn, { ...job, upload: { ...job.upload, keys } });
-  if (isDiskFull(turn)) return abort(turn, job, RESOURCE_EXHAUSTED, "the disk is full");
+  const odd = pairs.find(({ op }) => op !== Pair_OP.Put && op !== Pair_OP.Delete);
+  if (odd !== undefined) {
+    return abort(turn, job, INVALID_ARGUMENT, `key ${hex(odd.key)} has an unknown op`);
+  }
+  const versions = pairs.map(({ key, value, op, commitTs }): UploadedVersion => ({
+    key,
+    value: op === Pair_OP.Delete ? undefined : value,
+    commitTs: commitTs === 0n ? batchTs : commitTs,
+  }));
+  appendVersions(turn, job, versions);
+}
 
-  const file = job.upload.file ?? turn.tree.reserve();
+/** `versions` is not empty. */
+export function appendVersions(
+  turn: ImportTurn,
+  job: WriteJob,
+  versions: readonly UploadedVersion[],
+): void {
+  const problem = problemOf(turn, job.upload, versions);
+  if (problem !== undefined) return abort(turn, job, INVALID_ARGUMENT, problem);
+  const keys = [job.upload.keys?.[0] ?? versions[0]!.key, versions.at(-1)!.key] as const;
+  let { minTs, maxTs } = job.upload;
+  for (const { commitTs } of versions) {
+    if (commitTs < minTs) minTs = commitTs;
+    if (commitTs > maxTs) maxTs = commitTs;
+  }
+  const upload = { ...job.upload, keys, minTs, maxTs, pairs: job.upload.pairs + versions.length };
+  if (!job.stages) return readNext(turn, { ...job, upload });
   const { batchBytes, maxEntryBytes } = turn.config;
-  const bytes = encodeFrames(chunk.value, Math.min(batchBytes, maxEntryBytes / 16));
+  const frames = encodeFrames(versions, Math.min(batchBytes, maxEntryBytes / 16), upload.bytes);
+  appendBytes(turn, { ...job, upload }, frames);
+}
+
+export function appendBytes(turn: ImportTurn, job: WriteJob, bytes: Uint8Array): void {
+  if (isDiskFull(turn)) return abort(turn, job, RESOURCE_EXHAUSTED, "the disk is full");
+  const file = job.upload.file ?? turn.tree.reserve();
   const operations: DiskOperation[] = [{ type: "append", file: tableFile(file), bytes }];
   if (job.upload.file === undefined) operations.unshift({ type: "create", file: tableFile(file) });
   const ticket = takeTicket(turn);
   stepDisk(turn, { type: "files", ticket, operations });
-  const upload: Upload = { ...job.upload, file, keys, bytes: job.upload.bytes + bytes.length };
+  const upload: Upload = { ...job.upload, file, bytes: job.upload.bytes + bytes.length };
   setJob(turn, { ...job, awaits: ticket, upload });
 }
 
 /** Handles the result of a file write, if it belongs to an upload. */
-export function onStaged(turn: ImportTurn, ticket: Ticket, failure: DiskFailure | undefined): void {
+export function onAppended(
+  turn: ImportTurn,
+  ticket: Ticket,
+  failure: DiskFailure | undefined,
+): void {
   const job = turn.imports.jobs.find(({ awaits }) => awaits === ticket);
   if (job?.type !== "write") return;
-  if (failure === undefined) readNext(turn, job);
-  else abort(turn, job, UNAVAILABLE, `the staging file cannot be written: ${failure}`);
+  if (failure !== undefined) {
+    return abort(turn, job, UNAVAILABLE, `the staging file cannot be written: ${failure}`);
+  }
+  const { stream, caller, upload } = job;
+  if (caller === undefined) return readNext(turn, job);
+  if (!caller.isLast) return finishWrite(turn, job);
+  keepUpload(turn, upload);
+  beginIngest(turn, { stream, method: "Ingest", caller }, caller.context, [upload.meta]);
 }
 
 export function finishWrite(turn: ImportTurn, { stream, upload }: WriteJob): void {
@@ -93,20 +139,23 @@ function readNext(turn: ImportTurn, job: WriteJob): void {
   turn.effects.push(readStream(job.stream));
 }
 
-function problemOf(turn: ImportTurn, upload: Upload, batch: WriteBatch): string | undefined {
+function problemOf(
+  turn: ImportTurn,
+  upload: Upload,
+  versions: readonly UploadedVersion[],
+): string | undefined {
   const { maxKeyBytes, maxEntryBytes } = turn.config;
-  const { commitTs, pairs } = batch;
-  if (commitTs === 0n || commitTs === MAX_TIMESTAMP) return `commit_ts ${commitTs} is invalid`;
   let previous = upload.keys?.[1];
-  for (const { key, value, op } of pairs) {
-    const { length } = encodeKey(key);
+  for (const { key, value, commitTs } of versions) {
+    if (commitTs === 0n || commitTs === MAX_TIMESTAMP) return `commit_ts ${commitTs} is invalid`;
+    // Nine bytes for every eight, and a last group that is never full.
+    const length = 9 * ((key.length >> 3) + 1);
     if (length > maxKeyBytes)
       return `max key size exceeded, size: ${length}, limit: ${maxKeyBytes}`;
     if (previous !== undefined && key <= previous) {
       return `keys must be in strictly ascending order: ${hex(key)} follows ${hex(previous)}`;
     }
-    if (op !== Pair_OP.Put && op !== Pair_OP.Delete) return `key ${hex(key)} has an unknown op`;
-    if (value.length + 2 * length + PAIR_OVERHEAD_BYTES > maxEntryBytes) {
+    if (value !== undefined && value.length + 2 * length + PAIR_OVERHEAD_BYTES > maxEntryBytes) {
       return `a value of ${value.length} bytes does not fit in a Raft entry of ${maxEntryBytes}`;
     }
     previous = key;

@@ -1,6 +1,6 @@
 /** Takes a replica out of its Raft group, and applies the rest of its log, committed or not. */
 import { assert } from "../../base/assert.ts";
-import { nextIndex } from "../../base/ids.ts";
+import { previousIndex, nextIndex } from "../../base/ids.ts";
 import { slice } from "../../raft/log.ts";
 import { NOBODY } from "../../raft/roles.ts";
 import { restore } from "../../raft/start.ts";
@@ -25,7 +25,8 @@ import { cancelGeneration } from "../../region/snapshot/generation.ts";
 import { withoutIncoming } from "../../region/snapshot/receive.ts";
 import { wake } from "../../region/wake.ts";
 import type { RecoveryTurn } from "./turn.ts";
-import type { Turn } from "../../region/turn.ts";
+import { applyStateOf } from "../../region/snapshot/restore.ts";
+import type { TreePort, Turn } from "../../region/turn.ts";
 
 /** Does nothing before the replica's last split is flushed: a restart replays no detached log. */
 export function detach(turn: RecoveryTurn, found: Replica): void {
@@ -64,7 +65,11 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
   if (source !== undefined) replicas.put(withReplica(source, { flushed: source.applied }));
   let current = replica;
   for (const entry of slice(log, nextIndex(replica.applied), log.last)) {
-    const next = applyEntries(scratch, current, [entry]);
+    const next = applyEntries(
+      { ...scratch, tree: treeFor(turn, replica), data: turn.data },
+      current,
+      [entry],
+    );
     assert(next !== undefined, "a detached replica is not destroyed by its log");
     if (next.damaged !== undefined)
       return turn.replicas.put(withReplica(replica, { damaged: next.damaged }));
@@ -73,6 +78,22 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
   }
   turn.replicas.put(withStoppedRaft(turn, withApplied(replica, log.last, log.lastTerm, [])));
 }
+
+/** An ingestion records the apply state of the real replica, and not that of the scratch one. */
+const treeFor = (turn: RecoveryTurn, replica: Replica): TreePort => ({
+  reserve: () => turn.tree.reserve(),
+  files: (region, operations) => turn.tree.files(region, operations),
+  discard: (numbers) => turn.tree.discard(numbers),
+  staged: (ingestion) => turn.tree.staged(ingestion),
+  quarantine: (region) => turn.tree.quarantine(region),
+  release: (ticket) => turn.tree.release(ticket),
+  ingest(tables, { applied, appliedTerm }, staged) {
+    const real = withApplied(replica, applied, appliedTerm, []);
+    turn.replicas.put(withApplied(replica, previousIndex(applied), appliedTerm, []));
+    turn.tree.ingest(tables, applyStateOf(turn, real), staged);
+    turn.replicas.put(real);
+  },
+});
 
 /**
  * The local source of a merge whose commit is in the log of `target`, and not in its descriptor.

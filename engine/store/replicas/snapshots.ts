@@ -4,8 +4,8 @@ import { type Sent, withGenerationTicket } from "../../region/snapshot/generatio
 import { type Replica, regionId } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { isLeader } from "../../raft/query.ts";
-import { freeSendSlots } from "../../region/snapshot/limit.ts";
-import { dropSilentFollowers, advanceSending } from "../../region/snapshot/send.ts";
+import { freeSendSlots, sendsWholeTables } from "../../region/snapshot/limit.ts";
+import { dropSilentFollowers, advanceSending, sendReadPieces } from "../../region/snapshot/send.ts";
 import { stepDisk } from "../disk/io.ts";
 import type { ReplicasTurn } from "./turn.ts";
 
@@ -15,6 +15,13 @@ export function applySendResult(turn: ReplicasTurn, { replica, inputs }: Sent): 
   let current: Replica | undefined = replica;
   for (const input of inputs) {
     if (current !== undefined) current = drive(turn, current, input);
+  }
+}
+
+/** The disk has read a piece. */
+export function resumeSnapshots(turn: ReplicasTurn): void {
+  for (const replica of turn.replicas.active()) {
+    if (replica.outgoing.length > 0) applySendResult(turn, sendReadPieces(turn, replica));
   }
 }
 
@@ -44,7 +51,8 @@ export function generateSnapshots(turn: ReplicasTurn): void {
     const ticket = takeTicket(turn);
     const { startKey: start, endKey: end } = region;
     const roomBytes = turn.disk.freeBytes - turn.settings.throttle.reserveBytes;
-    stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end, roomBytes });
+    const options = { roomBytes, reuses: sendsWholeTables(turn) };
+    stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end, ...options });
     turn.replicas.put(withGenerationTicket(replica, ticket));
   }
 }

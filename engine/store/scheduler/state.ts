@@ -9,6 +9,7 @@ import type { TikvReply } from "../../protocol/services.ts";
 import type { KvOperation } from "../../storage/types.ts";
 import { noWaiters, type WaitQueues } from "../../concurrency/wait-queues.ts";
 import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { TombstoneRuns } from "../../storage/read-budget.ts";
 import type { DestroyRangeCall } from "../../region/destroy-range-messages.ts";
 import type { PendingPart } from "../../region/replica.ts";
@@ -18,12 +19,15 @@ export interface Scheduler {
   readonly running: idMap.IdMap<Running>;
   readonly waitQueues: WaitQueues;
   readonly destroying: Destroying;
+  /** See `ingesting.ts`. */
+  readonly ingesting: readonly (KeyRange & { readonly ticket: Ticket })[];
 }
 
 export const emptyScheduler = (): Scheduler => ({
   running: idMap.empty(),
   waitQueues: noWaiters(),
   destroying: tree.empty(),
+  ingesting: [],
 });
 
 export const runningOf = ({ running }: Scheduler, ticket: Ticket): Running | undefined =>

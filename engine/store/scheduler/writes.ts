@@ -46,6 +46,7 @@ import {
   proposeGate,
   readdress,
 } from "./flashback.ts";
+import { onIngestSettled, rejectionByIngestion } from "./ingesting.ts";
 import { isInside, refuseInvalid } from "../admission/keys.ts";
 import { takeInMemory, dropReplacedLocks } from "../locks/memory.ts";
 import { checkTimestamp } from "../timestamps/oracle.ts";
@@ -167,7 +168,9 @@ function evaluateCall(turn: SchedulerTurn, ticket: Ticket): void {
   } else if (needsSyncedMaxTs(call) && !isSynced(turn, replica)) {
     endWith(turn, running, maxTimestampNotSynced());
   } else {
-    evaluatePart(turn, running, running.part, replica);
+    const rejection = rejectionByIngestion(turn, running.part.keys);
+    if (rejection !== undefined) endWith(turn, running, rejection);
+    else evaluatePart(turn, running, running.part, replica);
   }
 }
 
@@ -282,6 +285,7 @@ function onApplyResult(turn: SchedulerTurn, { ticket, error }: ApplyResult): voi
   const running = runningOf(turn.scheduler, ticket);
   if (running === undefined) {
     onDestroyed(turn, { ticket, error });
+    onIngestSettled(turn, { ticket, error });
     return;
   }
   forgetLocks(turn, running.memoryLocks);

@@ -5,12 +5,14 @@ import { epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreMessage } from "../../../engine/region/types.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
+import { checkIngestAck, checkIngestProposals } from "../staging.ts";
 import { groupRecord, responsesOf } from "./state.ts";
 import { type StoreStep, type Problem, verify, replicaIn, flushedIndex } from "./step.ts";
 import { membersText, rangeText } from "../../trace/region-text.ts";
 
 export function checkRegion(step: StoreStep, before: Replica | undefined, after: Replica): void {
   const { region, incoming } = after;
+  if (before !== undefined) checkIngestProposals(step, before, after);
   if (region !== before?.region && isInitialized(region)) {
     verify(
       step,
@@ -77,6 +79,8 @@ export function checkStoreMessage(step: StoreStep, message: StoreMessage): void 
       const problem = isTrue ? undefined : `claims to be idle at entry ${index} of term ${term}`;
       verify(step, "store reports", problem, region);
     }
+  } else if (message.type === "ingest_ack") {
+    checkIngestAck(step, message);
   } else if ("region" in message && "from" in message) {
     const replica = replicaIn(step.after, message.region);
     if (replica?.peer.id !== message.from) return;

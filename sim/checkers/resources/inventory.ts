@@ -42,6 +42,9 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   for (const { ticket } of readPool.tasks) yield `suspended read ${ticket}`;
   for (const { stream } of imports.jobs) yield `import stream ${stream}`;
   if (state.feeds.count + state.feeds.scans + state.feeds.bytes > 0) yield "feed subscriptions";
+  for (const { staged } of imports.incoming) yield `incoming tables ${staged.id}`;
+  for (const { id } of storage.tree.staged) yield `staged tables ${id}`;
+  for (const { ticket } of scheduler.ingesting) yield `the closed range of ingestion ${ticket}`;
   for (const { ticket } of [...disk.unsynced, ...disk.fileWrites]) yield `disk write ${ticket}`;
   for (const [, { ticket, purpose }] of tree.entries(state.pd.calls.byTicket))
     yield `PD call ${ticket} (${purpose.type})`;

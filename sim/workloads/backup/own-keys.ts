@@ -5,7 +5,11 @@ import { Backoff } from "../../../engine/client/backoff.ts";
 import { Cluster, REPEATABLE } from "../../../engine/client/cluster.ts";
 import type { Ports, Signal } from "../../../engine/client/ports.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
-import { DeleteRangeRequest, Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  DeleteRangeRequest,
+  ImportRequest,
+  Mutation,
+} from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { World } from "../../model.ts";
 import { pick, type Random } from "../../random.ts";
 import { endpointsOf } from "../async-client.ts";
@@ -71,7 +75,7 @@ export class OwnKeys {
       const before = this.#unanswered;
       const { error } = await cluster.send(backoff, key, REPEATABLE, (context) => ({
         method: "KvImport",
-        request: { mutations, commitVersion, context },
+        request: ImportRequest.make({ mutations, commitVersion, context }),
       }));
       this.isKnown = error === "";
       this.#keys.add(key);

@@ -3,9 +3,9 @@
  * operations, perhaps none, to be performed before the next is asked for. Every file is synced by
  * its last slice and the directory at the end, so that whoever hears of a table may rely on it.
  *
- * All jobs are one thing: sources in order of age are merged into new tables. The merged source
- * keeps the newest entry of each key, unless a newer source range-deletes it, and the union of all
- * range tombstones.
+ * All jobs but `build` are one thing: sources in order of age are merged into new tables. The
+ * merged source keeps the newest entry of each key, unless a newer source range-deletes it, and the
+ * union of all range tombstones.
  */
 import { unreachable } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
@@ -30,7 +30,18 @@ import { JobOutput } from "./output.ts";
 import { MergeCursor } from "../reading/merge.ts";
 import type { MergeInput } from "../reading/merge.ts";
 import { MemtableEntries } from "../reading/source.ts";
-import type { CompactionJob, ExtractJob, FlushJob, Job, JobFailure, JobOutcome } from "../types.ts";
+import { tableOf } from "../run.ts";
+import { withChecksum } from "./reuse.ts";
+import { buildTables } from "./staging-file.ts";
+import type {
+  BuildJob,
+  CompactionJob,
+  ExtractJob,
+  FlushJob,
+  Job,
+  JobFailure,
+  JobOutcome,
+} from "../types.ts";
 import { isObsolete } from "../compaction/purge.ts";
 
 /** Blocks that a job keeps: one of each run and the parts of its table. */
@@ -39,6 +50,8 @@ const CACHE_BYTES = 4 << 20;
 const ENTRY_BYTES = 16;
 
 const ALL = Object.freeze({ lower: EMPTY_KEY, upper: EMPTY_KEY });
+
+type MergingJob = Exclude<Job, BuildJob>;
 
 /** What becomes the tables of one family. */
 interface Part {
@@ -52,7 +65,8 @@ interface Part {
   /** Nothing is under these tables that a tombstone could hide. */
   readonly bottom: boolean;
   readonly filter: EntryFilter;
-  /** In a purge: entries to drop without leaving a tombstone. */
+  readonly cuts?: readonly Key[];
+  /** In a purge or above reused tables: entries to drop without leaving a tombstone. */
   readonly drops?: ((key: Key, entry: Entry) => boolean) | undefined;
 }
 
@@ -64,10 +78,11 @@ export function* runJob(
   disk: DiskReader,
   garbage: GarbageFilter = KEEP_VERSIONS,
 ): Generator<readonly DiskOperation[], JobOutcome, void> {
+  if (job.type === "build") return yield* buildTables(job, disk);
   const parts = partsOf(job, new TableCache(disk, CACHE_BYTES), garbage);
-  const output = new JobOutput(job, job.type === "compaction" ? job.cuts : []);
+  const output = new JobOutput(job, job.type === "compaction" ? job.borders : []);
   for (const [i, part] of parts.entries()) {
-    output.begin(part.cf, part.rangeTombstones, parts.length - 1 - i);
+    output.begin(part.cf, part.rangeTombstones, parts.length - 1 - i, part.cuts);
     yield* writePart(part, output, job.sliceBytes);
     const damage = damageIn(part);
     if (damage !== undefined) return { ok: false, failure: failureOf(damage) };
@@ -76,10 +91,17 @@ export function* runJob(
   }
   if (output.tables.length > 0) yield [{ type: "sync_directory" }];
   const { tables, writtenBytes } = output;
+  for (const table of job.type === "extract"
+    ? job.families.flatMap(({ reused = [] }) => reused)
+    : []) {
+    const checked = yield* withChecksum(table, disk);
+    if ("detail" in checked) return { ok: false, failure: failureOf(checked) };
+    tables.push(checked);
+  }
   return { ok: true, result: { tables, writtenBytes, readBytes: readBytesOf(job) } };
 }
 
-function partsOf(job: Job, tables: TableCache, garbage: GarbageFilter): readonly Part[] {
+function partsOf(job: MergingJob, tables: TableCache, garbage: GarbageFilter): readonly Part[] {
   switch (job.type) {
     case "flush":
       return flushParts(job);
@@ -121,6 +143,7 @@ function compactionPart(job: CompactionJob, tables: TableCache, garbage: Garbage
     rangeTombstones,
     bottom,
     filter,
+    cuts: job.cuts,
     drops: purgeFilter(job, tables.disk),
   };
 }
@@ -149,9 +172,17 @@ function extractParts(job: ExtractJob, tables: TableCache): readonly Part[] {
   if (end !== EMPTY_KEY) outside.push({ start: end, end: EMPTY_KEY });
   // Whoever takes these tables on top has nothing of the range but what is in them.
   const rangeTombstones = [{ start, end }];
-  return job.families.map(({ cf, runs }) => {
+  return job.families.map(({ cf, runs, reused }): Part => {
     const { cursor, inputs } = mergeOf(runs, outside, NO_RANGE_TOMBSTONES, tables);
-    return { cf, cursor, inputs, from: start, rangeTombstones, bottom: true, filter: NO_FILTER };
+    const part = { cf, cursor, inputs, from: start, filter: NO_FILTER };
+    if (reused === undefined) return { ...part, rangeTombstones, bottom: true };
+    return {
+      ...part,
+      rangeTombstones: NO_RANGE_TOMBSTONES,
+      bottom: false,
+      cuts: reused.map(({ smallest }) => smallest),
+      drops: (key, entry) => entry === TOMBSTONE && tableOf(reused, key) === undefined,
+    };
   });
 }
 
@@ -220,14 +251,17 @@ const failureOf = (damage: TableDamage): JobFailure => ({
   damage,
 });
 
-function readBytesOf(job: Job): number {
+function readBytesOf(job: MergingJob): number {
   switch (job.type) {
     case "flush":
       return 0;
     case "compaction":
       return bytesOf(job.runs);
     case "extract":
-      return job.families.reduce((sum, { runs }) => sum + bytesOf(runs), 0);
+      return job.families.reduce(
+        (sum, { runs, reused = [] }) => sum + bytesOf([...runs, reused]),
+        0,
+      );
     default:
       return unreachable(job);
   }

@@ -18,14 +18,19 @@ import type { ExtractJob, Job } from "../types.ts";
 export type OutputPlan = Pick<Job, "type" | "firstNumber" | "numbers" | "options" | "tableBytes"> &
   Pick<ExtractJob, "isUnwritten">;
 
+/** A table ends at a region border once it has this part of its full size. */
+export const BORDER_PART: number = 1 / 4;
+
 export class JobOutput {
   /** Finished ones, ascending within each family. */
   readonly tables: TableMeta[] = [];
   writtenBytes = 0;
   private readonly plan: OutputPlan;
-  private readonly cuts: readonly Key[];
+  private cuts: readonly Key[] = [];
   /** Of the first cut that no key has reached. */
   private cut = 0;
+  private readonly borders: readonly Key[];
+  private border = 0;
   /** One for all tables: it grows to a megabyte and lives too long for small collections. */
   private readonly filter: FilterBuilder | undefined;
   private used = 0;
@@ -38,26 +43,43 @@ export class JobOutput {
   private writer: TableWriter | undefined;
   private number = 0;
 
-  /** No table reaches over one of `cuts`, which ascend. */
-  constructor(plan: OutputPlan, cuts: readonly Key[]) {
+  /** `borders` ascend, and need a job of one family. */
+  constructor(plan: OutputPlan, borders: readonly Key[] = []) {
     this.plan = plan;
-    this.cuts = cuts;
+    this.borders = borders;
     this.filter = filterBuilder(plan.options);
   }
 
-  /** Begins a family; `later` families come after it. */
-  begin(cf: ColumnFamily, rangeTombstones: readonly KeyRange[], later: number): void {
+  /**
+   * Begins a family; `later` families come after it. No table reaches over one of the ascending
+   * `cuts`.
+   */
+  begin(
+    cf: ColumnFamily,
+    rangeTombstones: readonly KeyRange[],
+    later: number,
+    cuts: readonly Key[] = [],
+  ): void {
     assert(this.writer === undefined, "a family is ended before the next");
     this.cf = cf;
     this.rangeTombstones = rangeTombstones;
     this.spared = later;
+    this.cuts = cuts;
+    this.cut = 0;
   }
 
   /** Keys ascend. Borrows `entry`. */
   add(key: Key, entry: Entry): void {
-    const { plan, cuts } = this;
+    const { plan, cuts, borders } = this;
     for (let cut = cuts[this.cut]; cut !== undefined && cut <= key; cut = cuts[++this.cut]) {
       if (this.writer !== undefined && this.mayGoOn) this.close(cut);
+    }
+    for (
+      let at = borders[this.border];
+      at !== undefined && at <= key;
+      at = borders[++this.border]
+    ) {
+      if ((this.writer?.size ?? 0) >= BORDER_PART * plan.tableBytes && this.mayGoOn) this.close(at);
     }
     if ((this.writer?.size ?? 0) >= plan.tableBytes && this.mayGoOn) this.close(key);
     (this.writer ??= this.opened()).add(key, entry);
@@ -88,7 +110,8 @@ export class JobOutput {
     this.used += 1;
     this.operations.push({ type: "create", file: tableFile(this.number) });
     const { type, options } = this.plan;
-    return new TableWriter(this.number, this.cf, options, this.filter, type === "extract");
+    const travels = type === "extract" || type === "build";
+    return new TableWriter(this.number, this.cf, options, this.filter, travels);
   }
 
   /** Closes the table: what follows begins at `key`, or not at all. */

@@ -5,10 +5,13 @@
  *
  * ```
  * edit     [batch, next number, [[level, table], …], [[family, level, number], …],
- *           [apply state, …], [region, …], [region, …], [region, …], [[family, level, key], …]]
+ *           [apply state, …], [region, …], [region, …], [region, …], [[family, level, key], …],
+ *           [staged, …]?]
  *          batch: of the log, that must be durable. Then: tables added (of level 0 newest first)
  *          and removed; apply states set and forgotten; regions quarantined and healed; pointers.
+ *          The last field, if present, replaces the list of staged tables.
  * apply state     [region, applied, term of it, meta]
+ * staged          [region, term, id, [table, …]]
  * ```
  *
  * Tables are tuples of `table-codec.ts`.
@@ -32,7 +35,7 @@ import { familyNumber } from "../../family.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { readFamily, readTable, tableToTuple } from "./table-codec.ts";
-import type { ApplyState, Version } from "../types.ts";
+import type { ApplyState, StagedTables, Version } from "../types.ts";
 import { LEVELS, allTables, versionOf, withTables } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
 
@@ -42,6 +45,7 @@ export interface Facts {
   /** By `idKey` of the region. */
   readonly applyStates: Tree<ApplyState>;
   readonly quarantined: ReadonlySet<RegionId>;
+  readonly staged: readonly StagedTables[];
   /** For each family and level, where its next compaction begins to look. */
   readonly pointers: Pointers;
   /** No table has this number or one above it. */
@@ -70,6 +74,8 @@ export interface ManifestEdit {
   readonly quarantined: readonly RegionId[];
   readonly healed: readonly RegionId[];
   readonly pointers: readonly Pointer[];
+  /** All staged tables, if they change. */
+  readonly staged?: readonly StagedTables[];
 }
 
 export function noFacts(): Facts {
@@ -78,6 +84,7 @@ export function noFacts(): Facts {
     version: versionOf({}),
     applyStates: tree.empty(),
     quarantined: new Set(),
+    staged: [],
     pointers: { default: none, lock: none, write: none },
     nextNumber: 1,
     batch: 0,
@@ -101,6 +108,7 @@ export function applyEdit(facts: Facts, edit: ManifestEdit): Facts | string {
     version,
     applyStates: applyStates.done(),
     quarantined,
+    staged: edit.staged ?? facts.staged,
     pointers,
     nextNumber: Math.max(facts.nextNumber, edit.nextNumber),
     batch: Math.max(facts.batch, edit.batch),
@@ -121,6 +129,7 @@ export function editOf(facts: Facts): ManifestEdit {
     pointers: COLUMN_FAMILIES.flatMap((cf) =>
       facts.pointers[cf].flatMap((key, level) => (key === "" ? [] : [{ cf, level, key }])),
     ),
+    ...(facts.staged.length > 0 && { staged: facts.staged }),
   };
 }
 
@@ -140,15 +149,24 @@ export function encodeEdit(edit: ManifestEdit, wire: Wire): Uint8Array {
     edit.quarantined,
     edit.healed,
     edit.pointers.map(({ cf, level, key }) => [familyNumber(cf), level, keyToBytes(key)]),
+    ...(edit.staged === undefined ? [] : [edit.staged.map(stagedToTuple)]),
   ]);
 }
+
+const stagedToTuple = ({ region, term, id, tables }: StagedTables): readonly unknown[] => [
+  region,
+  term,
+  id,
+  tables.map(tableToTuple),
+];
 
 /** The edit in `payload`, of which it keeps nothing. */
 export const decodeEdit = (payload: Uint8Array, wire: Wire): Decoded<ManifestEdit> =>
   wire.decodeWith(payload, readEdit);
 
 function readEdit(value: unknown): ManifestEdit {
-  const tuple = expectTuple(value, 9, "edit");
+  const hasStaged = Array.isArray(value) && value.length === 10;
+  const tuple = expectTuple(value, hasStaged ? 10 : 9, "edit");
   return {
     batch: expectCount(tuple[0], "batch"),
     nextNumber: expectCount(tuple[1], "next number"),
@@ -159,6 +177,17 @@ function readEdit(value: unknown): ManifestEdit {
     quarantined: expectList(tuple[6], readRegion, "quarantined"),
     healed: expectList(tuple[7], readRegion, "healed"),
     pointers: expectList(tuple[8], readPointer, "pointers"),
+    ...(hasStaged && { staged: expectList(tuple[9], readStaged, "staged") }),
+  };
+}
+
+function readStaged(value: unknown): StagedTables {
+  const [region, term, id, tables] = expectTuple(value, 4, "staged tables");
+  return {
+    region: readRegion(region),
+    term: expectCount(term, "term") as Term,
+    id: expectCount(id, "ingestion id"),
+    tables: expectList(tables, readTable, "tables"),
   };
 }
 

@@ -18,6 +18,7 @@ import { tablesWithin } from "../hidden.ts";
 import { busyTables } from "../compaction/picking.ts";
 import type { Choice } from "../compaction/picking.ts";
 import type { EditPurpose, RunningCompaction, TreeState } from "../state.ts";
+import { isStagingDurable, withoutStaged } from "../staged.ts";
 import type { ApplyState, Layer } from "../types.ts";
 import { tablesAt } from "../version.ts";
 
@@ -41,7 +42,8 @@ export function nextEdit(state: StorageState): NextEdit | undefined {
     }
   }
   const facts = plainEdit(now);
-  return facts.quarantined.length === 0 ? undefined : { edit: facts, purpose: { type: "other" } };
+  const isDue = facts.quarantined.length > 0 || facts.staged !== undefined;
+  return isDue ? { edit: facts, purpose: { type: "other" } } : undefined;
 }
 
 /** The edit that carries out a choice which needs no job. */
@@ -72,8 +74,9 @@ function layerEdit(now: TreeState, layer: Layer, tables: readonly TableMeta[]): 
       .reduce((all, table) => unite(all, table.rangeTombstones), NO_RANGE_TOMBSTONES);
     return tablesWithin(now.version, cf, rangeTombstones, busy);
   });
+  const staged = layer.type === "ingested" ? layer.staged : undefined;
   return {
-    ...plainEdit(now),
+    ...plainEdit(staged === undefined ? now : withoutStaged(now, staged)),
     batch: layer.sequence,
     added: tables.map((table) => ({ level: 0, table })),
     removed: hidden,
@@ -103,7 +106,8 @@ function forgotten(now: TreeState, applyStates: readonly ApplyState[]): readonly
 /** Whether a damaged replica has been replaced, or is gone. */
 function isHealed(region: RegionId, layer: Layer, applyStates: readonly ApplyState[]): boolean {
   const applyState = applyStates.find((other) => other.region === region);
-  return layer.type === "ingested" ? applyState !== undefined : (applyState?.applied ?? 0) === 0;
+  if (layer.type === "memtable") return (applyState?.applied ?? 0) === 0;
+  return layer.staged === undefined && applyState !== undefined;
 }
 
 function compactionEdit(
@@ -138,4 +142,5 @@ const plainEdit = (now: TreeState): ManifestEdit => ({
   quarantined: [...now.condemned.keys()].filter((region) => !now.quarantined.has(region)),
   healed: [],
   pointers: [],
+  ...(!isStagingDurable(now) && { staged: now.staging }),
 });

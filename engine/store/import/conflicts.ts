@@ -1,0 +1,55 @@
+/**
+ * Tables are ingested as they are, so their versions must be the newest of their keys. A lock in
+ * their range, or a record of one of their keys at or above their least timestamp, needs the work
+ * of `mvcc/command/import.ts` instead.
+ */
+import type { Key } from "../../base/bytes.ts";
+import type { Ticket } from "../../base/ids.ts";
+import type { KeyRange } from "../../base/range.ts";
+import * as tree from "../../base/tree.ts";
+import { keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
+import { isSound } from "../../region/damage.ts";
+import type { Replica } from "../../region/replica.ts";
+import { LOOKUP_WORK, ReadBudget } from "../../storage/read-budget.ts";
+import { heldBy } from "../locks/memory.ts";
+import { budgetedView, takeSnapshot } from "../reads/snapshot.ts";
+import { chargeWork } from "../reads/work.ts";
+import type { Checking } from "./state.ts";
+import type { ImportTurn } from "./turn.ts";
+
+type Found = "none" | "conflict" | Pick<Checking, "cf" | "from">;
+
+/** Searches one slice. Returns where the next one begins, unless the search is over. */
+export function searchConflicts(
+  turn: ImportTurn,
+  stream: Ticket,
+  replica: Replica,
+  { staged, cf, from }: Checking,
+  { start, end }: KeyRange,
+  minTs: bigint,
+): Found {
+  const held = heldBy(turn, replica)?.locks;
+  if (held !== undefined && (tree.ceiling(held, start)?.key ?? end) < end) return "conflict";
+  const budget = new ReadBudget(turn.work.config.sliceWork, cf);
+  const isUploaded = (key: Key): boolean =>
+    staged.tables.some((table) => {
+      if (table.cf !== "write" || !turn.tables.mayContain(table, key)) return false;
+      budget.used += LOOKUP_WORK;
+      return turn.tables.ceiling(table, key)?.[0].startsWith(key) === true;
+    });
+  const conflicts = (stored: Key): boolean =>
+    cf === "lock" ||
+    ((timestampOfVersion(stored) ?? 0n) >= minTs && isUploaded(keyOfVersion(stored)));
+  const view = budgetedView(takeSnapshot(turn, replica, false), turn.tables, budget);
+  const search = (): Found => {
+    const cursor = view.cursor(cf, { lower: from, upper: end });
+    cursor.seek(from);
+    while (cursor.valid && !conflicts(cursor.key)) cursor.next();
+    if (cursor.valid) return "conflict";
+    if (cursor.stoppedAt !== undefined) return { cf, from: cursor.stoppedAt };
+    return cf === "lock" ? { cf: "write", from: start } : "none";
+  };
+  const read = turn.tables.reads.attempt("import", stream, () => ({ found: search() }), true);
+  chargeWork(turn, "resumedReads", budget.used);
+  return isSound(turn) ? (read?.found ?? { cf, from }) : "conflict";
+}

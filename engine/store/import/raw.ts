@@ -1,0 +1,60 @@
+/**
+ * `RawBatchPut` as a part of an upload. Raw pairs have no versions, so nothing conflicts with their
+ * tables. If they cannot be ingested the call fails, and the client sends plain batches.
+ */
+import { hex } from "../../base/bytes.ts";
+import { allows } from "../../base/features.ts";
+import type { Ticket } from "../../base/ids.ts";
+import { INVALID_ARGUMENT } from "../../protocol/status.ts";
+import { commandsOf, type RawWrite } from "../../raw/request.ts";
+import { encodeValue } from "../../raw/value.ts";
+import { reply } from "../../region/turn.ts";
+import { encodeSections, type StagedRecord } from "../../storage/lsm/jobs/staging-file.ts";
+import { admit } from "../admission/checks.ts";
+import { isRawInside } from "../admission/keys.ts";
+import { continueUpload } from "./direct.ts";
+import { abort } from "./jobs.ts";
+import type { ImportTurn } from "./turn.ts";
+import { appendBytes } from "./write.ts";
+
+/** False if the call is to be served as a plain write. */
+export function takeRawUpload(
+  turn: ImportTurn,
+  ticket: Ticket,
+  call: Extract<RawWrite, { readonly method: "RawBatchPut" }>,
+): boolean {
+  const { context, upload: part, cf, pairs } = call.request;
+  if (part === undefined || cf !== "" || !allows(turn.level, "table_ingestion")) return false;
+  const replica = admit(turn, ticket, call, context, true);
+  if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return true;
+  const { raw, maxKeyBytes, maxEntryBytes } = turn.config;
+  const translated = commandsOf(call, raw, Math.floor(turn.now.wallMs / 1000));
+  if (!translated.ok) {
+    reply(turn, ticket, translated.reply);
+    return true;
+  }
+  const caller = { ticket, method: call.method, context: context!, isLast: part.last };
+  const job = continueUpload(turn, caller, part, pairs.length);
+  if (job === undefined) return true;
+  const records: StagedRecord[] = [];
+  for (const command of translated.commands) {
+    if (command.type !== "put") continue;
+    const { key, value, expiresAt } = command;
+    const previous = records.at(-1)?.key ?? job.upload.keys?.[1];
+    const fits = key.length <= maxKeyBytes && key.length + value.length < maxEntryBytes;
+    if (!fits || (previous !== undefined && key <= previous)) {
+      abort(
+        turn,
+        job,
+        INVALID_ARGUMENT,
+        `the pair of key ${hex(key)} is too large or out of order`,
+      );
+      return true;
+    }
+    records.push({ key, value: encodeValue(value, expiresAt, raw.ttlEnabled) });
+  }
+  const keys = [job.upload.keys?.[0] ?? records[0]!.key, records.at(-1)!.key] as const;
+  const upload = { ...job.upload, keys, pairs: job.upload.pairs + records.length };
+  appendBytes(turn, { ...job, upload }, encodeSections([{ cf: "default", records }], upload.bytes));
+  return true;
+}

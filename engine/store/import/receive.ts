@@ -1,0 +1,200 @@
+/**
+ * A follower stages the tables that its leader sends. It counts towards the quorum that has them,
+ * so it deletes them only when no entry can name them any more: it has applied an entry of a later
+ * term, the leader has released them, or the replica is gone.
+ */
+import type { StoreId, Ticket } from "../../base/ids.ts";
+import { leader, term } from "../../raft/query.ts";
+import { peerIdOf } from "../../region/descriptor.ts";
+import {
+  decodeTables,
+  type IngestAck,
+  type IngestChunk,
+  type IngestRelease,
+} from "../../region/ingest-messages.ts";
+import { type Replica, storeOf } from "../../region/replica.ts";
+import {
+  AFTER_HEAD,
+  creations,
+  type Receipt,
+  takePieces,
+  withPiece,
+} from "../../region/transfer.ts";
+import type { DiskOperation } from "../../storage/disk.ts";
+import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
+import type { IngestionId, StagedTables } from "../../storage/lsm/types.ts";
+import { totalBytes } from "../../storage/lsm/version.ts";
+import { takeTicket } from "../context.ts";
+import { stepDisk } from "../disk/io.ts";
+import { isSettled, jobOf } from "./send.ts";
+import type { IncomingTables } from "./state.ts";
+import type { ImportTurn } from "./turn.ts";
+
+/**
+ * Ingestions whose tables a store receives or keeps. The leader repeats its head until there is
+ * room.
+ */
+const MAX_INCOMING = 64;
+/** The leader is reminded of staged tables after so many `chunkRetryMs`. */
+const REMINDER_RETRIES = 5;
+
+type Answer = Pick<IngestAck, "status" | "next">;
+const STAGED: Answer = { status: "staged", next: 0 };
+const REFUSED: Answer = { status: "refused", next: 0 };
+
+export function onIngestChunk(turn: ImportTurn, store: StoreId, chunk: IngestChunk): void {
+  const sender = { peer: chunk.from, store };
+  const replica = turn.replicas.get(chunk.region);
+  if (replica?.peer.id !== chunk.to || replica.appliedTerm > chunk.term) return;
+  if (turn.tree.staged(chunk) !== undefined) return answer(turn, chunk, sender, STAGED);
+  const incoming = incomingOf(turn, chunk);
+  if (incoming === undefined) {
+    if (chunk.sequence === 0) begin(turn, chunk, sender);
+    else answer(turn, chunk, sender, { status: "more", next: 0 });
+    return;
+  }
+  const { receipt, writing } = incoming;
+  if (receipt === undefined) return;
+  if (writing === undefined && chunk.sequence < receipt.wanted) {
+    return answer(turn, chunk, sender, { status: "more", next: receipt.wanted });
+  }
+  const next = { ...incoming, activeAt: turn.now.monotonicMs };
+  writePieces(turn, next, withPiece(receipt, chunk));
+}
+
+function begin(turn: ImportTurn, chunk: IngestChunk, sender: IncomingTables["sender"]): void {
+  const { staging } = turn.storage.tree;
+  if (turn.imports.incoming.length >= MAX_INCOMING) return;
+  if (staging.some((other) => isSameIngestion(other, chunk))) return;
+  const described = decodeTables(chunk.bytes, turn.wire) ?? [];
+  const roomBytes = turn.disk.freeBytes - turn.settings.throttle.reserveBytes;
+  if (described.length === 0 || totalBytes(described) > roomBytes) {
+    return answer(turn, chunk, sender, REFUSED);
+  }
+  const tables = described.map((table) => ({ ...table, number: turn.tree.reserve() }));
+  const staged = { region: chunk.region, term: chunk.term, id: chunk.id, tables };
+  const writing = write(turn, creations(tables));
+  setIncoming(turn, { ...waiting(turn, staged), sender, receipt: AFTER_HEAD, writing });
+}
+
+/** One write is under way at a time. */
+function writePieces(turn: ImportTurn, incoming: IncomingTables, receipt: Receipt): void {
+  if (incoming.writing !== undefined) return setIncoming(turn, { ...incoming, receipt });
+  const taken = takePieces(receipt, incoming.staged.tables);
+  if (taken === undefined) return refuse(turn, incoming);
+  const writing = taken.operations.length === 0 ? undefined : write(turn, taken.operations);
+  setIncoming(turn, { ...incoming, receipt: taken.receipt, writing });
+}
+
+function write(turn: ImportTurn, operations: readonly DiskOperation[]): Ticket {
+  const ticket = takeTicket(turn);
+  stepDisk(turn, { type: "files", ticket, operations });
+  return ticket;
+}
+
+/** Handles the result of a file write, if it belongs to received tables. */
+export function onPiecesWritten(turn: ImportTurn, ticket: Ticket, isWritten: boolean): void {
+  const found = turn.imports.incoming.find(({ writing }) => writing === ticket);
+  if (found?.receipt === undefined) return;
+  if (!isWritten) return refuse(turn, found);
+  const { staged, sender, receipt } = found;
+  const incoming = { ...found, writing: undefined };
+  if (receipt.table < staged.tables.length) {
+    answer(turn, staged, sender, { status: "more", next: receipt.wanted });
+    return writePieces(turn, incoming, receipt);
+  }
+  stepDisk(turn, { type: "stage", staged });
+  setIncoming(turn, { ...incoming, receipt: undefined });
+}
+
+export function onTablesStaged(turn: ImportTurn, staged: StagedTables): void {
+  answer(turn, staged, incomingOf(turn, staged)?.sender, STAGED);
+}
+
+export function onIngestRelease(turn: ImportTurn, release: IngestRelease): void {
+  const incoming = incomingOf(turn, release);
+  if (incoming !== undefined) setIncoming(turn, { ...incoming, releaseAt: release.index });
+}
+
+export function tickReceiving(turn: ImportTurn): void {
+  const { tree } = turn.storage;
+  if (turn.imports.incoming.length + tree.staged.length === 0) return;
+  const now = turn.now.monotonicMs;
+  for (const incoming of turn.imports.incoming) {
+    if (incoming.receipt === undefined) {
+      if (!tree.staging.includes(incoming.staged)) forget(turn, incoming);
+    } else if (now - incoming.activeAt > turn.config.snapshotGiveUpMs) refuse(turn, incoming);
+  }
+  for (const staged of waitingTables(tree)) {
+    if (jobOf(turn, staged) !== undefined) continue;
+    const incoming = incomingOf(turn, staged) ?? waiting(turn, staged);
+    const replica = turn.replicas.get(staged.region);
+    if (isObsolete(turn, incoming, replica)) stepDisk(turn, { type: "unstage", staged });
+    else setIncoming(turn, replica === undefined ? incoming : remind(turn, incoming, replica));
+  }
+}
+
+function isObsolete(
+  turn: ImportTurn,
+  { staged, releaseAt, activeAt }: IncomingTables,
+  replica: Replica | undefined,
+): boolean {
+  // After a restart, a split may create the replica again.
+  if (replica === undefined) return turn.now.monotonicMs - activeAt > turn.config.snapshotGiveUpMs;
+  // A snapshot counts once it is durable.
+  if (replica.raft.restoring !== undefined) return false;
+  if (replica.appliedTerm > staged.term || isSettled(turn, replica, staged)) return true;
+  return releaseAt !== undefined && replica.applied >= releaseAt;
+}
+
+function remind(turn: ImportTurn, incoming: IncomingTables, replica: Replica): IncomingTables {
+  const now = turn.now.monotonicMs;
+  if (now - incoming.activeAt < REMINDER_RETRIES * turn.config.chunkRetryMs) return incoming;
+  const peer = term(replica.raft) === incoming.staged.term ? leader(replica.raft) : undefined;
+  const store = peer === undefined ? undefined : storeOf(replica, peer);
+  if (peer !== undefined && store !== undefined && store !== turn.store) {
+    answer(turn, incoming.staged, { peer, store }, STAGED);
+  }
+  return { ...incoming, activeAt: now };
+}
+
+function refuse(turn: ImportTurn, incoming: IncomingTables): void {
+  answer(turn, incoming.staged, incoming.sender, REFUSED);
+  turn.tree.discard(incoming.staged.tables.map(({ number }) => number));
+  forget(turn, incoming);
+}
+
+function answer(
+  turn: ImportTurn,
+  { region, term: at, id }: IngestionId,
+  sender: IncomingTables["sender"],
+  { status, next }: Answer,
+): void {
+  const replica = turn.replicas.get(region);
+  if (sender === undefined || replica === undefined) return;
+  const address = { region, from: peerIdOf(replica.peer), to: sender.peer, term: at, id };
+  const message = { type: "ingest_ack", ...address, status, next } as const;
+  turn.effects.push({ type: "send", to: sender.store, message });
+}
+
+const waiting = (turn: ImportTurn, staged: StagedTables): IncomingTables => ({
+  staged,
+  sender: undefined,
+  receipt: undefined,
+  writing: undefined,
+  activeAt: turn.now.monotonicMs,
+  releaseAt: undefined,
+});
+
+const incomingOf = ({ imports }: ImportTurn, id: IngestionId): IncomingTables | undefined =>
+  imports.incoming.find(({ staged }) => isSameIngestion(staged, id));
+
+function setIncoming(turn: ImportTurn, incoming: IncomingTables): void {
+  forget(turn, incoming);
+  turn.imports = { ...turn.imports, incoming: [...turn.imports.incoming, incoming] };
+}
+
+function forget(turn: ImportTurn, { staged }: IncomingTables): void {
+  const incoming = turn.imports.incoming.filter((other) => other.staged !== staged);
+  turn.imports = { ...turn.imports, incoming };
+}

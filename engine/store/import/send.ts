@@ -1,0 +1,166 @@
+/** A leader sends the tables of an ingestion to its followers (`region/transfer.ts`). */
+import type { PeerId, StoreId } from "../../base/ids.ts";
+import { isLeader, term } from "../../raft/query.ts";
+import { peerIdOf, storeIdOf } from "../../region/descriptor.ts";
+import { encodeTables, type IngestAck } from "../../region/ingest-messages.ts";
+import type { Replica } from "../../region/replica.ts";
+import {
+  fillWindow,
+  MAX_WINDOW,
+  type Moved,
+  openWindow,
+  pieceAt,
+  pieceCount,
+  readPiece,
+  repeatPiece,
+  slideWindow,
+  windowShare,
+} from "../../region/transfer.ts";
+import { markBusy, wake } from "../../region/wake.ts";
+import { isSameIngestion } from "../../storage/lsm/staged.ts";
+import type { IngestionId, StagedTables } from "../../storage/lsm/types.ts";
+import { setJob } from "./jobs.ts";
+import type { Follower, IngestJob, Sending } from "./state.ts";
+import type { ImportTurn } from "./turn.ts";
+
+/** A follower that answers Raft is awaited for this part of `snapshotGiveUpMs` without progress. */
+const PATIENCE = 1 / 3;
+
+export function beginSending(
+  turn: ImportTurn,
+  job: IngestJob,
+  staged: StagedTables,
+  replica: Replica,
+): void {
+  const moved = openWindow(turn.now.monotonicMs);
+  const followers = replica.region.peers
+    .filter(({ id }) => id !== replica.peer.id)
+    .map((peer): Follower => {
+      const to = { peer: peerIdOf(peer), store: storeIdOf(peer), status: "sending" } as const;
+      return send(turn, replica, staged, { ...to, ...moved.window }, moved);
+    });
+  setJob(turn, { ...job, tables: { phase: "sending", staged, followers } });
+}
+
+/** The job that may still propose these tables, or waits for their entry. */
+export const jobOf = ({ imports }: ImportTurn, ingestion: IngestionId): IngestJob | undefined =>
+  imports.jobs.find(
+    (job): job is IngestJob =>
+      job.type === "ingest" &&
+      job.tables !== undefined &&
+      "staged" in job.tables &&
+      isSameIngestion(job.tables.staged, ingestion),
+  );
+
+/** True if this leader has applied the entry for these tables, or will never propose one. */
+export const isSettled = (turn: ImportTurn, replica: Replica, ingestion: IngestionId): boolean =>
+  isLeader(replica.raft) &&
+  term(replica.raft) === ingestion.term &&
+  replica.damaged === undefined &&
+  jobOf(turn, ingestion) === undefined;
+
+export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): void {
+  const { region, from, to, id, status } = ack;
+  const replica = turn.replicas.get(region);
+  if (replica?.peer.id !== to) return;
+  if (status === "staged" && isSettled(turn, replica, ack)) {
+    const address = { region, from: to, to: from, term: ack.term, id };
+    const message = { type: "ingest_release", ...address, index: replica.applied } as const;
+    turn.effects.push({ type: "send", to: store, message });
+  }
+  const job = jobOf(turn, ack);
+  if (job?.tables?.phase !== "sending") return;
+  const { staged } = job.tables;
+  update(turn, job, job.tables, (follower) => {
+    if (follower.peer !== from) return follower;
+    if (status === "staged") return { ...follower, status };
+    if (follower.status !== "sending") return follower;
+    if (status === "refused") return { ...follower, status: "failed" };
+    const last = pieceCount(staged.tables, turn.config.chunkBytes);
+    const moved = slideWindow(follower, ack.next, last, windowOf(turn), turn.now.monotonicMs);
+    return moved === undefined ? follower : send(turn, replica, staged, follower, moved);
+  });
+}
+
+/** Repeats what is not acknowledged, and stops waiting for followers that are silent. */
+export function tickSending(turn: ImportTurn): void {
+  const now = turn.now.monotonicMs;
+  const { chunkRetryMs, snapshotGiveUpMs, raft } = turn.config;
+  for (const job of turn.imports.jobs) {
+    if (job.type !== "ingest" || job.tables?.phase !== "sending") continue;
+    const { staged } = job.tables;
+    const found = turn.replicas.get(staged.region);
+    if (found === undefined) continue;
+    // Heartbeats show which followers are alive.
+    const replica = wake(turn, found);
+    markBusy(turn, replica);
+    const isSilent = (follower: PeerId): boolean =>
+      !replica.raft.peers.some(
+        ({ peer, heardMs }) => peer === follower && now - heardMs < raft.electionMs,
+      );
+    update(turn, job, job.tables, (follower) => {
+      if (follower.status !== "sending") return follower;
+      const patienceMs = isSilent(follower.peer) ? raft.heartbeatMs : PATIENCE * snapshotGiveUpMs;
+      if (now - follower.cutAt > patienceMs) return { ...follower, status: "failed" };
+      if (now - follower.sentAt <= chunkRetryMs) return follower;
+      return send(turn, replica, staged, follower, repeatPiece(follower, now));
+    });
+  }
+}
+
+/** Sends the pieces that have waited for the disk. */
+export function resumeSending(turn: ImportTurn): void {
+  for (const job of turn.imports.jobs) {
+    if (job.type !== "ingest" || job.tables?.phase !== "sending") continue;
+    const { staged } = job.tables;
+    const replica = turn.replicas.get(staged.region);
+    const last = pieceCount(staged.tables, turn.config.chunkBytes);
+    update(turn, job, job.tables, (follower) =>
+      replica === undefined || follower.status !== "sending"
+        ? follower
+        : send(turn, replica, staged, follower, fillWindow(follower, last, windowOf(turn))),
+    );
+  }
+}
+
+function windowOf({ imports }: ImportTurn): number {
+  const all = imports.jobs.filter(
+    (job) => job.type === "ingest" && job.tables?.phase === "sending",
+  );
+  return windowShare(MAX_WINDOW, all.length);
+}
+
+function update(
+  turn: ImportTurn,
+  job: IngestJob,
+  sending: Sending,
+  change: (follower: Follower) => Follower,
+): void {
+  setJob(turn, { ...job, tables: { ...sending, followers: sending.followers.map(change) } });
+}
+
+function send(
+  turn: ImportTurn,
+  replica: Replica,
+  { tables, ...ingestion }: StagedTables,
+  follower: Follower,
+  { window, pieces }: Moved,
+): Follower {
+  const { chunkBytes } = turn.config;
+  const address = { ...ingestion, from: peerIdOf(replica.peer), to: follower.peer };
+  // One for each ingestion and follower.
+  const place = replica.region.peers.findIndex(({ id }) => id === follower.peer);
+  const waiter = { kind: "ingest_piece", id: 256 * ingestion.id + place } as const;
+  for (const sequence of pieces) {
+    const bytes =
+      sequence === 0
+        ? encodeTables(tables, turn.wire)
+        : readPiece(turn.tables, waiter, pieceAt(tables, sequence, chunkBytes)!);
+    if (bytes === "pending") return { ...follower, ...window, next: sequence };
+    if (bytes === undefined) return { ...follower, status: "failed" };
+    const last = sequence === pieceCount(tables, chunkBytes);
+    const message = { type: "ingest_chunk", ...address, sequence, last, bytes } as const;
+    turn.effects.push({ type: "send", to: follower.store, message });
+  }
+  return { ...follower, ...window };
+}
