@@ -227,7 +227,6 @@ export class RestoreService {
       const size = pair.key.length + pair.value.length;
       if (
         batch.length === BATCH_PAIRS ||
-        pair.commitTs !== (batch[0] ?? pair).commitTs ||
         (batch.length > 0 && bytes + size > this.#config.pageBytes)
       ) {
         yield batch;
