@@ -118,6 +118,8 @@ export function noteRead(world: World, call: TikvCall, outcome: Outcome): void {
   const ts = maxTsOf(call);
   const { reads, prepared } = world.checks.merges;
   if (response.regionError !== undefined || ts === MAX_TIMESTAMP) return;
+  // A refusal, as for a missing permission, has read nothing.
+  if (response.error !== undefined && response.error.abort !== "") return;
   if (prepared.has(`${context.regionId}/${context.regionEpoch?.version}`)) {
     const text = `region ${context.regionId} answers ${call.method} while it is prepared for a merge`;
     violated(world, "merges", text, { group: context.regionId });
