@@ -16,4 +16,32 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["backups"],
   },
+  {
+    id: "B02",
+    name: "a resumed log backup forgets the gaps that its last segment lists",
+    source: "docs/backup.md",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/backup/follow.ts",
+        find: "last.gaps.map(reported);",
+        replace: "[];",
+      },
+    ],
+    scenarios: ["log-backups"],
+  },
+  {
+    id: "B03",
+    name: "a restore to a time leaves out the commit at that very timestamp",
+    source: "docs/backup.md",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/backup/point-in-time.ts",
+        find: "timestampKey(timestamp + 1n);",
+        replace: "timestampKey(timestamp);",
+      },
+    ],
+    scenarios: ["log-backups"],
+  },
 ];
