@@ -6,7 +6,9 @@ import fc from "fast-check";
 import type { Arbitrary } from "fast-check";
 import protobuf from "protobufjs";
 import type { MessageCodec } from "../../engine/protocol/codec.ts";
+import * as accesspb from "../../engine/protocol/gen/accesspb.ts";
 import * as apipb from "../../engine/protocol/gen/apipb.ts";
+import * as brpb from "../../engine/protocol/gen/brpb.ts";
 import * as cdcpb from "../../engine/protocol/gen/cdcpb.ts";
 import * as coprocessor from "../../engine/protocol/gen/coprocessor.ts";
 import * as deadlock from "../../engine/protocol/gen/deadlock.ts";
@@ -63,7 +65,9 @@ const files = loadFiles(PROTO_FOLDER);
 const messages = new Map(files.flatMap((file) => file.messages.map((m) => [m.id, m] as const)));
 const codecs = new Map(
   [
+    accesspb,
     apipb,
+    brpb,
     cdcpb,
     coprocessor,
     deadlock,

@@ -100,7 +100,7 @@ test("a schedule of an earlier level, or without the settings, has no costs, new
     lengths.add(current.scenario.safetyMs);
     if (hasNewFault(current)) withNewFaults += 1;
     for (const old of older.map((one) => built(seed, one))) {
-      assert.equal(old.world.timing, { cpuFactor: 0, readUs: 0 });
+      assert.equal(old.world.timing, { cpuFactor: 0, readUs: 0, pageCachePercent: -1 });
       assert.is(old.scenario.safetyMs, swarm.safetyMs);
       assert.not(hasNewFault(old));
     }

@@ -180,15 +180,18 @@ test("a piece is acknowledged when it is written, and the last one when all is d
   ]);
 });
 
-test("one piece is written at a time, and one that comes twice is answered again", () => {
+test("a piece is written once and in order, and one that comes twice is answered again", () => {
   const receiver = new Receiver();
   assert.is(receive(receiver, 1, 1), "more 2");
   assert.is(receiver.take(1, 1), "more 2");
   assert.is(receiver.take(1, 3), "silence");
   assert.is(receiver.take(1, 2), "silence");
   assert.is(receiver.take(1, 2), "silence");
-  assert.is(receiver.done(), "more 3");
-  assert.is(receiver.written.filter(({ type }) => type === "append").length, 2);
+  assert.is(receiver.done(), "done 4");
+  assert.equal(
+    receiver.written.flatMap((operation) => (operation.type === "append" ? [operation.bytes] : [])),
+    PIECES,
+  );
 });
 
 test("another attempt begins anew, and what is left of the one before it is ignored", () => {

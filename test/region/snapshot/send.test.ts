@@ -19,6 +19,7 @@ import {
 } from "../../../engine/region/snapshot/send.ts";
 import type { Turn } from "../../../engine/region/turn.ts";
 import type { RegionEffect, SnapshotAck, SnapshotChunk } from "../../../engine/region/types.ts";
+import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { TableMeta } from "../../../engine/storage/table/types.ts";
 import { replicas } from "../../../engine/store/index.ts";
@@ -62,7 +63,7 @@ class Sender {
       problems: [],
       replicas: { sendingCount: 0, activity: { queued: { size: 0 } } },
       wantsFreeze: false,
-      tables: { disk: this.disk },
+      tables: new TableCache(this.disk, 0),
       tree: { release: (ticket: number) => this.released.push(ticket) },
     } as unknown as Sender["turn"];
   }

@@ -19,8 +19,7 @@ const ALL: KeyRange = { start: EMPTY_KEY, end: EMPTY_KEY };
 const VALUE = new Uint8Array(100).fill(7);
 
 /** Tables of `default` in levels 0 and 1, and a memtable above them, all over the same keys. */
-function layered(): { readonly stack: Stack; readonly tables: TableCache } {
-  const disk = new MemoryDisk();
+function layered(disk = new MemoryDisk()): { readonly stack: Stack; readonly tables: TableCache } {
   const table = (number: number, from: number, to: number, step: number): TableMeta =>
     build(disk, number, {
       cf: "default",
@@ -83,8 +82,9 @@ test("what is cleared whole by something newer does not count", () => {
 });
 
 test("a damaged table is left out, and its damage noted", () => {
-  const { stack, tables } = layered();
-  (tables.disk as MemoryDisk).isBroken = true;
+  const disk = new MemoryDisk();
+  const { stack, tables } = layered(disk);
+  disk.isBroken = true;
   const range = { start: keyOf(10), end: keyOf(20) };
   const estimates = estimateSizes(stack, tables, range, Number.POSITIVE_INFINITY);
   assert.is(
