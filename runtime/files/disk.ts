@@ -55,13 +55,13 @@ interface LaneQueue {
 }
 
 /** Makes `directory` where it is missing, and takes it for this process. */
-export function openDisk(directory: string, logger?: Logger): OpenDisk {
+export function openDisk(directory: string, logger?: Logger, maxOpen: number = MAX_OPEN): OpenDisk {
   try {
     makeDirectory(directory);
     const locked = lockDirectory(directory);
     if (!locked.ok) return locked;
     const fd = openSync(directory, constants.O_RDONLY);
-    return { ok: true, disk: new FileDisk(directory, fd, locked.lock, logger) };
+    return { ok: true, disk: new FileDisk(directory, fd, locked.lock, logger, maxOpen) };
   } catch (error) {
     const { message } = error as Error;
     return { ok: false, detail: `the data directory ${directory} cannot be used: ${message}` };
@@ -97,12 +97,12 @@ export class FileDisk implements DiskReader {
   #closed: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
-  constructor(directory: string, directoryFd: number, lock: Lock, logger?: Logger) {
+  constructor(directory: string, directoryFd: number, lock: Lock, logger?: Logger, maxOpen: number = MAX_OPEN) {
     this.#logger = logger;
     this.directory = directory;
     this.#directoryFd = directoryFd;
     this.#lock = lock;
-    this.#pool = new FilePool(directory, MAX_OPEN);
+    this.#pool = new FilePool(directory, maxOpen);
     this.#reader = new AsyncReader(directory, this.#pool, logger);
   }
 

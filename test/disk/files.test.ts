@@ -42,8 +42,8 @@ function openFilesBelow(directory: string): number {
   return links.filter((link) => link.startsWith(directory)).length;
 }
 
-const opened = (directory: string): FileDisk => {
-  const result = openDisk(directory);
+const opened = (directory: string, maxOpen?: number): FileDisk => {
+  const result = openDisk(directory, undefined, maxOpen);
   if (!result.ok) throw new Error(result.detail);
   return result.disk;
 };
@@ -72,7 +72,7 @@ conformsInLanes(test, "files", onFiles);
 
 test("more files are read and written than are kept open", async () => {
   const directory = scratch();
-  const disk = opened(directory);
+  const disk = opened(directory, 256);
   const names = Array.from({ length: 600 }, (_, i) => `table-${1000 + i}`);
   const written = await Promise.all(
     names.map(
