@@ -97,7 +97,13 @@ export class FileDisk implements DiskReader {
   #closed: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
-  constructor(directory: string, directoryFd: number, lock: Lock, logger?: Logger, maxOpen: number = MAX_OPEN) {
+  constructor(
+    directory: string,
+    directoryFd: number,
+    lock: Lock,
+    logger?: Logger,
+    maxOpen: number = MAX_OPEN,
+  ) {
     this.#logger = logger;
     this.directory = directory;
     this.#directoryFd = directoryFd;

@@ -10,7 +10,7 @@ import { type PdRequest, pdRequest } from "../../admin/cli/pd-http.ts";
 import { METHOD_CLASSES } from "../../engine/access/methods.ts";
 import { hex, Key } from "../../engine/base/bytes.ts";
 import { WatchCreateRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
-import { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { Context, KvPair, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { RESOURCE_MANAGER_SERVICE } from "../../engine/protocol/gen/resource_manager.ts";
 import * as services from "../../engine/protocol/services.ts";
@@ -107,8 +107,7 @@ async function change(...changes: readonly ChangeJson[]): Promise<void> {
 function fieldsFor(prefix: string): object {
   const [key, startKey, endKey] = [`${prefix}1`, `${prefix}1`, `${prefix}2`];
   const keys = { key, keys: [key], primaryKey: key, primaryLock: key, startKey, endKey };
-  const pair = TIKV_SERVICE.methods.RawPut.request.make({ key: Key(key) });
-  const item = { ...pair, op: 0, assertion: 0, commitTs: 0n, expiresAt: 0 };
+  const item = { ...KvPair.make(), ...Mutation.make({ key: Key(key) }) };
   const ranges = [{ startKey, endKey, start: startKey, end: endKey }];
   return { context, ...keys, ranges, mutations: [item], pairs: [item], limit: 1, eachLimit: 1 };
 }
