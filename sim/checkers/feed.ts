@@ -1,7 +1,7 @@
 /**
  * Checks the change feed against the committed log: what subscriptions and watches have delivered
  * is exactly what was committed, and no watch passes an ingestion or a range deletion. The numbers
- * are those of the rules in docs/design/032-change-feed.md.
+ * are those of the rules in docs/design/035-change-feed.md.
  */
 import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";

@@ -44,4 +44,18 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["log-backups"],
   },
+  {
+    id: "B04",
+    name: "an incremental backup of BR leaves out deletes",
+    source: "the guarantees of BR",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/read/versions.ts",
+        find: "if (isChange(write)) return candidate;",
+        replace: 'if (isChange(write)) return write.type === "put" ? candidate : undefined;',
+      },
+    ],
+    scenarios: ["br"],
+  },
 ];
