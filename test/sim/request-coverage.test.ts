@@ -14,7 +14,7 @@ const test = suite("sim/request coverage");
 
 const ROOT = new URL("../../../", import.meta.url);
 const NAMES =
-  /^(protocol-.*|coprocessor|plugins|flashbacks|ingestion|keyspaces|backups|br|etcd-watches|old-copies|unsafe-recovery|isolation)$/;
+  /^(protocol-.*|coprocessor|plugins|flashbacks|ingestion|keyspaces|backups|br|permissions|etcd-watches|old-copies|unsafe-recovery|isolation)$/;
 /** Seeds are run until everything is covered. */
 const MAX_SEEDS = 10;
 

@@ -19,6 +19,7 @@ export const UNREAD_FIELDS: readonly string[] = [
   "KvPessimisticLock.force",
   // A request that has them is refused.
   "Download.sortedRewriteRules",
+  "KvImport.commitVersions",
   // It has only its default value.
   "RawChecksum.algorithm",
   // PD takes both from its own catalog.

@@ -5,7 +5,6 @@ import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import type { World } from "../../model.ts";
-import { DEFAULT_INGEST_BYTES } from "../../../engine/store/defaults.ts";
 import { below, pick, type Random } from "../../random.ts";
 import { endpointsOf } from "../async-client.ts";
 import { PATIENCE } from "../library.ts";
@@ -57,7 +56,7 @@ export function simulatedRun(
       pageKeys: pick(random, [4, 16, 256]),
       batchBytes: pick(random, [200, 4000]),
       regionBytes: pick(random, [200, 1000, 1 << 20, 1 << 20]),
-      uploadBytes: world.knobs.ingestBytes < DEFAULT_INGEST_BYTES ? 1000 : 0,
+      uploadBytes: world.knobs.wholeTables ? 1000 : 0,
     },
     onPhase: () => undefined,
   };

@@ -1,9 +1,9 @@
 /** Lock resolution as client-go does it, and as older clients do with `KvCleanup`. */
-import type { Key } from "../../../../engine/base/bytes.ts";
+import { type Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../../engine/client/errors.ts";
 import { Op, TxnInfo } from "../../../../engine/protocol/gen/kvrpcpb.ts";
-import type { KeyError } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import type { KeyError, KeyRange } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { greatest } from "../../../checkers/protocol/txn/records.ts";
 import type { Fields } from "../store-round.ts";
 import type { Txn, TxnRound } from "./txn-round.ts";
@@ -96,11 +96,15 @@ export async function resolveKeys(
     round.oneOf([
       { ...single, keys },
       { ...single, keys },
-      single,
+      { ...single, ranges: rangesOf(round, txn) },
       { txnInfos: knownStatuses(round) },
     ]),
   );
 }
+
+/** For a request without keys: the range of the round's keys, or none for the whole region. */
+const rangesOf = ({ keys }: TxnRound, { primary }: Txn): KeyRange[] =>
+  primary === keys[0] ? [] : [{ startKey: keys[0]!, endKey: keyAfter(keys.at(-1)!) }];
 
 const knownStatuses = ({ txns }: TxnRound): TxnInfo[] =>
   txns.flatMap(({ startTs, statuses }) =>
@@ -116,7 +120,7 @@ export async function unlockKeys(
   await round.sendByRegion(locked, "KVPessimisticRollback", (keys) => ({
     startVersion: txn.startTs,
     forUpdateTs,
-    keys: round.oneIn(4) ? [] : keys,
+    ...(round.oneIn(4) ? { ranges: rangesOf(round, txn) } : { keys }),
   }));
 }
 
