@@ -7,6 +7,7 @@ import { EMPTY_KEY } from "../base/bytes.ts";
 import { MAX_KEYSPACE_ID } from "../base/keyspace.ts";
 import type { ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
 import type { RangeRequest } from "../protocol/gen/etcdserverpb.ts";
+import type { GetRequest } from "../protocol/gen/meta_storagepb.ts";
 import type { DeleteGCBarrierRequest } from "../protocol/gen/pdpb.ts";
 import type { TikvCall } from "../protocol/services.ts";
 import { checkKeys, checkSubscription } from "./keys.ts";
@@ -21,6 +22,9 @@ export type CallerClass = Extract<MethodClass, "anyone" | "user" | "admin" | "no
 const ETCD_RANGE = "/etcdserverpb.KV/Range";
 /** Where client-go reads the transaction safe point, if it does not ask PD for it. */
 const SAFE_POINT_KEY = /^(\/keyspaces\/tidb\/\d+)?\/tidb\/store\/gcworker\/saved_safe_point$/;
+const META_STORAGE_GET = "/meta_storagepb.MetaStorage/Get";
+/** Where PD's Go client looks for the addresses of PD's microservices. */
+const DISCOVERY_PREFIX = /^\/ms\/\d+\//;
 const DEFAULT_KEYSPACE_ID = 0;
 
 /** `request` is the decoded message of the method at `path`. */
@@ -45,6 +49,7 @@ export function authorize(rights: Rights, path: string, request: unknown): Verdi
     case "admin":
     case "change":
       if (path === ETCD_RANGE && readsSafePoint(request as RangeRequest)) return allowed;
+      if (path === META_STORAGE_GET && discoversServices(request as GetRequest)) return allowed;
       return lacks(rights, `the role ${ADMIN_ROLE}`);
     default:
       return unreachable(needed);
@@ -76,6 +81,11 @@ const callAt = (path: string, request: unknown): TikvCall =>
 
 const readsSafePoint = ({ key, rangeEnd }: RangeRequest): boolean =>
   rangeEnd === EMPTY_KEY && SAFE_POINT_KEY.test(key);
+
+function discoversServices({ key, rangeEnd }: GetRequest): boolean {
+  const prefix = DISCOVERY_PREFIX.exec(key)?.[0];
+  return prefix !== undefined && (rangeEnd === EMPTY_KEY || rangeEnd.startsWith(prefix));
+}
 
 /** The id gets the user's name in front, so that nobody can move or delete another's barrier. */
 function ownBarrier(rights: Rights, request: DeleteGCBarrierRequest): Verdict {

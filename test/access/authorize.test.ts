@@ -60,6 +60,16 @@ test("every method of every generated service has a class", async () => {
   assert.is(authorize(rightsOf(NAMES, undefined, "node"), "/new.Service/Call", {}).type, "denied");
 });
 
+test("a user may read the keys of service discovery in the meta storage, and no others", () => {
+  const get = (key: string, rangeEnd: string): string =>
+    authorize(userWith(), "/meta_storagepb.MetaStorage/Get", { key, rangeEnd }).type;
+  assert.is(get("/ms/7/resource-manager/primary", ""), "allowed");
+  assert.is(get("/ms/7/router/registry/", "/ms/7/router/registry0"), "allowed");
+  assert.is(get("/ms/7/", "\0"), "denied");
+  assert.is(get("/ms/7/", "/tidb0"), "denied");
+  assert.is(get("resource_group/controller", ""), "denied");
+});
+
 test("a key or a range is allowed exactly if every key in it is granted", () => {
   const letters = ["\0", "a", "b", "\xff"];
   const text = (maxLength: number): fc.Arbitrary<string> =>

@@ -59,6 +59,9 @@ export async function* followChanges(
   }
 }
 
+const isTemporary = ({ reason, message }: ClientError): boolean =>
+  reason === "timeout" || (reason === "refused" && message.includes("in flashback progress"));
+
 class Consumer {
   readonly #cluster: Cluster;
   readonly #options: FeedOptions;
@@ -120,14 +123,14 @@ class Consumer {
     return { type: "resolved", resolvedTs, commits: backlog.take(resolvedTs) };
   }
 
-  /** After a timeout, the main loop tries again. */
+  /** After a timeout, or while a flashback closes a region, the main loop tries again. */
   async #attempt(work: (backoff: Backoff) => Promise<void>): Promise<void> {
     const { ports } = this.#cluster;
     const { signal, timeoutMs = Infinity } = this.#options;
     try {
       await work(new Backoff(ports, Math.min(CALLS_MS, timeoutMs), signal));
     } catch (error) {
-      if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
+      if (!(error instanceof ClientError) || !isTemporary(error)) throw error;
       this.#assembler.problem = error.message.replace(/^timed out after [^:]*: /, "");
       await ports.clock.sleep(STALL_MS / 10, signal);
     }

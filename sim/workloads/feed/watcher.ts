@@ -177,6 +177,8 @@ export class Watcher {
   }
 
   #onFailure({ reason, message }: ClientError): void {
+    // A flashback refuses the first snapshot, as it does any read.
+    if (this.#copy?.hasSnapshot === false && message.includes("in flashback progress")) return;
     if (reason === "expired" || (reason === "gap" && this.#checker.archive.gaps.length > 0))
       this.#copy = undefined;
     else if (message.includes("raise bufferBytes")) this.#bufferBytes *= 2;
