@@ -3,12 +3,16 @@
  * code limited to the level of a release. One node, drawn by the seed, goes last; there is no
  * rollback after it.
  */
+import { levelOfTag } from "../../engine/base/features.ts";
+import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
+import { isSurvivor } from "../../engine/placement/recovery/state.ts";
 import { isOldBuild, isUpgrading } from "../checkers/feature-level.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { isAlive } from "../machines/inbox.ts";
 import { crash, startLater } from "../machines/process.ts";
 import type { Machine, World } from "../model.ts";
 import { chance, pick, type Random } from "../random.ts";
+import { narrate } from "../trace/trace.ts";
 import type { InjectedFault } from "./fault-event.ts";
 import { leaderOf } from "./orders.ts";
 
@@ -38,6 +42,28 @@ export function upgrade(
   machine.config = { ...machine.config, maxLevel: rollback ? firstLevel : featureLevel };
   startLater(world, machine, downUs);
   return { end: undefined };
+}
+
+const RESTART_US = 200_000;
+
+/**
+ * A removed store does not hold the level back, so removing the last old one ends the upgrade. The
+ * operator then installs the new build on the stores that still have the old one: the cluster would
+ * refuse them, and their replacements. Call it before the effects of a step that led to `catalog`.
+ */
+export function finishUpgradeAfterRemoval(world: World, catalog: Catalog): void {
+  if (!isUpgrading(world) || world.members.some((member) => isOldBuild(world, member))) return;
+  const { featureLevel } = world.knobs;
+  const old = catalog.stores.filter(({ gitHash }) => levelOfTag(gitHash) < featureLevel);
+  if (old.length === 0 || old.some(isSurvivor)) return;
+  for (const machine of world.stores.filter((store) => isOldBuild(world, store))) {
+    const text = `the last old store is removed, and ${machine.name} gets the new build`;
+    narrate(world.trace, world.timeUs, "cluster", text);
+    machine.config = { ...machine.config, maxLevel: featureLevel };
+    if (!isAlive(machine) || world.leftOut.has(machine)) continue;
+    crash(world, machine, "process");
+    startLater(world, machine, RESTART_US);
+  }
 }
 
 function candidates(world: World, rollback: boolean): readonly Machine[] {

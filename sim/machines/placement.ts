@@ -18,6 +18,7 @@ import { coverPlacement, coverRefusal } from "../search/placement-coverage.ts";
 import { coverStart } from "../search/store-coverage.ts";
 import { buggify } from "../faults/buggify.ts";
 import { springs } from "../faults/traps.ts";
+import { finishUpgradeAfterRemoval } from "../faults/upgrade.ts";
 import { sendMessage } from "../transport.ts";
 import { chargeStep } from "./timing.ts";
 import { givePlacement, takeInputs } from "./inbox.ts";
@@ -56,6 +57,7 @@ export function turn(world: World, machine: PlacementMachine): void {
   coverPlacement(world, state, result.state);
   const { effects } = result;
   chargeStep(world, machine, { inputs: inbox.length, effects, replicas: 0, readWork: 0 });
+  finishUpgradeAfterRemoval(world, result.state.catalog);
   perform(world, machine, effects);
 }
 

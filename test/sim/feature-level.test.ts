@@ -5,7 +5,11 @@ import { createWire } from "../../engine/base/wire.ts";
 import { withLevel } from "../../engine/storage/state.ts";
 import { rollingUpgrade } from "../../scenarios/rolling-upgrade.ts";
 import { BASE_FORMATS } from "../../sim/checkers/base-formats.ts";
+import { isUpgrading } from "../../sim/checkers/feature-level.ts";
 import { LEVEL_2_FORMATS } from "../../sim/checkers/level-2-formats.ts";
+import { replicasOf } from "../../sim/checkers/look.ts";
+import { drain, endDrains } from "../../sim/faults/orders.ts";
+import { crash, startLater } from "../../sim/machines/process.ts";
 import { runUntil } from "../../sim/world.ts";
 import { suite } from "../harness.ts";
 import { QUICK, running, THREE, violation } from "./running.ts";
@@ -67,5 +71,32 @@ for (const firstLevel of [1, 2]) {
     );
   });
 }
+
+test("the level rises when the last old store is removed, and its replacement joins", async () => {
+  const cluster = { stores: [4], members: [1], replicas: [3] };
+  const scenario = { ...THREE, cluster, faults: rollingUpgrade.faults };
+  const schedule = { ...QUICK.schedule, settings: { firstLevel: 1 } };
+  const world = await running(scenario, false, { ...QUICK, schedule });
+  const old = world.stores.find((store) => replicasOf(store).length === 0)!;
+  const removedId = old.id;
+  const levels = (): unknown => world.servers.map(({ state }) => state?.storage.log.level);
+  for (const machine of world.servers.filter((server) => server !== old)) {
+    crash(world, machine, "process");
+    machine.config = { ...machine.config, maxLevel: LATEST_LEVEL };
+    startLater(world, machine, 1000);
+  }
+  await runUntil(world, 8_000_000);
+  assert.ok(isUpgrading(world));
+  assert.equal(levels(), [1, 1, 1, 1, 1]);
+
+  assert.ok(drain(world, { type: "drain_store", store: old.name }));
+  await runUntil(world, 11_000_000);
+  assert.is(violation(world), "none");
+  endDrains(world);
+  await runUntil(world, 15_000_000);
+  assert.is(violation(world), "none");
+  assert.ok(old.id > removedId);
+  assert.equal(levels(), Array(5).fill(LATEST_LEVEL));
+});
 
 test.run();
