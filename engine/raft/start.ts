@@ -51,6 +51,17 @@ export function restore(config: RaftConfig, durable: Durable, nowMs: number): Ra
   return member(config, hardState, log, history, applied, nowMs, nowMs + config.electionMs);
 }
 
+/** The time from which no promise to a leader keeps this follower from voting. */
+export const promisedUntil = ({ quietUntilMs, heardMs, config }: RaftState): number =>
+  Math.max(quietUntilMs, heardMs + config.electionMs);
+
+/** A restored member whose promises are known to end at `untilMs`: it votes from then on. */
+export function withPromiseUntil(state: RaftState, untilMs: number): RaftState {
+  const draft = draftOf(state);
+  draft.quietUntilMs = untilMs;
+  return draft;
+}
+
 /**
  * The member that `early` becomes when its log begins behind `from`. Without a log it has heard of
  * terms and may have voted. Those writes may still be under way: their tickets stay taken, and

@@ -10,6 +10,7 @@ import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import { NEVER_MS } from "../raft/progress.ts";
 import { firstIndex, isLeader, leader } from "../raft/query.ts";
+import { promisedUntil } from "../raft/start.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
@@ -36,7 +37,12 @@ export interface Replicas {
   /**
    * Found on disk, but not yet made by the split that they come from: that entry is applied first.
    */
-  readonly sleeping: tree.Tree<RecoveredGroup>;
+  readonly sleeping: tree.Tree<Sleeping>;
+}
+
+export interface Sleeping extends RecoveredGroup {
+  /** When its promises to leaders end. Unknown for a group that was found on disk. */
+  readonly promisedUntilMs?: number;
 }
 
 /** A replica that was here and may not come back: this peer, or an older one of the region. */
@@ -173,6 +179,7 @@ export class Registry {
       entries: [],
       restored: undefined,
       tombstone: undefined,
+      promisedUntilMs: promisedUntil(replica.raft),
     });
   }
 
@@ -202,11 +209,11 @@ export class Registry {
     this.tombstones = tree.remove(this.tombstones, idKey(region));
   }
 
-  sleeping(region: RegionId): RecoveredGroup | undefined {
+  sleeping(region: RegionId): Sleeping | undefined {
     return tree.get(this.asleep, idKey(region));
   }
 
-  sleep(group: RecoveredGroup): void {
+  sleep(group: Sleeping): void {
     this.asleep = tree.set(this.asleep, idKey(group.region), group);
   }
 

@@ -4,7 +4,7 @@
 import type { LogIndex, PeerId, StoreId, Term } from "../../base/ids.ts";
 import { Peer, type Region, RegionEpoch } from "../../protocol/gen/metapb.ts";
 import { NO_MEMBERS } from "../../raft/configuration.ts";
-import { restore, start } from "../../raft/start.ts";
+import { restore, start, withPromiseUntil } from "../../raft/start.ts";
 import type { RaftMessage } from "../../raft/types.ts";
 import {
   epochOf,
@@ -133,14 +133,18 @@ function create(turn: ReplicasTurn, from: StoreId, envelope: RaftEnvelope): Repl
   const now = turn.now.monotonicMs;
   excludeOlderPeers(turn, envelope);
   turn.replicas.awake(envelope.region);
+  // Keep a vote from before the restart.
+  const raft =
+    asleep === undefined
+      ? start(config, nothing, now)
+      : restore(config, { ...asleep, ...nothing, applied: nothing.index }, now);
+  // While PD does not know the peer, it is unloaded between two campaigns. If it waited for an
+  // election timeout each time, as after a restart, it would never vote.
+  const untilMs = envelope.message.type === "vote_request" ? asleep?.promisedUntilMs : undefined;
   const replica = newReplica({
     region: withEpoch(unknownRegion(envelope.region), envelope),
     peer: Peer.make({ id: envelope.to, storeId: turn.store }),
-    // Keep a vote from before the restart.
-    raft:
-      asleep === undefined
-        ? start(config, nothing, now)
-        : restore(config, { ...asleep, ...nothing, applied: nothing.index }, now),
+    raft: untilMs === undefined ? raft : withPromiseUntil(raft, untilMs),
     applied: nothing.index,
     appliedTerm: nothing.term,
     configuration: nothing.configuration,
