@@ -1,11 +1,13 @@
 /**
  * Checks the etcd services from what clients see. Writers and watches must agree on the events of
  * every revision, and a watch that passes a revision in silence claims that it has none. So a watch
- * can lose, repeat or reorder nothing. A lease must last as long as it was promised.
+ * can lose, repeat or reorder nothing. A lease must last its TTL on the monotonic clock of a
+ * member: as in etcd, the leader measures it, and no member knows the true time.
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import type { WatchResponse } from "../../engine/protocol/gen/etcdserverpb.ts";
 import { type Event, Event_EventType } from "../../engine/protocol/gen/mvccpb.ts";
+import { readClock } from "../clock/clock.ts";
 import type { World } from "../model.ts";
 import { passed, violated } from "./verdict.ts";
 
@@ -21,8 +23,14 @@ export const PREFIXES: readonly string[] = [ALL_KEYS, "k/a", "k/b"];
 /** Followed by a lease's id: a key that only the end of this lease deletes. */
 export const LEASE_KEYS = "k/lease/";
 
-/** Monotonic clocks run a little fast or slow. */
-const CLOCK_TOLERANCE_US = 10_000;
+/** What the monotonic clock of each member shows at one moment, in milliseconds. */
+type Readings = readonly number[];
+
+interface LeaseTimes {
+  readonly promised?: Readings;
+  readonly ended?: Readings;
+}
+
 const VALUE_CHARACTERS = 24;
 
 export class EtcdChecker {
@@ -32,7 +40,7 @@ export class EtcdChecker {
   compacted = 0;
   readonly #world: World;
   readonly #claims = new Map<string, { readonly client: string; readonly text: string }>();
-  readonly #leases = new Map<string, { promisedUs: number; endedUs: number }>();
+  readonly #leases = new Map<string, LeaseTimes>();
   readonly #hasGc: boolean;
 
   /** With GC, PD uses revisions of its own to publish safe points. */
@@ -96,26 +104,34 @@ export class EtcdChecker {
     return last + 1;
   }
 
-  leasePromised(client: string, key: string, untilUs: number): void {
-    this.#checkLease(client, key, untilUs, Infinity);
+  readClocks(): Readings {
+    const { members, timeUs } = this.#world;
+    return members.map(({ clock }) => readClock(clock, timeUs).monotonicMs);
+  }
+
+  /** `sent` is from when the grant or renewal was sent. */
+  leasePromised(client: string, key: string, sent: Readings, ttlSeconds: number): void {
+    const lease = this.#leases.get(key);
+    const promised = sent.map((ms, i) =>
+      Math.max(ms + ttlSeconds * 1000, lease?.promised?.[i] ?? -Infinity),
+    );
+    this.#checkLease(client, key, { ...lease, promised });
   }
 
   leaseEnded(client: string, key: string): void {
-    this.#checkLease(client, key, 0, this.#world.timeUs);
+    this.#checkLease(client, key, { ended: this.readClocks(), ...this.#leases.get(key) });
   }
 
   fail(client: string, what: string): void {
     violated(this.#world, "watches", `${client} ${what}`, { nodes: [client] });
   }
 
-  #checkLease(client: string, key: string, promisedUs: number, endedUs: number): void {
-    const lease = this.#leases.get(key) ?? { promisedUs, endedUs };
+  #checkLease(client: string, key: string, lease: LeaseTimes): void {
     this.#leases.set(key, lease);
-    lease.promisedUs = Math.max(lease.promisedUs, promisedUs);
-    lease.endedUs = Math.min(lease.endedUs, endedUs);
-    const earlyUs = lease.promisedUs - lease.endedUs;
-    if (earlyUs <= CLOCK_TOLERANCE_US) return passed(this.#world, "etcd leases");
-    const text = `the lease of ${key} ended ${Math.round(earlyUs / 1000)} ms early`;
+    const { promised = [-Infinity], ended = [] } = lease;
+    const earlyMs = Math.min(...promised.map((ms, i) => ms - (ended[i] ?? Infinity)));
+    if (earlyMs <= 0) return passed(this.#world, "etcd leases");
+    const text = `the lease of ${key} ended ${earlyMs} ms early`;
     violated(this.#world, "etcd leases", text, { nodes: [client] });
   }
 }

@@ -9,12 +9,14 @@ import { stackOf } from "../../engine/storage/state.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build, type Built, DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { missing, noteProgress } from "../../sim/checkers/convergence.ts";
+import { EtcdChecker } from "../../sim/checkers/etcd.ts";
 import { groupOf } from "../../sim/checkers/group.ts";
 import { lookAtMember, lookAtMessage } from "../../sim/checkers/groups.ts";
 import { checkHistories } from "../../sim/checkers/histories.ts";
 import { replicasOf } from "../../sim/checkers/look.ts";
 import { compareReplicas } from "../../sim/checkers/replicas.ts";
 import { timestampsGranted } from "../../sim/checkers/timestamps.ts";
+import { setDrift } from "../../sim/clock/clock.ts";
 import { crash, loseDisk, startLater } from "../../sim/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/model.ts";
 import { checkInserts } from "../../sim/workloads/audit.ts";
@@ -263,6 +265,24 @@ test("what has not converged is told by name", async () => {
   const { machine } = find(world, "follower");
   crash(world, machine, "process");
   assert.is(missing(world)?.text, `${machine.name} is down`);
+});
+
+test("an etcd lease must last its TTL on the clock of a member, to the millisecond", () => {
+  const violationOf = (driftMillionths: number, lastsMs: number): string | undefined => {
+    const { world } = build(calm, "1", drain, DEFAULT_OPTIONS);
+    for (const { clock } of world.members) setDrift(clock, world.timeUs, 0);
+    const checker = new EtcdChecker(world);
+    checker.leasePromised("client1", "k", checker.readClocks(), 2);
+    world.timeUs += 1_000_000;
+    for (const { clock } of world.members.slice(-1)) setDrift(clock, world.timeUs, driftMillionths);
+    world.timeUs += (lastsMs - 1000) * 1000;
+    checker.leaseEnded("client1", "k");
+    return world.checks.violation?.check;
+  };
+  assert.is(violationOf(0, 2000), undefined);
+  assert.is(violationOf(0, 1999), "etcd leases");
+  assert.is(violationOf(50_000, 1954), undefined);
+  assert.is(violationOf(50_000, 1951), "etcd leases");
 });
 
 test.run();

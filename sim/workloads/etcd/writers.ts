@@ -81,12 +81,12 @@ export function leaseClient(
   let hasKey = false;
   const key = (): Key => Key(`${LEASE_KEYS}${id}`);
   return etcdClient(world, node, name, HOLDER_THINK_US, ({ random }) => {
-    const sentUs = world.timeUs;
+    const sent = checker.readClocks();
     const replied = ({ method, response }: PlacementReply): void => {
       if (method !== "LeaseGrant" && method !== "LeaseKeepAlive") return;
       hasKey &&= id === response.id;
       id = response.id;
-      if (response.ttl > 0) return checker.leasePromised(name, key(), sentUs + response.ttl * 1e6);
+      if (response.ttl > 0) return checker.leasePromised(name, key(), sent, response.ttl);
       checker.leaseEnded(name, key());
       id = 0n;
     };
