@@ -1,5 +1,5 @@
 # Three placement members and three nodes of two stores on one Docker host.
-# See docs/deployment.md.
+# See docs/operate/deployment.md.
 name: rutile
 
 x-node: &node

@@ -1,6 +1,7 @@
 /**
- * `cluster.json` of a backup (docs/formats.md): the placement driver's state, and what the backup
- * leaves out. The manifest does not name it, so release 0.2.0 restores the backup without it.
+ * `cluster.json` of a backup (docs/reference/formats.md): the placement driver's state, and what
+ * the backup leaves out. The manifest does not name it, so release 0.2.0 restores the backup
+ * without it.
  */
 import type { Stored } from "../../engine/client/backup/chain.ts";
 import { damaged, refuse } from "../../engine/client/backup/ports.ts";

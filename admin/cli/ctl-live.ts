@@ -1,4 +1,4 @@
-/** The subcommands of `rutile ctl` that talk to a running cluster. See docs/ctl.md. */
+/** The subcommands of `rutile ctl` that talk to a running cluster. See docs/reference/ctl.md. */
 import { Option } from "commander";
 import type { Command } from "commander";
 import { get, put, remove, scan, ttl } from "../ctl/live/data.ts";

@@ -1,4 +1,4 @@
-/** The subcommands of `rutile ctl` for users and roles. See docs/permissions.md. */
+/** The subcommands of `rutile ctl` for users and roles. See docs/operate/permissions.md. */
 import { type Command, Option } from "commander";
 import {
   change,

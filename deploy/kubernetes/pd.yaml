@@ -1,5 +1,5 @@
 # Three placement members. Changing `replicas` does not change the membership.
-# See docs/deployment.md.
+# See docs/operate/deployment.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
 # The store nodes. Remove a node's stores through the placement driver before you lower `replicas`.
-# See docs/deployment.md.
+# See docs/operate/deployment.md.
 apiVersion: v1
 kind: Service
 metadata:

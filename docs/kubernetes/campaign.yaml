@@ -10,7 +10,7 @@
 # shared volume, and goes on from its last finished run. A failure that the campaign finds is no
 # failure of the pod: the report tells it.
 #
-# Then, wherever the volume can be read (docs/campaigns.md):
+# Then, wherever the volume can be read (docs/simulate/campaigns.md):
 #
 #   npm run sim -- merge /campaigns/* --out merged
 apiVersion: v1

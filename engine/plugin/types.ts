@@ -1,4 +1,4 @@
-/** What a coprocessor plugin exports and is given (docs/plugins.md). */
+/** What a coprocessor plugin exports and is given (docs/build/plugins.md). */
 import type { BytesLike, KeyValue } from "../client/bytes.ts";
 
 /** The exports of a plugin module. */

@@ -1,5 +1,5 @@
 /**
- * `rutile/client`: the client library over real sockets. See docs/client.md.
+ * `rutile/client`: the client library over real sockets. See docs/build/client.md.
  */
 import { Cluster, type KeySpace } from "../../engine/client/cluster.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";

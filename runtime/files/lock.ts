@@ -12,7 +12,7 @@
  * neither kill -9 nor a reused process id blocks a restart. A process creates its entry before it
  * looks for others: of two that start at once, at least one is refused.
  *
- * The lock holds on one machine only. See docs/operations.md for claims without a socket.
+ * The lock holds on one machine only. See docs/operate/operations.md for claims without a socket.
  */
 import { randomBytes } from "node:crypto";
 import {

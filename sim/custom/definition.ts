@@ -1,4 +1,4 @@
-/** The public shape of a scenario file. See docs/scenarios.md. */
+/** The public shape of a scenario file. See docs/simulate/scenarios.md. */
 import type { FaultName } from "../simulation/faults.ts";
 import type { SimulatedProcess } from "../simulation/process.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
@@ -91,7 +91,7 @@ export interface ScenarioDefinition<State = undefined> {
    */
   readonly settings?: "usual" | "drawn";
   readonly faults?: readonly (FaultName | FaultDefinition)[];
-  /** Coprocessor plugins of all stores, by name (docs/plugins.md). */
+  /** Coprocessor plugins of all stores, by name (docs/build/plugins.md). */
   readonly plugins?: Readonly<Record<string, CoprocessorPlugin>>;
   /** Creates the bookkeeping of one run. Module variables would leak into the next run. */
   readonly state?: () => State;

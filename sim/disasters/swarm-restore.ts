@@ -19,7 +19,7 @@ import { allocateIds, copyOf, restartMembers, restoreMembers } from "./old-copie
 const SETTING = "restoresPlacement";
 /** Of a run that is not short, in millionths. */
 const CHANCE = 400_000;
-/** The rate of ids up to which `docs/recovery.md` promises that none is repeated. */
+/** The rate of ids up to which `docs/operate/recovery.md` promises that none is repeated. */
 const PROMISED_IDS_PER_MS = 10;
 
 /** They set clocks back, or destroy data on the assumption that other members have it. */

@@ -1,5 +1,5 @@
 /**
- * `rutile/sim`: a user's own code against a simulated cluster. See docs/testing.md.
+ * `rutile/sim`: a user's own code against a simulated cluster. See docs/simulate/testing.md.
  */
 import { tellSchedule } from "../../sim/cli/schedules.ts";
 import { laidDown } from "../../sim/decisions/laid-down.ts";
@@ -56,7 +56,7 @@ export interface SimulationOptions extends Options {
   readonly ambient?: Ambient;
   /** Path of an HTML timeline, written if the run fails. */
   readonly html?: string;
-  /** Coprocessor plugins of all stores, by name (docs/plugins.md). */
+  /** Coprocessor plugins of all stores, by name (docs/build/plugins.md). */
   readonly plugins?: Readonly<Record<string, CoprocessorPlugin>>;
 }
 

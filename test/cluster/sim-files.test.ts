@@ -35,7 +35,7 @@ function sim(status: number, ...argv: readonly string[]): string {
 
 test("the documented scenario finds, shrinks, draws and debugs its bug", () => {
   const example = read(root, "test/simulation/guide/deposits.mjs");
-  assert.ok(read(root, "docs/scenarios.md").includes(example));
+  assert.ok(read(root, "docs/simulate/scenarios.md").includes(example));
   write("my deposits.mjs", example);
   const batch = sim(1, "my deposits.mjs", "--seeds", "1..4");
   const [, seed = ""] = / rutile sim 'my deposits\.mjs' --seed (\d+)/.exec(batch) ?? [];

@@ -1,4 +1,4 @@
-/** Spends one mutant's CPU budget, and decides what its outcome is (docs/mutation.md). */
+/** Spends one mutant's CPU budget, and decides what its outcome is (docs/simulate/coverage.md). */
 
 export interface Run {
   readonly scenario: string;

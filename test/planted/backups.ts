@@ -19,7 +19,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B02",
     name: "a resumed log backup forgets the gaps that its last segment lists",
-    source: "docs/backup.md",
+    source: "docs/operate/backup.md",
     tier: 1,
     edits: [
       {
@@ -33,7 +33,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B03",
     name: "a restore to a time leaves out the commit at that very timestamp",
-    source: "docs/backup.md",
+    source: "docs/operate/backup.md",
     tier: 1,
     edits: [
       {

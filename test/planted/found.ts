@@ -1,6 +1,6 @@
 /**
- * Bugs that the simulator found in Rutile (docs/found.md), with edits that undo their fixes. With
- * these, `--raise-level` can tell whether a changed schedule still shows its bug.
+ * Bugs that the simulator found in Rutile (docs/simulate/found.md), with edits that undo their
+ * fixes. With these, `--raise-level` can tell whether a changed schedule still shows its bug.
  */
 import type { Edit, PlantedBug } from "./bug.ts";
 

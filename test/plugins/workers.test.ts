@@ -1,4 +1,4 @@
-/** Plugins on a real store, with the example of docs/plugins.md. */
+/** Plugins on a real store, with the example of docs/build/plugins.md. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import { startSmallCluster } from "../runtime/small-cluster.ts";
 
 const test = suite("plugins/workers");
 
-const manual = readFileSync(new URL("../../../docs/plugins.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../../docs/build/plugins.md", import.meta.url), "utf8");
 const MODULES = {
   "sum.mjs": /```js\n(.*?)```/s.exec(manual)![1]!,
   "edit.cjs": `module.exports = { async run({ storage }) {

@@ -1,7 +1,8 @@
 /**
- * `rutile/sim` in a project of its own, as `docs/testing.md` has it installed: under each test
- * runner a simulation runs, and what is not simulated is named by its line; and the programs of the
- * guide pass TypeScript. Needs the registry of npm. Arguments select runners by part of name.
+ * `rutile/sim` in a project of its own, as `docs/simulate/testing.md` has it installed: under each
+ * test runner a simulation runs, and what is not simulated is named by its line; and the programs
+ * of the guide pass TypeScript. Needs the registry of npm. Arguments select runners by part of
+ * name.
  */
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -78,7 +79,7 @@ const wanted = process.argv.slice(2);
 const project = mkdtempSync(join(tmpdir(), "rutile-runners-"));
 try {
   await install();
-  await tally.check("the programs of docs/testing.md pass TypeScript", checkGuide);
+  await tally.check("the programs of docs/simulate/testing.md pass TypeScript", checkGuide);
   for (const runner of RUNNERS) {
     if (wanted.length > 0 && !wanted.some((part) => runner.name.includes(part))) continue;
     await tally.check(`simulations run in ${runner.name}`, () => run(runner));
@@ -109,7 +110,7 @@ async function run({ head, tail = "", args }: Runner): Promise<void> {
  * The guide names the file of each program before it; a later one takes the place of an earlier.
  */
 async function checkGuide(): Promise<void> {
-  const text = readFileSync(join(root, "docs", "testing.md"), "utf8");
+  const text = readFileSync(join(root, "docs/simulate/testing.md"), "utf8");
   const programs = text.matchAll(/`([\w.-]+\.ts)`(?:(?!```)[^])*?\n\n```ts\n([^]*?)^```$/gm);
   const files = new Set<string>();
   const compile = async (): Promise<void> => {

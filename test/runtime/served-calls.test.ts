@@ -1,6 +1,6 @@
 /**
- * `docs/rpcs.md` lists what is served, by asking: stores and placement driver are given one empty
- * request of every method there is. With UPDATE=1 the lists are written.
+ * `docs/reference/rpcs.md` lists what is served, by asking: stores and placement driver are given
+ * one empty request of every method there is. With UPDATE=1 the lists are written.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -29,7 +29,7 @@ import { RESOURCE_MANAGER_SERVICE } from "../../engine/protocol/gen/resource_man
 
 const test = suite("runtime/served calls");
 
-const file = fileURLToPath(new URL("../../../docs/rpcs.md", import.meta.url));
+const file = fileURLToPath(new URL("../../../docs/reference/rpcs.md", import.meta.url));
 const UNIMPLEMENTED = 12;
 type Rows = Readonly<Record<string, MethodRow<unknown, unknown>>>;
 

@@ -1,5 +1,6 @@
 /**
- * Every key of the configuration files: that none stops a node, and what `docs/settings.md` says.
+ * Every key of the configuration files: that none stops a node, and what
+ * `docs/reference/settings.md` says.
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -81,8 +82,8 @@ const lineOf = (key: string, kind: string, said: string): string => {
   return `${key} = ${/^(count|flag|ratio|redaction)$/.test(kind) ? text : JSON.stringify(text)}`;
 };
 
-test("docs/settings.md lists all keys there are, with their defaults", () => {
-  const file = fileURLToPath(new URL("../../../docs/settings.md", import.meta.url));
+test("docs/reference/settings.md lists all keys there are, with their defaults", () => {
+  const file = fileURLToPath(new URL("../../../docs/reference/settings.md", import.meta.url));
   const [, stores = "", members = ""] = readFileSync(file, "utf8").split(/^## /m);
   const made = [
     [stores, TIKV_SCHEMA, (values: object) => tikvSettings({}, values, 1)],

@@ -18,9 +18,9 @@ const NAMES =
 /** Seeds are run until everything is covered. */
 const MAX_SEEDS = 10;
 
-/** From `docs/rpcs.md`, which `served-calls.test.ts` compares with the servers. */
+/** From `docs/reference/rpcs.md`, which `served-calls.test.ts` compares with the servers. */
 function servedMethods(): string[] {
-  const sections = readFileSync(new URL("docs/rpcs.md", ROOT), "utf8").split(/^## /m);
+  const sections = readFileSync(new URL("docs/reference/rpcs.md", ROOT), "utf8").split(/^## /m);
   const listed = sections.flatMap((section) =>
     Array.from(section.matchAll(/^\| `(\w+)` \| (?:alone|stream)/gm), ([, method]) =>
       methodOfPath(`/${section.split("\n")[0]}/${method}`),

@@ -1,4 +1,4 @@
-/** The worked example of `docs/testing.md` does what is told there. */
+/** The worked example of `docs/simulate/testing.md` does what is told there. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
@@ -13,8 +13,8 @@ const test = suite("simulation/guide");
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const read = (path: string): string => readFileSync(`${root}${path}`, "utf8");
 
-test("the programs in docs/testing.md are those of the guide", () => {
-  const blocks = [...read("docs/testing.md").matchAll(/^```ts\n([\s\S]*?)^```$/gm)];
+test("the programs in docs/simulate/testing.md are those of the guide", () => {
+  const blocks = [...read("docs/simulate/testing.md").matchAll(/^```ts\n([\s\S]*?)^```$/gm)];
   const text = blocks.map(([, block]) => block).join("");
   for (const name of ["checkout", "fixed", "oversell"]) {
     const program = read(`test/simulation/guide/${name}.ts`).replace(/^\/\*\*.*\*\/\n/, "");

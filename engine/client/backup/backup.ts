@@ -1,7 +1,7 @@
 /**
- * Takes a backup (docs/backup.md). An incremental backup compares the snapshot with the contents of
- * its base, not with old versions in the cluster. So GC, range deletes and ingestion below the
- * base's timestamp cannot hide a change from it.
+ * Takes a backup (docs/operate/backup.md). An incremental backup compares the snapshot with the
+ * contents of its base, not with old versions in the cluster. So GC, range deletes and ingestion
+ * below the base's timestamp cannot hide a change from it.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";

@@ -1,6 +1,6 @@
 /**
- * A data file holds all entries of one backup in one key range (docs/formats.md). It describes
- * itself, so the files of an interrupted backup are its record of progress.
+ * A data file holds all entries of one backup in one key range (docs/reference/formats.md). It
+ * describes itself, so the files of an interrupted backup are its record of progress.
  *
  *   file    "RUTILEB1", backup id, start key, end key, entries, digest of all that (32 bytes)
  *   entry   key, kind (0 delete, 1 put, 2 put with expiry), [expiry], [value]

@@ -1,6 +1,6 @@
 /**
- * Stores the change feed behind a backup (docs/backup.md). The last segment is the only record of
- * progress, and a GC barrier stays at its end.
+ * Stores the change feed behind a backup (docs/operate/backup.md). The last segment is the only
+ * record of progress, and a GC barrier stays at its end.
  *
  * Where the feed reports a gap, the range is read again and stored. Such a capture is exact only if
  * no other ingestion or range deletion overlapped it. So it waits until the feed has passed the

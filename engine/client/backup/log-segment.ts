@@ -1,6 +1,6 @@
 /**
- * The log of a backup (docs/formats.md): numbered segments in the folder `log`, each with all
- * commits of one interval of time. A segment is a data file. Its keys are a commit timestamp
+ * The log of a backup (docs/reference/formats.md): numbered segments in the folder `log`, each with
+ * all commits of one interval of time. A segment is a data file. Its keys are a commit timestamp
  * followed by the user's key, and its last entry is its description in JSON.
  */
 import { readU64, writeU64 } from "../../base/big-endian.ts";

@@ -1,6 +1,6 @@
 /**
- * The JSON that describes a backup (docs/formats.md). `plan.json` is written first and lists no
- * files. `manifest.json` is written last and makes the backup complete.
+ * The JSON that describes a backup (docs/reference/formats.md). `plan.json` is written first and
+ * lists no files. `manifest.json` is written last and makes the backup complete.
  */
 import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange } from "../../base/range.ts";

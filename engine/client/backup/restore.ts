@@ -1,6 +1,6 @@
 /**
- * Restores a chain of backups (docs/backup.md). All checks come before the first write. A restore
- * keeps no record of its progress: a resumed one writes the keys that the target lacks.
+ * Restores a chain of backups (docs/operate/backup.md). All checks come before the first write. A
+ * restore keeps no record of its progress: a resumed one writes the keys that the target lacks.
  */
 import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";

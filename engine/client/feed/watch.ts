@@ -1,4 +1,4 @@
-/** `TxnClient.watch`: the change feed as an application wants it. See docs/watch.md. */
+/** `TxnClient.watch`: the change feed as an application wants it. See docs/build/watch.md. */
 import { keyToBytes, prefixEnd } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";

@@ -1,4 +1,6 @@
-/** What the checkers of published values remember (docs/invariants.md). All of it is mutable. */
+/**
+ * What the checkers of published values remember (docs/simulate/coverage.md). All of it is mutable.
+ */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";

@@ -1,6 +1,6 @@
 /**
- * The examples of `docs/client.md` are programs of this folder: word for word the same, and what
- * they say that they print is what they print, each run by itself as a reader would run it.
+ * The examples of `docs/build/client.md` are programs of this folder: word for word the same, and
+ * what they say that they print is what they print, each run by itself as a reader would run it.
  */
 import { spawn } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -33,8 +33,8 @@ const programOf = (name: string): string =>
 const promisedBy = (program: string): string[] =>
   [...program.matchAll(/\/\/ → (.*)$/gm)].map(([, line]) => line ?? "");
 
-test("the programs in docs/client.md are those of this folder, and all of them are there", () => {
-  const text = readFileSync(join(root, "docs/client.md"), "utf8");
+test("the programs in docs/build/client.md are those of this folder, and all of them are there", () => {
+  const text = readFileSync(join(root, "docs/build/client.md"), "utf8");
   const blocks = [...text.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, block]) => block ?? "");
   assert.equal([...blocks].sort(), names.map(programOf).sort());
 });

@@ -347,8 +347,11 @@ test("what is no command, count or event is named", async () => {
   assert.match(await answer(session, "diff 900s"), "diff: events from 0 to 0, or times to 0.000s");
 });
 
-test("the session in docs/debugging.md goes as it is told there, whatever the numbers are", async () => {
-  const page = readFileSync(new URL("../../../../docs/debugging.md", import.meta.url), "utf8");
+test("the session in docs/simulate/debugging.md goes as it is told there, whatever the numbers are", async () => {
+  const page = readFileSync(
+    new URL("../../../../docs/simulate/debugging.md", import.meta.url),
+    "utf8",
+  );
   const told = [...page.matchAll(/^(\d+\.\d+s #.*> )(.+)$/gm)];
   assert.ok(told.length > 5);
   const partitions = SCENARIOS.find(({ name }) => name === "partitions") as Scenario;
