@@ -139,6 +139,8 @@ export class Backoff {
       throw new ClientError("cancelled", "another batch of the operation failed");
     if (this.#signal?.aborted === true) throw new ClientError("cancelled", "cancelled");
     if (this.#ports.closed?.aborted === true) {
+      const cause = this.#ports.closed.reason;
+      if (cause instanceof ClientError) throw new ClientError(cause.reason, cause.message);
       throw new ClientError("cancelled", "the client was closed");
     }
     if (this.#ports.clock.nowMs() >= this.#deadlineMs) throw this.#timeout();

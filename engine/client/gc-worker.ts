@@ -11,6 +11,8 @@ import { eitherOf, Ending } from "./signals.ts";
 export interface GcWorker {
   readonly cluster: Cluster;
   readonly plan: CollectionPlan;
+  /** Before the first check; by default the time between two checks. */
+  readonly firstWaitMs?: number | undefined;
   /** `runsCollector` of the member's current state. */
   readonly leads: () => boolean;
   /** `collectorScopes` of the member's current state. */
@@ -25,8 +27,8 @@ const LEADERSHIP_CHECK_MS = 1000;
 /** Resolves after `stop` is aborted. */
 export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void> {
   const waitMs = Math.min(MAX_CHECK_INTERVAL_MS, worker.plan.intervalMs / CHECKS_PER_INTERVAL);
-  for (;;) {
-    await worker.cluster.ports.clock.sleep(waitMs, stop);
+  for (let ms = worker.firstWaitMs ?? waitMs; ; ms = waitMs) {
+    await worker.cluster.ports.clock.sleep(ms, stop);
     if (stop.aborted) return;
     for (const scope of worker.leads() ? worker.scopes() : []) {
       if (worker.leads() && !stop.aborted) await runRound(worker, scope, stop);

@@ -15,8 +15,11 @@ export interface Ports {
   readonly log: ((event: ClientEvent) => void) | undefined;
   /** Reports a harmless mistake of the caller. */
   readonly warn?: (message: string) => void;
-  /** Aborted when the client is closed: whatever goes on then ends `cancelled`, soon. */
-  readonly closed?: Pick<Signal, "aborted">;
+  /**
+   * Aborted when the client is closed: whatever goes on then ends soon, as `cancelled` or as
+   * `reason` if that is a `ClientError`.
+   */
+  readonly closed?: Pick<Signal, "aborted"> & { readonly reason?: unknown };
 }
 
 export interface Transport {

@@ -1,4 +1,6 @@
 /** The placement driver: one member as a pure machine. */
+import { StoreState } from "../protocol/gen/metapb.ts";
+import { members } from "../raft/configuration.ts";
 import * as raft from "../raft/query.ts";
 import { memberOf, presentMembers } from "./catalog/peers.ts";
 import { all } from "./catalog/registry.ts";
@@ -40,6 +42,17 @@ export const membersOf = ({ config, catalog }: PlacementState): readonly Member[
   presentMembers(config.members, catalog.peers);
 
 export const isLeader = (state: PlacementState): boolean => raft.isLeader(state.raft);
+
+/** Whether the member leads, with a complete catalog, a cluster id and a window of timestamps. */
+export const isServing = ({ leadership, catalog }: PlacementState): boolean =>
+  leadership?.ready === true && leadership.oracle.limit > 0 && catalog.clusterId !== undefined;
+
+/** Whether the cluster has more than this member and one store, as far as this member knows. */
+export function hasOtherNodes(state: PlacementState): boolean {
+  const stores = state.catalog.stores.filter((store) => store.state !== StoreState.Tombstone);
+  const peers = members(raft.configuration(state.raft));
+  return stores.length > 1 || peers.length !== 1 || memberOf(peers[0]!) !== state.config.id;
+}
 
 /** What the member knows of regions: a leader what it has heard, any other what is recorded. */
 export const regions = (state: PlacementState): readonly RegionInfo[] => [

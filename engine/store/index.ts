@@ -9,9 +9,11 @@ export { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "./group-commit.ts";
 export { open, type OpenStore } from "./open.ts";
 export {
   damage,
+  hasOtherPeers,
   identity,
   isDrained,
   isJoined,
+  leadsAll,
   levelsOf,
   replicas,
   storeId,

@@ -1,6 +1,8 @@
 /** Queries on a store's state, for the status page, checkers and tests. */
 import * as tree from "../base/tree.ts";
 import type { RegionId, StoreId } from "../base/ids.ts";
+import { members } from "../raft/configuration.ts";
+import { configuration, isLeader } from "../raft/query.ts";
 import { type Damaged, type Replica, regionId } from "../region/replica.ts";
 import type { TableReader } from "../storage/lsm/reading/stack.ts";
 import { stackView } from "../storage/lsm/reading/view.ts";
@@ -11,6 +13,7 @@ import type { StoreState } from "./state.ts";
 import type { StoreDiskFailure } from "./types.ts";
 import type { PeerLevels } from "../base/features.ts";
 import { supportedLevel } from "./disk/feature-level.ts";
+import { isSynced } from "./timestamps/max-ts.ts";
 
 /** All replicas, in ascending order of region. */
 export const replicas = (state: StoreState): readonly Replica[] =>
@@ -31,6 +34,18 @@ export const storeId = (state: StoreState): StoreId | undefined => state.identit
 
 /** Whether the placement driver knows this store. */
 export const isJoined = (state: StoreState): boolean => state.pd.registration.type === "joined";
+
+/** Whether the store serves all of its regions, or has so many that they start on demand. */
+export const leadsAll = (state: StoreState): boolean =>
+  isJoined(state) &&
+  (state.replicas.activity.queued.size > 0 ||
+    replicas(state).every((replica) => isLeader(replica.raft) && isSynced(state, replica)));
+
+/** Whether any region has a peer on another store, in its descriptor or in its log. */
+export const hasOtherPeers = (state: StoreState): boolean =>
+  replicas(state).some(
+    ({ region, raft }) => region.peers.length > 1 || members(configuration(raft)).length > 1,
+  );
 
 /** The write error that has stopped the store, if any. */
 export const diskFailure = (state: StoreState): StoreDiskFailure | undefined => state.disk.failure;

@@ -1,11 +1,8 @@
-/**
- * The client library's ports for real: gRPC to stores and to the placement driver, the monotonic
- * clock, chance.
- */
+/** The client library's transport: gRPC to stores and to the placement driver. */
 import { afterStreamFailure, commandOf } from "../../engine/client/batch-commands.ts";
 import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
-import type { CallOptions, Clock, FeedStream, Transport } from "../../engine/client/ports.ts";
-import type { Answer, Random, Signal } from "../../engine/client/ports.ts";
+import type { CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
+import type { Answer } from "../../engine/client/ports.ts";
 import type { BatchCommandsRequest_Request } from "../../engine/protocol/gen/tikvpb.ts";
 import { PD_METHODS, replyOfBatchResponse, TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
@@ -13,10 +10,13 @@ import { createGrpcClient } from "../grpc/client.ts";
 import type { GrpcClient, TlsOptions } from "../grpc/client.ts";
 import type { Method } from "../grpc/method.ts";
 import * as status from "../grpc/status.ts";
+import { MonotonicClock } from "./clock.ts";
 import { CommandStream } from "./commands.ts";
 import { TimestampStream } from "./timestamps.ts";
 import { CANCELLED, failed } from "./failures.ts";
 import { openFeedStream } from "./feed-stream.ts";
+
+export { chance, MonotonicClock } from "./clock.ts";
 
 /** Connections to all addresses that were ever called, one each. */
 export class GrpcTransport implements Transport {
@@ -137,39 +137,3 @@ export class GrpcTransport implements Transport {
     return client;
   }
 }
-
-/** Real time, until it is closed: then nobody sleeps any more. */
-export class MonotonicClock implements Clock {
-  readonly #sleepers = new Set<() => void>();
-  #closed = false;
-
-  nowMs(): number {
-    return performance.now();
-  }
-
-  sleep(ms: number, signal: Signal | undefined): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        clearTimeout(timer);
-        signal?.removeEventListener("abort", wake);
-        this.#sleepers.delete(wake);
-        resolve();
-      };
-      const timer = setTimeout(wake, ms);
-      if (this.#closed || signal?.aborted === true) {
-        wake();
-        return;
-      }
-      this.#sleepers.add(wake);
-      signal?.addEventListener("abort", wake);
-    });
-  }
-
-  /** Wakes all sleepers, so that no timer keeps the process. */
-  close(): void {
-    this.#closed = true;
-    for (const wake of this.#sleepers) wake();
-  }
-}
-
-export const chance: Random = { next: () => Math.random() };

@@ -25,6 +25,8 @@ import { PERMISSIONS_SCHEMA, type PermissionSettings, permissionSettings } from 
 import { ENCRYPTION_SCHEMA, encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 
+export const DEFAULT_NAME = "pd";
+
 const MEMBER_SCHEMA = {
   name: "text",
   "data-dir": "text",
@@ -129,7 +131,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
     preAllocProblem(file["keyspace.pre-alloc"]) ??
     scheduleProblem(file, file["replication.location-labels"]);
   if (problem !== undefined) return { ok: false, detail: problem };
-  const name = flags.name ?? file["name"] ?? "pd";
+  const name = flags.name ?? file["name"] ?? DEFAULT_NAME;
   const security = securityOf(flags, file);
   if (!security.ok) return security;
   const permissions = permissionSettings(file, security.tls);

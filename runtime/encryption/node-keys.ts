@@ -7,7 +7,9 @@ import {
 } from "../../engine/storage/encryption/keys.ts";
 import type { EncryptionLayer } from "../../engine/storage/encryption/layer.ts";
 import { type FileDisk, type OpenDisk, openDisk } from "../files/disk.ts";
+import { probeLocks } from "../files/lock.ts";
 import type { OperationFailure } from "../files/operations.ts";
+import { MAX_OPEN } from "../files/pool.ts";
 import type { Logger } from "../log.ts";
 import { problemOf } from "../problem.ts";
 import { NODE_CIPHER } from "./cipher.ts";
@@ -20,7 +22,7 @@ export async function openNodeDisk(
   config: EncryptionConfig,
   logger: Logger,
 ): Promise<OpenDisk> {
-  const opened = openDisk(directory, logger);
+  const opened = openDisk(directory, logger, MAX_OPEN, await probeLocks(directory));
   if (!opened.ok) return opened;
   const problem = await useKeys(opened.disk, config, logger).catch(problemOf);
   if (problem === undefined) return opened;

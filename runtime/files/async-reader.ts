@@ -31,6 +31,7 @@ interface Read {
 }
 
 export class AsyncReader {
+  mayFork = true;
   readonly #directory: string;
   readonly #pool: FilePool;
   readonly #logger: Logger | undefined;
@@ -64,7 +65,7 @@ export class AsyncReader {
   read(range: ReadRange, done: ReadDone): void {
     this.#queue.add({ range, done });
     this.#dispatch();
-    if (this.#queue.size > 0 && this.#child === undefined) this.#noteDemand();
+    if (this.#queue.size > 0 && this.#child === undefined && this.mayFork) this.#noteDemand();
   }
 
   /** Drops the reads that have not completed, and waits until no file is in use. */

@@ -25,7 +25,7 @@ import type { OperationFailure, OperationsDone } from "./operations.ts";
 import { FilePool, MAX_OPEN } from "./pool.ts";
 import { fillFrom, listFiles, readFailure, readFrom, roomIn, sizeOf } from "./reader.ts";
 import { lockDirectory } from "./lock.ts";
-import type { Lock } from "./lock.ts";
+import type { Lock, Probes } from "./lock.ts";
 import { Placeholder } from "./placeholder.ts";
 import type { Logger } from "../log.ts";
 import type { KeyRing } from "../../engine/storage/encryption/keys.ts";
@@ -55,10 +55,15 @@ interface LaneQueue {
 }
 
 /** Makes `directory` where it is missing, and takes it for this process. */
-export function openDisk(directory: string, logger?: Logger, maxOpen: number = MAX_OPEN): OpenDisk {
+export function openDisk(
+  directory: string,
+  logger?: Logger,
+  maxOpen: number = MAX_OPEN,
+  probes?: Probes,
+): OpenDisk {
   try {
     makeDirectory(directory);
-    const locked = lockDirectory(directory);
+    const locked = lockDirectory(directory, probes);
     if (!locked.ok) return locked;
     const fd = openSync(directory, constants.O_RDONLY);
     return { ok: true, disk: new FileDisk(directory, fd, locked.lock, logger, maxOpen) };
@@ -216,6 +221,11 @@ export class FileDisk implements DiskReader {
     if (failure?.reason !== "io_error") return;
     const { file, code } = failure;
     this.#logger?.log("error", "file operation failed", { file, code });
+  }
+
+  /** No child process will be started for reads; see `AsyncReader`. */
+  readInProcess(): void {
+    this.#reader.mayFork = false;
   }
 
   /** Closes some files that were not used for long. */

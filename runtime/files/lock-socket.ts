@@ -5,10 +5,11 @@
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, openSync, rmSync, symlinkSync } from "node:fs";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { join, resolve } from "node:path";
 
 const PROBE_TIMEOUT_MS = 60_000;
+const ENDED = ["ECONNREFUSED", "ENOENT", "ENOTSOCK"];
 const PROBE = `require("node:net").connect(process.argv[1], () => process.exit())
   .on("error", (error) => console.log(error.code));`;
 
@@ -39,7 +40,20 @@ export function isListening(directory: string, name: string): boolean {
     timeout: PROBE_TIMEOUT_MS,
   });
   if (error !== undefined) throw error;
-  return !["ECONNREFUSED", "ENOENT", "ENOTSOCK"].includes(stdout.trim());
+  return !ENDED.includes(stdout.trim());
+}
+
+/** As `isListening`, without a child process. */
+export function probeSocket(directory: string, name: string): Promise<boolean> {
+  return new Promise((resolve) =>
+    withShortPath(directory, (short) => {
+      const socket = connect(join(short, name), () => {
+        socket.destroy();
+        resolve(true);
+      });
+      socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(!ENDED.includes(code)));
+    }),
+  );
 }
 
 /** A socket address has about 100 bytes, which the directory's path may exceed. */

@@ -25,7 +25,7 @@ import {
   unlinkSync,
 } from "node:fs";
 import { join } from "node:path";
-import { isListening, listenIn } from "./lock-socket.ts";
+import { isListening, listenIn, probeSocket } from "./lock-socket.ts";
 
 /** Names of claims start so; no other file of a store does. */
 export const CLAIM_PREFIX = "lock.";
@@ -46,9 +46,28 @@ interface Claim {
   readonly start: string;
 }
 
+/** Whether the lock sockets of a directory had a listener a moment ago, by name. */
+export type Probes = ReadonlyMap<string, boolean>;
+
+/** Spares `lockDirectory` its child processes. It reports any error itself. */
+export async function probeLocks(directory: string): Promise<Probes> {
+  const probes = new Map<string, boolean>();
+  try {
+    const names = readdirSync(directory);
+    for (const name of names) {
+      // Without its claim, a socket may be between bind and listen.
+      if (claimOf(claimNameOf(name)) !== undefined && names.includes(claimNameOf(name)))
+        probes.set(name, await probeSocket(directory, name));
+    }
+  } catch {
+    // The directory may not exist yet.
+  }
+  return probes;
+}
+
 /** Claims `directory`, which must exist, for this process. */
-export function lockDirectory(directory: string): LockResult {
-  const own = nameOf({ boot: bootId(), pid: process.pid, start: startOf(process.pid) ?? "0" });
+export function lockDirectory(directory: string, probes?: Probes): LockResult {
+  const own = ownClaim();
   const socket = `${own}.${randomBytes(4).toString("hex")}`;
   const closeSocket = listenIn(directory, socket);
   let hasClaim = false;
@@ -57,7 +76,7 @@ export function lockDirectory(directory: string): LockResult {
     closeSocket?.();
   };
   const findHolder = (): string | undefined => {
-    const listener = socketHolder(directory, socket);
+    const listener = socketHolder(directory, socket, probes);
     if (listener !== undefined) return listener;
     // Another process took the socket for stale between bind and listen.
     if (closeSocket !== undefined && !existsSync(join(directory, socket))) return "another process";
@@ -78,17 +97,20 @@ export function lockDirectory(directory: string): LockResult {
 }
 
 /** Describes a process that listens in the directory. Removes the entries of ended ones. */
-function socketHolder(directory: string, own: string): string | undefined {
+function socketHolder(directory: string, own: string, probes?: Probes): string | undefined {
   for (const name of readdirSync(directory)) {
-    const claimName = name.slice(0, name.lastIndexOf("."));
+    const claimName = claimNameOf(name);
     const claim = name === own ? undefined : claimOf(claimName);
     if (claim === undefined) continue;
-    if (isListening(directory, name)) return describeHolder(claim.pid, claimName);
+    if (probes?.get(name) ?? isListening(directory, name))
+      return describeHolder(claim.pid, claimName);
     removeStale(join(directory, claimName));
     removeStale(join(directory, name));
   }
   return undefined;
 }
+
+const claimNameOf = (socket: string): string => socket.slice(0, socket.lastIndexOf("."));
 
 /** The same for claims without a socket. */
 function claimHolder(directory: string, own: string): string | undefined {
@@ -108,7 +130,10 @@ function claimHolder(directory: string, own: string): string | undefined {
 }
 
 const describeHolder = (pid: number, name: string): string =>
-  `another process, ${pid} (claim ${name})`;
+  name === ownClaim() ? `this process, ${pid}` : `another process, ${pid} (claim ${name})`;
+
+const ownClaim = (): string =>
+  nameOf({ boot: bootId(), pid: process.pid, start: startOf(process.pid) ?? "0" });
 
 /** True if the process runs in a PID namespace below ours, where it has another id. */
 function isAliveInContainer({ boot, pid, start }: Claim): boolean {

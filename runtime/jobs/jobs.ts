@@ -23,6 +23,8 @@ export interface JobRunnerOptions {
   readonly code: JobCode;
   /** The module that serves jobs on a worker's thread with the same code. */
   readonly worker: URL;
+  /** Node's options for that thread; by default those of the process. */
+  readonly workerArguments?: string[] | undefined;
   /** Called once for each job, never before `run` has returned. */
   readonly ended: (outcome: JobEnded) => void;
   /** A flush threw: an assertion failed, or a file cannot be opened. */
@@ -144,6 +146,7 @@ export class JobRunner {
   #startWorker(): Worker {
     const worker = new Worker(this.#options.worker, {
       name: "rutile-jobs",
+      execArgv: this.#options.workerArguments,
       workerData: this.#options.disk.directory,
       resourceLimits: {
         maxOldGenerationSizeMb: WORKER_HEAP_MB,

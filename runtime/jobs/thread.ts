@@ -15,11 +15,18 @@ import { NODE_CIPHER } from "../encryption/cipher.ts";
 
 const BUFFER_SLACK_BYTES = 4 << 20;
 
-/** Runs every job that comes through `port` and answers with its outcome. */
-export function serveJobs(port: MessagePort, directory: string, code: JobCode): void {
+/**
+ * Runs every job that comes through `port` and answers with its outcome. The default of
+ * `collectBuffers` sets a flag of V8 for the whole process.
+ */
+export function serveJobs(
+  port: MessagePort,
+  directory: string,
+  code: JobCode,
+  collectBuffers: () => void = bufferCollector(BUFFER_SLACK_BYTES),
+): void {
   const reader = new DirectoryReader(directory);
   const writer = new DirectoryWriter(directory);
-  const collectBuffers = bufferCollector(BUFFER_SLACK_BYTES);
   port.on("message", (order: JobOrder) => {
     void run(order, reader, writer, code, collectBuffers).then((outcome) => {
       // A table that is removed keeps its room on the disk for as long as it is open here.

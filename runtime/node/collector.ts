@@ -3,10 +3,9 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { runGcWorker } from "../../engine/client/gc-worker.ts";
 import type { CollectionPlan, GcScope, Round } from "../../engine/client/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
-import { chance, GrpcTransport, MonotonicClock } from "../client/transport.ts";
+import type { Transport } from "../../engine/client/ports.ts";
+import { chance, MonotonicClock } from "../client/clock.ts";
 import type { Logger } from "../log.ts";
-import { clientTls } from "../network/tls.ts";
-import type { NodeTls } from "../network/tls.ts";
 
 export interface CollectorHost {
   /** Whether this member leads a cluster that there is something to collect in. */
@@ -14,9 +13,10 @@ export interface CollectorHost {
   readonly scopes: () => readonly GcScope[];
   /** Where this member serves clients, as `host:port`. */
   readonly endpoints: readonly string[];
-  /** Undefined where nothing is encrypted. */
-  readonly tls: NodeTls | undefined;
+  /** Closed when the collector stops. */
+  readonly transport: Transport & { close(): void };
   readonly plan: CollectionPlan;
+  readonly firstWaitMs?: number;
   readonly logger: Logger;
 }
 
@@ -26,20 +26,27 @@ export interface Collector {
 
 /** Collects while this member leads, until it is stopped. */
 export function startCollector(host: CollectorHost): Collector {
-  const { leads, scopes, endpoints, tls, plan, logger } = host;
-  const transport = new GrpcTransport(tls && clientTls(tls));
+  const { leads, scopes, endpoints, transport, plan, firstWaitMs, logger } = host;
   const clock = new MonotonicClock();
-  const ports = { transport, clock, random: chance, log: undefined };
-  const cluster = new Cluster(ports, endpoints, "transactional");
   const stopping = new AbortController();
+  const ports = { transport, clock, random: chance, log: undefined, closed: stopping.signal };
+  const cluster = new Cluster(ports, endpoints, "transactional");
   const running = runGcWorker(
-    { cluster, plan, leads, scopes, report: (result, scope) => report(logger, result, scope) },
+    {
+      cluster,
+      plan,
+      firstWaitMs,
+      leads,
+      scopes,
+      report: (result, scope) => report(logger, result, scope),
+    },
     stopping.signal,
   );
   return {
     async stop() {
       stopping.abort();
       transport.close();
+      clock.close();
       await running;
     },
   };

@@ -1,65 +1,54 @@
 /**
- * A member of the placement driver as a process: the engine's placement machine between its disk,
- * the other members, and its clients, which speak gRPC and HTTP on one port.
+ * A member of the placement driver as a process: its host (`member-host.ts`) between the other
+ * members and its clients, which speak gRPC and HTTP on one port.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { unreachable } from "../../engine/base/assert.ts";
 import type { PeerId } from "../../engine/base/ids.ts";
 import { createWire, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
 import * as engine from "../../engine/placement/index.ts";
-import type {
-  PlacementCall,
-  PlacementEffect,
-  PlacementInput,
-  PlacementState,
-} from "../../engine/placement/index.ts";
+import type { PlacementInput, PlacementState } from "../../engine/placement/index.ts";
 import { HEALTH_SERVICE, PD_SERVICE } from "../../engine/protocol/services.ts";
 import { parseAddress } from "../network/address.ts";
-import { readClocks } from "../clock.ts";
 import type { PdSettings } from "../config/pd.ts";
 import { watchCertificates } from "../network/certificate-reload.ts";
 import { rejectionLog } from "../network/rejection-log.ts";
 import { listenAll } from "../network/demux.ts";
 import type { Protocols } from "../network/demux.ts";
 import type { FileDisk } from "../files/disk.ts";
+import { GrpcTransport } from "../client/transport.ts";
+import { clientTls } from "../network/tls.ts";
 import { startCollector } from "./collector.ts";
 import type { Collector } from "./collector.ts";
 import { HeatRecorder } from "../dashboard/heat-recorder.ts";
-import { createDriver } from "../driver.ts";
 import type { Driver } from "../driver.ts";
 import { createGrpcServer } from "../grpc/server.ts";
 import type { GrpcServer } from "../grpc/server.ts";
-import * as status from "../grpc/status.ts";
 import { createHealth } from "../service/health.ts";
 import type { Health } from "../service/health.ts";
 import { createHttpServer } from "../http/server.ts";
 import type { HttpServer } from "../http/server.ts";
-import { describeError } from "../log.ts";
 import type { Logger } from "../log.ts";
 import { createMemberDirectory, MEMBER_PATH, memberAnswer } from "../network/member-directory.ts";
 import type { MemberDirectory } from "../network/member-directory.ts";
 import { LatencyTable } from "../metrics/latency.ts";
 import { createTransport } from "../network/network.ts";
 import type { Transport } from "../network/network.ts";
-import { DRAIN_MS, logEffect } from "./node.ts";
+import { DRAIN_MS } from "./node.ts";
 import type { Failed, Started } from "./node.ts";
 import { placementRoutes } from "../status/placement-status.ts";
-import { Requests } from "../service/requests.ts";
 import { createForwarder } from "../service/forwarder.ts";
 import type { Forwarder } from "../service/forwarder.ts";
 import { methodName } from "../service/handler.ts";
-import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
 import { startJoining } from "../network/join.ts";
 import { transferLeader } from "../pd-api/member-changes.ts";
 import { withClientUrls } from "./member-urls.ts";
-import { methodOfPath } from "../../engine/placement/methods.ts";
 import { SELF } from "../service/leader-route.ts";
-import { Streams } from "../service/streams.ts";
 import { placementServices } from "./pd-services.ts";
 import type { Scattered } from "../../engine/placement/admin/types.ts";
 import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
 import { openNodeDisk } from "../encryption/node-keys.ts";
+import { MemberHost, type OpenedMember, openMember } from "./member-host.ts";
 
 const MAX_MESSAGE_BYTES = 16 << 20;
 const RESIGN_MS = 2000;
@@ -75,8 +64,7 @@ export async function startPdServer(
   const opened = await openNodeDisk(settings.dataDir, settings.encryption, logger);
   if (!opened.ok) return opened;
   const started = await startOnDisk(settings, opened.disk, logger, failed);
-  if (started.ok) opened.disk.reserveSpace(MEMBER_RESERVE_BYTES, () => MEMBER_RESERVE_BYTES);
-  else await opened.disk.close();
+  if (!started.ok) await opened.disk.close();
   return started;
 }
 
@@ -86,13 +74,9 @@ async function startOnDisk(
   logger: Logger,
   failed: Failed,
 ): Promise<Started> {
-  const machine = engine.open(disk, settings.placement, readClocks());
-  if (!machine.ok) {
-    const { reason, file, offset, detail } = machine;
-    const where = reason === "foreign" ? "" : `/${file} at byte ${offset}`;
-    return { ok: false, detail: `${settings.dataDir}${where}: ${detail}` };
-  }
-  const member = new Member(settings, disk, logger, failed, machine.state, machine.effects);
+  const opened = openMember(disk, settings.placement);
+  if (typeof opened === "string") return { ok: false, detail: opened };
+  const member = new Member(settings, opened, logger, failed);
   const ports = [
     ...settings.clientListen.map((address) => ({ address, protocols: member.clientPort() })),
     ...settings.peerListen.map((address) => ({ address, protocols: member.peerPort() })),
@@ -123,17 +107,10 @@ async function startOnDisk(
 
 class Member {
   readonly #settings: PdSettings;
-  readonly #disk: FileDisk;
   readonly #logger: Logger;
-  readonly #failed: Failed;
   readonly #wire = createWire(MAX_PEER_ITEMS);
   readonly #driver: Driver<PlacementState, PlacementInput>;
-  readonly #requests: Requests;
-  readonly #orders: Requests;
-  readonly #watches = new Streams<engine.WatchCall>(
-    (input) => this.#driver.push(input),
-    methodOfPath,
-  );
+  readonly #host: MemberHost;
   readonly #heat = new HeatRecorder(() => this.#driver.state);
   readonly #members: MemberDirectory;
   readonly #health: Health;
@@ -146,42 +123,18 @@ class Member {
   #collector: Collector | undefined;
   #stopJoining: (() => void) | undefined;
 
-  constructor(
-    settings: PdSettings,
-    disk: FileDisk,
-    logger: Logger,
-    failed: Failed,
-    state: PlacementState,
-    effects: readonly PlacementEffect[],
-  ) {
+  constructor(settings: PdSettings, opened: OpenedMember, logger: Logger, failed: Failed) {
     this.#settings = settings;
-    this.#disk = disk;
     this.#logger = logger;
-    this.#failed = failed;
-    this.#driver = createDriver<PlacementState, PlacementInput, PlacementEffect>({
-      machine: engine,
-      state,
-      effects,
-      perform: (effect) => this.#perform(effect),
-      tick: { type: "tick" },
-      tickMs: engine.TICK_MS,
-      failed: (error) => this.#failed(describeError(error)),
+    this.#host = new MemberHost(opened, {
+      logger,
+      failed,
+      send: ({ to, message }) =>
+        this.#transport.send(to, engine.encodeMessage(message, this.#wire)),
+      responseOf: (reply) => withClientUrls(reply, this.#members),
+      called: (call) => this.#heat.observe(call),
     });
-    this.#requests = new Requests({
-      request: (ticket, method, request) => {
-        // The service tables pair each method with its request.
-        const call = { method, request } as PlacementCall;
-        this.#heat.observe(call);
-        this.#driver.push({ type: "request", ticket, call });
-      },
-      cancelled: (ticket) => this.#driver.push({ type: "cancelled", ticket }),
-    });
-    this.#orders = new Requests({
-      request: (ticket, _, order) =>
-        this.#driver.push({ type: "admin", ticket, order: order as engine.AdminOrder }),
-      // An order that was given stands, whoever still waits.
-      cancelled: () => undefined,
-    });
+    this.#driver = this.#host.driver;
     const { name, clientUrls, tls } = settings;
     this.#members = createMemberDirectory(
       name,
@@ -209,15 +162,15 @@ class Member {
       calls,
       heat: this.#heat,
       logger: this.#logger,
-      order: (order) => this.#orders.outcome(order.type, order),
+      order: (order) => this.#host.orders.outcome(order.type, order),
       scatter: (order) =>
         new Promise((resolve) => {
-          this.#orders.ask(order.type, order, {
+          this.#host.orders.ask(order.type, order, {
             answered: (scattered) => resolve(scattered as Scattered),
             refused: (_, cause) => resolve(cause),
           });
         }),
-      call: ({ method, request }) => this.#requests.outcome(method, request),
+      call: ({ method, request }) => this.#host.requests.outcome(method, request),
     });
     this.#http = createHttpServer(this.#guard.routes(routes));
     const own = new Map([[MEMBER_PATH, memberAnswer(name, clientUrls)]]);
@@ -241,17 +194,17 @@ class Member {
   }
 
   start(): void {
-    this.#driver.start();
+    this.#host.start();
     this.#health.set(true);
     this.#heat.start(this.#logger);
     this.#stopJoining = startJoining(this.#settings, this.#driver, this.#logger);
-    const { collection: plan, clientUrls } = this.#settings;
+    const { collection: plan, clientUrls, tls } = this.#settings;
     if (plan === undefined) return;
     this.#collector = startCollector({
       leads: () => engine.runsCollector(this.#driver.state),
       scopes: () => engine.collectorScopes(this.#driver.state, plan),
+      transport: new GrpcTransport(tls && clientTls(tls)),
       endpoints: clientUrls.map((url) => url.replace(/^https?:\/\//, "")),
-      tls: this.#settings.tls,
       plan,
       logger: this.#logger,
     });
@@ -266,7 +219,7 @@ class Member {
     if (!engine.isLeader(this.#driver.state)) return;
     const transfer = transferLeader({
       driver: this.#driver,
-      order: (order) => this.#orders.outcome(order.type, order),
+      order: (order) => this.#host.orders.outcome(order.type, order),
     });
     await Promise.race([transfer, sleep(RESIGN_MS, undefined, { ref: false })]);
   }
@@ -294,7 +247,7 @@ class Member {
     };
     return createGrpcServer({
       services: this.#guard.services([
-        ...placementServices(this.#requests, this.#watches, this.#forwarder, findLeader),
+        ...placementServices(this.#host.requests, this.#host.watches, this.#forwarder, findLeader),
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ]),
       maxMessageBytes: MAX_MESSAGE_BYTES,
@@ -333,38 +286,5 @@ class Member {
       tls: this.#settings.tls,
       logger: this.#logger,
     });
-  }
-
-  #perform(effect: PlacementEffect): void {
-    switch (effect.type) {
-      case "send":
-        this.#transport.send(effect.to, engine.encodeMessage(effect.message, this.#wire));
-        return;
-      case "write":
-        this.#disk.perform(effect, this.#driver.push);
-        return;
-      case "reply":
-        this.#requests.answer(effect.ticket, withClientUrls(effect.reply, this.#members));
-        return;
-      case "refuse":
-        this.#requests.refuse(effect.ticket, effect.code, effect.message);
-        return;
-      case "stream":
-        this.#watches.perform(effect);
-        return;
-      case "admin_done":
-        if (effect.ok) this.#orders.answer(effect.ticket, effect.scattered);
-        else this.#orders.refuse(effect.ticket, status.UNKNOWN, effect.message);
-        return;
-      case "log":
-        logEffect(this.#logger, effect);
-        return;
-      case "stop":
-        this.#driver.stop();
-        this.#failed(effect.reason);
-        return;
-      default:
-        unreachable(effect);
-    }
   }
 }

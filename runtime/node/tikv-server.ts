@@ -1,22 +1,17 @@
 /**
- * A store as a process: the engine's store machine between its disk, its peers, its clients and the
- * placement driver. Everything here does what the machine says, and tells it what happened.
+ * A store as a process: its host (`store-host.ts`) between its peers, its clients and the placement
+ * driver.
  */
 import type { Socket } from "node:net";
-import { unreachable } from "../../engine/base/assert.ts";
-import type { StoreId, Ticket } from "../../engine/base/ids.ts";
+import type { StoreId } from "../../engine/base/ids.ts";
 import { createWire, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
-import { runStoreJob } from "../../engine/store/disk/jobs.ts";
-import { TableCache } from "../../engine/storage/table/cache.ts";
 import {
   CHANGE_DATA_SERVICE,
   HEALTH_SERVICE,
-  type StoreStreamCall,
   TIKV_SERVICE,
-  type TikvCall,
 } from "../../engine/protocol/services.ts";
 import * as engine from "../../engine/store/index.ts";
-import type { StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
+import type { StoreInput, StoreState } from "../../engine/store/index.ts";
 import { formatAddress } from "../network/address.ts";
 import { BrService } from "../br/service.ts";
 import { createBatchHandler } from "../service/batch-commands.ts";
@@ -27,29 +22,24 @@ import { rejectionLog } from "../network/rejection-log.ts";
 import { storeAddresses } from "../network/store-addresses.ts";
 import { listen, type Protocols } from "../network/demux.ts";
 import type { FileDisk } from "../files/disk.ts";
-import { ttlProblem, apiVersionProblem } from "../files/raw-ttl.ts";
-import { createDriver, type Driver } from "../driver.ts";
+import type { Driver } from "../driver.ts";
 import { choosing } from "../grpc/server-call.ts";
 import { createGrpcServer, limitsFor, type GrpcServer } from "../grpc/server.ts";
 import { createHealth, type Health } from "../service/health.ts";
 import { createHttpServer, type HttpServer } from "../http/server.ts";
 import { collectBuffersAbove } from "../jobs/buffer-gc.ts";
-import { JobRunner } from "../jobs/jobs.ts";
-import { describeError, type Logger } from "../log.ts";
+import type { Logger } from "../log.ts";
 import { LatencyTable } from "../metrics/latency.ts";
 import { createTransport, type Transport } from "../network/network.ts";
-import { DRAIN_MS, logEffect, type Failed, type Started } from "./node.ts";
+import { DRAIN_MS, type Failed, type Started } from "./node.ts";
 import { createPlacementClient, type PlacementClient } from "../network/placement-client.ts";
-import { Requests } from "../service/requests.ts";
 import { createForwarder, type Forwarder } from "../service/forwarder.ts";
 import { createServiceHandler, methodName } from "../service/handler.ts";
 import { statusRoutes } from "../status/store-status.ts";
 import { createStoreDirectory } from "../network/store-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
-import { recoveryBytes } from "./reserved-space.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
 import { platformPorts } from "../coprocessor/ports.ts";
-import { Streams } from "../service/streams.ts";
 import { pluginSettings } from "../config/plugins.ts";
 import { findPlugins } from "../plugins/directory.ts";
 import type { PluginFiles } from "../plugins/messages.ts";
@@ -58,6 +48,7 @@ import { checkingFeatures } from "../service/change-feed.ts";
 import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
 import { openNodeDisk } from "../encryption/node-keys.ts";
+import { type OpenedStore, openStore, StoreHost } from "./store-host.ts";
 
 const HANDOVER_MS = 20_000;
 const HEALTH_EVERY_MS = 500;
@@ -113,21 +104,9 @@ async function startOnDisk(
     return { ok: false, detail };
   };
   const config = settings.store(client.listener.address, status.listener.address);
-  const problem =
-    apiVersionProblem(settings.dataDir, config.region.raw.apiV2 === true) ??
-    ttlProblem(settings.dataDir, config.region.raw.ttlEnabled);
-  if (problem !== undefined) return refused(problem);
-  const tables = new TableCache(disk, config.cacheBytes, () => disk.lastReadUs);
-  const machine = engine.open(
-    tables,
-    { ...config, plugins: [...plugins.files.keys()] },
-    readClocks(),
-  );
-  if (!machine.ok) {
-    const { file, offset, detail } = machine;
-    return refused(`${settings.dataDir}/${file} at byte ${offset}: ${detail}`);
-  }
-  store = new Store(settings, disk, tables, logger, failed, machine, plugins.files);
+  const opened = openStore(disk, { ...config, plugins: [...plugins.files.keys()] });
+  if (typeof opened === "string") return refused(opened);
+  store = new Store(settings, opened, logger, failed, plugins.files);
   store.start();
   const endpoints = { addr: config.address, "status-addr": config.statusAddress };
   logger.log("info", "the store listens", {
@@ -156,14 +135,10 @@ class Store {
   readonly transport: Transport;
   readonly http: HttpServer;
   readonly guard: Guard;
-  readonly #disk: FileDisk;
   readonly #logger: Logger;
-  readonly #failed: Failed;
   readonly #wire = createWire(MAX_PEER_ITEMS);
-  readonly #requests: Requests;
-  readonly #imports = new Streams<StoreStreamCall>((input) => this.#driver.push(input));
+  readonly #host: StoreHost;
   readonly #driver: Driver<StoreState, StoreInput>;
-  readonly #jobs: JobRunner;
   readonly #plugins: PluginPool;
   readonly #br: BrService;
   readonly #placement: PlacementClient;
@@ -173,50 +148,28 @@ class Store {
 
   constructor(
     settings: TikvSettings,
-    disk: FileDisk,
-    tables: TableCache,
+    opened: OpenedStore,
     logger: Logger,
     failed: Failed,
-    { state, effects }: { readonly state: StoreState; readonly effects: readonly StoreEffect[] },
     plugins: PluginFiles,
   ) {
-    this.#disk = disk;
     this.#logger = logger;
-    this.#failed = failed;
-    this.#driver = createDriver<StoreState, StoreInput, StoreEffect>({
-      machine: {
-        step: (before, now, inputs) => engine.step(before, now, tables, inputs, platformPorts),
-      },
-      state,
-      effects,
-      perform: (effect) => this.#perform(effect),
-      tick: { type: "tick" },
-      tickMs: state.config.tickMs,
-      grouping: { holds: engine.holdsWrites, maxMs: engine.MAX_HOLD_MS },
-      failed: (error) => this.#failed(describeError(error)),
-    });
-    this.#jobs = new JobRunner({
-      disk,
-      code: runStoreJob,
-      worker: new URL("../jobs/store-worker.js", import.meta.url),
-      ended: (outcome) => this.#driver.push(outcome),
-      failed: (error) => this.#failed(describeError(error)),
+    this.#host = new StoreHost(opened, {
       logger,
+      failed,
+      worker: new URL("../jobs/store-worker.js", import.meta.url),
+      coprocessor: platformPorts,
+      askPlacement: (call) => this.#placement.ask(call),
+      send: ({ to, message }) =>
+        this.transport.send(to, engine.lendStoreMessage(message, this.#wire)),
+      runPlugin: ({ ticket, request }) => this.#plugins.submit(ticket, request),
+      cancelled: (ticket) => this.#plugins.dequeue(ticket),
+      streamed: (effect) => this.#br.perform(effect),
     });
-    this.#requests = new Requests({
-      request: (ticket, method, request) => {
-        // The service table pairs each method with its request.
-        const input = { type: "request", ticket, call: { method, request } as TikvCall } as const;
-        if (engine.isGroupedWrite(method)) this.#driver.pushGrouped(input);
-        else this.#driver.push(input);
-      },
-      cancelled: (ticket) => {
-        this.#plugins.dequeue(ticket);
-        this.#driver.push({ type: "cancelled", ticket });
-      },
-    });
-    this.#plugins = new PluginPool(plugins, pluginSettings(settings.file), this.#requests, logger);
-    this.#br = new BrService(settings.file, this.#driver, this.#requests, this.#imports, logger);
+    const { driver, requests, streams, jobs } = this.#host;
+    this.#driver = driver;
+    this.#plugins = new PluginPool(plugins, pluginSettings(settings.file), requests, logger);
+    this.#br = new BrService(settings.file, driver, requests, streams, logger);
     this.#health = createHealth([TIKV_SERVICE.name]);
     this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
     const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;
@@ -235,18 +188,16 @@ class Store {
           grpc: this.grpc,
           transport: this.transport,
           calls,
-          tables,
-          jobs: this.#jobs,
-          requests: this.#requests,
+          tables: opened.tables,
+          jobs,
+          requests,
         }),
       ),
     );
   }
 
   start(): void {
-    const { reserveBytes } = this.#driver.state.config.throttle;
-    this.#disk.reserveSpace(reserveBytes, () => recoveryBytes(this.#driver.state));
-    this.#driver.start();
+    this.#host.start();
     this.#healthTimer = setInterval(() => {
       const { state } = this.#driver;
       this.#health.set(engine.isJoined(state) && engine.diskFailure(state) === undefined);
@@ -274,9 +225,8 @@ class Store {
     this.#health.set(false);
     await this.grpc.close(DRAIN_MS);
     this.#forwarder.close();
-    this.#driver.stop();
+    await this.#host.stop();
     this.#plugins.close();
-    await this.#jobs.close();
     this.#placement.close();
     this.transport.close();
     this.http.close();
@@ -284,9 +234,9 @@ class Store {
   }
 
   #serve(calls: LatencyTable): GrpcServer {
-    const single = createServiceHandler(this.#requests);
+    const single = createServiceHandler(this.#host.requests);
     const batch = createBatchHandler(
-      this.#requests,
+      this.#host.requests,
       (method, milliseconds) => calls.observe(method, milliseconds, false),
       () => healthFeedback(this.#driver.state),
     );
@@ -295,7 +245,7 @@ class Store {
     return createGrpcServer({
       services: this.guard.services([
         { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
-        { service: CHANGE_DATA_SERVICE, handler: checkingFeatures(this.#imports) },
+        { service: CHANGE_DATA_SERVICE, handler: checkingFeatures(this.#host.streams) },
         ...this.#br.services,
         { service: HEALTH_SERVICE, handler: this.#health.handler },
       ]),
@@ -337,63 +287,5 @@ class Store {
       tls,
       logger: this.#logger,
     });
-  }
-
-  #perform(effect: StoreEffect): void {
-    switch (effect.type) {
-      case "send":
-        this.transport.send(effect.to, engine.lendStoreMessage(effect.message, this.#wire));
-        return;
-      case "write":
-        this.#disk.perform(effect, this.#driver.push);
-        return;
-      case "read":
-        this.#disk.performRead(effect, this.#driver.push, this.#readFailed);
-        return;
-      case "job":
-        this.#jobs.run(effect.ticket, effect.job);
-        return;
-      case "reply":
-        this.#requests.answer(effect.ticket, effect.reply.response);
-        return;
-      case "refuse":
-        this.#requests.refuse(effect.ticket, effect.code, effect.message);
-        return;
-      case "stream":
-        this.#imports.perform(effect);
-        this.#br.perform(effect);
-        return;
-      case "ask_placement":
-        this.#ask(effect);
-        return;
-      case "run_plugin":
-        this.#plugins.submit(effect.ticket, effect.request);
-        return;
-      case "yield":
-        this.#driver.defer({ type: "resume" });
-        return;
-      case "log":
-        logEffect(this.#logger, effect);
-        return;
-      case "stop":
-        this.#driver.stop();
-        this.#failed(effect.reason);
-        return;
-      default:
-        unreachable(effect);
-    }
-  }
-
-  readonly #readFailed = (error: unknown): void => {
-    this.#driver.stop();
-    this.#failed(describeError(error));
-  };
-
-  #ask({ ticket, call }: Extract<StoreEffect, { readonly type: "ask_placement" }>): void {
-    void this.#placement.ask(call).then((answer) => this.#answered(ticket, answer));
-  }
-
-  #answered(ticket: Ticket, answer: Awaited<ReturnType<PlacementClient["ask"]>>): void {
-    this.#driver.push({ type: "placement_answer", ticket, answer });
   }
 }

@@ -15,9 +15,15 @@ const MAX_STREAMS = 4096;
 const MAX_UNREAD_BYTES = 256 << 20;
 const MESSAGE_OVERHEAD_BYTES = 256;
 
+/** What is needed of a call. One within the process has no HTTP/2 stream. */
+export type StreamCall = Pick<
+  ServerCall,
+  "method" | "context" | "lastMessageBytes" | "send" | "whenFlushed" | "setPaused" | "end" | "abort"
+>;
+
 interface Stream<Call> {
   readonly ticket: Ticket;
-  readonly call: ServerCall;
+  readonly call: StreamCall;
   readonly unread: { readonly input: StreamInput<Call>; readonly bytes: number }[];
   reading: boolean;
   writable: boolean;
@@ -61,7 +67,7 @@ export class Streams<Call> implements Handler {
     }
   }
 
-  message(call: ServerCall, request: unknown): void {
+  message(call: StreamCall, request: unknown): void {
     // The service tables pair each method with its request.
     const typed = { method: this.#nameOf(call.method.path), request } as Call;
     const stream = this.#streamOf(call);
@@ -83,24 +89,24 @@ export class Streams<Call> implements Handler {
     this.#push({ type: "stream", ticket, event: "opened", call: typed });
   }
 
-  halfClosed(call: ServerCall): void {
+  halfClosed(call: StreamCall): void {
     const stream = this.#streamOf(call);
     if (stream === undefined) call.end(status.INVALID_ARGUMENT, "the stream has no request");
     else this.#enqueue(stream, { type: "stream", ticket: stream.ticket, event: "half_closed" }, 0);
   }
 
-  draining(call: ServerCall): void {
+  draining(call: StreamCall): void {
     call.abort(status.UNAVAILABLE, STOPPING);
   }
 
-  cancelled(call: ServerCall): void {
+  cancelled(call: StreamCall): void {
     const stream = this.#streamOf(call);
     if (stream === undefined) return;
     this.#forget(stream);
     this.#push({ type: "stream", ticket: stream.ticket, event: "cancelled" });
   }
 
-  #streamOf(call: ServerCall): Stream<Call> | undefined {
+  #streamOf(call: StreamCall): Stream<Call> | undefined {
     return this.#open.get(call.context as Ticket);
   }
 

@@ -1,0 +1,38 @@
+/** The client library's ports for time and random numbers. */
+import type { Clock, Random, Signal } from "../../engine/client/ports.ts";
+
+/** Real time, until it is closed: then nobody sleeps any more. */
+export class MonotonicClock implements Clock {
+  readonly #sleepers = new Set<() => void>();
+  #closed = false;
+
+  nowMs(): number {
+    return performance.now();
+  }
+
+  sleep(ms: number, signal: Signal | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", wake);
+        this.#sleepers.delete(wake);
+        resolve();
+      };
+      const timer = setTimeout(wake, ms);
+      if (this.#closed || signal?.aborted === true) {
+        wake();
+        return;
+      }
+      this.#sleepers.add(wake);
+      signal?.addEventListener("abort", wake);
+    });
+  }
+
+  /** Wakes all sleepers, so that no timer keeps the process. */
+  close(): void {
+    this.#closed = true;
+    for (const wake of this.#sleepers) wake();
+  }
+}
+
+export const chance: Random = { next: () => Math.random() };

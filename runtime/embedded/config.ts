@@ -1,0 +1,62 @@
+/** How the two nodes of an embedded database differ from servers with default settings. */
+import { randomBytes, randomInt } from "node:crypto";
+import { statfsSync } from "node:fs";
+import { type CollectionPlan, DEFAULT_PLAN } from "../../engine/client/collector.ts";
+import { DEFAULT_CONFIG, type PlacementConfig } from "../../engine/placement/config.ts";
+import type { StoreConfig } from "../../engine/store/types.ts";
+import { DEFAULT_NAME, memberId } from "../config/pd.ts";
+import { storeSettings } from "../config/store.ts";
+
+/**
+ * The catalog keeps it until a server registers the store's real address. It is no valid address,
+ * so that nobody connects to it meanwhile.
+ */
+export const NO_ADDRESS = "embedded:none";
+
+/** A group's only voter campaigns one heartbeat interval after its start, and sends none. */
+const HEARTBEAT_MS = 1;
+
+export function memberConfig(): PlacementConfig {
+  // A member's id is a digest of its name, so `pd-server` needs no flag to adopt the directory.
+  const id = memberId(DEFAULT_NAME);
+  return {
+    ...DEFAULT_CONFIG,
+    id,
+    members: [{ id, name: DEFAULT_NAME, peerUrls: [NO_ADDRESS], clientUrls: [NO_ADDRESS] }],
+    seed: randomInt(2 ** 32),
+    clusterIdSeed: randomBytes(8).readBigUInt64BE(),
+    raft: { ...DEFAULT_CONFIG.raft, heartbeatMs: HEARTBEAT_MS },
+    // A start reads the whole log.
+    storage: { ...DEFAULT_CONFIG.storage, segmentBytes: 64 << 10 },
+    maxReplicas: 1,
+  };
+}
+
+export function storeConfig(directory: string, memoryBytes: number, gcMs: number): StoreConfig {
+  const settings = storeSettings({
+    "memory-usage-limit": memoryBytes,
+    // A watch waits for the resolved timestamp, which costs no message here.
+    "cdc.min-ts-interval": 50,
+    // There is no other store to take a part of the load.
+    "split.qps-threshold": 0,
+    "split.byte-threshold": 0,
+  });
+  const { region, collection } = settings;
+  const { bsize, blocks } = statfsSync(directory);
+  return {
+    ...settings,
+    region: { ...region, raft: { ...region.raft, heartbeatMs: HEARTBEAT_MS } },
+    collection: { ...collection, pollMs: Math.min(collection.pollMs, gcMs) },
+    address: NO_ADDRESS,
+    statusAddress: "",
+    labels: [],
+    capacityBytes: bsize * blocks,
+    seed: randomInt(2 ** 32),
+  };
+}
+
+export const collectionPlan = (lifeTimeMs: number): CollectionPlan => ({
+  ...DEFAULT_PLAN,
+  lifeTimeMs,
+  intervalMs: Math.min(lifeTimeMs, DEFAULT_PLAN.intervalMs),
+});

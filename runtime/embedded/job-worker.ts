@@ -1,0 +1,6 @@
+/** The thread of an embedded store's compactions. It leaves its buffers to V8's collector. */
+import { parentPort, workerData } from "node:worker_threads";
+import { runStoreJob } from "../../engine/store/disk/jobs.ts";
+import { serveJobs } from "../jobs/thread.ts";
+
+if (parentPort !== null) serveJobs(parentPort, String(workerData), runStoreJob, () => undefined);

@@ -1,0 +1,225 @@
+/**
+ * The placement member and the store of an embedded database, from their directories to their
+ * stop. They are the hosts that the servers run, and call each other directly.
+ */
+import { join } from "node:path";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import type { Transport } from "../../engine/client/ports.ts";
+import * as placement from "../../engine/placement/index.ts";
+import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
+import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
+import * as store from "../../engine/store/index.ts";
+import { openNodeDisk } from "../encryption/node-keys.ts";
+import type { FileDisk } from "../files/disk.ts";
+import { describeError, type Logger } from "../log.ts";
+import { type Collector, startCollector } from "../node/collector.ts";
+import { MemberHost, type OpenedMember, openMember } from "../node/member-host.ts";
+import { type OpenedStore, openStore, StoreHost } from "../node/store-host.ts";
+import { collectionPlan, memberConfig, NO_ADDRESS, storeConfig } from "./config.ts";
+import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
+import { LocalTransport } from "./transport.ts";
+
+export interface NodesOptions {
+  /** An absolute path. */
+  readonly directory: string;
+  readonly memoryBytes: number;
+  readonly gcLifeTimeMs: number;
+  readonly log: Logger["log"];
+  /** Called once if the nodes cannot go on. They stop by themselves. */
+  readonly failed: (cause: string) => void;
+}
+
+export interface Nodes {
+  readonly transport: Transport;
+  readonly endpoints: readonly string[];
+  /** Waits for a pause in the client's calls, for a limited time. */
+  drain(): Promise<void>;
+  /** Ends all calls, and releases the directory. */
+  stop(): Promise<void>;
+}
+
+const DRAIN_MS = 1000;
+/** A millisecond or more apart. They are counted because the application may block the thread. */
+const START_TICKS = 20_000;
+
+/** A string says why the database cannot be opened. Nothing is left open then. */
+export async function startNodes(options: NodesOptions): Promise<Nodes | string> {
+  if (process.platform === "win32")
+    return "rutile/embedded runs on Linux and macOS. On Windows, run it in WSL 2 or in a container";
+  const disks: FileDisk[] = [];
+  const nodes = await openNodes(options, disks).catch(describeError);
+  if (typeof nodes === "string") {
+    await Promise.all(disks.map((disk) => disk.close()));
+    return nodes;
+  }
+  const problem = await nodes.start();
+  if (problem === undefined) return nodes;
+  await nodes.stop();
+  return `cannot open the database in ${options.directory}: ${problem}`;
+}
+
+/** Adds the disks that it opens to `disks`. */
+async function openNodes(options: NodesOptions, disks: FileDisk[]): Promise<LocalNodes | string> {
+  const { directory, memoryBytes, gcLifeTimeMs, log } = options;
+  const problem = layoutProblem(directory);
+  if (problem !== undefined) return problem;
+  for (const name of [MEMBER_DIRECTORY, STORE_DIRECTORY]) {
+    const logger = { log, close: () => undefined };
+    const opened = await openNodeDisk(join(directory, name), NO_ENCRYPTION, logger);
+    if (!opened.ok) return opened.detail;
+    opened.disk.readInProcess();
+    disks.push(opened.disk);
+  }
+  const openedMember = openMember(disks[0]!, memberConfig());
+  if (typeof openedMember === "string") return openedMember;
+  const openedStore = openStore(disks[1]!, storeConfig(directory, memoryBytes, gcLifeTimeMs));
+  if (typeof openedStore === "string") return openedStore;
+  return new LocalNodes(options, openedMember, openedStore);
+}
+
+class LocalNodes implements Nodes {
+  readonly transport: LocalTransport;
+  readonly endpoints = [NO_ADDRESS];
+  readonly #options: NodesOptions;
+  readonly #disks: readonly FileDisk[];
+  readonly #logger: Logger;
+  readonly #member: MemberHost;
+  readonly #store: StoreHost;
+  #collector: Collector | undefined;
+  #lastWarning = "";
+  #failure: string | undefined;
+  #stopping: Promise<void> | undefined;
+
+  constructor(options: NodesOptions, openedMember: OpenedMember, openedStore: OpenedStore) {
+    this.#options = options;
+    this.#disks = [openedMember.disk, openedStore.disk];
+    this.#logger = { log: this.#log, close: () => undefined };
+    // Neither has a peer to send to.
+    const shared = { logger: this.#logger, failed: this.#fail, send: () => undefined };
+    this.#member = new MemberHost(openedMember, { ...shared, responseOf: (r) => r.response });
+    this.#store = new StoreHost(openedStore, {
+      ...shared,
+      askPlacement: (call) => this.#askPlacement(call),
+      worker: new URL("job-worker.js", import.meta.url),
+      // The application's loaders and preloaded modules are not for this thread.
+      workerArguments: [],
+    });
+    this.transport = new LocalTransport(this.#member.requests, this.#store);
+  }
+
+  /** Resolves when calls are served, or to the reason why they cannot be. */
+  async start(): Promise<string | undefined> {
+    const member = this.#member.driver;
+    const { driver } = this.#store;
+    // The catalog is complete only when the member leads, so the check is made again then.
+    return (
+      this.#problem() ??
+      (await this.#run(this.#member, () => placement.isServing(member.state))) ??
+      this.#problem() ??
+      this.#mismatch() ??
+      (await this.#run(this.#store, () => store.leadsAll(driver.state))) ??
+      this.#startCollector()
+    );
+  }
+
+  async drain(): Promise<void> {
+    const { calls } = this.transport;
+    const deadline = performance.now() + DRAIN_MS;
+    for (let seen = -1; seen !== calls.made || calls.pending > 0;) {
+      if (performance.now() >= deadline) return;
+      seen = calls.made;
+      await (calls.pending > 0 ? sleep(1) : nextTurn());
+    }
+  }
+
+  stop(): Promise<void> {
+    return (this.#stopping ??= this.#stop());
+  }
+
+  async #stop(): Promise<void> {
+    this.transport.close();
+    this.#member.driver.stop();
+    await Promise.all([this.#store.stop(), this.#collector?.stop()]);
+    await Promise.all(this.#disks.map((disk) => disk.close()));
+  }
+
+  /** Starts a node, and ticks it without the usual pauses until it is ready. */
+  async #run(host: MemberHost | StoreHost, isReady: () => boolean): Promise<string | undefined> {
+    host.start();
+    for (let ticks = 0; this.#failure === undefined && !isReady(); ticks++) {
+      if (ticks === START_TICKS) return `it is not ready in time${this.#lastWarning}`;
+      await sleep(1);
+      host.driver.push({ type: "tick" });
+    }
+    return this.#failure;
+  }
+
+  #problem(): string | undefined {
+    const { state } = this.#store.driver;
+    const hasGrown =
+      placement.hasOtherNodes(this.#member.driver.state) || store.hasOtherPeers(state);
+    if (!hasGrown) return this.#diskProblem();
+    return "it has become part of a cluster with other nodes, which may hold newer data. Start it with pd-server and tikv-server, and use connectTxn";
+  }
+
+  #mismatch(): string | undefined {
+    const { clusterId, bootstrapped } = placement.catalogOf(this.#member.driver.state);
+    const identity = store.identity(this.#store.driver.state);
+    if (identity === undefined)
+      return bootstrapped ? `its directory "${STORE_DIRECTORY}" has lost its files` : undefined;
+    if (identity.cluster === clusterId) return undefined;
+    return `its directories "${MEMBER_DIRECTORY}" and "${STORE_DIRECTORY}" are not of the same database`;
+  }
+
+  /** A server would wait for a restart or for a snapshot from another replica. */
+  #diskProblem(): string | undefined {
+    const { state } = this.#store.driver;
+    const failure = store.diskFailure(state);
+    if (failure !== undefined)
+      return `cannot write ${join(STORE_DIRECTORY, failure.file)}: ${failure.reason}`;
+    const [damage] = store.damage(state);
+    if (damage === undefined) return undefined;
+    const place = damage.file && ` in ${join(STORE_DIRECTORY, damage.file)}`;
+    return `its data is corrupt${place}: ${damage.detail}`;
+  }
+
+  #startCollector(): undefined {
+    const { driver } = this.#member;
+    const plan = collectionPlan(this.#options.gcLifeTimeMs);
+    this.#collector = startCollector({
+      leads: () => placement.runsCollector(driver.state),
+      scopes: () => placement.collectorScopes(driver.state, plan),
+      transport: new LocalTransport(this.#member.requests, this.#store),
+      endpoints: this.endpoints,
+      plan,
+      // The application may never run for as long as the collector waits.
+      firstWaitMs: 0,
+      logger: this.#logger,
+    });
+  }
+
+  #askPlacement({ method, request }: PdCall): Promise<store.PlacementAnswer> {
+    return new Promise((resolve) => {
+      this.#member.requests.ask(method, request, {
+        answered: (response) => resolve({ ok: true, reply: { method, response } as PdReply }),
+        refused: () => resolve({ ok: false, reason: "unavailable" }),
+      });
+    });
+  }
+
+  /** The store logs an error in the step in which it fails or finds corruption. */
+  readonly #log: Logger["log"] = (level, message, fields) => {
+    this.#options.log(level, message, fields);
+    if (level === "warn" || level === "error") this.#lastWarning = `: ${message}`;
+    const problem = level === "error" ? this.#diskProblem() : undefined;
+    if (problem !== undefined) this.#fail(problem);
+  };
+
+  readonly #fail = (cause: string): void => {
+    if (this.#failure !== undefined) return;
+    this.#failure = cause;
+    this.#options.failed(cause);
+    // `close` reports an error of this.
+    this.stop().catch(() => undefined);
+  };
+}

@@ -1,0 +1,147 @@
+/**
+ * The client library's transport to nodes in the same process. Messages to and from the store are
+ * copied, so that the application never holds bytes of a memtable or of the block cache.
+ */
+import { assert } from "../../engine/base/assert.ts";
+import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
+import { FeedInbox } from "../../engine/client/feed/inbox.ts";
+import type { Answer, CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
+import type { ChangeDataEvent } from "../../engine/protocol/gen/cdcpb.ts";
+import { CHANGE_DATA_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
+import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import * as status from "../../engine/protocol/status.ts";
+import { createWriter, writtenBytes } from "../../engine/protocol/writer.ts";
+import { CANCELLED, failed } from "../client/failures.ts";
+import type { Codec, Method } from "../grpc/method.ts";
+import type { StoreHost } from "../node/store-host.ts";
+import type { Requests } from "../service/requests.ts";
+import type { StreamCall } from "../service/streams.ts";
+
+const LATE = failed({ code: status.DEADLINE_EXCEEDED, message: "deadline exceeded" }, undefined);
+const STOPPED = failed(
+  { code: status.UNAVAILABLE, message: "the database has stopped" },
+  undefined,
+);
+
+export class LocalTransport implements Transport {
+  /** Calls that were made so far, and those without an answer. */
+  readonly calls: { made: number; pending: number } = { made: 0, pending: 0 };
+  readonly #member: Requests;
+  readonly #store: StoreHost;
+  readonly #feeds = new Set<StreamCall>();
+  #closed = false;
+
+  constructor(member: Requests, store: StoreHost) {
+    this.#member = member;
+    this.#store = store;
+  }
+
+  tikv(_: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
+    // The table pairs each method with its messages; here the types are erased.
+    const codecs = TIKV_SERVICE.methods[call.method] as unknown as Method;
+    let request: unknown;
+    try {
+      request = copy(codecs.request, call.request);
+    } catch (error) {
+      const message = `${ENCODING_FAILED}: ${String(error)}`;
+      return Promise.resolve(failed({ code: status.INVALID_ARGUMENT, message }, undefined));
+    }
+    return this.#call(this.#store.requests, call.method, request, codecs.response, options);
+  }
+
+  pd(_: string, { method, request }: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
+    return this.#call(this.#member, method, request, undefined, options);
+  }
+
+  /** The store may send its next message when the client has taken the last. */
+  readonly feed: () => FeedStream = () => {
+    const method = CHANGE_DATA_SERVICE.methods.EventFeedV2;
+    const { streams } = this.#store;
+    const inbox = new FeedInbox();
+    let flushed: (() => void) | undefined;
+    const taken = (): void => {
+      const callback = flushed;
+      flushed = undefined;
+      callback?.();
+    };
+    const call: StreamCall = {
+      method,
+      context: undefined,
+      lastMessageBytes: 0,
+      send: (event) => inbox.push(copy(method.response, event as ChangeDataEvent), taken),
+      whenFlushed: (callback) => (inbox.size === 0 ? callback() : void (flushed = callback)),
+      setPaused: () => undefined,
+      end: (code?: number, message?: string) => {
+        this.#feeds.delete(call);
+        inbox.end({ code: code ?? status.OK, message: message ?? "" });
+      },
+      abort: (code, message) => {
+        call.end(code, message);
+        streams.cancelled(call);
+      },
+    };
+    if (this.#closed) inbox.end(STOPPED);
+    else this.#feeds.add(call);
+    return {
+      send: (request) => {
+        if (this.#feeds.has(call)) streams.message(call, request);
+      },
+      receive: () => inbox.receive(),
+      cancel: () => call.abort(CANCELLED.code, CANCELLED.message),
+    };
+  };
+
+  /** Calls in progress and later ones end as lost. */
+  close(): void {
+    this.#closed = true;
+    this.#member.cancelAll(this);
+    this.#store.requests.cancelAll(this);
+    for (const call of this.#feeds) call.abort(STOPPED.code, STOPPED.message);
+  }
+
+  #call<Reply>(
+    requests: Requests,
+    method: string,
+    request: unknown,
+    codec: Codec<unknown> | undefined,
+    { timeoutMs, signal }: CallOptions,
+  ): Promise<Answer<Reply>> {
+    if (signal?.aborted === true) return Promise.resolve(CANCELLED);
+    if (this.#closed) return Promise.resolve(STOPPED);
+    return new Promise((resolve) => {
+      let unanswered: Answer<Reply> = STOPPED;
+      const giveUp = (answer: Answer<Reply>): void => {
+        unanswered = answer;
+        requests.cancel(ticket);
+      };
+      const cancel = (): void => giveUp(CANCELLED);
+      const timer = setTimeout(giveUp, timeoutMs, LATE);
+      const settle = (answer: Answer<Reply>): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", cancel);
+        this.calls.pending -= 1;
+        resolve(answer);
+      };
+      signal?.addEventListener("abort", cancel);
+      this.calls.made += 1;
+      this.calls.pending += 1;
+      const ticket = requests.ask(method, request, {
+        call: this,
+        answered(given) {
+          const response = codec === undefined ? given : copy(codec, given);
+          settle({ ok: true, reply: { method, response } as Reply });
+        },
+        refused: (code, message) => settle(failed({ code, message }, undefined)),
+        cancelled: () => settle(unanswered),
+      });
+    });
+  }
+}
+
+function copy<T>(codec: Codec<T>, message: T): T {
+  const writer = createWriter();
+  codec.write(writer, message);
+  const decoded = codec.decode(writtenBytes(writer));
+  assert(decoded.ok, "an encoded message can be decoded");
+  return decoded.value;
+}

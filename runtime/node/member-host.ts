@@ -1,0 +1,127 @@
+/**
+ * The engine's placement machine on its disk, with the calls and orders that it has to answer. It
+ * opens no port: `pd-server.ts` puts it on the network, and `rutile/embedded` calls it directly.
+ */
+import { unreachable } from "../../engine/base/assert.ts";
+import * as engine from "../../engine/placement/index.ts";
+import type {
+  PlacementCall,
+  PlacementEffect,
+  PlacementInput,
+  PlacementState,
+} from "../../engine/placement/index.ts";
+import { methodOfPath } from "../../engine/placement/methods.ts";
+import { UNKNOWN } from "../../engine/protocol/status.ts";
+import { readClocks } from "../clock.ts";
+import { createDriver, type Driver } from "../driver.ts";
+import type { FileDisk } from "../files/disk.ts";
+import { describeError, type Logger } from "../log.ts";
+import { Requests } from "../service/requests.ts";
+import { Streams } from "../service/streams.ts";
+import { type Failed, logEffect } from "./node.ts";
+import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
+
+/** A member as read from its directory. Nothing is written before its host starts. */
+export interface OpenedMember {
+  readonly disk: FileDisk;
+  readonly state: PlacementState;
+  readonly effects: readonly PlacementEffect[];
+}
+
+export interface MemberHostOptions {
+  readonly logger: Logger;
+  readonly failed: Failed;
+  readonly send: (effect: Extract<PlacementEffect, { readonly type: "send" }>) => void;
+  /** The response that the caller gets. */
+  readonly responseOf: (reply: engine.PlacementReply) => unknown;
+  readonly called?: (call: PlacementCall) => void;
+}
+
+/** A string says why the directory cannot be used. */
+export function openMember(disk: FileDisk, config: engine.PlacementConfig): OpenedMember | string {
+  const machine = engine.open(disk, config, readClocks());
+  if (machine.ok) return { disk, state: machine.state, effects: machine.effects };
+  const { reason, file, offset, detail } = machine;
+  const where = reason === "foreign" ? "" : `/${file} at byte ${offset}`;
+  return `${disk.directory}${where}: ${detail}`;
+}
+
+export class MemberHost {
+  readonly driver: Driver<PlacementState, PlacementInput>;
+  readonly requests: Requests;
+  readonly orders: Requests;
+  readonly watches: Streams<engine.WatchCall> = new Streams(
+    (input) => this.driver.push(input),
+    methodOfPath,
+  );
+  readonly #disk: FileDisk;
+  readonly #options: MemberHostOptions;
+
+  constructor({ disk, state, effects }: OpenedMember, options: MemberHostOptions) {
+    this.#disk = disk;
+    this.#options = options;
+    this.driver = createDriver<PlacementState, PlacementInput, PlacementEffect>({
+      machine: engine,
+      state,
+      effects,
+      perform: (effect) => this.#perform(effect),
+      tick: { type: "tick" },
+      tickMs: engine.TICK_MS,
+      failed: (error) => options.failed(describeError(error)),
+    });
+    this.requests = new Requests({
+      request: (ticket, method, request) => {
+        // The service tables pair each method with its request.
+        const call = { method, request } as PlacementCall;
+        options.called?.(call);
+        this.driver.push({ type: "request", ticket, call });
+      },
+      cancelled: (ticket) => this.driver.push({ type: "cancelled", ticket }),
+    });
+    this.orders = new Requests({
+      request: (ticket, _, order) =>
+        this.driver.push({ type: "admin", ticket, order: order as engine.AdminOrder }),
+      // An order that was given stands, whoever still waits.
+      cancelled: () => undefined,
+    });
+  }
+
+  start(): void {
+    this.driver.start();
+    this.#disk.reserveSpace(MEMBER_RESERVE_BYTES, () => MEMBER_RESERVE_BYTES);
+  }
+
+  #perform(effect: PlacementEffect): void {
+    const options = this.#options;
+    switch (effect.type) {
+      case "send":
+        options.send(effect);
+        return;
+      case "write":
+        this.#disk.perform(effect, this.driver.push);
+        return;
+      case "reply":
+        this.requests.answer(effect.ticket, options.responseOf(effect.reply));
+        return;
+      case "refuse":
+        this.requests.refuse(effect.ticket, effect.code, effect.message);
+        return;
+      case "stream":
+        this.watches.perform(effect);
+        return;
+      case "admin_done":
+        if (effect.ok) this.orders.answer(effect.ticket, effect.scattered);
+        else this.orders.refuse(effect.ticket, UNKNOWN, effect.message);
+        return;
+      case "log":
+        logEffect(options.logger, effect);
+        return;
+      case "stop":
+        this.driver.stop();
+        options.failed(effect.reason);
+        return;
+      default:
+        unreachable(effect);
+    }
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * The engine's store machine on its disk, with its jobs and the requests that it has to answer. It
+ * opens no port: `tikv-server.ts` puts it on the network, and `rutile/embedded` calls it directly.
+ */
+import { unreachable } from "../../engine/base/assert.ts";
+import type { Ticket } from "../../engine/base/ids.ts";
+import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
+import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
+import { TableCache } from "../../engine/storage/table/cache.ts";
+import { runStoreJob } from "../../engine/store/disk/jobs.ts";
+import * as engine from "../../engine/store/index.ts";
+import type { StoreConfig, StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
+import { readClocks } from "../clock.ts";
+import { createDriver, type Driver } from "../driver.ts";
+import type { FileDisk } from "../files/disk.ts";
+import { apiVersionProblem, ttlProblem } from "../files/raw-ttl.ts";
+import { JobRunner, type JobRunnerOptions } from "../jobs/jobs.ts";
+import { describeError, type Logger } from "../log.ts";
+import { Requests } from "../service/requests.ts";
+import { Streams } from "../service/streams.ts";
+import { type Failed, logEffect } from "./node.ts";
+import { recoveryBytes } from "./reserved-space.ts";
+
+type EffectOf<Type> = Extract<StoreEffect, { readonly type: Type }>;
+
+/** A store as read from its directory. Nothing is written before its host starts. */
+export interface OpenedStore {
+  readonly disk: FileDisk;
+  readonly tables: TableCache;
+  readonly state: StoreState;
+  readonly effects: readonly StoreEffect[];
+}
+
+export interface StoreHostOptions extends Pick<JobRunnerOptions, "worker" | "workerArguments"> {
+  readonly logger: Logger;
+  readonly failed: Failed;
+  /** Never rejects. */
+  readonly askPlacement: (call: PdCall) => Promise<engine.PlacementAnswer>;
+  readonly send: (effect: EffectOf<"send">) => void;
+  readonly coprocessor?: EvalPorts;
+  readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
+  readonly cancelled?: (ticket: Ticket) => void;
+  /** Sees all stream effects, for streams that are not in `StoreHost.streams`. */
+  readonly streamed?: (effect: EffectOf<"stream">) => void;
+}
+
+/** A string says why the directory cannot be used. */
+export function openStore(disk: FileDisk, config: StoreConfig): OpenedStore | string {
+  const problem =
+    apiVersionProblem(disk.directory, config.region.raw.apiV2 === true) ??
+    ttlProblem(disk.directory, config.region.raw.ttlEnabled);
+  if (problem !== undefined) return problem;
+  const tables = new TableCache(disk, config.cacheBytes, () => disk.lastReadUs);
+  const machine = engine.open(tables, config, readClocks());
+  if (machine.ok) return { disk, tables, state: machine.state, effects: machine.effects };
+  return `${disk.directory}/${machine.file} at byte ${machine.offset}: ${machine.detail}`;
+}
+
+export class StoreHost {
+  readonly driver: Driver<StoreState, StoreInput>;
+  readonly requests: Requests;
+  readonly streams: Streams<StoreStreamCall> = new Streams((input) => this.driver.push(input));
+  readonly jobs: JobRunner;
+  readonly #disk: FileDisk;
+  readonly #options: StoreHostOptions;
+
+  constructor({ disk, tables, state, effects }: OpenedStore, options: StoreHostOptions) {
+    this.#disk = disk;
+    this.#options = options;
+    const { coprocessor, logger, worker, workerArguments } = options;
+    this.driver = createDriver<StoreState, StoreInput, StoreEffect>({
+      machine: {
+        step: (before, now, inputs) => engine.step(before, now, tables, inputs, coprocessor),
+      },
+      state,
+      effects,
+      perform: (effect) => this.#perform(effect),
+      tick: { type: "tick" },
+      tickMs: state.config.tickMs,
+      grouping: { holds: engine.holdsWrites, maxMs: engine.MAX_HOLD_MS },
+      failed: this.#fail,
+    });
+    this.jobs = new JobRunner({
+      disk,
+      code: runStoreJob,
+      worker,
+      workerArguments,
+      ended: (outcome) => this.driver.push(outcome),
+      failed: this.#fail,
+      logger,
+    });
+    this.requests = new Requests({
+      request: (ticket, method, request) => {
+        // The service table pairs each method with its request.
+        const input = { type: "request", ticket, call: { method, request } as TikvCall } as const;
+        if (engine.isGroupedWrite(method)) this.driver.pushGrouped(input);
+        else this.driver.push(input);
+      },
+      cancelled: (ticket) => {
+        options.cancelled?.(ticket);
+        this.driver.push({ type: "cancelled", ticket });
+      },
+    });
+  }
+
+  start(): void {
+    const { reserveBytes } = this.driver.state.config.throttle;
+    this.#disk.reserveSpace(reserveBytes, () => recoveryBytes(this.driver.state));
+    this.driver.start();
+  }
+
+  /** The disk may be closed afterwards. */
+  async stop(): Promise<void> {
+    this.driver.stop();
+    await this.jobs.close();
+  }
+
+  #perform(effect: StoreEffect): void {
+    const options = this.#options;
+    switch (effect.type) {
+      case "send":
+        options.send(effect);
+        return;
+      case "write":
+        this.#disk.perform(effect, this.driver.push);
+        return;
+      case "read":
+        this.#disk.performRead(effect, this.driver.push, this.#fail);
+        return;
+      case "job":
+        this.jobs.run(effect.ticket, effect.job);
+        return;
+      case "reply":
+        this.requests.answer(effect.ticket, effect.reply.response);
+        return;
+      case "refuse":
+        this.requests.refuse(effect.ticket, effect.code, effect.message);
+        return;
+      case "stream":
+        this.streams.perform(effect);
+        options.streamed?.(effect);
+        return;
+      case "ask_placement":
+        void this.#ask(effect);
+        return;
+      case "run_plugin":
+        options.runPlugin?.(effect);
+        return;
+      case "yield":
+        this.driver.defer({ type: "resume" });
+        return;
+      case "log":
+        logEffect(options.logger, effect);
+        return;
+      case "stop":
+        this.driver.stop();
+        options.failed(effect.reason);
+        return;
+      default:
+        unreachable(effect);
+    }
+  }
+
+  readonly #fail = (error: unknown): void => {
+    this.driver.stop();
+    this.#options.failed(describeError(error));
+  };
+
+  async #ask({ ticket, call }: EffectOf<"ask_placement">): Promise<void> {
+    const answer = await this.#options.askPlacement(call);
+    this.driver.push({ type: "placement_answer", ticket, answer });
+  }
+}
