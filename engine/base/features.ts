@@ -41,6 +41,7 @@ const FEATURES = {
   removal_notices: 3,
   keyspace_safe_point_keys: 3,
   change_feed: 3,
+  change_scans: 3,
   permissions: 3,
   temporary_settings: 3,
   table_ingestion: 3,

@@ -1,7 +1,8 @@
 /**
  * Two-phase commit: every key is prewritten, then the primary's commit decides. Asynchronous commit
  * spares the wait for the second phase: the transaction is committed as soon as all keys are
- * locked. One phase suffices where all keys lie in one region.
+ * locked. One phase suffices where all keys lie in one region. A transaction that validates its
+ * reads always takes two phases, because it needs its commit timestamp before the commit point.
  */
 import type { Key } from "../base/bytes.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
@@ -28,7 +29,7 @@ import type { Backoff } from "./backoff.ts";
 import type { Write } from "./buffer.ts";
 import { type Cluster, type Located, REPEATABLE } from "./cluster.ts";
 import type { CommitMode } from "./events.ts";
-import { describeLock, keyFailure } from "./key-errors.ts";
+import { describeLock, keyFailure, lockConflict } from "./key-errors.ts";
 import {
   splitBatches,
   forEachBatch,
@@ -58,7 +59,11 @@ export interface CommitPlan {
   readonly isLocked: (key: Key) => boolean;
   /** Told when the primary is prewritten: its lock decides how long all others live. */
   readonly primaryLocked: () => void;
+  readonly validate: Validate | undefined;
 }
+
+/** Runs when all keys are prewritten. Throws if the transaction must not commit at `commitTs`. */
+export type Validate = (backoff: Backoff, commitTs: Timestamp) => Promise<void>;
 
 export interface Committed {
   readonly commitTs: Timestamp;
@@ -98,12 +103,13 @@ export class Committer {
    * not known.
    */
   async commit(backoff: Backoff): Promise<Committed> {
-    const { writes } = this.#plan;
+    const { writes, validate } = this.#plan;
     const keys = writes.map(([key]) => key);
+    const mayCalculate = validate === undefined && isSmall(keys);
     const groups = await this.#cluster.group(backoff, writes, ([key]) => key);
     const onePhase =
-      this.#plan.onePhase && groups.length === 1 && isSmall(keys) && isOneRequest(writes);
-    const asyncCommit = this.#plan.asyncCommit && isSmall(keys);
+      this.#plan.onePhase && groups.length === 1 && mayCalculate && isOneRequest(writes);
+    const asyncCommit = this.#plan.asyncCommit && mayCalculate;
     const prewritten = await this.#prewrite(backoff, { onePhase, asyncCommit });
     if (prewritten.onePhaseTs > 0n) {
       return { commitTs: prewritten.onePhaseTs, how: "one phase", rest: DONE };
@@ -115,7 +121,10 @@ export class Committer {
       const commitTs = prewritten.minCommitTs;
       return { commitTs, how: "asynchronous", rest: restOf(keys, commitTs) };
     }
-    const commitTs = await this.#commitPrimary(backoff, prewritten.triedOnePhase);
+    const commitTs =
+      validate === undefined
+        ? await this.#commitPrimary(backoff, prewritten.triedOnePhase)
+        : await this.#commitValidated(backoff, validate);
     const secondaries = keys.filter((key) => key !== this.#plan.primary);
     return { commitTs, how: "two phases", rest: restOf(secondaries, commitTs) };
   }
@@ -205,13 +214,14 @@ export class Committer {
     items: readonly (readonly [Key, Write])[],
     kind: { readonly onePhase: boolean; readonly asyncCommit: boolean; readonly floor: Timestamp },
   ): Partial<PrewriteRequest> {
-    const { startTs, primary, writes, ttlMs, forUpdateTs, isLocked } = this.#plan;
+    const { startTs, primary, writes, ttlMs, forUpdateTs, isLocked, validate } = this.#plan;
     const hasPrimary = items.some(([key]) => key === primary);
     const secondaries =
       kind.asyncCommit && hasPrimary
         ? writes.map(([key]) => key).filter((key) => key !== primary)
         : [];
     const pessimistic = forUpdateTs > 0n;
+    const minCommitTs = maxTimestamp(kind.floor, nextTimestamp(maxTimestamp(startTs, forUpdateTs)));
     const asserts = items.some(([, { type }]) => type === "absent");
     return {
       mutations: items.map(([key, write]) => mutationOf(key, write)),
@@ -227,8 +237,9 @@ export class Committer {
               : PessimisticAction.SKIP_PESSIMISTIC_CHECK,
           )
         : [],
-      // Never 0: a reader could not push the commit above its own timestamp, and would wait for it.
-      minCommitTs: maxTimestamp(kind.floor, nextTimestamp(maxTimestamp(startTs, forUpdateTs))),
+      // With 0, readers wait instead of pushing the commit above their timestamps. Each push would
+      // void a validation, so a steady stream of readers could keep it from ever committing.
+      minCommitTs: validate === undefined ? minCommitTs : ZERO_TIMESTAMP,
       useAsyncCommit: kind.asyncCommit,
       tryOnePc: kind.onePhase,
       secondaries,
@@ -242,8 +253,21 @@ export class Committer {
       if (error.locked === undefined) throw keyFailure(error);
       locks.push(error.locked);
     }
+    if (this.#plan.validate !== undefined) return this.#waitOrDie(backoff, locks);
     const waitMs = await this.#resolver.resolve(backoff, locks, this.#plan.startTs);
     if (waitMs > 0) await backoff.wait("lock", describeLock(locks[0]));
+  }
+
+  /**
+   * An older transaction may be waiting in its validation for a key that this one has prewritten.
+   * An asynchronous commit validates nothing, and has often committed already.
+   */
+  async #waitOrDie(backoff: Backoff, locks: readonly LockInfo[]): Promise<void> {
+    const { startTs } = this.#plan;
+    const live = await this.#resolver.liveLocks(backoff, locks, startTs);
+    const older = live.find(({ lock }) => lock.lockVersion < startTs && !lock.useAsyncCommit);
+    if (older !== undefined) throw lockConflict(older.lock);
+    if (live.length > 0) await backoff.wait("lock_fast", describeLock(live[0]?.lock));
   }
 
   /**
@@ -251,32 +275,54 @@ export class Committer {
    * a store agrees to any commit of what is committed.
    */
   async #commitPrimary(backoff: Backoff, mayBeCommitted: boolean): Promise<Timestamp> {
-    const { primary, startTs } = this.#plan;
     try {
       const before = mayBeCommitted ? await this.#verdict.committedAt(backoff) : ZERO_TIMESTAMP;
       if (before > 0n) return before;
       backoff.uncertain = false;
       for (;;) {
         const commitTs = await this.#cluster.placement.timestamp(backoff);
-        const answer = await this.#cluster.send(backoff, primary, REPEATABLE, (context) => ({
-          method: "KvCommit",
-          request: CommitRequest.make({
-            context,
-            startVersion: startTs,
-            keys: [primary],
-            commitVersion: commitTs,
-            primaryKey: primary,
-          }),
-        }));
-        const { error, commitVersion } = answer;
-        // One phase, of which no word came, may have been enough: then it has committed before.
-        if (error === undefined) return commitVersion > 0n ? toTimestamp(commitVersion) : commitTs;
-        // Somebody has read at a greater timestamp meanwhile, and counts on not having missed this.
-        if (error.commitTsExpired === undefined) throw keyFailure(error);
+        const committedAt = await this.#commitAt(backoff, commitTs);
+        if (committedAt > 0n) return committedAt;
       }
     } catch (error) {
       return this.#verdict.of(backoff, error);
     }
+  }
+
+  /** Any failure of `validate` is certain: no commit that could succeed has been sent. */
+  async #commitValidated(backoff: Backoff, validate: Validate): Promise<Timestamp> {
+    for (;;) {
+      const commitTs = await this.#cluster.placement.timestamp(backoff);
+      await validate(backoff, commitTs);
+      backoff.uncertain = false;
+      try {
+        const committedAt = await this.#commitAt(backoff, commitTs);
+        if (committedAt > 0n) return committedAt;
+      } catch (error) {
+        return this.#verdict.of(backoff, error);
+      }
+    }
+  }
+
+  /** Commits the primary. Returns 0 if that needs a greater timestamp. */
+  async #commitAt(backoff: Backoff, commitTs: Timestamp): Promise<Timestamp> {
+    const { primary, startTs } = this.#plan;
+    const answer = await this.#cluster.send(backoff, primary, REPEATABLE, (context) => ({
+      method: "KvCommit",
+      request: CommitRequest.make({
+        context,
+        startVersion: startTs,
+        keys: [primary],
+        commitVersion: commitTs,
+        primaryKey: primary,
+      }),
+    }));
+    const { error, commitVersion } = answer;
+    // One phase, of which no word came, may have been enough: then it has committed before.
+    if (error === undefined) return commitVersion > 0n ? toTimestamp(commitVersion) : commitTs;
+    // Somebody has read at a greater timestamp meanwhile, and counts on not having missed this.
+    if (error.commitTsExpired === undefined) throw keyFailure(error);
+    return ZERO_TIMESTAMP;
   }
 
   /** Tries every batch: a commit that has been decided is true wherever it gets. */

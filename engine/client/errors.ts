@@ -30,10 +30,13 @@ export type FailureReason =
 export class ClientError extends Error {
   /** For programs; the message is for people. */
   readonly reason: FailureReason;
+  /** The key that caused `exists`, `conflict` or `deadlock`, where a single one did. */
+  readonly key: Uint8Array | undefined;
 
-  constructor(reason: FailureReason, message: string) {
+  constructor(reason: FailureReason, message: string, key?: Uint8Array) {
     super(message);
     this.name = "ClientError";
     this.reason = reason;
+    this.key = key;
   }
 }

@@ -1,4 +1,5 @@
 /** What a store says of a key, as an error of the client. */
+import { type Key, keyToBytes } from "../base/bytes.ts";
 import type { KeyError, LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import { keyText } from "./bytes.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
@@ -9,30 +10,41 @@ export function keyFailure(error: KeyError): ClientError {
   if (error.conflict !== undefined) {
     const { key, startTs, conflictTs, conflictCommitTs } = error.conflict;
     const text = `write conflict: start_ts=${startTs}, conflict_start_ts=${conflictTs}, conflict_commit_ts=${conflictCommitTs}, key=${keyText(key)}`;
-    return new ClientError("conflict", text);
+    return errorAt(key, "conflict", text);
   }
-  if (error.alreadyExist !== undefined) {
-    return new ClientError("exists", `key ${keyText(error.alreadyExist.key)} already exists`);
-  }
+  if (error.alreadyExist !== undefined) return existsError(error.alreadyExist.key);
   if (error.deadlock !== undefined) {
     const { lockTs, lockKey } = error.deadlock;
     const text = `deadlock while waiting for a lock: lock_ts=${lockTs}, key=${keyText(lockKey)}`;
-    return new ClientError("deadlock", text);
+    return errorAt(lockKey, "deadlock", text);
   }
   if (error.assertionFailed !== undefined) {
     // The only one that this client makes: that a key which it inserted was not there.
     const text = `key ${keyText(error.assertionFailed.key)} already existed when it was inserted`;
-    return new ClientError("exists", text);
+    return errorAt(error.assertionFailed.key, "exists", text);
   }
   if (error.txnLockNotFound !== undefined || error.txnNotFound !== undefined) {
     return new ClientError("conflict", "lock not found: the transaction was rolled back");
   }
   if (error.retryable !== "") return new ClientError("conflict", error.retryable);
   if (error.abort !== "") return new ClientError(reasonOf(error.abort), error.abort);
-  if (error.locked !== undefined) {
-    return new ClientError("conflict", describeLock(error.locked));
-  }
+  if (error.locked !== undefined) return lockConflict(error.locked);
   return new ClientError("refused", "the store returned an unknown key error");
+}
+
+const errorAt = (key: Key, reason: FailureReason, message: string): ClientError =>
+  new ClientError(reason, message, keyToBytes(key));
+
+export const existsError = (key: Key): ClientError =>
+  errorAt(key, "exists", `key ${keyText(key)} already exists`);
+
+export const lockConflict = (lock: LockInfo): ClientError =>
+  errorAt(lock.key, "conflict", describeLock(lock));
+
+/** For a key that the transaction `startTs` has read, or a key in a range that it has scanned. */
+export function changedError(kind: "read" | "write", key: Key, startTs: bigint): ClientError {
+  const text = `key ${keyText(key)} has changed since it was read at start_ts=${startTs}`;
+  return errorAt(key, "conflict", `${kind} conflict: ${text}`);
 }
 
 export const describeLock = (lock: LockInfo | undefined): string =>

@@ -31,6 +31,8 @@ export interface Holder {
   readonly primary: Key;
   /** Milliseconds since `startTs` that the locks live unless they are kept alive. */
   readonly ttlMs: number;
+  /** Whether readers may raise its commit timestamp. The prewritten lock inherits this. */
+  readonly isPushable: boolean;
 }
 
 export class PessimisticLocks {
@@ -99,7 +101,7 @@ export class PessimisticLocks {
 
   async #ask(
     backoff: Backoff,
-    { startTs, primary, ttlMs }: Holder,
+    { startTs, primary, ttlMs, isPushable }: Holder,
     key: Key,
   ): Promise<LockedValue> {
     this.#doubtful.add(key);
@@ -119,7 +121,7 @@ export class PessimisticLocks {
           isFirstLock: this.#held.size === 0,
           waitTimeout: BigInt(WAIT_MS),
           returnValues: true,
-          minCommitTs: forUpdateTs + 1n,
+          minCommitTs: isPushable ? forUpdateTs + 1n : ZERO_TIMESTAMP,
         }),
       }));
       const [error] = response.errors;

@@ -63,6 +63,8 @@ const RANGE_RULES: OptionRules = {
 
 export const SCAN_RULES: OptionRules = {
   ...RANGE_RULES,
+  start: key("startKey startAt from begin gte min lower lowerBound range key includeStart"),
+  after: key("startAfter cursor gt offset skip"),
   limit: number("count take maxResults"),
   reverse: flag("desc descending backward backwards order direction"),
   keysOnly: flag("onlyKeys"),
@@ -108,8 +110,8 @@ export const COPROCESSOR_RULES: OptionRules = {
 export const SNAPSHOT_RULES: OptionRules = {
   ...CALL_RULES,
   isolation: rule(
-    '"snapshot" or "read_committed"',
-    (value) => value === "snapshot" || value === "read_committed",
+    '"snapshot", "serializable" or "read_committed"',
+    (value) => value === "snapshot" || value === "serializable" || value === "read_committed",
     "isolationLevel serializable",
   ),
   replicaRead: rule(
@@ -163,21 +165,33 @@ export class OptionChecker {
       const found = Object.hasOwn(rules, name) ? rules[name] : undefined;
       if (found !== undefined) {
         if (!found.accepts(value)) misuse(name, found.expected, value);
-      } else if (!Object.hasOwn(this.#known, name)) {
+      } else if (!Object.hasOwn(this.#known, name) || (name === "after" && "start" in rules)) {
+        // A watch or a plugin call must not ignore a scan's `after`.
         const meant = intendedOption(name, rules);
         // Beside the real option it is the caller's own field.
-        if (meant === undefined || meant in options) this.#warnOnce(name);
+        const isHarmless =
+          meant === undefined || meant in options || (meant === "after" && "start" in options);
+        if (isHarmless) this.warnOnce(ignoredOption(name));
         else
           throw new ClientError("misuse", `unknown option ${JSON.stringify(name)}: use ${meant}`);
       }
     }
   }
 
-  #warnOnce(name: string): void {
-    if (this.#warned.has(name) || this.#warned.size === MAX_WARNINGS) return;
-    this.#warned.add(name);
-    this.#warn?.(`rutile/client ignores the unknown option ${JSON.stringify(name)}`);
+  /** Reports a mistake of the caller that does not stop the call. */
+  warnOnce(message: string): void {
+    if (this.#warned.has(message) || this.#warned.size === MAX_WARNINGS) return;
+    this.#warned.add(message);
+    this.#warn?.(`rutile/client ${message}`);
   }
+}
+
+function ignoredOption(name: string): string {
+  const text = `ignores the unknown option ${JSON.stringify(name)}`;
+  const isExpiry = intendedOption(name, RAW_PUT_RULES) === "ttlSeconds";
+  return isExpiry
+    ? `${text}: only a raw put can set a time to live, so the key will not expire`
+    : text;
 }
 
 function intendedOption(name: string, rules: OptionRules): string | undefined {

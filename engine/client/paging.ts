@@ -1,8 +1,8 @@
 /** Scans of a range in pages, region after region, both ways. */
 import { EMPTY_KEY, type Key, keyAfter, prefixEnd } from "../base/bytes.ts";
-import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
+import { hullOf, isEmptyRange, type KeyRange, within } from "../base/range.ts";
 import type { KvPair } from "../protocol/gen/kvrpcpb.ts";
-import { whole } from "./arguments.ts";
+import { isAbsent, whole } from "./arguments.ts";
 import type { Backoff } from "./backoff.ts";
 import { type BytesLike, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import { type Cluster, LAST_KEY, type Located } from "./cluster.ts";
@@ -17,6 +17,11 @@ export interface RangeOptions {
   readonly start?: BytesLike;
   /** Exclusive; without it to the last key. */
   readonly end?: BytesLike;
+  /**
+   * Continues behind this key, the last one of the previous page: with greater keys, or with lesser
+   * ones in a reverse scan. Undefined for the first page.
+   */
+  readonly after?: BytesLike | undefined;
   /** Most pairs that are given; without it all. */
   readonly limit?: number;
   /** From `end` down to `start`. */
@@ -53,32 +58,55 @@ interface ScanReply {
 export const PAGE = 256;
 const MAX_PAGE = 2 ** 32 - 1;
 
-/** The pairs of a range, of which `ask` gives a page at a time. */
+/**
+ * The pairs of a range, of which `ask` gives a page at a time. `observe` is told the part of the
+ * range whose content the caller has learned: up to the pair that it is about to get, or all of it.
+ */
 export async function* scan(
   cluster: Cluster,
   rules: OptionRules,
   options: RangeOptions,
   ask: (request: PageRequest) => Promise<Page>,
+  observe?: (range: KeyRange) => void,
 ): AsyncGenerator<KeyValue, void, undefined> {
   cluster.options.check(options, rules);
   const { limit = Number.POSITIVE_INFINITY, pageSize = PAGE } = options;
   let left = limit === Number.POSITIVE_INFINITY ? limit : whole("limit", limit, 0);
   const page = whole("pageSize", pageSize, 1, MAX_PAGE);
-  const { start = "", end = "", prefix = "" } = options;
-  const first = keyOf(prefix);
-  let rest: Omit<PageRequest, "limit"> = {
-    ...within({ start: keyOf(start), end: keyOf(end) }, { start: first, end: prefixEnd(first) }),
-    sizer: new ReplySizer(),
-    reverse: options.reverse === true,
-    keysOnly: options.keysOnly === true,
-  };
+  const range = rangeOf(cluster, options);
+  if (isEmptyRange(range)) return;
+  const reverse = options.reverse === true;
+  const keysOnly = options.keysOnly === true;
+  let rest: Omit<PageRequest, "limit"> = { ...range, sizer: new ReplySizer(), reverse, keysOnly };
   while (left > 0 && !isEmptyRange(rest)) {
     const { pairs, next } = await ask({ ...rest, limit: Math.min(left, page) });
-    for (const [key, value] of pairs.slice(0, left)) yield keyValue(key, value);
-    if (next === undefined) return;
+    for (const [key, value] of pairs.slice(0, left)) {
+      observe?.(reverse ? { ...range, start: key } : { ...range, end: keyAfter(key) });
+      yield keyValue(key, value);
+    }
     left -= pairs.length;
-    rest = rest.reverse ? { ...rest, end: next } : { ...rest, start: next };
+    if (next === undefined) break;
+    rest = reverse ? { ...rest, end: next } : { ...rest, start: next };
   }
+  if (left > 0) observe?.(range);
+}
+
+const NO_KEYS = hullOf([]);
+
+function rangeOf(cluster: Cluster, options: RangeOptions): KeyRange {
+  const { start = "", end = "", prefix = "", after } = options;
+  const bounds = { start: keyOf(start), end: keyOf(end) };
+  if (bounds.end !== EMPTY_KEY && bounds.start > bounds.end) {
+    cluster.options.warnOnce(
+      "scans nothing, because start is above end: start is the lower bound, also in a reverse scan",
+    );
+  }
+  const first = keyOf(prefix);
+  const range = within(bounds, { start: first, end: prefixEnd(first) });
+  if (after === undefined || isAbsent(after)) return range;
+  const last = keyOf(after);
+  if (options.reverse !== true) return within(range, { start: keyAfter(last), end: EMPTY_KEY });
+  return last === EMPTY_KEY ? NO_KEYS : within(range, { start: EMPTY_KEY, end: last });
 }
 
 /**

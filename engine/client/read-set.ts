@@ -25,6 +25,11 @@ export class ReadSet {
     return this.#bytes;
   }
 
+  /** Disjoint, in key order. */
+  ranges(): readonly KeyRange[] {
+    return Array.from(tree.entries(this.#ranges), ([, range]) => range);
+  }
+
   has(key: Key): boolean {
     const range = tree.floor(this.#ranges, key);
     return range !== undefined && (range.end === EMPTY_KEY || key < range.end);
@@ -40,7 +45,7 @@ export class ReadSet {
   }
 
   #joinPairs(): void {
-    const all = Array.from(tree.entries(this.#ranges), ([, range]) => range);
+    const all = this.ranges();
     for (let i = 0; i + 1 < all.length; i += 2) {
       const pair = all.slice(i, i + 2);
       this.#replace(pair, hullOf(pair));

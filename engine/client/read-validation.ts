@@ -8,8 +8,7 @@ import type { KeyRange } from "../base/range.ts";
 import type { Backoff } from "./backoff.ts";
 import { mapConcurrently } from "./batches.ts";
 import type { Buffer } from "./buffer.ts";
-import { keyText } from "./bytes.ts";
-import { ClientError } from "./errors.ts";
+import { changedError } from "./key-errors.ts";
 import type { PessimisticLocks } from "./locking.ts";
 import { ReadSet } from "./read-set.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -45,11 +44,14 @@ export class ReadValidation {
       if (isLockOnly) this.#lockedUnread.add(key);
       return;
     }
-    if (await this.#hasChanged(backoff, key)) {
-      const text = `write conflict: key ${keyText(key)} has changed since it was read at start_ts=${this.#snapshot.timestamp}`;
-      throw new ClientError("conflict", text);
-    }
+    if (await this.#hasChanged(backoff, key))
+      throw changedError("write", key, this.#snapshot.timestamp);
     this.#unchanged.add(key);
+  }
+
+  /** True if `key` is locked and its newest version is known to be the snapshot's. */
+  isCurrent(key: Key): boolean {
+    return this.#unchanged.has(key) && this.#locks.lockedValue(key) !== undefined;
   }
 
   /** The same check for keys that were read after `lockKeys` had locked them. */

@@ -56,6 +56,13 @@ export interface Passage {
   readonly committed: readonly bigint[];
 }
 
+/** A lock of a transaction that may still commit. */
+export interface LiveLock {
+  readonly lock: LockInfo;
+  /** It will not commit at or below the timestamp of the caller. */
+  readonly pushed: boolean;
+}
+
 /** Nobody waits for this. */
 const BEHIND_MS = 20_000;
 
@@ -88,6 +95,24 @@ export class LockResolver {
   }
 
   /**
+   * Like `resolve`, but returns the locks that are left and never waits for a primary lock that is
+   * not written yet: its prewrite may be waiting for the caller.
+   */
+  async liveLocks(
+    backoff: Backoff,
+    locks: readonly LockInfo[],
+    callerTs: Timestamp,
+  ): Promise<readonly LiveLock[]> {
+    const live: LiveLock[] = [];
+    for (const met of await this.#judge(backoff, locks, callerTs, false)) {
+      const { status, lock } = met;
+      if (status.type === "alive") live.push({ lock, pushed: status.pushed });
+      else await this.#clear(backoff, met, status);
+    }
+    return live;
+  }
+
+  /**
    * Finds out how a read at `readTs` gets past `locks`. Those whose transactions are over are
    * cleared away behind it: it needs to know only what has become of them.
    */
@@ -113,6 +138,7 @@ export class LockResolver {
     backoff: Backoff,
     locks: readonly LockInfo[],
     callerTs: Timestamp,
+    awaitsPrimary: boolean = true,
   ): Promise<Iterable<Met>> {
     const found = new Map<string, Met>();
     const holders = locks.flatMap((lock) =>
@@ -126,24 +152,34 @@ export class LockResolver {
       const known = found.get(name);
       if (known !== undefined) known.keys.push(lock.key);
       else {
-        const status = await this.#statusOf(backoff, lock, callerTs);
+        const status = await this.#statusOf(backoff, lock, callerTs, awaitsPrimary);
         found.set(name, { lock, keys: [lock.key], status });
       }
     }
     return found.values();
   }
 
-  async #statusOf(backoff: Backoff, lock: LockInfo, callerTs: Timestamp): Promise<TxnStatus> {
+  async #statusOf(
+    backoff: Backoff,
+    lock: LockInfo,
+    callerTs: Timestamp,
+    awaitsPrimary: boolean,
+  ): Promise<TxnStatus> {
     const known = this.#statuses.get(lock.lockVersion);
     if (known !== undefined) return known;
-    const status = await this.#askPrimary(backoff, lock, callerTs);
+    const status = await this.#askPrimary(backoff, lock, callerTs, awaitsPrimary);
     if (status.type === "committed" || status.type === "rolled_back") {
       this.#remember(lock.lockVersion, status);
     }
     return status;
   }
 
-  async #askPrimary(backoff: Backoff, lock: LockInfo, callerTs: Timestamp): Promise<TxnStatus> {
+  async #askPrimary(
+    backoff: Backoff,
+    lock: LockInfo,
+    callerTs: Timestamp,
+    awaitsPrimary: boolean,
+  ): Promise<TxnStatus> {
     const isPessimistic = lock.lockType === Op.PessimisticLock;
     let rollbackIfNotExist = false;
     let forceSyncCommit = false;
@@ -172,6 +208,8 @@ export class LockResolver {
         // Its first lock may still be on its way, as long as this one may live.
         rollbackIfNotExist = isExpired(lock, currentTs);
         if (!rollbackIfNotExist) {
+          const ttlMs = leftOf(lock, lock.lockTtl, currentTs);
+          if (!awaitsPrimary) return { type: "alive", ttlMs, pushed: false };
           await backoff.wait(
             "transaction_not_found",
             "the primary lock of a transaction was not found",

@@ -39,14 +39,15 @@ export interface ReadOptions {
 /** For a scan; each of its pages has `timeoutMs` of its own. */
 export interface ScanOptions extends ReadOptions, RangeOptions {}
 
-/** Whether reads are of one instant, or each of what is committed when it is made. */
-export type Isolation = "snapshot" | "read_committed";
+/** The isolation levels. See `TransactionOptions.isolation`. */
+export type Isolation = "snapshot" | "read_committed" | "serializable";
 
 /** How a snapshot reads. */
 export interface SnapshotOptions extends ReplicaOptions {
   /**
    * `snapshot` where it is not given. `read_committed` passes locks without asking what became of
    * them: it never waits, may miss what was committed a moment ago, and two reads may differ.
+   * `serializable` is the same as `snapshot` here, because a snapshot writes nothing.
    */
   readonly isolation?: Isolation;
 }
@@ -224,7 +225,8 @@ export class Snapshot {
   }
 
   #seen(context: Context): Context {
-    const isolationLevel = this.#isolation === "snapshot" ? IsolationLevel.SI : IsolationLevel.RC;
+    const isolationLevel =
+      this.#isolation === "read_committed" ? IsolationLevel.RC : IsolationLevel.SI;
     const [resolvedLocks, committedLocks] = [[...this.#resolved], [...this.#committed]];
     return { ...context, isolationLevel, resolvedLocks, committedLocks };
   }

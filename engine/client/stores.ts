@@ -1,4 +1,11 @@
 /** The client's store cache: addresses, labels, and which stores have recently failed. */
+import {
+  allows,
+  BASE_LEVEL,
+  type Feature,
+  type FeatureLevel,
+  levelOfTag,
+} from "../base/features.ts";
 import type { Peer, Store } from "../protocol/gen/metapb.ts";
 import { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
@@ -30,6 +37,7 @@ export class StoreCache {
   readonly #placement: Placement;
   readonly #addresses = new Map<number, string>();
   readonly #labels = new Map<number, Labelled>();
+  readonly #levels = new Map<number, FeatureLevel>();
   readonly #avoidedUntilMs = new Map<number, number>();
   readonly #silences = new Map<number, Silence>();
 
@@ -45,6 +53,11 @@ export class StoreCache {
 
   forgetAddress(id: number): void {
     this.#addresses.delete(id);
+  }
+
+  /** As of the last lookup of the store's address. */
+  supports(id: number, feature: Feature): boolean {
+    return allows(this.#levels.get(id) ?? BASE_LEVEL, feature);
   }
 
   noteReply(id: number): void {
@@ -113,6 +126,7 @@ export class StoreCache {
     const expiresMs = this.#ports.clock.nowMs() + LABELS_TTL_MS;
     this.#labels.set(id, { labels: store?.labels ?? [], expiresMs });
     if (store === undefined || store.address === "") return undefined;
+    this.#levels.set(id, levelOfTag(store.gitHash));
     this.#addresses.set(id, store.address);
     return store.address;
   }

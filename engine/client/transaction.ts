@@ -8,50 +8,25 @@ import type { Timestamp } from "../base/timestamp.ts";
 import { isObject, listOf, whole } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { Buffer, coveredBy, valueOf, type Write } from "./buffer.ts";
-import { type BytesLike, bytesOf, type KeyValue, keyOf, keyText, keyValue } from "./bytes.ts";
+import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
-import { Committer } from "./commit.ts";
+import { Committer, type Validate } from "./commit.ts";
 import { ClientError } from "./errors.ts";
 import { keepAlive } from "./heartbeat.ts";
+import { existsError } from "./key-errors.ts";
 import { PessimisticLocks } from "./locking.ts";
 import { CALL_RULES, isSignal, SCAN_RULES } from "./options.ts";
-import { PAGE, scan } from "./paging.ts";
+import { PAGE, type Page, type PageRequest, scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import { ReadValidation } from "./read-validation.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import type { LockResolver } from "./resolver.ts";
+import { SerializableReads } from "./serializable.ts";
 import { endOrAbort } from "./signals.ts";
-import { type Isolation, type ReadOptions, type ScanOptions, Snapshot } from "./snapshot.ts";
-
-/** How a transaction locks and commits. */
-export interface TransactionOptions {
-  /**
-   * Locks keys when they are written, and waits for others; otherwise conflicts fail the commit.
-   */
-  readonly pessimistic?: boolean;
-  /** Commits without waiting for the second phase. True where it is not given. */
-  readonly asyncCommit?: boolean;
-  /** Commits in one phase where all keys lie in one region. True where it is not given. */
-  readonly onePC?: boolean;
-  /**
-   * How long locks live at least without a word from their transaction, in milliseconds: others
-   * then roll it back. Where it is not given 3,000, and 20,000 of pessimistic ones, which are kept
-   * alive while they last.
-   */
-  readonly lockTtlMs?: number;
-  /**
-   * `snapshot` where it is not given: all reads are of the instant at which the transaction began.
-   * With `read_committed` each read (a scan is one) is of the instant at which it is made, so that
-   * two may differ. Writes are the same with both: only a pessimistic transaction may write what
-   * others have changed since it began, and with `snapshot` only if it has not read that.
-   */
-  readonly isolation?: Isolation;
-}
+import { type ReadOptions, type ScanOptions, Snapshot } from "./snapshot.ts";
+import { lockTtlOf, type TransactionOptions } from "./transaction-options.ts";
 
 const COMMIT_TIMEOUT_MS = 40_000;
-/** Locks live this long, and longer where the transaction is large or kept alive. */
-const TTL_MS = 3000;
-const MAX_TTL_MS = 20_000;
 /** To lock so many may take longer than the first lock lives by itself. */
 const MANY_KEYS = 1000;
 
@@ -71,14 +46,17 @@ export class Transaction {
   readonly #signal: Signal | undefined;
   readonly #buffer = new Buffer();
   readonly #locks: PessimisticLocks;
-  /** Only in a pessimistic transaction with snapshot isolation. */
+  /** Only in a pessimistic transaction that reads from one snapshot. */
   readonly #reads: ReadValidation | undefined;
+  readonly #serializable: SerializableReads | undefined;
   readonly #bornMs: number;
   /** Of a pessimistic transaction the key that it locked first, once it is locked. */
   #primary: Key | undefined;
   /** Settles when the first lock is there, or is not to be had. */
   #choosing: Promise<unknown> | undefined;
   #state: "open" | "committing" | "committed" | "over" = "open";
+  #commit: Promise<Timestamp | undefined> | undefined;
+  #isKeptAlive = false;
   /** What still goes on in the background. */
   #background: Promise<void> = Promise.resolve();
 
@@ -99,7 +77,14 @@ export class Transaction {
     this.#locks = new PessimisticLocks(cluster, resolver);
     if (options.pessimistic === true && this.#isFixed)
       this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer);
+    if (options.isolation === "serializable")
+      this.#serializable = new SerializableReads(cluster, resolver, this.startTs);
     this.#bornMs = cluster.ports.clock.nowMs();
+  }
+
+  /** The result of the transaction's commit, if one was begun. For `TxnClient.transaction`. */
+  static commitOf(transaction: Transaction): Promise<unknown> | undefined {
+    return transaction.#commit;
   }
 
   /** The value as the transaction sees it: its own write, or the snapshot's. */
@@ -110,7 +95,7 @@ export class Transaction {
     if (own !== undefined && own.type !== "lock") return valueOf(own);
     const backoff = this.#backoff(options);
     const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
-    this.#reads?.addKey(at);
+    this.#noteRead(at);
     return snapshot.getKey(backoff, at);
   }
 
@@ -146,7 +131,7 @@ export class Transaction {
     }
     const backoff = this.#backoff(options);
     const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
-    for (const key of rest) this.#reads?.addKey(key);
+    for (const key of rest) this.#noteRead(key);
     const found = await snapshot.getKeys(backoff, rest);
     for (const [key, value] of found) pairs.push(keyValue(key, value));
     return pairs;
@@ -155,7 +140,7 @@ export class Transaction {
   /** The pairs of a range as the transaction sees them. */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     let snapshot = this.#isFixed ? this.#snapshot : undefined;
-    return scan(this.#cluster, SCAN_RULES, options, async (request) => {
+    const ask = async (request: PageRequest): Promise<Page> => {
       this.#check();
       const backoff = this.#backoff(options);
       snapshot ??= await this.#snapshotNow(backoff);
@@ -165,7 +150,8 @@ export class Transaction {
       const covered = coveredBy(request, page.next);
       this.#reads?.addRange(covered);
       return { ...page, pairs: this.#buffer.over(page.pairs, covered) };
-    });
+    };
+    return scan(this.#cluster, SCAN_RULES, options, ask, this.#serializable?.addRange);
   }
 
   /** Writes when it commits. A pessimistic one locks now: `deadlock`, `timeout`, `conflict`. */
@@ -201,6 +187,11 @@ export class Transaction {
     this.#check();
     const backoff = this.#backoff(options, COMMIT_TIMEOUT_MS);
     this.#state = "committing";
+    this.#commit = this.#runCommit(backoff);
+    return await this.#commit;
+  }
+
+  async #runCommit(backoff: Backoff): Promise<Timestamp | undefined> {
     await this.#locks.end();
     const writes = [...this.#buffer.entries()];
     const [first] = writes;
@@ -221,8 +212,9 @@ export class Transaction {
       forUpdateTs: this.#locks.forUpdateTs,
       isLocked: (key) => this.#locks.has(key),
       primaryLocked: () => {
-        if (this.#primary === undefined && writes.length >= MANY_KEYS) this.#keepAlive(primary);
+        if (writes.length >= MANY_KEYS) this.#keepAlive(primary);
       },
+      validate: this.#validation(primary),
     });
     const { clock, log } = this.#cluster.ports;
     const { startTs } = this;
@@ -282,6 +274,23 @@ export class Transaction {
     }
   }
 
+  #noteRead(key: Key): void {
+    this.#reads?.addKey(key);
+    this.#serializable?.addKey(key);
+  }
+
+  /** Undefined if the prewrite itself fails on any change of what was read. */
+  #validation(primary: Key): Validate | undefined {
+    const validate = this.#serializable?.validation(
+      (key) => this.#reads?.isCurrent(key) ?? this.#buffer.get(key) !== undefined,
+    );
+    if (validate === undefined) return undefined;
+    return (backoff, commitTs) => {
+      this.#keepAlive(primary);
+      return validate(backoff, commitTs);
+    };
+  }
+
   async #write(key: Key, write: Write, options: ReadOptions): Promise<void> {
     this.#cluster.options.check(options, CALL_RULES);
     const isPessimistic = this.#options.pessimistic === true;
@@ -295,7 +304,7 @@ export class Transaction {
     }
     const own = this.#buffer.get(key);
     const there = own === undefined || own.type === "lock" ? locked : valueOf(own);
-    if (there !== undefined) throw new ClientError("exists", `key ${keyText(key)} already exists`);
+    if (there !== undefined) throw existsError(key);
     // What is locked cannot change any more: whether it exists is known now.
     this.#buffer.set(key, isPessimistic ? { type: "put", value: write.value } : write);
   }
@@ -329,7 +338,8 @@ export class Transaction {
   }
 
   async #lockFor(primary: Key, key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
-    const holder = { startTs: this.startTs, primary, ttlMs: this.#ttlMs() };
+    const isPushable = this.#serializable === undefined;
+    const holder = { startTs: this.startTs, primary, ttlMs: this.#ttlMs(), isPushable };
     const signal = options.signal ?? this.#signal;
     const waiting = this.#locks.lock(holder, key, options.timeoutMs ?? TIMEOUT_MS, signal);
     // Whoever commits or rolls back meanwhile does so without it.
@@ -339,10 +349,12 @@ export class Transaction {
   }
 
   #keepAlive(primary: Key): void {
+    if (this.#isKeptAlive) return;
+    this.#isKeptAlive = true;
     const ttlMs = (): number => this.#ttlMs();
     const isOver = (): boolean => this.#state !== "open" && this.#state !== "committing";
     const { startTs } = this;
-    const everyMs = this.#lockTtlMs / 2;
+    const everyMs = lockTtlOf(this.#options, 0) / 2;
     void keepAlive(this.#cluster, { startTs, primary, everyMs, ttlMs, isOver });
   }
 
@@ -355,13 +367,7 @@ export class Transaction {
   /** Counted from the start timestamp, as stores do. */
   #ttlMs(): number {
     const age = Math.round(this.#cluster.ports.clock.nowMs() - this.#bornMs);
-    if (this.#options.pessimistic === true) return age + this.#lockTtlMs;
-    const size = Math.min(MAX_TTL_MS, Math.round(Math.sqrt(this.#buffer.size) * 100));
-    return age + Math.max(this.#lockTtlMs, size);
-  }
-
-  get #lockTtlMs(): number {
-    return this.#options.lockTtlMs ?? (this.#options.pessimistic === true ? MAX_TTL_MS : TTL_MS);
+    return age + lockTtlOf(this.#options, this.#buffer.size);
   }
 
   /** Does `work` behind the caller's back; what it leaves undone, others clear away. */

@@ -1,17 +1,20 @@
 /**
- * The transactional API: snapshots of any instant, and transactions under snapshot isolation.
+ * The transactional API: snapshots of any instant, and transactions.
  */
 import { MAX_TIMESTAMP, Timestamp } from "../base/timestamp.ts";
-import { misuse } from "./arguments.ts";
+import { listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
+import { type BytesLike, bytesOf, type KeyValue } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
-import { BEGIN_RULES, CALL_RULES, RETRY_RULES, SNAPSHOT_RULES } from "./options.ts";
+import { BEGIN_RULES, CALL_RULES, RETRY_RULES, SCAN_RULES, SNAPSHOT_RULES } from "./options.ts";
+import { scan } from "./paging.ts";
 import type { Signal } from "./ports.ts";
 import type { ReplicaOptions } from "./reading.ts";
 import { LockResolver } from "./resolver.ts";
-import { type ReadOptions, Snapshot, type SnapshotOptions } from "./snapshot.ts";
-import { Transaction, type TransactionOptions } from "./transaction.ts";
+import { type ReadOptions, type ScanOptions, Snapshot, type SnapshotOptions } from "./snapshot.ts";
+import { Transaction } from "./transaction.ts";
+import type { TransactionOptions } from "./transaction-options.ts";
 import { watch, type WatchEvent, type WatchOptions } from "./feed/watch.ts";
 
 /** For a transaction that is run again where others were in the way. */
@@ -31,6 +34,9 @@ const ATTEMPTS = 16;
 /** The first pause before another attempt; it doubles. */
 const PAUSE_MS = 2;
 const MAX_PAUSE_MS = 500;
+
+const COMMITTED_BY_BODY =
+  "commits when the body of transaction() returns: remove the body's commit()";
 
 /** Snapshots and transactions. Made by `connectTxn`. */
 export class TxnClient {
@@ -69,6 +75,45 @@ export class TxnClient {
     return new Snapshot(this.#cluster, this.#resolver, at, options);
   }
 
+  /** The newest committed value, or undefined if there is none. */
+  async get(
+    key: BytesLike,
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<Uint8Array | undefined> {
+    const fixed = bytesOf(key);
+    return (await this.snapshot(undefined, options)).get(fixed, options);
+  }
+
+  /** The pairs that exist of these keys, from one new snapshot and in no particular order. */
+  async batchGet(
+    keys: readonly BytesLike[],
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<readonly KeyValue[]> {
+    const fixed = listOf("keys", keys).map(bytesOf);
+    return (await this.snapshot(undefined, options)).batchGet(fixed, options);
+  }
+
+  /** The pairs of a range, from one snapshot that is taken when the loop begins. */
+  scan(options: ScanOptions & SnapshotOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
+    let snapshot: Snapshot | undefined;
+    return scan(this.#cluster, SCAN_RULES, options, async (request) => {
+      snapshot ??= await this.snapshot(undefined, options);
+      return snapshot.page(this.#backoff(options), request);
+    });
+  }
+
+  /** Writes one key in a transaction of its own. */
+  async put(key: BytesLike, value: BytesLike, options: RetryOptions = {}): Promise<void> {
+    const pair = [bytesOf(key), bytesOf(value)] as const;
+    await this.transaction((t) => t.put(...pair, options), options);
+  }
+
+  /** Deletes one key in a transaction of its own. A key that does not exist is no error. */
+  async delete(key: BytesLike, options: RetryOptions = {}): Promise<void> {
+    const fixed = bytesOf(key);
+    await this.transaction((t) => t.delete(fixed, options), options);
+  }
+
   /**
    * The transactions that change a range, each once and in commit order:
    * `for await (const { commitTs, changes } of client.watch({ prefix }))`.
@@ -91,11 +136,14 @@ export class TxnClient {
       const transaction = await this.#begin(options, options.signal);
       try {
         const result = await body(transaction);
-        await transaction.commit(options);
+        const byBody = Transaction.commitOf(transaction);
+        if (byBody !== undefined) this.#cluster.options.warnOnce(COMMITTED_BY_BODY);
+        await (byBody ?? transaction.commit(options));
         return result;
       } catch (error) {
         await transaction.rollback(options);
-        if (!mayPass(error) || attempt >= (options.attempts ?? ATTEMPTS)) throw error;
+        if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
+        if (attempt >= (options.attempts ?? ATTEMPTS)) throw exhausted(error, attempt);
         await this.#pause(attempt, options);
       }
     }
@@ -131,5 +179,22 @@ const isTimestamp = (value: unknown): boolean =>
 /** What another attempt may not meet again, as it begins later. */
 const PASSING: ReadonlySet<FailureReason> = new Set(["conflict", "deadlock", "expired"]);
 
-const mayPass = (error: unknown): boolean =>
+const mayPass = (error: unknown): error is ClientError =>
   error instanceof ClientError && PASSING.has(error.reason);
+
+/** A body that has committed by itself and fails afterwards must not run again. */
+async function mayHaveCommitted(transaction: Transaction): Promise<boolean> {
+  try {
+    const commit = Transaction.commitOf(transaction);
+    await commit;
+    return commit !== undefined;
+  } catch (error) {
+    return !mayPass(error);
+  }
+}
+
+function exhausted(error: ClientError, attempts: number): ClientError {
+  if (attempts === 1) return error;
+  const hint = `gave up after ${attempts} attempts: raise the option attempts, or lock contended keys with getForUpdate`;
+  return new ClientError(error.reason, `${error.message} (${hint})`, error.key);
+}

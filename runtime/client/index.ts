@@ -30,7 +30,21 @@ export type {
 
 export type { RetryOptions } from "../../engine/client/txn-client.ts";
 export type { Change, WatchEvent, WatchOptions } from "../../engine/client/feed/watch.ts";
-export type { Transaction, TransactionOptions } from "../../engine/client/transaction.ts";
+export type { Transaction } from "../../engine/client/transaction.ts";
+export type { TransactionOptions } from "../../engine/client/transaction-options.ts";
+export { codecs } from "./typed/codecs.ts";
+export type { Codec, Codecs } from "./typed/codecs.ts";
+export { subspace } from "./typed/subspace.ts";
+export type {
+  Entry,
+  Subspace,
+  SubspaceChange,
+  SubspaceEvent,
+  SubspaceRange,
+  SubspaceScanOptions,
+  SubspaceWatchOptions,
+} from "./typed/subspace.ts";
+export type { KeyOf, KeyPart, KeyPartTypes, KeyPrefix } from "./typed/tuple.ts";
 export type {
   Isolation,
   ReadOptions,

@@ -3,7 +3,7 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { ReplicaOptions } from "../../engine/client/reading.ts";
-import type { TransactionOptions } from "../../engine/client/transaction.ts";
+import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { pickNamed } from "../decisions/choices.ts";

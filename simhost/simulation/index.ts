@@ -39,6 +39,7 @@ export type {
 } from "../../sim/custom/definition.ts";
 export { NondeterminismError } from "./guard.ts";
 export { ClientError } from "../../engine/client/errors.ts";
+export { codecs, subspace } from "../../runtime/client/typed/index.ts";
 export { FAULT_NAMES, type FaultName } from "../../sim/simulation/faults.ts";
 export type { Schedule } from "../../sim/decisions/schedule.ts";
 export type { Held, History } from "../../sim/simulation/history.ts";

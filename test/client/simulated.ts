@@ -58,6 +58,11 @@ export class SimulatedCluster {
     if (!talk.ended) throw new Error("the conversation does not end");
   }
 
+  /** Another client, for use within `run`. */
+  clientOf(ports: Ports): TxnClient {
+    return libraryOf(this.#world, ports).txn;
+  }
+
   /** Has a region split at `key`, so that there is one that begins there. */
   split(key: string): Promise<void> {
     return this.run(async (_, ports) => {

@@ -2,7 +2,8 @@
 import * as assert from "uvu/assert";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { Transaction, TransactionOptions } from "../../engine/client/transaction.ts";
+import type { Transaction } from "../../engine/client/transaction.ts";
+import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 
 /** A table of rows, and those who use it. */
