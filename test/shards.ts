@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
+import { testFlags } from "./flags.ts";
 
 /** More shards than processes, so that the processes finish at about the same time. */
 const SHARDS_PER_JOB = 5;
@@ -26,7 +27,7 @@ export async function runShards(
   const work = async (): Promise<void> => {
     while (next < count) {
       const shard = `--shard=${next++}/${count}`;
-      const child = spawn(process.execPath, [...args, shard], {
+      const child = spawn(process.execPath, [...testFlags(), ...args, shard], {
         stdio: ["ignore", "pipe", "inherit"],
       });
       const stop = (): boolean => child.kill();

@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Recording } from "../../sim/trace/trace.ts";
+import { testFlags } from "../flags.ts";
 import type { Place } from "./place.ts";
 
 const SCRIPT = fileURLToPath(new URL("../sim/smoke-fresh.js", import.meta.url));
@@ -11,7 +12,10 @@ const MOST_BYTES = 1 << 28;
 /** `binary` is that version's program. */
 export function underNode(version: string, binary: string): Place {
   const run = (args: readonly string[]): string =>
-    execFileSync(binary, [SCRIPT, ...args], { encoding: "utf8", maxBuffer: MOST_BYTES });
+    execFileSync(binary, [...testFlags(version), SCRIPT, ...args], {
+      encoding: "utf8",
+      maxBuffer: MOST_BYTES,
+    });
   let traces: ReadonlyMap<string, string> | undefined;
   return {
     name: `under ${version}`,

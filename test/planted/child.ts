@@ -8,9 +8,17 @@ export interface Helper<Task extends object, Answer> {
   end(): void;
 }
 
-/** Starts a script that calls `answer`. It runs as the simulator's own workers do. */
-export function startHelper<Task extends object, Answer>(script: string): Helper<Task, Answer> {
-  const child = fork(script, { serialization: "advanced", execArgv: [...WORKER_FLAGS] });
+interface Launch {
+  readonly args?: readonly string[];
+  readonly flags?: readonly string[];
+}
+
+/** Starts a script that calls `answer`. By default it runs as the simulator's own workers do. */
+export function startHelper<Task extends object, Answer>(
+  script: string,
+  { args = [], flags = WORKER_FLAGS }: Launch = {},
+): Helper<Task, Answer> {
+  const child = fork(script, args, { serialization: "advanced", execArgv: [...flags] });
   /** Who has asked. */
   let resolve: (made: Answer) => void = () => undefined;
   let reject: (error: Error) => void = () => undefined;
@@ -30,8 +38,8 @@ export function startHelper<Task extends object, Answer>(script: string): Helper
 }
 
 /** Has one task done. */
-export async function ask<Answer>(script: string, task: object): Promise<Answer> {
-  const helper = startHelper<object, Answer>(script);
+export async function ask<Answer>(script: string, task: object, launch?: Launch): Promise<Answer> {
+  const helper = startHelper<object, Answer>(script, launch);
   try {
     return await helper.ask(task);
   } finally {

@@ -4,11 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ScheduleFile } from "../../sim/decisions/file.ts";
 import { sizeOf } from "../../sim/shrink/shrink.ts";
+import { testFlags } from "../flags.ts";
 import { play, scheduleIn } from "../sim/playing.ts";
 import type { PlantedBug } from "./bug.ts";
 import { ask, run } from "./child.ts";
 import type { Failure } from "./hunt.ts";
-import { planting } from "./plant.ts";
+import { editedCode } from "./plant.ts";
 import type { Replayed } from "./replay.ts";
 
 export const fileOf = (root: string, { id }: PlantedBug): string =>
@@ -21,17 +22,15 @@ export function keptOf(root: string, bug: PlantedBug): ScheduleFile | undefined 
 }
 
 /** Why the kept schedule no longer shows the bug; undefined where it does. */
-export const replayKept = (root: string, bug: PlantedBug): Promise<string | undefined> =>
-  planting(root, bug, (copy) => problemIn(copy, keptOf(root, bug)), false);
-
-/** Plays a schedule in the copy that has the bug. */
-async function problemIn(
-  copy: string,
-  kept: ScheduleFile | undefined,
-): Promise<string | undefined> {
+export async function replayKept(root: string, bug: PlantedBug): Promise<string | undefined> {
+  const kept = keptOf(root, bug);
   if (kept === undefined) return "no schedule is kept";
-  const script = join(copy, "dist/test/planted/replay.js");
-  const { check } = await ask<Replayed>(script, kept);
+  const folder = join(root, "dist/test/planted");
+  const edited = (await editedCode(root, bug)).map(([file, code]) => [join(root, file), code]);
+  const { check } = await ask<Replayed>(join(folder, "with-edits.js"), kept, {
+    args: [join(folder, "replay.js"), JSON.stringify(Object.fromEntries(edited))],
+    flags: [...testFlags(), "--experimental-vm-modules", "--no-warnings"],
+  });
   if (check === kept.check) return undefined;
   return check === undefined
     ? `${kept.check} is not violated`
@@ -63,7 +62,7 @@ export async function keep(
     const found = sizeOf(scheduleIn(bytes).schedule);
     const kept = keptOf(root, bug);
     const known = kept === undefined ? Infinity : sizeOf(kept.schedule);
-    if (!replaces && known <= found && (await problemIn(copy, kept)) === undefined) {
+    if (!replaces && known <= found && (await replayKept(root, bug)) === undefined) {
       return `${bug.id}: decisions left: ${found}; the schedule that is kept has ${known}`;
     }
     const falseAlarm = await play(scheduleIn(bytes));

@@ -47,15 +47,11 @@ export const planting = <T>(
     root,
     bug.id,
     async (copy) => {
-      for (const [file, text] of editedFiles(root, bug)) {
-        if (typeCheck) writeFileSync(join(copy, file), text);
-        const { code } = await transform(text, { loader: "ts", target: "es2023" });
-        writeFileSync(
-          join(copy, "dist", file.replace(/\.ts$/, ".js")),
-          code.replace(/(from "\.[^"]*)\.ts"/g, '$1.js"'),
-        );
+      for (const [file, code] of await editedCode(root, bug)) writeFileSync(join(copy, file), code);
+      if (typeCheck) {
+        for (const [file, text] of editedFiles(root, bug)) writeFileSync(join(copy, file), text);
+        checkTypes(copy, bug);
       }
-      if (typeCheck) checkTypes(copy, bug);
       return work(copy);
     },
     typeCheck,
@@ -93,6 +89,16 @@ function copyFolder(from: string, to: string, isBuilt: boolean): void {
       copyFileSync(join(from, name), join(to, name));
   }
 }
+
+/** The path from the root, and the code with the bug, of each built file that the bug changes. */
+export const editedCode = (root: string, bug: PlantedBug): Promise<(readonly [string, string])[]> =>
+  Promise.all(
+    [...editedFiles(root, bug)].map(async ([file, text]) => {
+      const { code } = await transform(text, { loader: "ts", target: "es2023" });
+      const path = join("dist", file.replace(/\.ts$/, ".js"));
+      return [path, code.replace(/(from "\.[^"]*)\.ts"/g, '$1.js"')] as const;
+    }),
+  );
 
 /** The source text, with the bug, of each file that the bug changes. */
 function editedFiles(root: string, { id, edits }: PlantedBug): ReadonlyMap<string, string> {

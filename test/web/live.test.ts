@@ -276,7 +276,9 @@ played("what the page says is of the cluster that was built last", async (stage)
     await page.keyboard.press("b");
     const dialog = page.locator("dialog[open]");
     await dialog.locator(`[name=${name}]`).fill(value);
+    const before = await page.locator("h1").textContent();
     await dialog.getByRole("button", { name: "Build" }).click();
+    await until(page, `document.querySelector("h1").textContent !== ${JSON.stringify(before)}`);
     const fields = new URLSearchParams((await address(page)).slice(1));
     const play = Buffer.from(fields.get("play") ?? "", "base64url").toString();
     assert.match(play, `"${name}":${value}`);
