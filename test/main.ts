@@ -23,6 +23,7 @@ const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
   tidb: ["tidb/"],
   browser: ["web/live.", "web/picture."],
   seeds: [
+    "docs/sessions.",
     "sim/coverage.",
     "sim/determinism.",
     "sim/regressions.",

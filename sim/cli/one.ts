@@ -1,6 +1,7 @@
 /** One run, told to people. */
 import type { Host } from "./host.ts";
 import { DEFAULT_OPTIONS } from "../build.ts";
+import type { CheckName } from "../checkers/verdict.ts";
 import { laidDown } from "../decisions/laid-down.ts";
 import { encodeSchedule } from "../decisions/file.ts";
 import { type Schedule, wholeRun } from "../decisions/schedule.ts";
@@ -33,6 +34,7 @@ export interface Source {
   readonly next: Next;
   /** How the schedule failed when it was made, where it comes from a file. */
   readonly recorded?: Failure;
+  readonly ignoredChecks?: readonly CheckName[];
 }
 
 /** How a run is told. */
@@ -63,13 +65,13 @@ export function runOne(one: One, scenarios: readonly Scenario[], host: Host): Pr
 export async function tellRun(
   one: OutputOptions,
   scenario: Scenario,
-  { schedule, next, recorded }: Source,
+  { schedule, next, recorded, ignoredChecks = [] }: Source,
   host: Host,
 ): Promise<number> {
   const { seed, twice, verbose } = one;
   const decisionLog =
     one.save === undefined && recorded === undefined ? undefined : createDecisionLog();
-  const options = { ...DEFAULT_OPTIONS, schedule, recorded: twice };
+  const options = { ...DEFAULT_OPTIONS, schedule, recorded: twice, ignoredChecks };
   const startMs = host.elapsedMs();
   let picture: Uint8Array | undefined;
   const timeline = one.html === undefined ? undefined : recorderOf();

@@ -1,4 +1,5 @@
 /** Schedules from files: shown in words, and played again. */
+import { INTERNAL_CHECKS } from "../checkers/internal-checks.ts";
 import { decodeSchedule, type ScheduleFile } from "../decisions/file.ts";
 import { wordsOfKind } from "../decisions/laid-down.ts";
 import { wholeRun } from "../decisions/schedule.ts";
@@ -22,6 +23,8 @@ export interface Subject {
 
 export interface Replay extends Pick<OutputOptions, "verbose" | "html"> {
   readonly file: string;
+  /** An internal check often fails before the recorded one, and hides what clients would see. */
+  readonly skipInternalChecks?: boolean;
 }
 
 /**
@@ -73,21 +76,23 @@ export function showSchedule(path: string, host: Host): number {
 }
 
 export async function replay(
-  { file: path, verbose, html }: Replay,
+  { file: path, verbose, html, skipInternalChecks = false }: Replay,
   scenarios: readonly Scenario[],
   host: Host,
 ): Promise<number> {
   const file = readSchedule(path, scenarios, host);
   if (file === undefined) return 2;
   const { scenario, seed, schedule, check, text } = file;
-  const again = `npm run sim -- replay ${shellWord(path)}`;
+  const flag = skipInternalChecks ? " --skip-internal-checks" : "";
+  const again = `npm run sim -- replay ${shellWord(path)}${flag}`;
   const next = {
     replay: again,
     shrink: `npm run sim -- shrink ${shellWord(path)}`,
     html: `${again} --html run.html`,
   };
   const one = { scenario, seed, twice: false, verbose, html, save: undefined };
-  const source = { schedule, next, recorded: { check, text } };
+  const ignoredChecks = skipInternalChecks ? INTERNAL_CHECKS.filter((name) => name !== check) : [];
+  const source = { schedule, next, recorded: { check, text }, ignoredChecks };
   return tellRun(one, byName(scenarios, scenario), source, host);
 }
 

@@ -34,16 +34,26 @@ export function addSchedules(program: Command, simulator: Simulator): void {
     .argument("<file>", "the schedule")
     .option("--verbose", "print the full log")
     .option("--html <file>", "write the run's timeline as an HTML page")
+    .option("--skip-internal-checks", "ignore the internal invariants, except a recorded one")
     .action(
       async (
         file: string,
-        flags: { readonly verbose?: true; readonly html?: string },
+        flags: {
+          readonly verbose?: true;
+          readonly html?: string;
+          readonly skipInternalChecks?: true;
+        },
         command: Command,
       ) => {
         const scenarios = await scenariosFor({ file, scenario: "" }, simulator, command);
         end(
           await replay(
-            { file, verbose: flags.verbose === true, html: flags.html },
+            {
+              file,
+              verbose: flags.verbose === true,
+              html: flags.html,
+              skipInternalChecks: flags.skipInternalChecks === true,
+            },
             scenarios,
             host,
           ),

@@ -133,10 +133,19 @@ function decided({ seed, schedule }: Options): readonly string[] {
 /** Log lines included in an error message. */
 const TOLD = 40;
 
+/** The last lines. A line that repeats with only another time is shown once, with its count. */
 function endOf(story: readonly string[]): string {
-  const left = story.length - TOLD;
+  const textAt = (index: number): string | undefined => story[index]?.replace(/^ *\S+/, "");
+  const lines: string[] = [];
+  let left = story.length;
+  while (left > 0 && lines.length < TOLD) {
+    const end = left;
+    left -= 1;
+    while (textAt(left - 1) === textAt(left)) left -= 1;
+    lines.unshift(`${story[left]}${end - left > 1 ? ` (${end - left} times)` : ""}`);
+  }
   const before = left > 0 ? [`(${left} lines before these are in the error's \`story\`)`] : [];
-  return [...before, ...story.slice(-TOLD)].join("\n");
+  return [...before, ...lines].join("\n");
 }
 
 /**

@@ -1,12 +1,18 @@
 /** Reads the Markdown pages of the repository. Paths are relative to its root. */
-import { readFileSync, readdirSync } from "node:fs";
+import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const ROOT: string = fileURLToPath(new URL("../../../", import.meta.url));
+/** Under `npm run docs`, tests first rewrite what a page shows. */
+export const UPDATING: boolean = process.env["UPDATE"] === "1";
 
 export function read(path: string): string {
   return readFileSync(join(ROOT, path), "utf8");
+}
+
+export function write(path: string, text: string): void {
+  writeFileSync(join(ROOT, path), text);
 }
 
 export function filesIn(folder: string, extension: string): readonly string[] {

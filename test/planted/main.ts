@@ -105,5 +105,6 @@ process.exitCode = await run(process.argv.slice(2), {
   replay,
   raiseLevel: raiseLevels,
   record: (bugs, { jobs, renew = false }) => record(root, bugs, { jobs, renew }),
-  simulate: (bug, argv) => planting(root, bug, (copy) => simulate(bug, copy, argv)),
+  simulate: (bug, argv) =>
+    planting(root, bug, (copy) => simulate(bug, copy, argv), argv[0] !== "replay"),
 });

@@ -49,6 +49,19 @@ test("a message tells the end of a long story, and the error all of it", async (
   assert.match(failure.message, /line 61\n/);
 });
 
+test("a line that repeats is shown once, so that it does not hide the earlier ones", async () => {
+  const failure = await failureOf(
+    async ({ note, sleep }) => {
+      note("cause");
+      for (let i = 0; i < 100; i++) await sleep(1).then(() => note("again"));
+      throw new Error("no");
+    },
+    { faults: [], settings: "usual" },
+  );
+  assert.is(failure.story.filter((line) => line.endsWith("again")).length, 100);
+  assert.match(failure.message, /cause\n.*again \(100 times\)\n/);
+});
+
 test("an error names the seed where the code has left it open", async () => {
   const failure = await failureOf(() => Promise.reject(new Error("no")), { faults: [] });
   assert.match(failure.message, 'To reproduce: {"seed":1,"faults":[]}');

@@ -1,0 +1,44 @@
+/**
+ * The examples of a page, and a folder in which they run as for a reader. A program is a `ts` or
+ * `js` block, in which `// →` marks each line that it prints. A session is a `console` block.
+ */
+import { spawn } from "node:child_process";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { afterRun } from "../harness.ts";
+import { ROOT, read } from "./pages.ts";
+
+export function blocksOf(page: string, language: string): readonly string[] {
+  const fence = new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\`$`, "gm");
+  return [...read(page).matchAll(fence)].map(([, block]) => block ?? "");
+}
+
+/** What the comments of a program say that it prints. */
+export function promisedBy(program: string): readonly string[] {
+  return [...program.matchAll(/\/\/ → (.*)$/gm)].map(([, line]) => line ?? "");
+}
+
+/** It lies inside the package, so that `rutile` resolves, and is removed after the tests. */
+export function makeFolder(): string {
+  const folder = mkdtempSync(join(ROOT, "dist", "example-"));
+  symlinkSync(join(ROOT, "scenarios"), join(folder, "scenarios"));
+  afterRun(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+export interface Outcome {
+  readonly status: number | null;
+  /** Standard output and standard error. */
+  readonly output: string;
+}
+
+export function runNode(folder: string, args: readonly string[]): Promise<Outcome> {
+  const child = spawn(process.execPath, args, { cwd: folder, timeout: 900_000 });
+  let output = "";
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding("utf8").on("data", (text: string) => void (output += text));
+  return new Promise((resolve, reject) => {
+    child.on("error", reject);
+    child.on("close", (status) => resolve({ status, output: output.trimEnd() }));
+  });
+}

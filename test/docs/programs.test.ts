@@ -1,0 +1,35 @@
+/** The TypeScript programs of these pages compile, run embedded, and print what they say. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { suite } from "../harness.ts";
+import { blocksOf, makeFolder, promisedBy, runNode } from "./examples.ts";
+import { ROOT } from "./pages.ts";
+
+const test = suite("programs of the documentation");
+
+const PAGES = ["README.md", "docs/start/install.md", "docs/build/recipes.md"];
+const COMPILE = ["--ignoreConfig", "--strict", "--skipLibCheck", "--lib", "es2023"];
+const TARGET = ["--target", "es2023", "--module", "nodenext", "--types", "node"];
+
+test("each program passes strict TypeScript, and prints what its comments say", async () => {
+  const programs = PAGES.flatMap((page) => {
+    const blocks = blocksOf(page, "ts");
+    assert.ok(blocks.length > 0, page);
+    return blocks.map((text, index) => {
+      const folder = makeFolder();
+      writeFileSync(join(folder, "example.ts"), text);
+      return { name: `${page}, program ${index + 1}`, text, folder };
+    });
+  });
+  const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
+  const files = programs.map(({ folder }) => join(folder, "example.ts"));
+  const compiled = await runNode(ROOT, [tsc, ...COMPILE, ...TARGET, ...files]);
+  assert.equal(compiled, { status: 0, output: "" });
+  for (const { name, text, folder } of programs) {
+    const outcome = await runNode(folder, ["example.js"]);
+    assert.equal(outcome, { status: 0, output: promisedBy(text).join("\n") }, name);
+  }
+});
+
+test.run();
