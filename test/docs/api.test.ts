@@ -89,7 +89,8 @@ test("the page has every value that a module exports", async () => {
   for (const { module } of MODULES) {
     const values = Object.keys((await import(module)) as object);
     assert.ok(values.length > 0, module);
-    for (const name of values) assert.ok(new RegExp(`^### \\w+ ${name}$`, "m").test(page), `${module}: ${name}`);
+    for (const name of values)
+      assert.ok(new RegExp(`^### \\w+ ${name}$`, "m").test(page), `${module}: ${name}`);
   }
 });
 
