@@ -29,7 +29,11 @@ export function addBackup(program: Command): void {
     .addOption(cf.choices(["default", "lock", "write"]))
     .option("--keyspace <name>", "the keyspace to back up (API V2)")
     .option("--base <directory>", "store only the changes since this backup", append)
-    .option("--timestamp <ts>", "of the snapshot (default: now)", timestampOf)
+    .option(
+      "--timestamp <time>",
+      "of the snapshot: RFC 3339 or a timestamp (default: now)",
+      timestampOf,
+    )
     .option("--resume", "continue an interrupted backup")
     .addOption(follow.conflicts(["raw", "cf", "verifyOnly"]))
     .option(
@@ -50,7 +54,7 @@ export function addRestore(program: Command): void {
     .command("restore")
     .description("load a backup into an empty key range of a running cluster")
     .argument("<directory>", "a full or incremental backup; a path or s3://BUCKET/PREFIX")
-    .option("--at <time>", "a time in the backup's log: RFC 3339, a timestamp, or latest", timeOf)
+    .option("--at <time>", "a time in the backup's log: RFC 3339, a timestamp, or latest", pointOf)
     .option("--allow-inexact", "accept a time at which an import or range deletion left a gap")
     .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
     .option("--add-prefix <key>", "put this before every restored key")
@@ -82,20 +86,22 @@ function addCommonFlags(command: Command): Command {
 
 const append = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
 
-const timestampOf = (text: string): Timestamp =>
-  TIMESTAMP.test(text) && BigInt(text) < MAX_TIMESTAMP
-    ? Timestamp(BigInt(text))
-    : refuse("a timestamp of the cluster's oracle, such as 445644800199491586");
+const TIMES = "a time with its zone, such as 2026-03-01T12:30:00Z";
 
-function timeOf(text: string): Timestamp | "latest" {
-  if (text === "latest") return text;
-  if (TIMESTAMP.test(text)) return timestampOf(text);
+const timestampOf = (text: string): Timestamp =>
+  parseTime(text) ??
+  refuse(`${TIMES}, or a timestamp of the cluster's oracle, such as 445644800199491586`);
+
+const pointOf = (text: string): Timestamp | "latest" =>
+  text === "latest" ? text : (parseTime(text) ?? refuse(`${TIMES}, a timestamp, or latest`));
+
+function parseTime(text: string): Timestamp | undefined {
+  if (TIMESTAMP.test(text) && BigInt(text) < MAX_TIMESTAMP) return Timestamp(BigInt(text));
   const [, date = "", time, zone] = TIME.exec(text) ?? [];
   const ms = Date.parse(`${date}T${time}${zone}`);
   // `Date.parse` takes the 31st of a shorter month for a day of the next.
-  return ms > 0 && new Date(date).toISOString().startsWith(date)
-    ? composeTimestamp(ms, 0)
-    : refuse("a time with its zone, such as 2026-03-01T12:30:00Z, a timestamp, or latest");
+  const isValid = ms > 0 && new Date(date).toISOString().startsWith(date);
+  return isValid ? composeTimestamp(ms, 0) : undefined;
 }
 
 function flushIntervalOf(text: string): number {

@@ -6,8 +6,11 @@ import { Option } from "commander";
 import { CommandError, EXIT } from "./failure.ts";
 import { printableBytes } from "../../runtime/cli/printable.ts";
 
-const ENCODINGS = ["escaped", "hex", "base64"] as const;
-/** `escaped` is UTF-8 text with `\xNN` for any byte and `\\` for a backslash. */
+const ENCODINGS = ["escaped", "literal", "hex", "base64"] as const;
+/**
+ * `escaped` is UTF-8 text with `\xNN` for any byte and `\\` for a backslash. In `literal` a
+ * backslash is itself, so what it prints for other bytes than text cannot be read back.
+ */
 export type Encoding = (typeof ENCODINGS)[number];
 
 export interface EncodingFlags {
@@ -15,7 +18,10 @@ export interface EncodingFlags {
 }
 
 export const encodingOption = (): Option =>
-  new Option("--encoding <name>", "of keys and values; escaped is text with \\xNN and \\\\")
+  new Option(
+    "--encoding <name>",
+    "of keys and values; escaped is text with \\xNN and \\\\, literal is text as typed",
+  )
     .choices(ENCODINGS)
     .default("escaped");
 
@@ -24,7 +30,7 @@ export function parseBytes(text: string, encoding: Encoding, what: string): Uint
   const refuse = (problem: string): never => {
     throw new CommandError(EXIT.usage, `${what} ${problem}`);
   };
-  if (encoding !== "escaped") {
+  if (encoding === "hex" || encoding === "base64") {
     // Buffer skips what it cannot decode.
     const bytes = Buffer.from(text, encoding);
     const expected = encoding === "hex" ? text.toLowerCase() : text;
@@ -32,18 +38,26 @@ export function parseBytes(text: string, encoding: Encoding, what: string): Uint
     return new Uint8Array(bytes);
   }
   // Node has already replaced an argument's invalid bytes by U+FFFD.
-  if (text.includes("\ufffd")) refuse("is not valid UTF-8: write such bytes as \\xNN");
+  if (text.includes("\ufffd"))
+    refuse(
+      `is not valid UTF-8: write such bytes as \\xNN${encoding === "literal" ? ", without --encoding literal" : ""}`,
+    );
+  if (encoding === "literal") return new Uint8Array(Buffer.from(text));
   const decoded = Buffer.from(text)
     .toString("latin1")
     .replace(/\\(\\|x[\da-fA-F]{2}|[0-3][0-7]{2})?/g, (_, code: string | undefined) => {
-      if (code === undefined) return refuse("has an invalid escape: use \\xNN or \\\\");
+      if (code === undefined)
+        return refuse(
+          "has an invalid escape: use \\xNN or \\\\, or --encoding literal for text as typed",
+        );
       if (code === "\\") return code;
       return String.fromCharCode(Number(code.startsWith("x") ? `0${code}` : `0o${code}`));
     });
   return new Uint8Array(Buffer.from(decoded, "latin1"));
 }
 
-export const formatBytes = (bytes: Uint8Array, encoding: Encoding = "escaped"): string =>
-  encoding === "escaped"
-    ? printableBytes(bytes)
-    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(encoding);
+export function formatBytes(bytes: Uint8Array, encoding: Encoding = "escaped"): string {
+  if (encoding === "escaped") return printableBytes(bytes);
+  if (encoding === "literal") return printableBytes(bytes).replaceAll("\\\\", "\\");
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(encoding);
+}

@@ -40,10 +40,10 @@ export function addLiveCommands(ctl: Command): void {
     description: string,
     action: (...values: never[]) => Promise<void>,
     options: readonly Option[] = [],
-  ): void => {
+  ): Command => {
     const command = ctl.command(name).description(description).helpGroup("On a running cluster:");
     for (const option of options) command.addOption(option);
-    addConnectionFlags(command.option("--json", "print one JSON object"))
+    return addConnectionFlags(command.option("--json", "print one JSON object"))
       .addHelpText("after", STATUSES)
       .action((...values: unknown[]) => runCommand(() => action(...(values as never[]))));
   };
@@ -59,7 +59,7 @@ export function addLiveCommands(ctl: Command): void {
     new Option("--value-file <file>", "take the value's bytes from a file; - is standard input"),
     ...KEYS,
   ]);
-  add("delete <key>", "delete a key", remove, [RAW, ...KEYS]);
+  add("delete <key>", "delete a key", remove, [RAW, ...KEYS]).alias("del");
   add("scan", "list the keys and values of a range", scan, [
     RAW,
     AT,

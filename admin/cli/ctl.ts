@@ -13,6 +13,7 @@ import { escaped, keyToBytes } from "../../engine/base/bytes.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { lockDirectory } from "../../runtime/files/lock.ts";
 import type { Lock } from "../../runtime/files/lock.ts";
+import { addConnectionFlags } from "./connection.ts";
 import { addLiveCommands } from "./ctl-live.ts";
 import { addPermissionCommands } from "./ctl-permissions.ts";
 import { as } from "../../runtime/cli/flags.ts";
@@ -29,6 +30,7 @@ export function addCtl(program: Command): void {
   const ctl = program
     .command("ctl")
     .description("operate a running cluster, or inspect a stopped node");
+  addConnectionFlags(ctl).hook("preAction", passOptions);
   addLiveCommands(ctl);
   addPermissionCommands(ctl);
   ctl.commandsGroup("Offline and recovery:");
@@ -57,6 +59,17 @@ export function addCtl(program: Command): void {
     .option("--limit <count>", "maximum number of entries, batches or edits", as("count"))
     .addOption(masterKeyOption())
     .action((file: string, options: DumpFlags) => dumpFile(file, options));
+}
+
+/** Options before a command's name apply to it, unless it has them again. */
+function passOptions(ctl: Command, command: Command): void {
+  for (const [name, value] of Object.entries(ctl.opts())) {
+    if (ctl.getOptionValueSource(name) !== "cli") continue;
+    if (!command.options.some((option) => option.attributeName() === name)) {
+      refuseUsage(`--${name} does not apply to ctl ${command.name()}, which reads files`);
+    }
+    if (command.getOptionValueSource(name) !== "cli") command.setOptionValue(name, value);
+  }
 }
 
 interface DirectoryFlags {
@@ -163,7 +176,9 @@ function sayReport(report: Report, seconds: number): void {
   const whose =
     identity === undefined
       ? "a node whose id cannot be read"
-      : `node ${identity.store} of cluster ${identity.cluster}`;
+      : report.isMember
+        ? `placement member ${identity.store}`
+        : `node ${identity.store} of cluster ${identity.cluster}`;
   say(
     `${whose}: ${plural(report.logs, "log segment")}, ${plural(report.tables, "table")}, ` +
       `${sizeText(report.bytes)} in ${seconds.toFixed(1)} s`,

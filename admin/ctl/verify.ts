@@ -17,6 +17,7 @@ import { tableFile, tableNumber } from "../../engine/storage/table/file.ts";
 import type { TableDamage, TableMeta } from "../../engine/storage/table/types.ts";
 import { verifyTable } from "../../engine/storage/table/verify.ts";
 import type { ColumnFamily, Identity, Recovered } from "../../engine/storage/types.ts";
+import { GROUP } from "../../engine/placement/state.ts";
 import { isCatalogFile } from "../../engine/placement/snapshot/file.ts";
 import { catalogDamage } from "./catalog.ts";
 import { framesOf } from "./frames.ts";
@@ -35,6 +36,8 @@ export interface Finding {
 export interface Report {
   /** Undefined where no file says whose it is. */
   readonly identity: Identity | undefined;
+  /** The files are a placement member's. Its identity has a number of its own for the cluster. */
+  readonly isMember: boolean;
   readonly logs: number;
   readonly tables: number;
   readonly bytes: number;
@@ -109,6 +112,7 @@ export function* verify(reader: DiskReader): Generator<Progress, Report> {
   }
   return {
     identity: opened.ok ? opened.recovered.identity : undefined,
+    isMember: opened.ok && opened.recovered.groups.some(({ region }) => region === GROUP),
     logs: logs.length,
     tables: numbers.length,
     bytes: total,

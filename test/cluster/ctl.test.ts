@@ -92,6 +92,24 @@ test("binary keys and values round-trip, and old versions can be read", async ()
   assert.equal(column(rest.versions, "value"), [value.toString("hex")]);
 });
 
+test("literal text keeps its backslashes, and the default encoding warns about JSON", async () => {
+  const value = String.raw`{"path":"C:\\temp","line":"\"a\"\n"}`;
+  assert.match(await ctl(`put json ${value}`, 2), "--encoding literal");
+  assert.not.match(await ctl(`put json ${value} --encoding literal`), "warning");
+  assert.is(await ctl("get json --binary"), value);
+  assert.is(await ctl("get json --encoding literal"), `${value}\n`);
+  assert.match(await ctl(String.raw`put json "C:\\temp"`), "warning: the value is JSON");
+  assert.is(await ctl("get json --binary"), String.raw`"C:\temp"`);
+});
+
+test("connection options may precede the command, and del deletes", async () => {
+  const down = `127.0.0.1:${await freePort()}`;
+  assert.match(await ctl(`--pd ${down} user list`, 3), "connection refused");
+  assert.match(await ctl(`--pd ${down} del json --pd ${cluster.pd}`), "OK");
+  assert.match(await ctl(`--pd ${cluster.pd} --timeout 60s get json`, 1), "not found");
+  assert.match(await ctl(`--pd ${down} dump file`, 2), "--pd does not apply to ctl dump");
+});
+
 test("a scan continues across regions in both directions, on one snapshot", async () => {
   const write = (value: string): Promise<void> =>
     client.transaction(async (t) => {

@@ -123,6 +123,7 @@ test("a restore to a time in the middle of a bank load has the right total", asy
   );
   assert.equal(balances, await read("bank/", whileDown));
   assert.not.equal(balances, await read("bank/"));
+  await rutile(`backup then --prefix bank/ --timestamp ${time}`).ends(0, `timestamp ${whileDown}`);
 });
 
 test("an import and a range deletion are captured, and the times around them refused", async () => {

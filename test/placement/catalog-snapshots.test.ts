@@ -105,6 +105,7 @@ function findingsOf(reader: DiskReader): string[] {
   const steps = verify(reader);
   let step = steps.next();
   while (step.done !== true) step = steps.next();
+  assert.is(step.value.isMember, step.value.identity !== undefined);
   return step.value.findings.map(({ file }) => file);
 }
 

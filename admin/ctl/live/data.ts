@@ -112,7 +112,22 @@ export async function put(
     value === undefined
       ? await readValueFile(valueFile!)
       : parseBytes(value, encoding, "the value");
+  if (encoding === "escaped" && value?.includes("\\") === true && isJson(value)) {
+    note(
+      flags,
+      "warning: the value is JSON, but each \\\\ in it is stored as one backslash; --encoding literal stores it as typed",
+    );
+  }
   await write(key, bytes, flags);
+}
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 export const remove = (text: string, flags: KeyFlags): Promise<void> =>
