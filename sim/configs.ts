@@ -60,6 +60,7 @@ function storeSettings(knobs: Knobs): StoreSettings {
     tickMs: knobs.tickMs,
     storeHeartbeatMs: knobs.storeHeartbeatMs,
     regionHeartbeatMs: knobs.regionHeartbeatMs,
+    reportsCatchUp: knobs.reportsCatchUp,
     resolveMs: knobs.resolvedTs ? knobs.resolveMs : 0,
     collection: {
       ...collection,

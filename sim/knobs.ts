@@ -101,6 +101,8 @@ export interface Knobs {
   /** Between two questions for the safe points; long only where the scenario is about it. */
   readonly pollMs: number;
   readonly regionHeartbeatMs: number;
+  /** False in schedules that were saved before leaders reported a peer that has caught up. */
+  readonly reportsCatchUp: boolean;
   /** PD's timeouts for stores and operators are multiples of it. */
   readonly storeHeartbeatMs: number;
   /** Peers a minute that a store may gain or lose where the run `balances`. */
@@ -306,6 +308,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     resolveMs: setting("resolveMs", 500, [50, 3000]),
     pollMs: given.pollMs ?? (scenario.extreme.includes("pollMs") ? 8000 : 1000),
     regionHeartbeatMs: setting("regionHeartbeatMs", 1000, [200, 3000]),
+    reportsCatchUp: settle(decisions, "reportsCatchUp", true, false),
     storeHeartbeatMs: given.storeHeartbeatMs ?? 1000,
     storeLimit: given.storeLimit ?? 4,
     lineBytes: setting("lineBytes", 1 << 14, [0]),

@@ -52,6 +52,8 @@ export interface Replica {
   readonly acquaintances: readonly Peer[];
   /** Monotonic time of the last report to the placement driver. */
   readonly reportedAt: number;
+  /** How many peers that report named as pending. */
+  readonly reportedPending: number;
 }
 
 /** Who waits for one proposed entry. The entry at `index` is theirs only if it has this term. */
@@ -171,6 +173,7 @@ export const newReplica = (
   flushed: 0 as LogIndex,
   acquaintances: [],
   reportedAt: Number.NEGATIVE_INFINITY,
+  reportedPending: 0,
 });
 
 export const regionId = (replica: Replica): RegionId => idOf(replica.region);
@@ -199,6 +202,7 @@ export function withRaft(replica: Replica, raft: RaftState): Replica {
     flushed: replica.flushed,
     acquaintances: replica.acquaintances,
     reportedAt: replica.reportedAt,
+    reportedPending: replica.reportedPending,
   };
 }
 
@@ -228,6 +232,7 @@ export function withApplied(
     flushed: replica.flushed,
     acquaintances: replica.acquaintances,
     reportedAt: replica.reportedAt,
+    reportedPending: replica.reportedPending,
   };
 }
 

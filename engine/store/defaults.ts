@@ -80,6 +80,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     tickMs: 50,
     storeHeartbeatMs: 3000,
     regionHeartbeatMs: 3000,
+    reportsCatchUp: true,
     resolveMs: 20_000,
     collection: { pollMs: 10_000, sweepRecords: 512, inCompactions: true },
     split: {

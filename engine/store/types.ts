@@ -128,6 +128,8 @@ export interface StoreConfig {
   readonly tickMs: number;
   readonly storeHeartbeatMs: number;
   readonly regionHeartbeatMs: number;
+  /** A leader reports at once when a pending peer has caught up. Only old schedules lack it. */
+  readonly reportsCatchUp?: boolean;
   /** The interval at which resolved timestamps advance; 0 disables them. */
   readonly resolveMs: number;
   /** Bytes of a memtable at which it is frozen and flushed. */

@@ -83,6 +83,7 @@ const STORE: Rules<StoreConfig> = {
   tickMs: "time",
   storeHeartbeatMs: "time",
   regionHeartbeatMs: "time",
+  reportsCatchUp: "fixed",
   resolveMs: "time or off",
   memtableBytes: "size",
   cacheBytes: "size or 0",

@@ -38,6 +38,19 @@ test("a malformed snapshot header is reported on both stores, and the peer as pe
   is(problemsOn(cluster, leader) + problemsOn(cluster, follower), "");
 });
 
+test("the leader of a new region reports at once that its followers are no longer pending", () => {
+  const cluster = new MergeCluster({ reportsCatchUp: true, regionHeartbeatMs: 60_000 });
+  const answer = cluster.placement.answer.bind(cluster.placement);
+  const reports: number[] = [];
+  cluster.placement.answer = (call) => {
+    if (call.method === "RegionHeartbeat" && call.request.region!.endKey === "c")
+      reports.push(call.request.pendingPeers.length);
+    return answer(call);
+  };
+  cluster.split("c");
+  is(reports.join(), "2,0");
+});
+
 test("a merge that waits for a replica is reported", () => {
   const cluster = new MergeCluster();
   const { node } = cluster.leaderAt("a");

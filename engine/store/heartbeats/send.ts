@@ -37,7 +37,8 @@ export function report(turn: HeartbeatsTurn): void {
   for (const replica of turn.replicas.active()) {
     if (isLeader(replica.raft)) {
       const due =
-        now - replica.reportedAt >= heartbeatIntervalMs(replica, config.regionHeartbeatMs);
+        now - replica.reportedAt >= heartbeatIntervalMs(replica, config.regionHeartbeatMs) ||
+        hasCaughtUp(turn, replica);
       if (due || changed?.has(regionId(replica)) === true) reportRegion(turn, replica);
     } else {
       checkMembership(turn, replica);
@@ -118,6 +119,7 @@ export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
   const raft = isHibernating(turn, replica) ? raftWithContact(turn, replica) : replica.raft;
   const others = progress(raft);
   const size = sizeOf(turn, replica);
+  const pendingPeers = pendingPeersOf(turn, replica);
   const known = (peer: PeerId): readonly Peer[] => {
     const found = peerById(replica.region, peer);
     return found === undefined ? [] : [found];
@@ -142,22 +144,38 @@ export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
               PeerStats.make({ peer: found, downSeconds: Math.floor((now - heardMs) / 1000) }),
             ),
           ),
-        // A peer whose next entry is no longer in the log needs a snapshot first, as does one that
-        // has lost its data, the leader included.
-        pendingPeers: [
-          ...(replica.damaged === undefined ? [] : [replica.peer]),
-          ...others
-            .filter(
-              ({ matched, dataLostMs }) =>
-                matched + 1 < firstIndex(replica.raft) ||
-                now - dataLostMs < turn.config.raft.electionMs,
-            )
-            .flatMap(({ peer }) => known(peer)),
-        ],
+        pendingPeers,
       }),
     },
   );
   // Without check-quorum a removed leader would never step down.
   if (!quorumActive(raft, now)) askMembership(turn, region);
-  turn.replicas.put(withReplica(replica, { reportedAt: now }));
+  turn.replicas.put(
+    withReplica(replica, { reportedAt: now, reportedPending: pendingPeers.length }),
+  );
 }
+
+/**
+ * A peer whose next entry is no longer in the log needs a snapshot first, as does one that has lost
+ * its data, the leader included.
+ */
+function pendingPeersOf({ now, config }: HeartbeatsTurn, replica: Replica): readonly Peer[] {
+  const behind = progress(replica.raft).filter(
+    ({ matched, dataLostMs }) =>
+      matched + 1 < firstIndex(replica.raft) ||
+      now.monotonicMs - dataLostMs < config.raft.electionMs,
+  );
+  return [
+    ...(replica.damaged === undefined ? [] : [replica.peer]),
+    ...behind.flatMap(({ peer }) => peerById(replica.region, peer) ?? []),
+  ];
+}
+
+/**
+ * The first report of a new leader names all followers as pending, because none has answered yet.
+ * PD and BR wait for a report without them.
+ */
+const hasCaughtUp = (turn: HeartbeatsTurn, replica: Replica): boolean =>
+  replica.reportedPending > 0 &&
+  turn.settings.reportsCatchUp === true &&
+  pendingPeersOf(turn, replica).length < replica.reportedPending;
