@@ -26,12 +26,17 @@ import { requireNoLocks, requireTtl, splitAndScatter } from "./target.ts";
 import { verifyRanges } from "./verify.ts";
 
 const BATCH_KEYS = 1024;
+/** A part of an upload is so many batches large: it is appended to a file, not to the log. */
+const PART_BATCHES = 4;
 /** Bounds the memory of an upload of small pairs. */
 const UPLOAD_KEYS = 128 * BATCH_KEYS;
 /** For each range that is being restored. */
-const UPLOADS_IN_FLIGHT = 3;
+const UPLOADS_IN_FLIGHT = 2;
 const BATCHES_IN_FLIGHT = 8;
-/** A store that gets one range at a time flushes disjoint tables, which need no compaction. */
+/**
+ * Without uploads, a store that gets one range at a time flushes disjoint tables, which need no
+ * compaction.
+ */
 const STORES_PER_RANGE = 3;
 
 export interface RestoreRequest {
@@ -123,7 +128,8 @@ class Restore {
       const info = await clusterInfo(run, data.cluster);
       this.#uploads = info.ingestsTables && run.sizes.uploadBytes > 0 && chain[0].cf === "default";
       await splitAndScatter(data, borders, info);
-      const concurrency = Math.min(run.concurrency, Math.ceil(info.stores / STORES_PER_RANGE));
+      const ranges = this.#uploads ? info.stores : Math.ceil(info.stores / STORES_PER_RANGE);
+      const concurrency = Math.min(run.concurrency, ranges);
       const { keys, bytes } = await runPhase(
         { ...run, concurrency },
         "restoring",
@@ -158,7 +164,7 @@ class Restore {
     const [run, data] = [this.#run, this.#data];
     const isEmpty = part.state === "empty";
     const entries = isEmpty ? this.#read(part) : this.#missing(part, data.scan(part, commitTs));
-    const batches = batchesOf(entries, run.sizes.batchBytes);
+    const batches = batchesOf(entries, run.sizes.batchBytes * (this.#uploads ? PART_BATCHES : 1));
     const nowSeconds = physicalOf(commitTs) / 1000;
     const note = (batch: Batch): void => {
       count(batch, progress);
