@@ -1,12 +1,11 @@
 /**
  * `Download`. BR calls it on every replica, but only the leader needs the file: the others get its
- * pairs through the leader. So every replica remembers the request, and the leader also checks the
- * file. The ingestion reads it again, on whichever store leads by then.
+ * pairs through the leader. So every replica only remembers the request, and the ingestion reads
+ * the file, on whichever store leads by then. BR also reports a failed ingestion at once, while it
+ * repeats a failed download for minutes.
  */
 import { assert } from "../base/assert.ts";
 import { EMPTY_KEY, equalBytes, type Key } from "../base/bytes.ts";
-import { idKey } from "../base/big-endian.ts";
-import * as tree from "../base/tree.ts";
 import type { Signal } from "../client/ports.ts";
 import { StorageBackend } from "../protocol/gen/brpb.ts";
 import {
@@ -16,9 +15,8 @@ import {
   type SSTMeta,
 } from "../protocol/gen/import_sstpb.ts";
 import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../protocol/status.ts";
-import { isLeader } from "../raft/query.ts";
 import { cipherOf, IV_BYTES } from "./cipher.ts";
-import { RateLimiter, type Slots } from "./limiters.ts";
+import { RateLimiter } from "./limiters.ts";
 import { BrError, type BrPorts, checkSignal } from "./ports.ts";
 import { storedKeyOf } from "./records.ts";
 import { SstReader } from "./sst/reader.ts";
@@ -35,30 +33,22 @@ export type Download = DownloadRequest & { readonly sst: SSTMeta };
 
 export class Downloads {
   readonly #ports: BrPorts;
-  readonly #slots: Slots;
   readonly #limiter: RateLimiter;
   /** By uuid, oldest first. */
   readonly #known = new Map<Key, { readonly download: Download; readonly untilMs: number }>();
   #limit = { bytesPerSecond: 0n, untilMs: 0 };
 
-  constructor(ports: BrPorts, slots: Slots) {
+  constructor(ports: BrPorts) {
     this.#ports = ports;
-    this.#slots = slots;
     this.#limiter = new RateLimiter(ports.clock);
   }
 
-  /** The response has the requested range, which is all that a follower knows. */
-  async download(request: DownloadRequest, signal: Signal): Promise<DownloadResponse> {
+  /** The response has the requested range, because the file has not been read. */
+  download(request: DownloadRequest): DownloadResponse {
     const problem = problemOf(request);
     if (problem !== undefined) throw new BrError(INVALID_ARGUMENT, problem);
     const download = request as Download;
-    cipherOf(download.cipherInfo);
-    this.#ports.storage(download.storageBackend, signal);
-    const { regionId, range } = download.sst;
-    const replica = tree.get(this.#ports.store.state().replicas.byId, idKey(regionId));
-    if (replica !== undefined && isLeader(replica.raft)) {
-      await this.#slots.run(signal, () => this.open(download, signal));
-    }
+    const { range } = download.sst;
     this.#remember(download);
     return DownloadResponse.make({ range: range ?? { start: EMPTY_KEY, end: EMPTY_KEY } });
   }

@@ -71,12 +71,14 @@ export interface Decompressors {
 export interface BrConfig {
   /** Ranges that are backed up at once. */
   readonly backupThreads: number;
-  /** Downloads and ingestions that read files at once. */
+  /** Ingestions that read files at once. */
   readonly importThreads: number;
   /** Bytes of keys and values after which a backup begins new files. */
   readonly fileBytes: number;
   /** Bytes of one scan or one message to the store. */
   readonly pageBytes: number;
+  /** A backup up to this size is verified as a whole before a file of it is ingested. */
+  readonly verifyBytes: number;
 }
 
 export const DEFAULT_BR: BrConfig = {
@@ -84,4 +86,5 @@ export const DEFAULT_BR: BrConfig = {
   importThreads: 2,
   fileBytes: 32 << 20,
   pageBytes: 256 << 10,
+  verifyBytes: 16 * 2 ** 30,
 };

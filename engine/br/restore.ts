@@ -28,6 +28,7 @@ import { apiVersionFor } from "./keys.ts";
 import { Slots } from "./limiters.ts";
 import { LocalStream } from "./local-stream.ts";
 import { type BrConfig, BrError, type BrPorts, checkSignal } from "./ports.ts";
+import { Preflight } from "./preflight.ts";
 import { rawPairsOf, versionsOf } from "./records.ts";
 import type { SstReader } from "./sst/reader.ts";
 
@@ -41,12 +42,14 @@ export class RestoreService {
   readonly #ports: BrPorts;
   readonly #config: BrConfig;
   readonly #slots: Slots;
+  readonly #preflight: Preflight;
 
   constructor(ports: BrPorts, config: BrConfig) {
     this.#ports = ports;
     this.#config = config;
     this.#slots = new Slots(config.importThreads);
-    this.downloads = new Downloads(ports, this.#slots);
+    this.downloads = new Downloads(ports);
+    this.#preflight = new Preflight(ports, this.downloads, config.verifyBytes);
   }
 
   /** False if the request is for the store itself, which has the uploads of `Write`. */
@@ -62,6 +65,9 @@ export class RestoreService {
       const download = this.downloads.get(uuid)!;
       return { ...download, sst: { ...download.sst, apiVersion } };
     });
+    const found = this.#regionOf(context, files);
+    if (!("peers" in found)) return { error: found };
+    await this.#preflight.verify(files[0]!, signal);
     const error = await this.#slots.run(signal, async () => {
       const region = this.#regionOf(context, files);
       if (!("peers" in region)) return region;

@@ -77,8 +77,8 @@ export class BrService implements Handler {
     if (method === "backup") {
       this.#run(call, (signal) => this.#backUp(call, request as BackupRequest, signal));
     } else if (method === "Download") {
-      this.#run(call, async (signal) =>
-        call.reply(await restores.downloads.download(request as sst.DownloadRequest, signal)),
+      this.#run(call, async () =>
+        call.reply(restores.downloads.download(request as sst.DownloadRequest)),
       );
     } else if (method === "SetDownloadSpeedLimit") {
       restores.downloads.setSpeedLimit(request as sst.SetDownloadSpeedLimitRequest);

@@ -1,4 +1,4 @@
-/** The settings of BR's backups and restores. All keys but `allowed-storage` are TiKV's. */
+/** The settings of BR's backups and restores. The threads and the file size are TiKV's keys. */
 import { isAbsolute, resolve } from "node:path";
 import { type BrConfig, DEFAULT_BR } from "../../engine/br/ports.ts";
 import { allProblems, boundsProblem } from "./bounds.ts";
@@ -9,6 +9,7 @@ export const BR_SCHEMA = {
   "backup.num-threads": "count",
   "backup.sst-max-size": "size",
   "import.num-threads": "count",
+  "import.verify-backup-size": "size",
 } as const;
 
 type BrFile = Values<typeof BR_SCHEMA>;
@@ -48,6 +49,7 @@ export const brSettings = (file: BrFile): BrSettings => ({
   backupThreads: file["backup.num-threads"] ?? DEFAULT_BR.backupThreads,
   importThreads: file["import.num-threads"] ?? DEFAULT_BR.importThreads,
   fileBytes: file["backup.sst-max-size"] ?? DEFAULT_BR.fileBytes,
+  verifyBytes: file["import.verify-backup-size"] ?? DEFAULT_BR.verifyBytes,
   allowed: (file["backup.allowed-storage"] ?? []).flatMap((entry) => parseAllowed(entry) ?? []),
 });
 

@@ -106,6 +106,7 @@ const brValues = (br: BrSettings): KeyValues => ({
   "backup.num-threads": br.backupThreads,
   "backup.sst-max-size": br.fileBytes,
   "import.num-threads": br.importThreads,
+  "import.verify-backup-size": br.verifyBytes,
 });
 
 function storageValues(config: StoreConfig): KeyValues {

@@ -1,12 +1,18 @@
 /** BR's calls to real nodes: what is saved and restored, and what is refused. */
-import { createDecipheriv, createHash, randomBytes } from "node:crypto";
+import { createCipheriv, createDecipheriv, createHash, randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { hex, Key, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { SstReader } from "../../engine/br/sst/reader.ts";
-import { EncryptionMethod, File, S3 } from "../../engine/protocol/gen/brpb.ts";
+import {
+  BackupMeta,
+  EncryptionMethod,
+  File,
+  MetaFile,
+  S3,
+} from "../../engine/protocol/gen/brpb.ts";
 import { DownloadRequestType, RewriteRule } from "../../engine/protocol/gen/import_sstpb.ts";
 import { oldestOf } from "../../engine/mvcc/calls.ts";
 import { APIVersion, Context, ScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -107,8 +113,8 @@ test("encrypted files restore with their key, also one by one and the write file
   assert.is([...new SstReader("", plain, DECOMPRESSORS).entries()].length, 4);
   const request = { ...into("c/", directory), cipherInfo, isRawKv: true };
   const wrong = { ...request, cipherInfo: { ...cipherInfo, cipherKey: randomBytes(24) } };
-  assert.match((await restore(files, wrong)) ?? "", "the encryption key is wrong");
   assert.match((await restore([files[1]!], request)) ?? "", "has not been downloaded yet");
+  assert.match((await restore(files, wrong)) ?? "", "the encryption key is wrong");
   for (const file of files) assert.is(await restore([file], request), undefined);
   assert.equal(await read("c/"), original);
 });
@@ -147,9 +153,47 @@ test("a damaged, missing or incomplete file is refused by name, and nothing is i
   writeFileSync(join(directory, values.name), bytes);
   assert.is(
     await refusal(files),
-    `Download: ${values.name} is damaged: the block at byte 0 has a wrong checksum`,
+    `MultiIngest: ${values.name} is damaged: the block at byte 0 has a wrong checksum`,
   );
   assert.equal(await read("e/"), []);
+});
+
+test("no file is ingested while another one that backupmeta lists is damaged", async () => {
+  const { restore, read, original } = await shared();
+  const cipherKey = randomBytes(16);
+  const iv = randomBytes(16);
+  const encrypt = (bytes: Uint8Array): Buffer =>
+    createCipheriv("aes-128-ctr", cipherKey, iv).update(bytes);
+  for (const [prefix, cipherInfo] of [
+    ["v/", undefined],
+    ["w/", { cipherType: EncryptionMethod.AES128_CTR, cipherKey }],
+  ] as const) {
+    const { directory, files } = await fullBackup(`listed-${prefix[0]}`, { cipherInfo });
+    const write = (name: string, bytes: Uint8Array): void =>
+      writeFileSync(join(directory, name), bytes);
+    if (cipherInfo === undefined)
+      write("backupmeta", BackupMeta.encode(BackupMeta.make({ files })));
+    else {
+      const fileIndex = MetaFile.make({ metaFiles: [File.make({ name: "list", cipherIv: iv })] });
+      write("list", encrypt(MetaFile.encode(MetaFile.make({ dataFiles: files }))));
+      write(
+        "backupmeta",
+        Buffer.concat([iv, encrypt(BackupMeta.encode(BackupMeta.make({ fileIndex })))]),
+      );
+    }
+    const { name } = files[3]!;
+    const intact = readFileSync(join(directory, name));
+    write(name, intact.with(20, intact[20]! ^ 1));
+    const request = { ...into(prefix, directory), cipherInfo };
+    assert.match(
+      (await restore(files.slice(0, 2), request)) ?? "",
+      `MultiIngest: ${name} is damaged: the block at byte 0 has a wrong checksum; to restore the rest`,
+    );
+    assert.equal(await read(prefix), []);
+    write(name, intact);
+    assert.is(await restore(files, request), undefined);
+    assert.equal(await read(prefix), original);
+  }
 });
 
 test("a refused backup has enough errors to make BR give up, and writes nothing", async () => {
@@ -341,7 +385,10 @@ test("PD moves its oracle and takes temporary settings, and a store names its im
   await waitFor("the setting expires", 60_000, async () => (await limit()) === 8);
 
   const config = await (await fetch(`http://${statusAddress}/config`)).json();
-  assert.equal((config as Record<string, unknown>)["import"], { "num-threads": 2 });
+  assert.equal((config as Record<string, unknown>)["import"], {
+    "num-threads": 2,
+    "verify-backup-size": "16GiB",
+  });
 });
 
 test.run();

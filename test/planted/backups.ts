@@ -58,4 +58,18 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["br"],
   },
+  {
+    id: "B05",
+    name: "a store ingests from a backup of BR before it has verified all of its files",
+    source: "docs/operate/br.md",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/br/preflight.ts",
+        find: "return files.reduce(",
+        replace: "return files.splice(1).reduce(",
+      },
+    ],
+    scenarios: ["br"],
+  },
 ];

@@ -145,17 +145,19 @@ test("br restores a full and an incremental backup", async () => {
   }
 });
 
-test("RESTORE names a damaged file", async () => {
+test("RESTORE names a damaged file, and restores no row of any table", async () => {
   const { sql, places } = await (database ??= startDatabase());
   const [place] = places("damaged");
-  await sql(`backup table shop.documents to '${place}'`);
-  await sql("drop table shop.documents");
+  await sql(`backup database shop to '${place}'`);
+  await sql("drop database shop");
   const file = sstFiles("damaged")[0]!;
   const bytes = readFileSync(file);
   bytes[10]! ^= 1;
   writeFileSync(file, bytes);
-  const outcome = await sql(`restore table shop.documents from '${place}'`).catch(String);
+  const outcome = await sql(`restore database shop from '${place}'`).catch(String);
   assert.match(String(outcome), `${file.split("/").at(-1)} is damaged`);
+  for (const table of TABLES)
+    assert.equal(await sql(`select count(*) from shop.${table}`), [["0"]]);
 });
 
 async function listed(pairs: AsyncIterable<KeyValue>): Promise<string[]> {

@@ -507,6 +507,118 @@ export function writeFile(w: Writer, m: File): void {
   }
 }
 
+export interface BackupMeta {
+  readonly files: readonly File[];
+  /** It replaces `files` in the second version. */
+  readonly fileIndex: MetaFile | undefined;
+}
+
+export const BackupMeta: MessageCodec<BackupMeta> = messageCodec(
+  "backup.BackupMeta",
+  makeBackupMeta,
+  readBackupMeta,
+  writeBackupMeta,
+);
+
+function makeBackupMeta(partial: Partial<BackupMeta> = {}): BackupMeta {
+  return {
+    files: partial.files ?? NO_ITEMS,
+    fileIndex: partial.fileIndex,
+  };
+}
+
+export function readBackupMeta(r: Reader, end: number): BackupMeta {
+  let files: File[] | undefined;
+  let fileIndex: MetaFile | undefined;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 34:
+        (files ??= []).push(readFile(r, reader.nestedEnd(r)));
+        break;
+      case 106:
+        fileIndex = readMetaFile(r, reader.nestedEnd(r));
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    files: files ?? NO_ITEMS,
+    fileIndex,
+  };
+}
+
+export function writeBackupMeta(w: Writer, m: BackupMeta): void {
+  if (m.fileIndex !== undefined) {
+    const before = w.size;
+    writeMetaFile(w, m.fileIndex);
+    writer.lengthPrefix(w, 106, before);
+  }
+  for (let i = m.files.length - 1; i >= 0; i--) {
+    const before = w.size;
+    writeFile(w, m.files[i]!);
+    writer.lengthPrefix(w, 34, before);
+  }
+}
+
+export interface MetaFile {
+  /** Each holds a `MetaFile` that has only `data_files`. */
+  readonly metaFiles: readonly File[];
+  readonly dataFiles: readonly File[];
+}
+
+export const MetaFile: MessageCodec<MetaFile> = messageCodec(
+  "backup.MetaFile",
+  makeMetaFile,
+  readMetaFile,
+  writeMetaFile,
+);
+
+function makeMetaFile(partial: Partial<MetaFile> = {}): MetaFile {
+  return {
+    metaFiles: partial.metaFiles ?? NO_ITEMS,
+    dataFiles: partial.dataFiles ?? NO_ITEMS,
+  };
+}
+
+export function readMetaFile(r: Reader, end: number): MetaFile {
+  let metaFiles: File[] | undefined;
+  let dataFiles: File[] | undefined;
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    switch (tag) {
+      case 10:
+        (metaFiles ??= []).push(readFile(r, reader.nestedEnd(r)));
+        break;
+      case 18:
+        (dataFiles ??= []).push(readFile(r, reader.nestedEnd(r)));
+        break;
+      default:
+        reader.skip(r, tag);
+    }
+  }
+  reader.finish(r, end);
+  return {
+    metaFiles: metaFiles ?? NO_ITEMS,
+    dataFiles: dataFiles ?? NO_ITEMS,
+  };
+}
+
+export function writeMetaFile(w: Writer, m: MetaFile): void {
+  for (let i = m.dataFiles.length - 1; i >= 0; i--) {
+    const before = w.size;
+    writeFile(w, m.dataFiles[i]!);
+    writer.lengthPrefix(w, 18, before);
+  }
+  for (let i = m.metaFiles.length - 1; i >= 0; i--) {
+    const before = w.size;
+    writeFile(w, m.metaFiles[i]!);
+    writer.lengthPrefix(w, 10, before);
+  }
+}
+
 export interface Error {
   readonly msg: string;
   readonly detail:

@@ -2,14 +2,20 @@
  * A client that does what BR does: full and incremental backups of keys that others change, and
  * their restore under a new prefix. `checkers/backups.ts` compares the results with the history.
  */
-import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { concatBytes, Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
+import { IV_BYTES } from "../../../engine/br/cipher.ts";
 import { BrError, DEFAULT_BR } from "../../../engine/br/ports.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { BackupRequest, EncryptionMethod, type File } from "../../../engine/protocol/gen/brpb.ts";
+import {
+  BackupMeta,
+  BackupRequest,
+  EncryptionMethod,
+  type File,
+} from "../../../engine/protocol/gen/brpb.ts";
 import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../../../engine/protocol/status.ts";
 import { COPY_PREFIX, COPY_PREFIX_BYTES } from "../../checkers/backups.ts";
-import { violated } from "../../checkers/verdict.ts";
+import { passed, violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
 import type { Client, World } from "../../model.ts";
@@ -20,8 +26,8 @@ import { holdGc } from "../gc-hold.ts";
 import { countOutcome } from "../history.ts";
 import { type Library, libraryOf, PATIENCE } from "../library.ts";
 import { applyFiles, backUp } from "./backup.ts";
-import { type Restore, Restorer, STORAGE } from "./restore.ts";
-import { StoreServices } from "./services.ts";
+import { type Restore, Restorer, storageAt } from "./restore.ts";
+import { StoreServices, withKeyStream } from "./services.ts";
 
 const THINK_US = 300_000;
 const KINDS = [
@@ -101,7 +107,7 @@ class Operator {
       startVersion: base.timestamp,
       endVersion: timestamp,
       replicaRead: below(random, 4) === 0 && this.#workload.followerReads !== false,
-      storageBackend: STORAGE,
+      storageBackend: storageAt("/backups"),
       cipherInfo,
     });
     const { ranges, errors } = await backUp(this.#world, cluster, this.services, request);
@@ -125,27 +131,48 @@ class Operator {
       const { backups, cipherInfo } = this.#chain!;
       const prefix = Key(`${COPY_PREFIX}${this.#name}/${number}/`.padEnd(COPY_PREFIX_BYTES, "/"));
       const [isTxnStyle, keepsTimestamps] = [below(random, 3) === 0, below(random, 2) === 0];
+      const hasMeta = below(random, 3) !== 0;
       const steps = [];
       for (const [i, ranges] of backups.entries()) {
         const newTimestamp = keepsTimestamps || i === 0 ? 0n : await txn.timestamp(PATIENCE);
-        const restore = { prefix, isTxnStyle, newTimestamp, cipherInfo };
+        const restore = { path: `/${prefix}${i}`, prefix, isTxnStyle, newTimestamp, cipherInfo };
+        if (hasMeta) this.services.metas.set(restore.path, metaOf(ranges.flat(), cipherInfo));
         steps.push(...ranges.map((files) => ({ restore, files })));
       }
       [this.#steps, this.#target] = [steps, prefix];
+      const breaks = hasMeta && backups[0]!.length > 0 && below(random, 2) === 0;
+      this.services.broken = breaks ? pick(random, backups[0]!.flat()).name : undefined;
     }
     for (; this.#steps.length > 0; this.#steps.shift()) {
       const { restore, files } = this.#steps[0]!;
-      if (!this.#world.clientsActive || !(await this.#restorer.restore(restore, files)))
-        return false;
+      if (!this.#world.clientsActive) return false;
+      const restoring = this.#restorer.restore(restore, files);
+      if (!(await restoring.catch((error: unknown) => this.#repair(error)))) return false;
     }
+    this.#record("the restore of BR", await this.#restored());
+    this.#steps = undefined;
+    return true;
+  }
+
+  /** When a broken file is refused, nothing may have been ingested. Throws `error` again. */
+  async #repair(error: unknown): Promise<never> {
+    const { broken } = this.services;
+    if (!(error instanceof BrError && error.message.startsWith(`${broken} is damaged`)))
+      throw error;
+    const { size } = await this.#restored();
+    if (size === 0) passed(this.#world, "backups");
+    else this.#fail(`BR has restored ${size} keys of a backup with the damaged file ${broken}`);
+    this.services.broken = undefined;
+    throw error;
+  }
+
+  async #restored(): Promise<ReadonlyMap<Key, Uint8Array>> {
     const values = new Map<Key, Uint8Array>();
-    const snapshot = await txn.snapshot(undefined, PATIENCE);
+    const snapshot = await this.#library.txn.snapshot(undefined, PATIENCE);
     for await (const { key, value } of snapshot.scan({ ...PATIENCE, prefix: this.#target })) {
       values.set(keyFromBytes(key.subarray(COPY_PREFIX_BYTES)), value);
     }
-    this.#record("the restore of BR", values);
-    this.#steps = undefined;
-    return true;
+    return values;
   }
 
   /** A file may be refused only if a read of it was damaged. */
@@ -180,4 +207,11 @@ class Operator {
   #fail(text: string): void {
     violated(this.#world, "backups", `${this.#name}: ${text}`, { nodes: [this.#name] });
   }
+}
+
+/** BR encrypts it like a file, and puts the initialization vector first. */
+function metaOf(files: readonly File[], cipherInfo: Restore["cipherInfo"]): Uint8Array {
+  const plain = BackupMeta.encode(BackupMeta.make({ files }));
+  const iv = new Uint8Array(cipherInfo === undefined ? 0 : IV_BYTES).fill(1);
+  return concatBytes([iv, withKeyStream(iv, plain)]);
 }

@@ -4,7 +4,11 @@ import { userRangeOf } from "../../../engine/br/keys.ts";
 import { Backoff } from "../../../engine/client/backoff.ts";
 import type { Cluster } from "../../../engine/client/cluster.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
-import { type CipherInfo, type File, StorageBackend } from "../../../engine/protocol/gen/brpb.ts";
+import {
+  type CipherInfo,
+  type File,
+  type StorageBackend,
+} from "../../../engine/protocol/gen/brpb.ts";
 import {
   DownloadRequest,
   DownloadRequestType,
@@ -18,11 +22,15 @@ import { below, shuffled } from "../../random.ts";
 import { PATIENCE } from "../library.ts";
 import type { StoreServices } from "./services.ts";
 
-export const STORAGE: StorageBackend = { backend: { case: "local", value: { path: "/backups" } } };
+export const storageAt = (path: string): StorageBackend => ({
+  backend: { case: "local", value: { path } },
+});
 /** Of the encoded form of a key whose length is a multiple of 8. */
 const PADDING_BYTES = 9;
 
 export interface Restore {
+  /** The directory of the backup. */
+  readonly path: string;
   /** Its length is a multiple of 8, so that it can be put before encoded keys too. */
   readonly prefix: Key;
   /** As `br restore txn` does it: with encoded keys, and a call for each file. */
@@ -57,7 +65,7 @@ export class Restorer {
       for (const file of shuffled(this.#services.random, files)) {
         ssts.push(await this.#download(restore, region, file));
       }
-      // Followers have not read the files, and must be able to ingest them after an election.
+      // Followers must be able to ingest the files after an election.
       const peers = below(this.#services.random, 4) === 0 ? region.peers : [];
       for (const group of restore.isTxnStyle ? ssts.map((sst) => [sst]) : [ssts]) {
         let isIngested = false;
@@ -100,7 +108,7 @@ export class Restorer {
       sst,
       name: file.name,
       rewriteRule: RewriteRule.make({ newKeyPrefix, newTimestamp }),
-      storageBackend: STORAGE,
+      storageBackend: storageAt(restore.path),
       isRawKv: isTxnStyle,
       cipherInfo,
       requestType: isTxnStyle ? DownloadRequestType.Legacy : DownloadRequestType.Keyspace,
@@ -113,9 +121,9 @@ export class Restorer {
       this.#world.stores.some(({ id, state }) => id === storeId && state !== undefined);
     for (const { storeId } of region.peers) {
       if (!isUp(storeId)) continue;
-      await this.#services.call(storeId, ({ restores: { downloads } }, signal) => {
+      await this.#services.call(storeId, ({ restores: { downloads } }) => {
         downloads.setSpeedLimit(limit);
-        return downloads.download(request, signal);
+        return Promise.resolve(downloads.download(request));
       });
     }
     return sst;

@@ -4,6 +4,7 @@
  */
 import { BackupService } from "../../../engine/br/backup.ts";
 import { type BrConfig, BrError, type BrPorts, type LocalStore } from "../../../engine/br/ports.ts";
+import { META_NAME } from "../../../engine/br/preflight.ts";
 import { RestoreService } from "../../../engine/br/restore.ts";
 import type { Ports, Signal } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
@@ -27,6 +28,10 @@ export interface Services {
 
 export class StoreServices {
   readonly files: Map<string, Uint8Array> = new Map();
+  /** The `backupmeta` of each directory that has one. All directories have all `files`. */
+  readonly metas: Map<string, Uint8Array> = new Map();
+  /** A file that is damaged in the storage, and so in every read. */
+  broken: string | undefined;
   /** Draws the faults of the storage. */
   random: Random = MEDIAN;
   /** The files of which a read has returned a damaged copy. */
@@ -70,15 +75,17 @@ export class StoreServices {
 
   #portsOf(machine: StoreMachine): BrPorts {
     const { clock } = this.#ports;
-    const storage = {
-      read: (name: string, maxBytes: number) =>
-        this.#access().then(() => this.#read(name, maxBytes)),
-      write: (name: string, bytes: Uint8Array) =>
-        this.#access().then(() => void this.files.set(name, bytes)),
-    };
+    const storage: BrPorts["storage"] = (given) => ({
+      read: async (name, maxBytes) => {
+        await this.#access();
+        const path = given?.backend?.case === "local" ? given.backend.value.path : "";
+        return name === META_NAME ? this.metas.get(path) : this.#read(name, maxBytes);
+      },
+      write: (name, bytes) => this.#access().then(() => void this.files.set(name, bytes)),
+    });
     return {
       store: this.#storeOf(machine),
-      storage: () => storage,
+      storage,
       // Names must differ although the same key may be saved twice in a millisecond.
       clock: { ...clock, wallMs: () => this.#world.timeUs },
       crypto: {
@@ -97,9 +104,11 @@ export class StoreServices {
 
   #read(name: string, maxBytes: number): Uint8Array | undefined {
     const bytes = this.files.get(name)?.slice(0, maxBytes);
-    if (bytes === undefined || below(this.random, 20) !== 0) return bytes;
+    const isBroken = name === this.broken;
+    if (bytes === undefined || (!isBroken && below(this.random, 20) !== 0)) return bytes;
     this.damaged.add(name);
-    bytes[below(this.random, bytes.length)]! ^= 1 << below(this.random, 8);
+    // The first byte is under a checksum, unlike the padding of the footer.
+    bytes[isBroken ? 0 : below(this.random, bytes.length)]! ^= 1 << below(this.random, 8);
     return bytes;
   }
 
