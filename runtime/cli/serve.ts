@@ -6,6 +6,7 @@ import { openLog } from "../log.ts";
 import type { Logger, NodeLogger } from "../log.ts";
 import type { Failed, PageReply, PageRequest, Started } from "../node/node.ts";
 import { RUTILE_VERSION } from "../version.ts";
+import { limitInlining } from "./v8-flags.ts";
 
 /** What the shell is told of a node that could not start or could not go on. */
 export const FAILED_STATUS = 1;
@@ -79,6 +80,7 @@ export async function serve(
   });
   const started = await start(logger, fail);
   if (!started.ok) return fail(started.detail);
+  limitInlining();
 
   let stopping = false;
   const stop = (signal: NodeJS.Signals): void => {

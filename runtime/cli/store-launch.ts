@@ -10,6 +10,7 @@ import { currentHeap, heapShortage, largerHeap, memoryShares } from "../config/m
 import { tikvSettings, type TikvFile, type TikvFlags } from "../config/tikv.ts";
 import { describeError } from "../log.ts";
 import { FAILED_STATUS, refuseUsage, serve } from "./serve.ts";
+import { letSmallHeapGrow } from "./v8-flags.ts";
 
 /** Plain data, so that it can be sent to a thread or a process. */
 export interface StoreLaunch {
@@ -48,6 +49,7 @@ export async function serveStore({ flags, file, ignored, storeIndex }: StoreLaun
         "memory-usage-limit exceeds the heap: the store may run out of memory",
         shortage,
       );
+    letSmallHeapGrow(limit);
     return startTikvServer(made.settings, logger, failed);
   });
 }

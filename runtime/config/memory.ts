@@ -37,12 +37,17 @@ const YOUNG_SPACES = 3;
 const DEFAULT_SEMI_SPACE_MIB = 16;
 const MAX_SEMI_SPACE_MIB = 64;
 
+/** True if Node was started with a matching flag. `name` has dashes; V8 also takes underscores. */
+export const isFlagGiven = (name: RegExp): boolean =>
+  name.test(
+    [...process.execArgv, process.env["NODE_OPTIONS"] ?? ""].join(" ").replaceAll("_", "-"),
+  );
+
 export function currentHeap(): Heap {
-  const flags = [...process.execArgv, process.env["NODE_OPTIONS"] ?? ""].join(" ");
   return {
     limitBytes: getHeapStatistics().heap_size_limit,
-    isLimitFixed: /max[-_](old[-_]space|heap)[-_]size/.test(flags),
-    isYoungFixed: /max[-_](semi[-_]space|heap)[-_]size/.test(flags),
+    isLimitFixed: isFlagGiven(/max-(old-space|heap)-size/),
+    isYoungFixed: isFlagGiven(/max-(semi-space|heap)-size/),
   };
 }
 

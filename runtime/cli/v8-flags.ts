@@ -1,0 +1,37 @@
+/** V8 settings for a process that runs only a node. Flags given to Node take precedence. */
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
+import { isFlagGiven } from "../config/memory.ts";
+
+const GROWTH = 4;
+const MAX_GROWTH_BYTES = 512 << 20;
+const CHECK_MS = 1000;
+
+/**
+ * The request path has about a thousand hot functions. With V8's default budget for inlining, their
+ * compilation takes a third of the CPU in the first seconds of a load, and the code is no faster.
+ */
+export function limitInlining(): void {
+  if (isFlagGiven(/max-inlined-bytecode/)) return;
+  setFlagsFromString("--max-inlined-bytecode-size=120");
+  setFlagsFromString("--max-inlined-bytecode-size-cumulative=200");
+}
+
+/**
+ * V8 starts a full collection when the heap has grown by a fraction, and counts short-lived buffers
+ * as growth. Under load it would collect a small heap every second, so that may grow further.
+ */
+export function letSmallHeapGrow(memoryLimitBytes: number): void {
+  if (isFlagGiven(/heap-growing-percent/)) return;
+  const smallBytes = Math.min(memoryLimitBytes / 16, MAX_GROWTH_BYTES) / GROWTH;
+  let wasSmall = false;
+  const check = (): void => {
+    const old = getHeapSpaceStatistics().find(({ space_name: name }) => name === "old_space");
+    const isSmall = old !== undefined && old.space_used_size <= smallBytes;
+    // 0 restores V8's own choice.
+    if (isSmall !== wasSmall)
+      setFlagsFromString(`--heap-growing-percent=${isSmall ? 100 * GROWTH : 0}`);
+    wasSmall = isSmall;
+  };
+  check();
+  setInterval(check, CHECK_MS).unref();
+}
