@@ -32,11 +32,14 @@ const ABORTED: Answer<never> = {
 export class TimestampBatcher {
   readonly #send: SendTso;
   readonly #clock: Clock;
+  readonly #gather: (() => Promise<void>) | undefined;
   readonly #waiting: Waiter[] = [];
   #header: TsoRequest["header"];
   #inFlight = false;
 
-  constructor(send: SendTso, clock: Clock) {
+  /** Each call first waits for `gather`, so that the first request of a burst does not go alone. */
+  constructor(send: SendTso, clock: Clock, gather?: () => Promise<void>) {
+    this.#gather = gather;
     this.#send = send;
     this.#clock = clock;
   }
@@ -61,6 +64,7 @@ export class TimestampBatcher {
   async #run(): Promise<void> {
     this.#inFlight = true;
     while (this.#waiting.length > 0) {
+      if (this.#gather !== undefined) await this.#gather();
       const batch = this.#waiting.splice(0, MAX_TIMESTAMP_BATCH);
       const request = TsoRequest.make({ header: this.#header, count: batch.length });
       const answer = await this.#send(request, CALL_TIMEOUT_MS);

@@ -18,6 +18,7 @@ export class TimestampStream {
     this.#batcher = new TimestampBatcher(
       (request, timeoutMs) => this.#send(request, timeoutMs),
       clock,
+      () => new Promise((resolve) => setImmediate(resolve)),
     );
   }
 

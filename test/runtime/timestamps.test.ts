@@ -1,6 +1,7 @@
 /**
  * Timestamps that many share one question for, against a stream that the test holds in its hands.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Timestamp, TsoRequest, TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
 import { TimestampStream } from "../../runtime/client/timestamps.ts";
@@ -46,15 +47,17 @@ class Member {
   }
 }
 
-test("who asks while a question is under way shares the next, and all get their own", async () => {
+test("the requests of one turn share a call, and those during a call share the next", async () => {
   const member = new Member();
-  const first = member.ask();
+  const first = [member.ask(), member.ask()];
+  await nextTurn();
   const others = [member.ask(), member.ask(), member.ask()];
   member.answer(10);
-  assert.is(await first, 10);
+  assert.equal(await Promise.all(first), [9, 10]);
+  await nextTurn();
   member.answer(20);
   assert.equal(await Promise.all(others), [18, 19, 20]);
-  assert.equal(member.counts, [1, 3]);
+  assert.equal(member.counts, [2, 3]);
   member.timestamps.close();
 });
 
@@ -62,6 +65,7 @@ test("who has waited long enough or is told to stop does so alone", async () => 
   const member = new Member();
   const controller = new AbortController();
   const patient = member.ask();
+  await nextTurn();
   const late = member.ask(5);
   const stopped = member.ask(10_000, controller.signal);
   const behind = member.ask();
@@ -70,6 +74,7 @@ test("who has waited long enough or is told to stop does so alone", async () => 
   assert.is(await late, -status.DEADLINE_EXCEEDED);
   member.answer(1);
   assert.is(await patient, 1);
+  await nextTurn();
   member.answer(4);
   assert.is(await behind, 4);
   assert.is(member.streams.length, 1);
@@ -78,10 +83,13 @@ test("who has waited long enough or is told to stop does so alone", async () => 
 
 test("a stream that ends leaves nobody waiting, and the next question opens another", async () => {
   const member = new Member();
-  const lost = [member.ask(), member.ask()];
+  const lost = [member.ask()];
+  await nextTurn();
+  lost.push(member.ask());
   member.streams[0]?.ended({ code: status.UNAVAILABLE, message: "gone" });
   assert.equal(await Promise.all(lost), [-status.UNAVAILABLE, -status.UNAVAILABLE]);
   const next = member.ask();
+  await nextTurn();
   // The stream before says nothing any more that counts.
   member.streams[0]?.ended({ code: status.OK, message: "" });
   member.answer(7);
