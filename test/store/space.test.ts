@@ -194,4 +194,21 @@ test("an uncommitted entry of a region without a quorum pins no segment, and is 
   assert.is(cluster.replicaAt(node, "a").raft.log.last, replica.raft.log.last + 1);
 });
 
+test("idleness flushes a large memtable only after deletes, and time flushes it anyway", () => {
+  const large = { memtableBytes: 8192 * KIB, freezeLogBytes: 8192 * KIB };
+  const space = { checkMs: 5000, logBytes: 8192 * KIB, gcSpeedup: 8 };
+  const flushedAfterMs = (deletes: boolean): number => {
+    const cluster = new SpaceCluster(1, false, { ...large, space });
+    for (let i = 0; i < 30; i++) cluster.put(keys(10, `k${i}`), 4 * KIB);
+    if (deletes) cluster.delete(keys(1, "k0"));
+    let ms = 0;
+    for (; fileBytes(cluster.nodes[0]!, "table") === 0 && ms < 60_000; ms += 1000)
+      cluster.run(1000);
+    return ms;
+  };
+  assert.ok(flushedAfterMs(true) <= 10_000);
+  const ms = flushedAfterMs(false);
+  assert.ok(ms > 15_000 && ms <= 35_000, `flushed after ${ms} ms`);
+});
+
 test.run();

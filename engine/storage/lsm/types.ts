@@ -25,6 +25,8 @@ export interface Memtable {
   readonly rangeTombstones: OfFamily<Tree<Key>>;
   /** About what it occupies in memory. */
   readonly bytes: number;
+  /** Whether anything other than single locks was deleted. */
+  readonly hasDeletes: boolean;
   readonly arena: Arena;
   /** Asked before `entries` are. */
   readonly bloomFilters: { readonly [F in Exclude<ColumnFamily, "write">]: BloomFilter };

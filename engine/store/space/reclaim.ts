@@ -3,6 +3,7 @@
  * flushes and compactions that free their space are started by time.
  */
 import { isEmpty } from "../../storage/lsm/memtable/memtable.ts";
+import type { Memtable } from "../../storage/lsm/types.ts";
 import { COLUMN_FAMILIES } from "../../storage/types.ts";
 import { stepDisk } from "../disk/io.ts";
 import { isMemoryLow } from "../flow/control.ts";
@@ -13,8 +14,10 @@ import { continueSampling, startSampling } from "./obsolete-data.ts";
 import { deleteExpired } from "./ttl.ts";
 import type { SpaceTurn } from "./turn.ts";
 
-/** A busy store flushes at least once in this many checks. */
+/** A store flushes at least once in this many checks. */
 const CHECKS_PER_FLUSH = 6;
+/** A smaller memtable makes a table that is as fast to read. */
+const KEPT_MEMTABLE_BYTES = 1 << 20;
 /** The interval of checks on a full disk, at most. */
 const FULL_CHECK_MS = 1000;
 /** The share of free space that merges may fill. The log and flushes need the rest. */
@@ -36,7 +39,8 @@ function check(turn: SpaceTurn): void {
   const { checkMs } = turn.settings.space;
   const isIdle = turn.disk.idle.notified;
   let { flushedAt } = turn.space;
-  if (isIdle || isDiskFull(turn) || now - flushedAt >= CHECKS_PER_FLUSH * checkMs) {
+  const isDue = (isIdle && !isWorthKeeping(turn.storage.memtable)) || isDiskFull(turn);
+  if (isDue || now - flushedAt >= CHECKS_PER_FLUSH * checkMs) {
     if (hasUnflushed(turn)) turn.wantsFreeze = true;
     flushedAt = now;
   }
@@ -45,6 +49,10 @@ function check(turn: SpaceTurn): void {
   limitLog(turn);
   startSampling(turn);
 }
+
+/** Its flush would free little, and move the recently written keys to where reads are slower. */
+const isWorthKeeping = ({ bytes, hasDeletes }: Memtable): boolean =>
+  bytes >= KEPT_MEMTABLE_BYTES && !hasDeletes;
 
 const hasUnflushed = (turn: SpaceTurn): boolean =>
   !isEmpty(turn.storage.memtable) ||

@@ -46,6 +46,7 @@ export function emptyMemtable(): Memtable {
     entries: { default: tree.empty(), lock: tree.empty(), write: tree.empty() },
     rangeTombstones: { default: tree.empty(), lock: tree.empty(), write: tree.empty() },
     bytes: 0,
+    hasDeletes: false,
     arena,
     bloomFilters: { default: new BloomFilter(), lock: new BloomFilter() },
     newest: new Newest(arena),
@@ -73,6 +74,7 @@ export class MemtableEdit {
   private readonly edits: Edits = { default: undefined, lock: undefined, write: undefined };
   private rangeTombstones: Memtable["rangeTombstones"];
   private bytes: number;
+  private hasDeletes: boolean;
   private moment: number;
 
   /** `older` is what lies under `base`. */
@@ -81,6 +83,7 @@ export class MemtableEdit {
     this.older = older;
     this.rangeTombstones = base.rangeTombstones;
     this.bytes = base.bytes;
+    this.hasDeletes = base.hasDeletes;
     this.moment = base.moment;
   }
 
@@ -100,6 +103,7 @@ export class MemtableEdit {
   }
 
   delete(cf: ColumnFamily, key: Key): void {
+    this.hasDeletes ||= cf !== "lock";
     const edit = this.edit(cf);
     if (!isRangeDeleted(this.rangeTombstones[cf], key) && mayHold(this.older, cf, key)) {
       if (edit.set(key, TOMBSTONE) === undefined) this.added(cf, key);
@@ -111,6 +115,7 @@ export class MemtableEdit {
 
   /** Deletes [start, end); an empty end is no bound. */
   deleteRange(cf: ColumnFamily, start: Key, end: Key): void {
+    this.hasDeletes = true;
     // How long the keys are is not asked: that would be a visit to each.
     const removed = this.edit(cf).removeRange(start, end);
     this.bytes -= removed * heapBytes(EMPTY_KEY);
@@ -138,6 +143,7 @@ export class MemtableEdit {
       },
       rangeTombstones: this.rangeTombstones,
       bytes: this.bytes,
+      hasDeletes: this.hasDeletes,
       arena: base.arena,
       bloomFilters: base.bloomFilters,
       newest: base.newest,
