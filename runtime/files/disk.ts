@@ -19,6 +19,7 @@ import type {
   ReadInput,
   WriteEffect,
 } from "../../engine/storage/disk.ts";
+import { inMicrotask } from "../microtask.ts";
 import { AsyncReader } from "./async-reader.ts";
 import { performOperations } from "./operations.ts";
 import type { OperationFailure, OperationsDone } from "./operations.ts";
@@ -144,7 +145,7 @@ export class FileDisk implements DiskReader {
     if (lane.running) return;
     lane.running = true;
     this.#active += 1;
-    queueMicrotask(() => this.#nextTask(lane));
+    inMicrotask(() => this.#nextTask(lane));
   }
 
   /** `failed` gets an error that says nothing about the file's data, as `read` would throw it. */

@@ -5,6 +5,7 @@
 import type { Headers } from "../http2/hpack.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
 import type { Connection, ServerStream, StreamListener } from "../http2/stream.ts";
+import { inMicrotask } from "../microtask.ts";
 import { decompress, ENCODINGS } from "./compression.ts";
 import { MessageReader } from "./frame.ts";
 import type { FrameWriter } from "./frame-writer.ts";
@@ -126,8 +127,17 @@ export class ServerCall implements StreamListener {
     if (bytes.length > COALESCED_BYTES) this.#flush();
     else if (!this.#flushing) {
       this.#flushing = true;
-      queueMicrotask(() => this.#flush());
+      inMicrotask(() => this.#flush());
     }
+  }
+
+  /** As `send`, for a handler that gathers a turn's answers itself. Saves a buffer and a copy. */
+  sendNow(message: unknown): void {
+    if (this.#ended) return;
+    this.#flush();
+    this.#respond();
+    const { frames, method } = this.#route;
+    this.#stream.writeCopy(frames.view(method.response, message));
   }
 
   /** Calls back once, when flow control has admitted all that was sent. */

@@ -101,6 +101,8 @@ export class HeaderDecoder {
   /** Names of this connection that were found to be well formed: the same few come every time. */
   readonly #known = new Set<string>();
   #oldest = 0;
+  /** The latest valid list without repeated names, and its names and values in turn. */
+  #previous: { readonly fields: readonly string[]; readonly headers: Headers } | undefined;
   #block: Buffer = Buffer.alloc(0);
   #at = 0;
 
@@ -115,7 +117,10 @@ export class HeaderDecoder {
     this.#block = block;
     this.#at = 0;
     try {
-      return this.#list();
+      const fields = this.#fields();
+      if (fields !== undefined) return this.#likePrevious(fields) ?? this.#list(fields);
+      const reason = `the headers have more than ${this.#maxListBytes} bytes`;
+      return { ok: false, broken: "message", reason };
     } catch (error) {
       if (error instanceof Undecodable)
         return { ok: false, broken: "compression", reason: error.message };
@@ -123,11 +128,10 @@ export class HeaderDecoder {
     }
   }
 
-  #list(): DecodedHeaders {
-    const headers: Record<string, string> = Object.create(NO_FIELDS) as Record<string, string>;
+  /** Names and values in turn. Undefined if the list is too long. */
+  #fields(): readonly string[] | undefined {
+    const fields: string[] = [];
     let bytes = 0;
-    let regular = false;
-    let invalid: string | undefined;
     while (this.#at < this.#block.length) {
       const first = this.#block[this.#at]!;
       let name: string;
@@ -148,20 +152,45 @@ export class HeaderDecoder {
         if (indexed) this.#insert(name, value);
       }
       bytes += name.length + value.length + ENTRY_OVERHEAD_BYTES;
-      if (bytes > this.#maxListBytes) {
-        // The rest must still be decoded: it may change the table.
-        invalid ??= `the headers have more than ${this.#maxListBytes} bytes`;
-        continue;
-      }
+      // The rest of a list that is too long must still be decoded: it may change the table.
+      if (bytes <= this.#maxListBytes) fields.push(name, value);
+    }
+    return bytes <= this.#maxListBytes ? fields : undefined;
+  }
+
+  /** The calls of a client mostly have the same names, which need no second check. */
+  #likePrevious(fields: readonly string[]): DecodedHeaders | undefined {
+    const previous = this.#previous;
+    if (previous?.fields.length !== fields.length) return undefined;
+    let changed: Record<string, string> | undefined;
+    for (let at = 0; at < fields.length; at += 2) {
+      const name = previous.fields[at]!;
+      if (fields[at] !== name) return undefined;
+      if (fields[at + 1] === previous.fields[at + 1]) continue;
+      changed ??= { ...previous.headers };
+      changed[name] = fields[at + 1]!;
+    }
+    return { ok: true, headers: changed ?? previous.headers };
+  }
+
+  #list(fields: readonly string[]): DecodedHeaders {
+    const headers = Object.create(NO_FIELDS) as Record<string, string>;
+    let regular = false;
+    let hasRepeats = false;
+    for (let at = 0; at < fields.length; at += 2) {
+      const name = fields[at]!;
+      const value = fields[at + 1]!;
       const pseudo = name.charCodeAt(0) === 0x3a;
       const known = headers[name];
       if ((pseudo && (regular || known !== undefined)) || !this.#isName(name)) {
-        invalid ??= `the header ${JSON.stringify(name)} is malformed or out of place`;
+        const reason = `the header ${JSON.stringify(name)} is malformed or out of place`;
+        return { ok: false, broken: "message", reason };
       }
       regular ||= !pseudo;
+      hasRepeats ||= known !== undefined;
       headers[name] = known === undefined ? value : `${known}, ${value}`;
     }
-    if (invalid !== undefined) return { ok: false, broken: "message", reason: invalid };
+    if (!hasRepeats) this.#previous = { fields, headers };
     return { ok: true, headers };
   }
 

@@ -4,6 +4,7 @@
  */
 import type { Socket } from "node:net";
 import { ByteQueue } from "../byte-queue.ts";
+import { inMicrotask } from "../microtask.ts";
 import { FRAME_HEADER_BYTES, writeFrameHeader } from "./frames.ts";
 
 /** Shared by the connections of a server. */
@@ -61,7 +62,7 @@ export class Outbox {
 
   /** Appends `size` bytes of frames, which the caller fills at once. Returns their offset. */
   reserve(size: number): number {
-    if (this.#queuedBytes === 0) queueMicrotask(() => this.flush());
+    if (this.#queuedBytes === 0) inMicrotask(() => this.flush());
     this.#queuedBytes += size;
     this.framedBytes += size;
     this.count(size);

@@ -65,7 +65,7 @@ export class ServerStream {
   readonly connection: Connection;
   /** What is left of the request's content-length, if it has one. */
   #expectedBytes: number | undefined;
-  #waiting: Buffer[] = [];
+  #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #tail: Tail | undefined;
   #flushed: (() => void) | undefined;
@@ -86,12 +86,19 @@ export class ServerStream {
   }
 
   /** Keeps `bytes`. */
-  write(bytes: Buffer): void {
+  write(bytes: Uint8Array): void {
     if (this.localEnded || this.#tail !== undefined) return;
     this.#waiting.push(bytes);
     this.#waitingBytes += bytes.length;
     this.connection.outbox.count(bytes.length);
     this.flush();
+  }
+
+  /** Borrows `bytes`: what the windows do not admit at once is copied. */
+  writeCopy(bytes: Uint8Array): void {
+    this.write(bytes);
+    const rest = this.#waiting.pop();
+    if (rest !== undefined) this.#waiting.push(Buffer.from(rest));
   }
 
   /** Ends the stream with trailers behind all data; or with headers alone, if none were sent. */
@@ -110,7 +117,7 @@ export class ServerStream {
     const fits = Math.min(this.window, this.connection.sendable);
     if (this.#waitingBytes > 0 || body.length > fits) {
       this.respond(headers);
-      this.write(Buffer.from(body));
+      this.writeCopy(body);
       this.end(trailers);
       return;
     }
@@ -201,9 +208,9 @@ export class ServerStream {
   }
 
   /** At most `room` bytes of the first that wait. */
-  #take(room: number): Buffer {
+  #take(room: number): Uint8Array {
     const first = this.#waiting[0]!;
-    const part = first.subarray(0, room);
+    const part = first.length <= room ? first : first.subarray(0, room);
     if (part.length === first.length) this.#waiting.shift();
     else this.#waiting[0] = first.subarray(room);
     this.#waitingBytes -= part.length;

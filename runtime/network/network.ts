@@ -20,6 +20,7 @@
  */
 import type { Socket } from "node:net";
 import { ByteQueue } from "../byte-queue.ts";
+import { inMicrotask } from "../microtask.ts";
 import { formatAddress } from "./address.ts";
 import type { Address } from "./address.ts";
 import { PEER_MAGIC } from "./demux.ts";
@@ -239,7 +240,7 @@ class Peer {
   #flushSoon(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    queueMicrotask(() => this.#flush());
+    inMicrotask(() => this.#flush());
   }
 
   #flush(): void {

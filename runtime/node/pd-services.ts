@@ -5,7 +5,7 @@ import * as services from "../../engine/protocol/services.ts";
 import { choosing, type Handler } from "../grpc/server-call.ts";
 import type { ServedService } from "../grpc/server.ts";
 import type { Forwarder } from "../service/forwarder.ts";
-import { createServiceHandler } from "../service/handler.ts";
+import { createServiceHandler, interning } from "../service/handler.ts";
 import { type FindLeader, LeaderRoute } from "../service/leader-route.ts";
 import type { Requests } from "../service/requests.ts";
 
@@ -15,8 +15,9 @@ export function placementServices(
   forwarder: Forwarder,
   findLeader: FindLeader,
 ): readonly ServedService[] {
-  const own = createServiceHandler(requests, methodOfPath);
-  const handler = choosing(({ method }) => (isWatch(methodOfPath(method.path)) ? watches : own));
+  const nameOf = interning(methodOfPath);
+  const own = createServiceHandler(requests, nameOf);
+  const handler = choosing(({ method }) => (isWatch(nameOf(method.path)) ? watches : own));
   const leader = new LeaderRoute(own, forwarder, findLeader);
   return [
     { service: services.PD_SERVICE, handler: forwarder.before(handler) },

@@ -16,6 +16,7 @@ import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { notLeader, regionErrorReply, serverIsBusy } from "../../engine/region/errors.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import * as status from "../grpc/status.ts";
+import { inMicrotask } from "../microtask.ts";
 import { admit } from "./admission.ts";
 import type { CallWaiter } from "./admission.ts";
 import type { Requests } from "./requests.ts";
@@ -46,6 +47,8 @@ class Batch {
   open = 0;
   halfClosed = false;
   draining = false;
+  /** When the first answer of this turn was added. */
+  answeredAt = 0;
   #responses: BatchCommandsResponse_Response[] = [];
   #requestIds: number[] = [];
   #bytes = 0;
@@ -66,7 +69,8 @@ class Batch {
     if (this.#bytes >= MESSAGE_BYTES) this.#send();
     if (this.#flushing) return;
     this.#flushing = true;
-    queueMicrotask(() => this.#flush());
+    this.answeredAt = performance.now();
+    inMicrotask(() => this.#flush());
   }
 
   #flush(): void {
@@ -79,7 +83,7 @@ class Batch {
     const now = performance.now();
     const healthFeedback = now >= this.#feedbackAt ? this.#feedback?.() : undefined;
     if (healthFeedback !== undefined) this.#feedbackAt = now + FEEDBACK_MS;
-    this.call.send(
+    this.call.sendNow(
       BatchCommandsResponse.make({
         responses: this.#responses,
         requestIds: this.#requestIds,
@@ -129,7 +133,7 @@ class CommandWaiter implements CallWaiter {
     const reply = { method: this.#method, response } as TikvReply;
     this.#batch.open -= 1;
     this.#batch.add(this.#requestId, batchResponseOf(reply), bytes);
-    this.#observe(this.#method, performance.now() - this.#arrivedAt);
+    this.#observe(this.#method, this.#batch.answeredAt - this.#arrivedAt);
   }
 
   /**
@@ -159,7 +163,8 @@ export function createBatchHandler(
         return call.abort(status.RESOURCE_EXHAUSTED, cause);
       }
       const arrivedAt = performance.now();
-      for (const [i, command] of commands.entries()) {
+      for (let i = 0; i < commands.length; i++) {
+        const command = commands[i]!;
         const requestId = requestIds[i] ?? 0;
         const asked = callOfBatchCommand(command);
         if (asked === undefined) {

@@ -9,8 +9,23 @@ import * as status from "../grpc/status.ts";
 import { admit } from "./admission.ts";
 import type { Requests, Waiter } from "./requests.ts";
 
+type NameOf = (path: string) => string;
+
+/**
+ * Caches `nameOf`, for the paths of served methods. The names are interned as property names are,
+ * so the engine's many comparisons of a method compare addresses.
+ */
+export function interning(nameOf: NameOf): NameOf {
+  const names = new Map<string, string>();
+  return (path) => {
+    let name = names.get(path);
+    if (name === undefined) names.set(path, (name = Object.keys({ [nameOf(path)]: true })[0]!));
+    return name;
+  };
+}
+
 /** The short name of a method: what a machine's calls are told apart by. */
-export const methodName = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
+export const methodName: NameOf = interning((path) => path.slice(path.lastIndexOf("/") + 1));
 
 /** What a stream is told that the server ends. */
 export const STOPPING = "the server is stopping";
@@ -82,10 +97,7 @@ class StreamWaiter implements Waiter {
   }
 }
 
-export function createServiceHandler(
-  requests: Requests,
-  nameOf: (path: string) => string = methodName,
-): Handler {
+export function createServiceHandler(requests: Requests, nameOf: NameOf = methodName): Handler {
   return {
     message(call, message) {
       const name = nameOf(call.method.path);

@@ -122,4 +122,20 @@ test("a name that comes twice has both values", () => {
   assert.equal(fieldsOf(decoder().decode(twice)), [["key", "one, two"]]);
 });
 
+test("a list decodes the same whatever lists came before", () => {
+  const name = fc.constantFrom(":path", "te", "constructor", "__proto__", "Capital");
+  const list = fc.array(fc.tuple(name, fc.constantFrom("", "a", "b")), { maxLength: 2 });
+  fc.assert(
+    fc.property(fc.array(list, { minLength: 20 }), (lists) => {
+      const blocks = lists.map((fields) =>
+        Buffer.concat(fields.map((field) => encodeHeaders(Object.fromEntries([field])))),
+      );
+      const kept = decoder();
+      const decoded = blocks.map((block) => kept.decode(block));
+      const fresh = blocks.map((block) => decoder().decode(block));
+      assert.is(JSON.stringify(decoded), JSON.stringify(fresh));
+    }),
+  );
+});
+
 test.run();

@@ -162,6 +162,13 @@ test("an answer waits for the windows of its stream and of the connection", () =
     assert.is((await connection.answer(1)).status, "0");
   }));
 
+test("answers that wait for a window keep their own bytes", () =>
+  withConnection(async (connection) => {
+    connection.open(initialWindow(0), call(1, "first"), call(3, "other"));
+    connection.send(windowFrame(1, 100));
+    assert.is((await connection.answer(1)).text, "FIRST");
+  }));
+
 test("what the connection's window holds back follows when it opens", () =>
   withConnection(async (connection) => {
     const large = "x".repeat(60_000);
