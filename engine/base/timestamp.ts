@@ -3,7 +3,7 @@
  * within that millisecond, as TiKV's clients expect them. Everybody else takes a timestamp as an
  * opaque number to compare.
  */
-import { assert } from "./assert.ts";
+import { assert, fail } from "./assert.ts";
 import type { Brand } from "./ids.ts";
 
 /** An unsigned 64-bit integer. 0 is before every timestamp. */
@@ -23,7 +23,7 @@ export const MAX_TIMESTAMP: Timestamp = MAX_U64 as Timestamp;
 
 /** Checks that `value` is an unsigned 64-bit integer. */
 export function Timestamp(value: bigint): Timestamp {
-  assert(value >= 0n && value <= MAX_U64, () => `timestamp ${value} is not 64 bits unsigned`);
+  if (!(value >= 0n && value <= MAX_U64)) fail(`timestamp ${value} is not 64 bits unsigned`);
   return value as Timestamp;
 }
 

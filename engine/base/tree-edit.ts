@@ -21,6 +21,7 @@ import {
   lowerBound,
   mend,
   ownedBy,
+  removePair,
   valueAt,
 } from "./tree-node.ts";
 import type { Owner } from "./tree-node.ts";
@@ -80,7 +81,8 @@ export class TreeEdit<V> implements Edit<V> {
     const at = lowerBound(found, key);
     if (!isEntry(found, at, key)) return undefined;
     const before = valueAt(found, at);
-    this.owned(this.depth).slots.splice(2 * at, 2);
+    if (found.owner === this.owner) removePair(found.slots, 2 * at);
+    else this.replace(this.depth, new Node(this.owner, true, found.slots.toSpliced(2 * at, 2)));
     this.size -= 1;
     let depth = this.depth;
     while (depth > 0 && countOf(this.path[depth]!) < MIN_NODE) {

@@ -111,6 +111,13 @@ export function insertPair<T>(slots: T[], at: number, first: T, second: T): void
   slots[at + 1] = second;
 }
 
+/** The reverse of `insertPair`. */
+export function removePair(slots: unknown[], at: number): void {
+  for (let i = at + 2; i < slots.length; i++) slots[i - 2] = slots[i];
+  slots.pop();
+  slots.pop();
+}
+
 /** Two nodes where there was one too many in one, and the separator between them. */
 export interface Halves<V> {
   readonly left: Node<V>;

@@ -5,6 +5,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
+import type { KeyRange } from "../base/range.ts";
 import { type Timestamp, ZERO_TIMESTAMP, maxTimestamp } from "../base/timestamp.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
@@ -67,16 +68,18 @@ export function conflictWith(
   return undefined;
 }
 
-function* within(locks: Tree<MemoryLock>, footprint: Footprint): Iterable<MemoryLock> {
-  if (footprint.type === "range") {
-    const { start, end } = footprint.range;
-    for (const [, lock] of tree.entries(locks, start, end)) yield lock;
-    return;
-  }
+function within(locks: Tree<MemoryLock>, footprint: Footprint): Iterable<MemoryLock> {
+  if (footprint.type === "range") return inRange(locks, footprint.range);
+  const found: MemoryLock[] = [];
   for (const key of footprint.keys) {
     const lock = tree.get(locks, key);
-    if (lock !== undefined) yield lock;
+    if (lock !== undefined) found.push(lock);
   }
+  return found;
+}
+
+function* inRange(locks: Tree<MemoryLock>, { start, end }: KeyRange): Iterable<MemoryLock> {
+  for (const [, lock] of tree.entries(locks, start, end)) yield lock;
 }
 
 function userKey(key: Key): Key {

@@ -250,9 +250,12 @@ export function evaluateWrite(
   const { method } = call;
   switch (method) {
     case "KvPrewrite":
-      return reply(prewrite(view, call.request, maxTs), (response) => ({ method, response }));
+      return reply(prewrite(view, call.request, maxTs, part.keys), (response) => ({
+        method,
+        response,
+      }));
     case "KvCommit":
-      return reply(commit(view, call.request), (response) => ({ method, response }));
+      return reply(commit(view, call.request, part.keys), (response) => ({ method, response }));
     case "KvBatchRollback":
       return reply(batchRollback(view, call.request), (response) => ({ method, response }));
     case "KvCleanup":

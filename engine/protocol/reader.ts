@@ -12,6 +12,8 @@ import { readUtf8 } from "./utf8.ts";
 export interface Reader {
   /** Borrowed. */
   readonly bytes: Uint8Array;
+  /** Of `bytes`, once a view was made: its getter is a call out of compiled code. */
+  buffer: ArrayBufferLike | undefined;
   /** The offset of the next byte to read; behind `bytes.length` after a failure. */
   at: number;
   /** What went wrong first, as a sentence with its offset. */
@@ -43,7 +45,17 @@ export function createReader(
   maxFields: number = ANY_FIELDS,
   maxDepth: number = MAX_DEPTH,
 ): Reader {
-  return { bytes, at: 0, failure: undefined, high: 0, depth: 0, maxDepth, fields: 0, maxFields };
+  return {
+    bytes,
+    buffer: undefined,
+    at: 0,
+    failure: undefined,
+    high: 0,
+    depth: 0,
+    maxDepth,
+    fields: 0,
+    maxFields,
+  };
 }
 
 /** The tag that starts a field. */
@@ -168,7 +180,8 @@ export function bytes(r: Reader): Uint8Array {
   const start = r.at;
   if (end === start) return EMPTY_BYTES;
   r.at = end;
-  return new Uint8Array(r.bytes.buffer, r.bytes.byteOffset + start, end - start);
+  r.buffer ??= r.bytes.buffer;
+  return new Uint8Array(r.buffer, r.bytes.byteOffset + start, end - start);
 }
 
 /** A `bytes` field that is a key. A copy. */

@@ -12,7 +12,7 @@ import type { RawCommand, RawResult } from "../raw/command.ts";
 import { writeReply } from "../raw/request.ts";
 import type { KvOperation } from "../storage/types.ts";
 import { epochOf } from "./descriptor.ts";
-import { encodeEntry, type RawEntry } from "./command.ts";
+import { encodeEntry, type RawEntry, type WriteEntry } from "./command.ts";
 import {
   epochNotMatch,
   notLeader,
@@ -30,7 +30,7 @@ import { reply, type Turn } from "./turn.ts";
 export interface Proposal {
   readonly data: Uint8Array;
   readonly parts: readonly PendingPart[];
-  readonly source?: RawEntry;
+  readonly source?: RawEntry | WriteEntry;
 }
 
 /** A write call that has passed all checks, against the region as of `version`. */

@@ -14,7 +14,7 @@ import { promisedUntil } from "../raft/start.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { isInitialized, overlaps } from "./descriptor.ts";
 import { regionId, type Replica } from "./replica.ts";
-import { type Activity, noActivity, withAwake, withoutRegion } from "./activity.ts";
+import { type Activity, type Awake, noActivity, withAwake, withoutRegion } from "./activity.ts";
 
 /** As a value, between steps. */
 export interface Replicas {
@@ -105,6 +105,9 @@ export class Registry {
   private touched: Map<RegionId, Replica> | undefined;
   /** The last result of a search in `byId`. The requests of a step mostly name one region. */
   private lookedUp: Replica | undefined;
+  /** The same for `activity.awake`, and the tree that was searched. */
+  private lastAwake: Awake | undefined;
+  private lastAwakeIn: Activity["awake"] | undefined;
 
   constructor(start: Replicas) {
     this.activity = start.activity;
@@ -127,6 +130,13 @@ export class Registry {
     const { lookedUp } = this;
     if (lookedUp !== undefined && regionId(lookedUp) === region) return lookedUp;
     return (this.lookedUp = tree.get(this.byId, idKey(region)));
+  }
+
+  awakeEntry(region: RegionId): Awake | undefined {
+    const { awake } = this.activity;
+    if (this.lastAwakeIn === awake && this.lastAwake?.region === region) return this.lastAwake;
+    this.lastAwakeIn = awake;
+    return (this.lastAwake = tree.get(awake, idKey(region)));
   }
 
   /** Adds or replaces. */

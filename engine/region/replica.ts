@@ -13,7 +13,7 @@ import type { SnapshotHead } from "./snapshot/head.ts";
 import type { Receipt, Window } from "./transfer.ts";
 import type { Merging } from "./merge/state.ts";
 import type { ExtractJob } from "../storage/lsm/types.ts";
-import type { RawEntry } from "./command.ts";
+import type { RawEntry, WriteEntry } from "./command.ts";
 
 export interface Replica {
   /**
@@ -61,8 +61,8 @@ export interface Pending {
   readonly index: LogIndex;
   readonly term: Term;
   readonly parts: readonly PendingPart[];
-  /** What a raw entry was encoded from, so that its proposer need not decode it. */
-  readonly source?: RawEntry | undefined;
+  /** What the entry was encoded from, so that its proposer need not decode it. */
+  readonly source?: RawEntry | WriteEntry | undefined;
 }
 
 /** One call within an entry, and how many of the entry's commands are its own. */

@@ -25,7 +25,7 @@ function isQueued({ replicas }: Turn, replica: Replica): boolean {
 }
 
 const awakeEntry = ({ replicas }: Turn, replica: Replica): Awake | undefined =>
-  tree.get(replicas.activity.awake, idKey(regionId(replica)));
+  replicas.awakeEntry(regionId(replica));
 
 /** True if the replica is awake and has had a request lately. */
 export const isRequested = (turn: Turn, replica: Replica): boolean =>

@@ -15,7 +15,11 @@ import { REFUSE } from "./refuse.ts";
 
 export const keysOfCommit = (request: CommitRequest): readonly Key[] => request.keys.map(encodeKey);
 
-export const commit = (view: KvView, request: CommitRequest): Evaluation<CommitResponse> =>
+export const commit = (
+  view: KvView,
+  request: CommitRequest,
+  encoded: readonly Key[] = keysOfCommit(request),
+): Evaluation<CommitResponse> =>
   evaluate(view, REFUSE.KvCommit, (work) => {
     const { startVersion, commitVersion, keys } = request;
     const bad =
@@ -23,8 +27,8 @@ export const commit = (view: KvView, request: CommitRequest): Evaluation<CommitR
       checkCommitTs(startVersion, commitVersion);
     if (bad !== undefined) return refused(bad);
     let commitTs = Timestamp(commitVersion);
-    for (const key of keys) {
-      const outcome = commitKey(work, key, Timestamp(startVersion), commitTs);
+    for (let i = 0; i < keys.length; i++) {
+      const outcome = commitKey(work, keys[i]!, Timestamp(startVersion), commitTs, encoded[i]);
       if (!outcome.ok) return outcome;
       commitTs = outcome.value;
     }

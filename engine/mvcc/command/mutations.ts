@@ -1,6 +1,7 @@
 /**
  * The mutations of a prewrite or of a flush, translated.
  */
+import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, Timestamp as timestamp } from "../../base/timestamp.ts";
 import {
   type Mutation,
@@ -31,22 +32,26 @@ export const NO_CHECKS: PessimisticChecks = { actions: [], constraints: [] };
 
 /**
  * Refused where a mutation is none that can be prewritten, or a key is named twice. Keeps the
- * values.
+ * values. `keys` are their encoded keys, if the caller has them.
  */
 export function mutationsOf(
   mutations: readonly Mutation[],
   checks: PessimisticChecks,
+  keys?: readonly Key[],
 ): Outcome<readonly KeyMutation[]> {
-  const expected = new Map<number, Timestamp>();
+  let expected: Map<number, Timestamp> | undefined;
   for (const { index, expectedForUpdateTs } of checks.constraints) {
     if (index >= mutations.length) {
       const detail = `for_update_ts constraint index ${index} is out of range for ${mutations.length} mutations`;
       return refused({ type: "invalid_request", detail });
     }
-    expected.set(index, timestamp(expectedForUpdateTs));
+    (expected ??= new Map()).set(index, timestamp(expectedForUpdateTs));
   }
   const translated: KeyMutation[] = [];
-  for (const [i, { op, key: user, value, assertion }] of mutations.entries()) {
+  let ascends = true;
+  for (let i = 0; i < mutations.length; i++) {
+    const { op, key: user, value, assertion } = mutations[i]!;
+    ascends &&= i === 0 || mutations[i - 1]!.key < user;
     const type = TYPES.get(op);
     if (type === undefined) {
       return refused({ type: "invalid_request", detail: `${OpName(op)} cannot be prewritten` });
@@ -55,14 +60,14 @@ export function mutationsOf(
       type,
       isShared: op === Op.SharedLock,
       user,
-      key: encodeKey(user),
+      key: keys?.[i] ?? encodeKey(user),
       value,
       assertion,
       action: checks.actions[i] ?? PrewriteRequest_PessimisticAction.SKIP_PESSIMISTIC_CHECK,
-      expectedForUpdateTs: expected.get(i),
+      expectedForUpdateTs: expected?.get(i),
     });
   }
-  if (new Set(translated.map(({ key }) => key)).size < translated.length) {
+  if (!ascends && new Set(translated.map(({ key }) => key)).size < translated.length) {
     return refused({ type: "invalid_request", detail: "several mutations of one key" });
   }
   return done(translated);

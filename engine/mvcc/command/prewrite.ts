@@ -64,13 +64,15 @@ export const prewrite = (
   view: KvView,
   request: PrewriteRequest,
   maxTs: Timestamp,
+  keys: readonly Key[] = keysOfPrewrite(request),
 ): Evaluation<PrewriteResponse> =>
-  evaluate(view, REFUSE.KvPrewrite, (work) => prewriteAll(work, request, maxTs));
+  evaluate(view, REFUSE.KvPrewrite, (work) => prewriteAll(work, request, maxTs, keys));
 
 function prewriteAll(
   work: Work,
   request: PrewriteRequest,
   maxTs: Timestamp,
+  keys: readonly Key[],
 ): Outcome<PrewriteResponse> {
   const { startVersion, forUpdateTs, minCommitTs, pessimisticActions } = request;
   const bad =
@@ -82,6 +84,7 @@ function prewriteAll(
     forUpdateTs === 0n
       ? NO_CHECKS
       : { actions: pessimisticActions, constraints: request.forUpdateTsConstraints },
+    keys,
   );
   if (!translated.ok) return translated;
   const mutations = translated.value;

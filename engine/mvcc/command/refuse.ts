@@ -103,10 +103,11 @@ const REFUSE_WRITE: Refusals<MvccWriteMethod> = {
 
 export const REFUSE: Refusals<MvccMethod> = { ...REFUSE_READ, ...REFUSE_WRITE };
 
-export const isMvccRead = (method: string): method is MvccReadMethod =>
-  Object.hasOwn(REFUSE_READ, method);
-export const isMvccWrite = (method: string): method is MvccWriteMethod =>
-  Object.hasOwn(REFUSE_WRITE, method);
+const READS: ReadonlySet<string> = new Set(Object.keys(REFUSE_READ));
+const WRITES: ReadonlySet<string> = new Set(Object.keys(REFUSE_WRITE));
+
+export const isMvccRead = (method: string): method is MvccReadMethod => READS.has(method);
+export const isMvccWrite = (method: string): method is MvccWriteMethod => WRITES.has(method);
 
 /** Some answers have room for a text only; the errors that they can have are texts. */
 const textOf = (error: KeyError): string => error.abort;

@@ -19,8 +19,8 @@ export function commitKey(
   user: Key,
   startTs: Timestamp,
   commitTs: Timestamp,
+  key: Key = encodeKey(user),
 ): Outcome<Timestamp> {
-  const key = encodeKey(user);
   const lock = reader.lockFor(key, startTs);
   if (lock === undefined || lock.startTs !== startTs) {
     const txnStatus = txnStatusOf(reader, key, startTs);

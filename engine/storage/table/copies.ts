@@ -15,6 +15,8 @@ const FEW = 32;
 
 export class Copies {
   private chunk: Uint8Array = EMPTY_BYTES;
+  /** Of `chunk`, whose getter is a call out of compiled code. */
+  private buffer: ArrayBufferLike = EMPTY_BYTES.buffer;
   private filled = 0;
 
   /** A copy of `bytes[start, end)`. */
@@ -24,6 +26,7 @@ export class Copies {
     if (this.filled + length > this.chunk.length) {
       const doubled = Math.min(Math.max(2 * this.chunk.length, FIRST_CHUNK), CHUNK_BYTES);
       this.chunk = new Uint8Array(Math.max(doubled, length));
+      this.buffer = this.chunk.buffer;
       this.filled = 0;
     }
     const { chunk, filled } = this;
@@ -31,6 +34,6 @@ export class Copies {
     if (length > FEW)
       chunk.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, length), filled);
     else for (let i = 0; i < length; i++) chunk[filled + i] = bytes[start + i]!;
-    return new Uint8Array(chunk.buffer, filled, length);
+    return new Uint8Array(this.buffer, filled, length);
   }
 }

@@ -1,7 +1,7 @@
 /** Admits transactional reads. */
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import { isLeader, leaseReadIndex } from "../../raft/query.ts";
-import type { MvccRead } from "../../mvcc/calls.ts";
+import { footprintOf, type MvccRead } from "../../mvcc/calls.ts";
 import type { Replica } from "../../region/replica.ts";
 import { admit } from "../admission/checks.ts";
 import { answerError } from "../admission/errors.ts";
@@ -26,7 +26,9 @@ export function admitRead(turn: ReadsTurn, ticket: Ticket, call: MvccRead): Repl
   const isStale = isStaleRead(call);
   const byLeader = !isStale && !(isVersioned(call) && context?.replicaRead === true);
   const replica = admit(turn, ticket, call, context, byLeader);
-  if (replica === undefined || !isInside(turn, replica, ticket, call)) return undefined;
+  if (replica === undefined) return undefined;
+  const footprint = footprintOf(call);
+  if (!isInside(turn, replica, ticket, call, footprint)) return undefined;
   if (isStale) {
     const error = notReady(turn, replica, versionOf(call));
     if (error !== undefined) answerError(turn, ticket, call, error);
@@ -37,7 +39,7 @@ export function admitRead(turn: ReadsTurn, ticket: Ticket, call: MvccRead): Repl
     answerError(turn, ticket, call, error);
     return undefined;
   }
-  if (isLeader(replica.raft) && !passesLocks(turn, { ticket, call })) return undefined;
+  if (isLeader(replica.raft) && !passesLocks(turn, { ticket, call }, footprint)) return undefined;
   return replica;
 }
 

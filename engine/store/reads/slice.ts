@@ -60,13 +60,20 @@ export function sliceOfKeys(
   keys: readonly Key[],
   read: (some: Iterable<Key>) => TikvReply,
 ): Slice {
-  let { index } = at;
-  function* affordable(): Iterable<Key> {
-    while (index < keys.length && !budget.isExhausted) yield keys[index++]!;
-  }
-  const part = read(affordable());
+  const position = { index: at.index };
+  const part = read(affordable(keys, position, budget));
   if (budget.interrupted) return { part: undefined, next: at };
+  const { index } = position;
   return { part, next: index < keys.length ? { ...at, index, keys } : undefined };
+}
+
+/** Not a closure: each generator function has a hidden class of its own. */
+function* affordable(
+  keys: readonly Key[],
+  position: { index: number },
+  budget: ReadBudget,
+): Iterable<Key> {
+  while (position.index < keys.length && !budget.isExhausted) yield keys[position.index++]!;
 }
 
 export const sortedKeys = (keys: readonly Key[]): readonly Key[] =>

@@ -14,10 +14,11 @@ import { allows } from "../../base/features.ts";
 
 export function submitBatches(turn: SchedulerTurn): void {
   const { batches } = turn.staged;
+  if (batches === undefined) return;
   turn.staged.batches = undefined;
-  for (const [id, { version, entries }] of batches ?? []) {
+  for (const [id, { version, entries }] of batches) {
     const replica = turn.replicas.get(id);
-    const parts = entries.flatMap((entry) => entry.parts);
+    const parts = entries.length === 1 ? entries[0]!.parts : entries.flatMap((one) => one.parts);
     if (replica === undefined || version !== epochOf(replica.region).version) {
       const error = replica === undefined ? regionNotFound(id) : epochNotMatch([replica.region]);
       for (const { ticket } of parts) turn.applyResults.push({ ticket, error });
@@ -25,8 +26,8 @@ export function submitBatches(turn: SchedulerTurn): void {
     }
     const proposals = entries.map(({ operations, parts: own }) => {
       const hasGaps = allows(turn.level, "change_feed") && own.some(makesGap);
-      const data = encodeEntry({ type: "write", version, operations, hasGaps }, turn.wire);
-      return { data, parts: own };
+      const source = { type: "write", version, operations, hasGaps } as const;
+      return { data: encodeEntry(source, turn.wire), parts: own, source };
     });
     propose(turn, replica, proposals);
     if (turn.settings.pessimistic.pipelined) answerLocks(turn, parts);

@@ -7,7 +7,14 @@ import type { RegionId } from "../../base/ids.ts";
 import { within } from "../../base/range.ts";
 import { Timestamp } from "../../base/timestamp.ts";
 import { isLeader } from "../../raft/query.ts";
-import { footprintOf, isMvccRead, type MvccRead, refuseCall, maxTsOf } from "../../mvcc/calls.ts";
+import {
+  type Footprint,
+  footprintOf,
+  isMvccRead,
+  type MvccRead,
+  refuseCall,
+  maxTsOf,
+} from "../../mvcc/calls.ts";
 import { rangeOf } from "../../mvcc/keys.ts";
 import { checksLocks, snapshotOf } from "../../mvcc/read/snapshot.ts";
 import type { Refusal } from "../../mvcc/refusal.ts";
@@ -29,11 +36,15 @@ import { raiseMaxTs } from "./max-ts.ts";
  * On the leader: raises `max_ts` and checks in-memory locks. Answers a blocked read and returns
  * false.
  */
-export function passesLocks(turn: TimestampsTurn, { ticket, call }: ReadCall): boolean {
+export function passesLocks(
+  turn: TimestampsTurn,
+  { ticket, call }: ReadCall,
+  footprint?: Footprint,
+): boolean {
   if (!isMvccRead(call.method)) return true;
   const read = call as MvccRead;
   raiseMaxTs(turn, maxTsOf(read));
-  const refusal = memoryConflict(turn, read);
+  const refusal = memoryConflict(turn, read, footprint);
   if (refusal === undefined) return true;
   reply(turn, ticket, refuseCall(read.method, refusal));
   return false;
@@ -91,7 +102,11 @@ export const isVersioned = (call: MvccRead): call is VersionedRead =>
   call.method === "KvScan" ||
   call.method === "Coprocessor";
 
-function memoryConflict(turn: TimestampsTurn, call: MvccRead): Refusal | undefined {
+function memoryConflict(
+  turn: TimestampsTurn,
+  call: MvccRead,
+  footprint?: Footprint,
+): Refusal | undefined {
   const { concurrency } = turn.timestamps;
   if (concurrency.locks.size === 0) return undefined;
   if (call.method === "Coprocessor") {
@@ -106,7 +121,7 @@ function memoryConflict(turn: TimestampsTurn, call: MvccRead): Refusal | undefin
   }
   if (isVersioned(call)) {
     const { context, version } = call.request;
-    return conflictWith(concurrency, snapshotOf(context, version), footprintOf(call));
+    return conflictWith(concurrency, snapshotOf(context, version), footprint ?? footprintOf(call));
   }
   if (call.method !== "KvScanLock") return undefined;
   // Later async commits fall above the timestamp. Earlier ones have a stored or an in-memory lock,
