@@ -38,7 +38,7 @@ export function tellStory(scenario: Scenario, result: RunResult, verbose: boolea
       ? `stalled: ${counted(progress.succeeded, "operation")} on data succeeded before the faults ended\n`
       : "",
     "\n",
-    tellChecks(result),
+    tellChecks(result, verbose),
   ];
   return parts.join("");
 }
@@ -82,9 +82,12 @@ function tellOperations(result: RunResult): string {
   return formatTable(["operations", "answered", "refused", "unknown"], rows);
 }
 
-function tellChecks(result: RunResult): string {
+function tellChecks(result: RunResult, verbose: boolean): string {
   const rows = [...result.checks].map(([check, count]) => [displayName(check), count] as const);
-  return formatTable(["checks", "times"], rows) + undecidedText(result.undecided);
+  const checks = verbose
+    ? formatTable(["checks", "times"], rows)
+    : `${counted(rows.length, "check")} ran (--verbose lists them)\n`;
+  return checks + undecidedText(result.undecided);
 }
 
 /** What could not converge, and the proof that it could not. */

@@ -177,11 +177,19 @@ export function stopped(world: World, machine: Machine, reason: string): void {
 export function logged(world: World, machine: Machine, effect: LogEffect): void {
   coverLine(world, effect);
   if (effect.level !== "error" && effect.level !== "warn") return;
-  const fields = Object.entries(effect.fields).map(([name, value]) => `${name}=${value}`);
+  const fields = Object.entries(effect.fields).map(([name, value]) =>
+    name === "store" ? storeField(world, value) : `${name}=${value}`,
+  );
   const text = `${machine.name}: ${[effect.message, ...fields].join(" ")}`;
   narrate(world.trace, world.timeUs, "node", text);
   if (effect.message === INCONSISTENT && !world.checks.hasOldCopy)
     violated(world, "assertions", text, { nodes: [machine.name] });
+}
+
+/** Nodes log the id that PD gave a store. The run's log numbers stores by their machines. */
+function storeField({ stores }: World, id: unknown): string {
+  const index = stores.findIndex((store) => store.id === id);
+  return index < 0 ? `store_id=${String(id)}` : `store=${index + 1}`;
 }
 
 /** Its data could not be opened: without injected corruption that is a broken promise. */

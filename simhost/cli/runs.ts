@@ -59,7 +59,7 @@ function declare(program: Command, names: readonly string[]): Command {
   program
     .optionsGroup("One run:")
     .option("--seed <n>", "random seed", whole(0), 1)
-    .option("--verbose", "print the full log")
+    .option("--verbose", "print the full log, and how often each check ran")
     .option("--twice", "run it once more, and compare event by event")
     .option("--html <file>", "write the run's timeline as an HTML page")
     .option("--save <file>", "save the run's schedule for replay");

@@ -32,7 +32,7 @@ export function addSchedules(program: Command, simulator: Simulator): void {
     .command("replay")
     .description("replay a schedule")
     .argument("<file>", "the schedule")
-    .option("--verbose", "print the full log")
+    .option("--verbose", "print the full log, and how often each check ran")
     .option("--html <file>", "write the run's timeline as an HTML page")
     .option("--skip-internal-checks", "ignore the internal invariants, except a recorded one")
     .action(

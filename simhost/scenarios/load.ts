@@ -8,6 +8,7 @@ import type { Host } from "../../sim/cli.ts";
 import { readDuration, readInteger } from "../../sim/custom/fields.ts";
 import type { Scenario } from "../../sim/scenario.ts";
 import { compileScenario, MAX_STORES } from "./compile.ts";
+import { providePackage } from "./own-package.ts";
 import { isScenarioFile, type Overrides, parseReference } from "./reference.ts";
 
 const MAX_FILE_BYTES = 16 << 20;
@@ -81,6 +82,7 @@ function parseJson(bytes: Uint8Array): unknown {
 
 async function importDefault(path: string): Promise<unknown> {
   const url = pathToFileURL(path).href;
+  providePackage(url);
   const module = (await import(url).catch((error: unknown) => {
     throw error instanceof Error
       ? new Error(describeImportError(error, path, url), { cause: error })
@@ -93,6 +95,9 @@ async function importDefault(path: string): Promise<unknown> {
 function describeImportError(error: NodeJS.ErrnoException, path: string, url: string): string {
   if (error.code === "ERR_UNKNOWN_FILE_EXTENSION") {
     return `Node.js ${process.version} cannot import TypeScript; compile the file or use .mjs`;
+  }
+  if (error.message.startsWith("Cannot find package 'rutile'")) {
+    return "cannot find the package rutile: install it in the scenario's project";
   }
   // The error of a dynamic import has no position for a syntax error, but `node --check` prints it.
   const line =

@@ -65,6 +65,18 @@ test("a campaign runs a JSON scenario with overrides, and does not resume after 
   assert.match(sim(2, ...argv), "different builds");
 });
 
+test("a scenario imports rutile/sim where the package is not installed", () => {
+  const elsewhere = mkdtempSync(join(tmpdir(), "rutile-no-project-"));
+  process.on("exit", () => rmSync(elsewhere, { recursive: true }));
+  const file = join(elsewhere, "x.mjs");
+  writeFileSync(
+    file,
+    `import { defineScenario } from "rutile/sim";
+     export default defineScenario({ workload: "bank", duration: "1s", cluster: { stores: 1 } });`,
+  );
+  assert.match(sim(0, file), /^\d+ checks ran \(--verbose lists them\)\nPASS /m);
+});
+
 test("a file that does not load is a usage error with its line", () => {
   write("bad.mjs", "\nexport default { a b };");
   assert.match(sim(2, "bad.mjs"), /^error: bad\.mjs: line 2: .*\n$/);

@@ -127,7 +127,7 @@ test("what is wrong with the command line is named in one line, and the status i
 });
 
 test("one seed tells what happened and ends with its verdict", async () => {
-  const { status, out } = await said(["calm", "--seed=42"]);
+  const { status, out } = await said(["calm", "--seed=42", "--verbose"]);
   assert.is(status, 0);
   for (const part of ["leads region", "operations", "linearizability", "faults end"]) {
     assert.ok(out.includes(part), part);

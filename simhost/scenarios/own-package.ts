@@ -1,0 +1,38 @@
+/**
+ * Lets a scenario file import `rutile/sim` in a project that has not installed it, as with a global
+ * `rutile`. This file is also the module of the resolve hook.
+ */
+import * as loader from "node:module";
+
+let isRegistered = false;
+
+/** A project's own installation wins. Node.js has no hooks before 20.6. */
+export function providePackage(scenarioUrl: string): void {
+  if (isRegistered || hasPackage(scenarioUrl)) return;
+  isRegistered = true;
+  const hooks = loader as {
+    readonly registerHooks?: (hooks: { readonly resolve: typeof resolve }) => unknown;
+    readonly register?: (url: string) => void;
+  };
+  if (hooks.registerHooks === undefined) hooks.register?.(import.meta.url);
+  else hooks.registerHooks({ resolve });
+}
+
+function hasPackage(url: string): boolean {
+  try {
+    loader.createRequire(url).resolve("rutile/package.json");
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** A package can import itself by name, so the specifier is resolved as if this file had it. */
+export function resolve<T>(
+  specifier: string,
+  context: object,
+  next: (specifier: string, context: object) => T,
+): T {
+  const isOwn = specifier.startsWith("rutile/");
+  return next(specifier, isOwn ? { ...context, parentURL: import.meta.url } : context);
+}
