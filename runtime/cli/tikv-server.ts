@@ -1,6 +1,7 @@
 /** `rutile tikv-server`: one store, or a supervisor of several. Flags are those of tikv-server. */
 import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "commander";
+import { storeLabelProblem } from "../../engine/placement/policy/settings.ts";
 import { TIKV_SCHEMA, tikvSettings } from "../config/tikv.ts";
 import type { TikvFlags } from "../config/tikv.ts";
 import { TIKV_UPSTREAM } from "../config/upstream.ts";
@@ -90,12 +91,22 @@ function withAliases(options: Options): Options {
   };
 }
 
+/** Earlier releases started with any label, so one that PD's HTTP API refuses is still used. */
+function warnOfLabels(labels: NonNullable<TikvFlags["labels"]>): void {
+  for (const problem of labels.flatMap((label) => storeLabelProblem(label) ?? [])) {
+    process.stderr.write(
+      `warning: ${problem} is used as it is, but PD's HTTP API accepts only letters, digits and -_./\n`,
+    );
+  }
+}
+
 async function run(options: Options): Promise<void> {
   if (options.printSampleConfig === true) return void process.stdout.write(sampleConfig());
   const { made, ignored } = loadConfig(options, TIKV_SCHEMA, TIKV_UPSTREAM, (file) =>
     tikvSettings(options, file, 0),
   );
   const { settings } = made;
+  warnOfLabels(options.labels ?? settings.file["server.labels"] ?? []);
   if (options.configInfo !== undefined) return void process.stdout.write(configInfo(settings));
   if (options.stores === undefined) {
     const problem = missingStoresProblem(settings.dataDir, 1);

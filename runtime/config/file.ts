@@ -3,6 +3,7 @@
  * unsupported features are refused together, each with its line. Other keys of TiKV and PD are
  * reported as having no effect.
  */
+import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { parse, TomlError } from "smol-toml";
 import { nearestName } from "../../engine/base/spelling.ts";
@@ -47,7 +48,14 @@ export function loadFile<const S extends Schema>(
   }
   // Windows PowerShell writes UTF-16. The decoder drops the byte order mark.
   const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
-  return parseConfig(new TextDecoder(encoding).decode(bytes), file, schema, upstream);
+  const text = new TextDecoder(encoding).decode(bytes);
+  const loaded = parseConfig(text, file, schema, upstream);
+  if (!loaded.ok || encoding !== "utf-8" || isUtf8(bytes)) return loaded;
+  // The decoder has replaced the invalid bytes. In comments and unused keys they do no harm.
+  const lines = Object.entries(loaded.values)
+    .filter(([, value]) => typeof value !== "bigint" && JSON.stringify(value).includes("\ufffd"))
+    .map(([path]) => `${file}:${lineOf(text, path)}: ${path} is not UTF-8; save the file as UTF-8`);
+  return lines.length === 0 ? loaded : { ok: false, detail: lines.join("\n") };
 }
 
 /** `file` is only for the messages. */

@@ -132,6 +132,11 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
     scheduleProblem(file, file["replication.location-labels"]);
   if (problem !== undefined) return { ok: false, detail: problem };
   const name = flags.name ?? file["name"] ?? DEFAULT_NAME;
+  if (/[\s=,]/.test(name)) {
+    const source = flags.name === undefined ? "name" : "--name";
+    const detail = `${source} must have no space, "=" or ",", but is ${JSON.stringify(name)}`;
+    return { ok: false, detail };
+  }
   const security = securityOf(flags, file);
   if (!security.ok) return security;
   const permissions = permissionSettings(file, security.tls);

@@ -50,7 +50,7 @@ export function statusRoutes(observed: Observed): Routes {
   for (const family of engineFamilies(storage)) metrics.add(family);
   return new Map<string, Answer>([
     ["/status", () => json({ ...statusOf(state()), ...engineStatus(storage) })],
-    ["/config", (_, __, request) => json(configOf(observed, request))],
+    ["/config", (_, query, request) => json(configOf(observed, query, request))],
     ["/ready", async () => readyPage(await readiness.problem())],
     ["/metrics", (_, query) => metricsPage(metrics, query.get("labels"))],
     [INVENTORY_PATH, (_, query) => serveInventory(state(), observed.tables, query)],
@@ -60,13 +60,19 @@ export function statusRoutes(observed: Observed): Routes {
 const readyPage = (problem: string | undefined): Page =>
   problem === undefined ? text("ready\n") : text(`not ready: ${problem}\n`, 503);
 
-/** The internal names were released, so they stay beside the keys of the file. */
-function configOf({ settings, driver }: Observed, { headers }: HttpRequest): object {
+/** The internal names were released, so by default they follow the keys of the file. */
+function configOf(
+  { settings, driver }: Observed,
+  query: URLSearchParams,
+  { headers }: HttpRequest,
+): object {
   const { config } = driver.state;
+  const values = { ...effectiveValues(settings, config), ...NO_LOG_BACKUP };
+  if (query.get("internal") === "false") return nested(values);
   // TiDB sends this header, and warns of every item that differs between stores.
   const { address: _, statusAddress: __, seed: ___, ...shared } = config;
   const internal = headers["pd-allow-follower-handle"] === undefined ? config : shared;
-  return nested({ ...effectiveValues(settings, config), ...NO_LOG_BACKUP }, internal);
+  return { ...nested(values), ...nested(values, internal) };
 }
 
 /** One page has one set of labels, so that a sum counts each call once. */

@@ -1,11 +1,15 @@
 /** Configuration files and flags: what is refused, and by which words. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
 import { formatAddress, parseAddress } from "../../runtime/network/address.ts";
-import { parseConfig } from "../../runtime/config/file.ts";
+import { loadFile, parseConfig } from "../../runtime/config/file.ts";
 import { READERS } from "../../runtime/config/kinds.ts";
 import { memberId, PD_SCHEMA, pdSettings } from "../../runtime/config/pd.ts";
 import { TIKV_SCHEMA, tikvSettings } from "../../runtime/config/tikv.ts";
+import { NO_UPSTREAM } from "../../runtime/config/upstream.ts";
 import { formatLine } from "../../runtime/log.ts";
 import { suite } from "../harness.ts";
 
@@ -306,6 +310,23 @@ test("a malformed member list is refused in words", () => {
   assert.match(detail({ initialCluster: "x=http://127.0.0.1:1" }), /does not name this member, pd/);
   assert.match(detail({ clientUrls: ["127.0.0.1:1"] }), /^--client-urls must be a URL/);
   assert.ok(parseConfig(`name = "a"\n`, "pd.toml", PD_SCHEMA).ok);
+  assert.match(detail({ name: "alpha one" }), /^--name must have no space/);
+});
+
+test("bytes that are not UTF-8 are refused in a value, and accepted in a comment", () => {
+  const directory = mkdtempSync(join(tmpdir(), "rutile-config-"));
+  const load = (text: string, encoding: BufferEncoding): string | undefined => {
+    writeFileSync(join(directory, "pd.toml"), text, encoding);
+    const loaded = loadFile(join(directory, "pd.toml"), PD_SCHEMA, NO_UPSTREAM);
+    return loaded.ok ? loaded.values["data-dir"] : loaded.detail;
+  };
+  try {
+    assert.match(load('# a\ndata-dir = "données"', "latin1")!, "pd.toml:2: data-dir is not UTF-8");
+    assert.is(load('# données\ndata-dir = "a"', "latin1"), "a");
+    assert.is(load('data-dir = "données"', "utf8"), "données");
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 });
 
 test("addresses are read and written alike", () => {

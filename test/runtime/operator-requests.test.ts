@@ -50,6 +50,11 @@ test("nodes serve TiKV's labels and TiDB's view of settings", async () => {
     const forTidb = await keysOf({ "PD-Allow-follower-handle": "true" });
     const omitted = (await keysOf()).filter((key) => !forTidb.includes(key));
     assert.equal(new Set(omitted), new Set(["address", "statusAddress", "seed"]));
+    const ofFile = await get("/config?internal=false");
+    assert.not.match(ofFile, /"[a-z]+[A-Z]\w*":/);
+    const tables = Object.keys(JSON.parse(ofFile) as object);
+    assert.ok(tables.includes("raftstore"));
+    assert.equal((await keysOf()).slice(0, tables.length), tables);
 
     const body = '{"log.level":"info"}';
     const reply = await fetch(`http://${cluster.pd}/pd/api/v1/config`, { method: "POST", body });

@@ -148,6 +148,14 @@ export function locationProblem(labels: readonly string[], level: string): strin
 export const isLabelKey = (key: string): boolean =>
   /^\$?[A-Za-z0-9]([-\w./]{0,126}[A-Za-z0-9])?$/.test(key);
 
+export const storeLabelProblem = (label: {
+  readonly key: string;
+  readonly value: string;
+}): string | undefined =>
+  isLabelKey(label.key) && /^[-\w./]{0,256}$/.test(label.value)
+    ? undefined
+    : `invalid label ${JSON.stringify(`${label.key}=${label.value}`)}`;
+
 function expectation(spec: SettingSpec, value: unknown): string | undefined {
   const { kind, choices, min = 0, max = Number.MAX_SAFE_INTEGER } = spec;
   if (kind === "flag") return typeof value === "boolean" ? undefined : "true or false";

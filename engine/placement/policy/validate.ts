@@ -15,7 +15,7 @@ import {
   type RuleEdit,
 } from "./rules.ts";
 import {
-  isLabelKey,
+  storeLabelProblem,
   locationProblem,
   MAX_STORE_LIMIT,
   MIN_STORE_LIMIT,
@@ -58,11 +58,7 @@ export function changeProblem(
         ? undefined
         : `a rate must be from ${MIN_STORE_LIMIT} to ${MAX_STORE_LIMIT}`;
     case "set_store_labels":
-      return firstProblem(change.labels, ({ key, value }) =>
-        isLabelKey(key) && /^[-\w./]{0,256}$/.test(value)
-          ? undefined
-          : `invalid label ${JSON.stringify(`${key}=${value}`)}`,
-      );
+      return firstProblem(change.labels, storeLabelProblem);
     case "set_scheduler":
     case "pause_scheduler":
       if (!SCHEDULER_NAMES.includes(change.name)) return `scheduler ${change.name} not found`;
