@@ -1,7 +1,7 @@
 /** How much of a directory is plain or under each data key. Needs no key, and takes no lock. */
 import type { DiskReader } from "../../engine/storage/disk.ts";
-import { isDictionaryFile, readDictionary } from "../../engine/storage/encryption/dictionary.ts";
-import { readEncryptionHeader } from "../../engine/storage/encryption/header.ts";
+import { readDictionary } from "../../engine/storage/encryption/dictionary.ts";
+import { isDataFile, readEncryptionHeader } from "../../engine/storage/encryption/header.ts";
 import { plural, sizeText } from "../../runtime/cli/text.ts";
 
 interface Amount {
@@ -31,7 +31,7 @@ const idText = (id: bigint): string => id.toString(16).padStart(16, "0");
 /** A string says what is wrong with the dictionary. */
 export function encryptionUsage(disk: DiskReader): EncryptionUsage | string {
   // Listed first: the keys of these files are then in the dictionary, also on a running node.
-  const files = disk.list().filter((file) => !isDictionaryFile(file));
+  const files = disk.list().filter(isDataFile);
   const dictionary = readDictionary(disk);
   if (typeof dictionary === "string") return dictionary;
   const keys = (dictionary?.keys ?? []).map(({ id, method, createdMs }) => ({

@@ -61,9 +61,9 @@ async function balances(prefix = ""): Promise<number[]> {
   return Promise.all(Array.from({ length: ACCOUNTS }, (_, i) => read(i)));
 }
 
-/** Without locks. No process may be writing. */
+/** Without locks and further stores. No process may be writing. */
 function filesIn(directory: string): [name: string, bytes: Buffer][] {
-  const names = fs.readdirSync(join(root, directory)).filter((name) => !name.startsWith("lock"));
+  const names = fs.readdirSync(join(root, directory)).filter((name) => !/^(lock|store-)/.test(name));
   return names.map((name) => [name, fs.readFileSync(join(root, directory, name))]);
 }
 
@@ -86,7 +86,8 @@ async function startWith(settings: string): Promise<void> {
 test("after a bank load, compactions and a backup, no file holds a marker", async () => {
   const pdConfig = encryption("old");
   const storeConfig = SMALL_TABLES + pdConfig;
-  cluster = await startCluster({ directory: root, pds: 1, stores: 1, pdConfig, storeConfig });
+  const shape = { pds: 1, stores: 1, storesPerNode: 2, startsAlone: true } as const;
+  cluster = await startCluster({ directory: root, ...shape, pdConfig, storeConfig });
   const connection = connectTxn(cluster.endpoints);
   ({ client } = connection);
   afterRun(async () => {
@@ -140,7 +141,7 @@ test("a wrong or missing key stops a node, and changes no file", async () => {
   }
 });
 
-test("the master key is replaced at a restart, and encryption can be turned off", async () => {
+test("the master key is replaced at a restart with --stores, and encryption can be turned off", async () => {
   await startWith(encryption("new", "old"));
   await transfer(5);
   const expected = await balances();
@@ -154,13 +155,30 @@ test("the master key is replaced at a restart, and encryption can be turned off"
   await rutile(`${restore} --encryption-key new.key`).ends(4, "encrypted with another key");
   await rutile(`${restore} --encryption-key backup.key`).ends(0);
   assert.equal(await balances("r/"), saved);
-  await killAll();
+  await Promise.all(nodes().map((node) => node.stop()));
+  const second = `${cluster.stores[0]!.name}/store-index-1`;
+  assert.ok(filesIn(second).length >= 2);
+  assert.equal([...withMarker(cluster.stores[0]!.name), ...withMarker(second)], []);
   await startWith(`[security.encryption]\n${keyTable("master-key", "new")}`);
   assert.equal(await balances(), expected);
   await transfer(1);
-  await killAll();
+  await Promise.all(nodes().map((node) => node.stop()));
   // This also shows that the search finds markers.
-  for (const { name } of nodes()) assert.not.equal(withMarker(name), []);
+  assert.not.equal(withMarker(cluster.pds[0]!.name), []);
+  assert.not.equal([...withMarker(cluster.stores[0]!.name), ...withMarker(second)], []);
+});
+
+test("recover-pd reads encrypted directories", async () => {
+  const [{ name }, pd] = [cluster.stores[0]!, cluster.pds[0]!];
+  fs.rmSync(join(root, pd.name), { recursive: true });
+  await pd.start();
+  const recover = `ctl recover-pd --pd ${pd.address} --data-dir ${name} ${name}/store-index-1`;
+  await eventually("the member has risen to the stores' level", async () => {
+    const members = await (await fetch(`http://${pd.address}/pd/api/v1/members`)).text();
+    return /"feature_level": *3/.test(members);
+  });
+  await rutile(recover).ends(2, "no master key is given");
+  await rutile(`${recover} --master-key new.key`).ends(0, /^regions +[1-9].*is recovered/ms);
 });
 
 test.run();

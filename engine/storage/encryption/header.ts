@@ -18,6 +18,13 @@ import type { DiskReader, FileName, ReadFailure } from "../disk.ts";
 export const ENCRYPTION_HEADER_BYTES = 36;
 const MAGIC = keyToBytes("RUTILEE\x01" as Key);
 
+/**
+ * Only files with these names are encrypted, and searched for headers. A directory also holds what
+ * is not its node's to read, such as the directories of other stores.
+ */
+export const isDataFile = (file: FileName): boolean =>
+  /^(log|manifest|table|catalog)-\d+(\.tmp)?$/.test(file);
+
 export interface EncryptionHeader {
   readonly keyId: bigint;
   readonly iv: Uint8Array;

@@ -9,12 +9,11 @@ import { type Cipher, KEY_BYTES, type Method } from "./cipher.ts";
 import {
   type DataKey,
   DICTIONARY,
-  isDictionaryFile,
   readDictionary,
   unsealKeys,
   writeDictionary,
 } from "./dictionary.ts";
-import { readEncryptionHeader } from "./header.ts";
+import { isDataFile, readEncryptionHeader } from "./header.ts";
 
 export interface EncryptionConfig {
   /** For new files. Any but `plaintext` needs `masterKey`. */
@@ -152,7 +151,7 @@ function keysInUse(
   let isComplete = true;
   for (const file of disk.list()) {
     const isFramed = (fileNumber("log", file) ?? fileNumber("manifest", file)) !== undefined;
-    if (isDictionaryFile(file) || (skipsTables && !isFramed)) continue;
+    if (!isDataFile(file) || (skipsTables && !isFramed)) continue;
     const header = readEncryptionHeader(disk, file);
     if (typeof header !== "string") files.set(header.keyId, file);
     else if (header === "io_error") isComplete = false;

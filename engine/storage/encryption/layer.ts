@@ -20,7 +20,7 @@ import { fileNumber } from "../files.ts";
 import { decodeHeader, FRAME_BYTES, HEADER_BYTES } from "../frame.ts";
 import { type Cipher, IV_BYTES } from "./cipher.ts";
 import { type DataKey, isDictionaryFile } from "./dictionary.ts";
-import { ENCRYPTION_HEADER_BYTES, encodeEncryptionHeader, readEncryptionHeader } from "./header.ts";
+import { ENCRYPTION_HEADER_BYTES, encodeEncryptionHeader, isDataFile, readEncryptionHeader } from "./header.ts";
 import type { KeyRing } from "./keys.ts";
 
 interface Stream {
@@ -153,6 +153,7 @@ export class EncryptionLayer implements DiskReader {
   }
 
   #create(file: FileName): void {
+    assert(isDataFile(file), () => `a start keeps the data key of ${file}`);
     const key = this.ring.current;
     this.#own(file, key === undefined ? "plain" : { key, iv: this.#cipher.random(IV_BYTES) });
   }
