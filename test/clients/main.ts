@@ -118,7 +118,10 @@ async function runPermissions(client: RealClient): Promise<void> {
     await playground.addTenant("alice", "write", "shop");
     await playground.addTenant("carol", "read", "shop");
     await playground.addTenant("bob", "write", "blog");
-    for (const [user, granted] of Object.entries({ alice: "write", carol: "read", bob: "none" })) {
+    await playground.addTenant("erin", "write", "shop", "go/");
+    await playground.split("shop", ["g", "go/b", "h"]);
+    const users = { alice: "write", carol: "read", bob: "none", erin: "prefix" };
+    for (const [user, granted] of Object.entries(users)) {
       const flags = ["--keyspace=shop", `--certs=${playground.certs}`, `--user=${user}`];
       const cluster = { endpoints: playground.pd };
       await runRules(client, "permissions", cluster, [...flags, `--granted=${granted}`]);

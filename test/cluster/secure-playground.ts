@@ -5,10 +5,16 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { hex, Key } from "../../engine/base/bytes.ts";
+import { keyspaceRange } from "../../engine/base/keyspace.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
+import { PD_SERVICE } from "../../engine/protocol/services.ts";
+import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import type { Certificates } from "../../runtime/network/tls.ts";
 import { freePort } from "../runtime/small-cluster.ts";
 import { issue } from "../../admin/cert/authority.ts";
-import { pdRequest } from "../../admin/cli/pd-http.ts";
+import { type PdRequest, pdRequest } from "../../admin/cli/pd-http.ts";
 import type { PermissionsJson } from "../../runtime/pd-api/permissions.ts";
 import { eventually } from "../runtime/eventually.ts";
 
@@ -81,20 +87,49 @@ export class SecurePlayground {
   }
 
   /** Makes a certificate, a user and its role `USER-role`, without starting processes for that. */
-  async addTenant(user: string, access: "read" | "write", keyspace: string): Promise<void> {
+  async addTenant(user: string, access: "read" | "write", keyspace: string, prefix = ""): Promise<void> {
     await issue(this.certs, { name: user, commonName: user, hosts: [], days: 1, replace: false });
-    const admin = { endpoints: [this.pd], options: { tls: this.tls("admin") }, timeoutMs: 60_000 };
     const name = `${user}-role`;
-    for (const body of [
+    await this.change(
       { action: "add-role", name },
-      { action: "grant", name, grant: { access, keyspace } },
+      { action: "grant", name, grant: { access, keyspace, prefix: hex(Key(prefix)) } },
       { action: "add-user", name: user, roles: [name] },
-    ])
-      await pdRequest(admin, PERMISSIONS, { method: "POST", body });
+    );
+  }
+
+  /** Changes the policy over HTTP, and waits until the store has it. */
+  async change(...changes: readonly object[]): Promise<void> {
+    for (const body of changes) await this.#http(PERMISSIONS, { method: "POST", body });
     await eventually("the store has the policy", async () => {
-      const { revision, stores } = await pdRequest<PermissionsJson>(admin, PERMISSIONS);
+      const { revision, stores } = await this.policy();
       return stores.every((store) => store.revision === revision);
     });
+  }
+
+  policy(): Promise<PermissionsJson> {
+    return this.#http(PERMISSIONS);
+  }
+
+  #http<T>(path: string, request?: PdRequest): Promise<T> {
+    const admin = { endpoints: [this.pd], options: { tls: this.tls("admin") }, timeoutMs: 60_000 };
+    return pdRequest(admin, path, request);
+  }
+
+  /** Makes regions begin at `keys`, for raw and for transactional data. */
+  async split(keyspace: string, keys: readonly string[]): Promise<void> {
+    const { id } = await this.#http<{ id: number }>(`/pd/api/v2/keyspaces/${keyspace}`);
+    const splitKeys = (["raw", "transactional"] as const).flatMap((mode) =>
+      keys.map((key) => encodeKey(Key(keyspaceRange(mode, id).start + key))),
+    );
+    const { GetMembers, SplitRegions } = PD_SERVICE.methods;
+    const pd = createGrpcClient(this.pd, this.tls("admin"));
+    await eventually("the regions are split", async () => {
+      const members = await pd.unary(GetMembers, GetMembers.request.make());
+      const clusterId = members.ok ? (members.response.header?.clusterId ?? 0n) : 0n;
+      const header = RequestHeader.make({ clusterId });
+      const split = await pd.unary(SplitRegions, SplitRegions.request.make({ header, splitKeys }));
+      return split.ok && split.response.finishedPercentage === 100;
+    }).finally(() => pd.close());
   }
 
   tls(user: string): Certificates {

@@ -40,7 +40,7 @@ func main() {
 	how := flags.String("how", "", "the way to die")
 	certs := flags.String("certs", "", "the directory of the certificates")
 	user := flags.String("user", "", "whose certificate is used")
-	granted := flags.String("granted", "", "write, read or none")
+	granted := flags.String("granted", "", "write, read, none, or prefix: write on go/")
 	flags.StringVar(&keyspace, "keyspace", "", "use API version 2 and this keyspace")
 	if err := flags.Parse(os.Args[2:]); err != nil {
 		fail(err)

@@ -26,7 +26,8 @@ type access struct {
 }
 
 // permissions runs every operation on --keyspace as user, who has the right named by granted:
-// "write", "read" or "none". The others must be refused at once, with the user's name.
+// "write", "read", "none", or "prefix" for the right to write below go/. The others must be refused
+// at once, with the user's name.
 func permissions(ctx context.Context, certs, user, granted string) error {
 	security := config.NewSecurity(filepath.Join(certs, "ca.pem"),
 		filepath.Join(certs, user+".pem"), filepath.Join(certs, user+"-key.pem"), nil)
@@ -42,11 +43,17 @@ func permissions(ctx context.Context, certs, user, granted string) error {
 		return err
 	}
 	var broken []error
-	all := append(rawAccesses(ctx, raw), transactionalAccesses(ctx, txn)...)
+	var low, high []byte
+	if granted == "prefix" {
+		low, high = k(""), kv.PrefixNextKey(k(""))
+	}
+	all := append(rawAccesses(ctx, raw, low, high), transactionalAccesses(ctx, txn, low)...)
 	for _, one := range all {
 		begun := time.Now()
 		err := one.run()
-		if granted == "write" || (granted == "read" && !one.writes) {
+		// The tagged release cannot give a reverse scan a lower bound.
+		bounded := one.name != "IterReverse" || laterRules != nil
+		if granted == "write" || (granted == "read" && !one.writes) || (granted == "prefix" && bounded) {
 			if err != nil {
 				broken = append(broken, fmt.Errorf("%s: %w", one.name, err))
 			}
@@ -66,7 +73,8 @@ func permissions(ctx context.Context, certs, user, granted string) error {
 	return errors.Join(broken...)
 }
 
-func rawAccesses(ctx context.Context, raw *rawkv.Client) []access {
+// Scans go from low to high, which may be nil.
+func rawAccesses(ctx context.Context, raw *rawkv.Client, low, high []byte) []access {
 	key, end, keys := k("a"), k("z"), [][]byte{k("a"), k("b")}
 	return []access{
 		{"Put", true, func() error { return raw.Put(ctx, key, key) }},
@@ -75,9 +83,9 @@ func rawAccesses(ctx context.Context, raw *rawkv.Client) []access {
 		{"Get", false, func() error { _, err := raw.Get(ctx, key); return err }},
 		{"BatchGet", false, func() error { _, err := raw.BatchGet(ctx, keys); return err }},
 		{"GetKeyTTL", false, func() error { _, err := raw.GetKeyTTL(ctx, key); return err }},
-		{"Scan", false, func() error { _, _, err := raw.Scan(ctx, nil, nil, 9); return err }},
-		{"ReverseScan", false, func() error { _, _, err := raw.ReverseScan(ctx, end, nil, 9); return err }},
-		{"Checksum", false, func() error { _, err := raw.Checksum(ctx, nil, nil); return err }},
+		{"Scan", false, func() error { _, _, err := raw.Scan(ctx, low, high, 9); return err }},
+		{"ReverseScan", false, func() error { _, _, err := raw.ReverseScan(ctx, kv.PrefixNextKey(k("")), low, 9); return err }},
+		{"Checksum", false, func() error { _, err := raw.Checksum(ctx, low, high); return err }},
 		{"CompareAndSwap", true, func() error { _, _, err := raw.CompareAndSwap(ctx, key, key, end); return err }},
 		{"Delete", true, func() error { return raw.Delete(ctx, key) }},
 		{"BatchDelete", true, func() error { return raw.BatchDelete(ctx, keys) }},
@@ -85,7 +93,7 @@ func rawAccesses(ctx context.Context, raw *rawkv.Client) []access {
 	}
 }
 
-func transactionalAccesses(ctx context.Context, client *txnkv.Client) []access {
+func transactionalAccesses(ctx context.Context, client *txnkv.Client, low []byte) []access {
 	key, end, keys := k("a"), k("z"), [][]byte{k("a"), k("b")}
 	var all []access
 	for _, mode := range modes {
@@ -106,7 +114,15 @@ func transactionalAccesses(ctx context.Context, client *txnkv.Client) []access {
 	return append(all,
 		read("snapshot Get", func(from source) error { _, err := valueIn(ctx, from, key); return err }),
 		read("snapshot BatchGet", func(from source) error { _, err := batchGetFrom(ctx, from, keys); return err }),
-		read("IterReverse", func(from source) error { _, err := descend(from, end, nil); return err }),
+		read("IterReverse", func(from source) error {
+			it, err := descend(from, end, low)
+			_, _, err = collect(it, err, nil, end)
+			return err
+		}),
+		access{"Iter of a prefix", false, func() error {
+			_, err := countKeys(ctx, client, k(""), kv.PrefixNextKey(k("")))
+			return err
+		}},
 		access{"Iter", false, func() error { _, err := countKeys(ctx, client, key, end); return err }},
 		access{"LockKeys", true, func() error {
 			txn, err := begin(client, mode{pessimistic: true})
