@@ -5,6 +5,7 @@
  */
 import type { Stored } from "../../engine/client/backup/chain.ts";
 import { damaged, refuse } from "../../engine/client/backup/ports.ts";
+import type { PermissionsJson } from "../../runtime/pd-api/permissions.ts";
 import { sha256 } from "./directory.ts";
 
 export const CLUSTER_FILE = "cluster.json";
@@ -37,7 +38,13 @@ export interface PlacementState {
   readonly labelRules: readonly LabelRule[];
 }
 
+export interface SavedPermissions extends Pick<PermissionsJson, "users" | "roles"> {
+  /** By every store that reported its mode. */
+  readonly enforced: boolean;
+}
+
 export interface ClusterFile extends PlacementState {
+  readonly permissions?: SavedPermissions | undefined;
   /** For people. */
   readonly leftOut: readonly string[];
 }
@@ -69,6 +76,7 @@ export async function readClusterFile({ directory, id }: Stored): Promise<Cluste
   }
   const isValid =
     isListOf(file["leftOut"], isText) &&
+    (file["permissions"] === undefined || isPermissions(file["permissions"])) &&
     isListOf(file["resourceGroups"], (one) => hasTexts(one, "name", "settings")) &&
     isListOf(file["labelRules"], (one) => hasTexts(one, "id")) &&
     isListOf(
@@ -88,6 +96,11 @@ function parseObject(bytes: Uint8Array): Record<string, unknown> | undefined {
 
 const checksumOf = (body: object): string =>
   Buffer.from(sha256(Buffer.from(JSON.stringify(body)))).toString("hex");
+
+const isPermissions = (value: unknown): boolean =>
+  hasTexts(value) &&
+  isListOf(value["users"], (one) => hasTexts(one, "name") && isListOf(one["roles"], isText)) &&
+  isListOf(value["roles"], (one) => hasTexts(one, "name") && Array.isArray(one["grants"]));
 
 const isText = (value: unknown): boolean => typeof value === "string";
 

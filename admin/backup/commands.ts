@@ -43,6 +43,12 @@ import {
 } from "./log.ts";
 import { PdAccess } from "./pd-access.ts";
 import {
+  describePermissions,
+  readPermissions,
+  restorePermissions,
+  wouldBeOpen,
+} from "./permissions.ts";
+import {
   countsOf,
   describeCounts,
   NO_PLACEMENT,
@@ -80,6 +86,7 @@ export interface BackupFlags extends CommonFlags {
 export interface RestoreFlags extends CommonFlags {
   readonly addPrefix?: string;
   readonly placement?: boolean;
+  readonly permissions?: true;
   readonly at?: Timestamp | "latest";
   readonly allowInexact?: true;
 }
@@ -140,7 +147,8 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
 
 /** Returns what the backup leaves out. */
 async function saveCluster(run: Run, connection: Connection, plan: Stored): Promise<string[]> {
-  const file = await savePlacement(new PdAccess(run, connection), plan);
+  const pd = new PdAccess(run, connection);
+  const file = { ...(await savePlacement(pd, plan)), permissions: await readPermissions(pd) };
   const leftOut = [...(await keysLeftOut(run, plan)), ...file.leftOut];
   await writeClusterFile(plan, { ...file, leftOut });
   return leftOut;
@@ -161,7 +169,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     verify: flags.verify === true,
   };
   const connection = await reachCluster(connectionOf(flags));
-  const { result, timestamp, inexact, leftOut, restored, problems } = await withRun(
+  const { result, timestamp, inexact, leftOut, restored, problems, access } = await withRun(
     connection,
     options,
     async (run) => {
@@ -169,6 +177,9 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
       const file = await readClusterFile(request.chain[0]);
       if (file === undefined && flags.placement === true)
         refuse(`${directory.path} has no ${CLUSTER_FILE}`);
+      const pd = new PdAccess(run, connection);
+      if (await wouldBeOpen(pd, file?.permissions))
+        warn("the backup's cluster enforced permissions, but this one does not on every store");
       const write = async ({ chain, inexact }: Point) => ({
         result: await restoreBackup(run, { ...request, chain }),
         timestamp: chain[0].timestamp,
@@ -183,25 +194,31 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
       const saved = file ?? NO_PLACEMENT;
       const placement =
         (flags.placement ?? isWholeCluster(request))
-          ? await restorePlacement(new PdAccess(run, connection), saved)
+          ? await restorePlacement(pd, saved)
           : skippedPlacement(saved);
-      return { ...written, leftOut: [...outsideBackup(request), ...leftOutOf(file)], ...placement };
+      const access = await restorePermissions(pd, file?.permissions, flags.permissions === true);
+      const leftOut = [...outsideBackup(request), ...leftOutOf(file)];
+      return { ...written, leftOut, ...placement, access };
     },
   );
   for (const what of inexact) warn(what);
   if (!flags.json) for (const what of leftOut) warn(`not in the backup: ${what}`);
-  const fails = flags.placement === true && problems.length > 0;
-  if (fails || !flags.json) for (const what of problems) warn(`not restored: ${what}`);
+  const notRestored = [...problems, ...access.problems];
+  const lacksPlacement = flags.placement === true && problems.length > 0;
+  const fails = lacksPlacement || (flags.permissions === true && access.problems.length > 0);
+  if (fails || !flags.json) for (const what of notRestored) warn(`not restored: ${what}`);
   if (fails) {
     throw new CommandError(
       EXIT.refused,
-      "the keys were restored, but not all placement state: remove the causes and repeat the command with --resume",
+      `the keys were restored, but not all ${lacksPlacement ? "placement state" : "users and roles"}: remove the causes and repeat the command with --resume`,
     );
   }
   const counts = countsOf(restored);
   const parts = [`restored ${plural(result.keys, "key")} (${formatSize(result.bytes)})`];
   if (at !== undefined) parts[0] += ` as of ${describeTimestamp(timestamp)}`;
   if (describeCounts(counts) !== "") parts.push(describeCounts(counts));
+  const { users, roles } = access;
+  if (users + roles > 0) parts.push(describePermissions(users, roles));
   if (result.expired > 0) parts.push(`${plural(result.expired, "key")} had expired`);
   if (result.present > 0) parts.push(`${plural(result.present, "key")} already present`);
   if (fields.verify) parts.push("verified");
@@ -211,7 +228,8 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     verified: fields.verify,
     ...counts,
     leftOut,
-    notRestored: problems,
+    ...(flags.permissions && { users, roles }),
+    notRestored,
   };
   console.log(flags.json ? printableJson(summary) : parts.join("; "));
 }
@@ -253,6 +271,10 @@ function printBackup(
   const sum = (field: "puts" | "deletes" | "bytes"): number =>
     files.reduce((total, file) => total + file[field], 0);
   const counts = countsOf(file ?? NO_PLACEMENT);
+  const [users, roles] = [
+    file?.permissions?.users.length ?? 0,
+    file?.permissions?.roles.length ?? 0,
+  ];
   const summary = {
     directory: directory.path,
     mode,
@@ -266,6 +288,7 @@ function printBackup(
     bytes: sum("bytes"),
     verified: flags.verify === true || flags.verifyOnly === true,
     ...counts,
+    ...(file?.permissions && { users, roles }),
     leftOut: leftOutOf(file),
     log: log && summaryOfLog(log),
   };
@@ -280,6 +303,7 @@ function printBackup(
     `${isFull ? "full" : "incremental"} backup in ${directory.path}${summary.verified ? ", verified" : ""}`,
     `  ${plural(summary.keys, `${mode} key`)}${deletes}, ${formatSize(summary.bytes)} in ${plural(files.length, "file")}`,
     ...(describeCounts(counts) === "" ? [] : [`  ${describeCounts(counts)}`]),
+    ...(users + roles === 0 ? [] : [`  ${describePermissions(users, roles)}`]),
     `  timestamp ${timestamp} (${summary.time})`,
     ...(log === undefined ? [] : describeLog(log)).map((line) => `  ${line}`),
     ...(keyspace === undefined ? [] : [`  keyspace ${keyspace}`]),

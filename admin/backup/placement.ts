@@ -112,7 +112,7 @@ interface Kind<T> {
 }
 
 /** Returns the items that the target has afterwards, and adds the others to `problems`. */
-async function restoreItems<T>(
+export async function restoreItems<T>(
   items: readonly T[],
   problems: string[],
   { name, read, write }: Kind<T>,

@@ -61,6 +61,7 @@ export function addRestore(program: Command): void {
     .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
     .option("--placement", "restore resource groups, placement rules and region labels, or fail")
     .option("--no-placement", "restore only the keys")
+    .option("--permissions", "also add the backup's users and roles, or fail")
     .option("--resume", "continue an interrupted restore")
     .option("--verify", "afterwards, compare the cluster with the backup");
   addCommonFlags(command).action((directory: string, flags: RestoreFlags) =>

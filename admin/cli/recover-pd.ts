@@ -100,13 +100,19 @@ async function recoverPd(flags: RecoverFlags): Promise<void> {
     const rebuilt = heldAtLevel(rebuildCatalog(inventories, survey, floor), level);
     const body = { catalog: Buffer.from(RebuiltCatalog.encode(rebuilt)).toString("base64") };
     if (flags.dryRun !== true) await pdRequest(connection, PATH, { method: "POST", body });
-    print(flags, rebuilt, survey);
+    print(flags, rebuilt, survey, given.options.tls !== undefined);
   } finally {
     for (const source of sources) source.close();
   }
 }
 
-function print(flags: RecoverFlags, rebuilt: RebuiltCatalog, survey: Survey): void {
+function print(
+  flags: RecoverFlags,
+  rebuilt: RebuiltCatalog,
+  survey: Survey,
+  hasTls: boolean,
+): void {
+  const { policy } = rebuilt;
   const result = {
     cluster_id: rebuilt.clusterId,
     stores: rebuilt.stores.map(({ id }) => id).sort((a, b) => a - b),
@@ -116,11 +122,20 @@ function print(flags: RecoverFlags, rebuilt: RebuiltCatalog, survey: Survey): vo
     next_id: rebuilt.nextId,
     first_timestamp: composeTimestamp(rebuilt.windowEnd, 0),
     txn_safe_point: rebuilt.txnSafePoint,
+    ...(policy && { users: policy.users.length, roles: policy.roles.length }),
   };
   const aheadMs = rebuilt.windowEnd - Date.now();
   const warnings = [
     "placement rules, online settings, GC barriers, etcd keys and the list of keyspaces are not recovered",
     "the barrier recover-pd holds garbage collection for 24 hours",
+    ...(policy === undefined
+      ? []
+      : ["users and roles are as a store last had them: check that they include the last change"]),
+    ...(policy === undefined && hasTls
+      ? [
+          "no running store has users or roles: where permissions are enforced, only admin-cn is admitted until you add them again",
+        ]
+      : []),
     ...(survey.isSynced
       ? []
       : [

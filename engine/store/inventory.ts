@@ -71,6 +71,7 @@ export function inventoryPage(
       safePoint ?? ZERO_TIMESTAMP,
     ),
     gcSafePoint: state.gc.safePoint,
+    policy: position === REPLICAS_START ? state.pd.access.policy : undefined,
   };
 }
 

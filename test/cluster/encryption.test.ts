@@ -63,7 +63,9 @@ async function balances(prefix = ""): Promise<number[]> {
 
 /** Without locks and further stores. No process may be writing. */
 function filesIn(directory: string): [name: string, bytes: Buffer][] {
-  const names = fs.readdirSync(join(root, directory)).filter((name) => !/^(lock|store-)/.test(name));
+  const names = fs
+    .readdirSync(join(root, directory))
+    .filter((name) => !/^(lock|store-)/.test(name));
   return names.map((name) => [name, fs.readFileSync(join(root, directory, name))]);
 }
 

@@ -87,7 +87,12 @@ export class SecurePlayground {
   }
 
   /** Makes a certificate, a user and its role `USER-role`, without starting processes for that. */
-  async addTenant(user: string, access: "read" | "write", keyspace: string, prefix = ""): Promise<void> {
+  async addTenant(
+    user: string,
+    access: "read" | "write",
+    keyspace: string,
+    prefix = "",
+  ): Promise<void> {
     await issue(this.certs, { name: user, commonName: user, hosts: [], days: 1, replace: false });
     const name = `${user}-role`;
     await this.change(

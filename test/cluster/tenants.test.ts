@@ -6,7 +6,7 @@ import { issue } from "../../admin/cert/authority.ts";
 import { ClientError, connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import type { RawClient, Transaction, TxnClient } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";
-import { SecurePlayground } from "./secure-playground.ts";
+import { type Ran, SecurePlayground } from "./secure-playground.ts";
 
 const test = suite("cluster/tenants");
 
@@ -95,6 +95,64 @@ test("a secure playground gets two tenants, each confined to its keyspace", asyn
   const stranger = { name: "dave", commonName: "dave", hosts: [], days: 1, replace: false };
   await issue(playground.certs, stranger);
   assert.equal(await refused("dave", "shop", ALL), Object.keys(ALL));
+});
+
+test("a prefix grant allows the scans of its prefix, across regions", async () => {
+  await playground.addTenant("erin", "write", "shop", "cart/");
+  await playground.split("shop", ["c", "cart/2", "d"]);
+  const keys = ["cart/", "cart/1", "cart/2", "cart/3"];
+  const sees = async (
+    pairs: AsyncIterable<{ key: Uint8Array }>,
+    expected = keys,
+  ): Promise<void> => {
+    const found: string[] = [];
+    for await (const { key } of pairs) found.push(Buffer.from(key).toString());
+    assert.equal(found, expected);
+  };
+  const [prefix, reversed] = ["cart/", keys.toReversed()];
+  const operations: Operations = {
+    put: ({ raw }) => raw.batchPut(keys.map((key) => [key, "v"])),
+    commit: inTransaction({}, (t) => Promise.all(keys.map(async (key) => t.put(key, "v")))),
+    scan: ({ raw }) => sees(raw.scan({ prefix })),
+    "reverse scan": ({ raw }) => sees(raw.scan({ prefix, reverse: true }), reversed),
+    "transactional scan": inTransaction({}, (t) => sees(t.scan({ prefix }))),
+    "reverse transactional scan": inTransaction({}, (t) =>
+      sees(t.scan({ prefix, reverse: true }), reversed),
+    ),
+    async watch({ txn }) {
+      for await (const event of txn.watch({ prefix, progress: true })) return event;
+      return undefined;
+    },
+    "without an end": ({ raw }) => sees(raw.scan({ start: prefix })),
+    "a shorter prefix": inTransaction({}, (t) => sees(t.scan({ prefix: "cart" }))),
+  };
+  assert.equal(await refused("erin", "shop", operations), ["without an end", "a shorter prefix"]);
+});
+
+test("a restore adds users and roles on request, but no user for a role that differs", async () => {
+  assert.match(await playground.admin("backup saved --keyspace blog"), "4 users and 4 roles");
+  const before = await playground.policy();
+  await playground.change(
+    { action: "remove-user", name: "erin" },
+    { action: "remove-role", name: "erin-role" },
+    { action: "remove-user", name: "bob" },
+    { action: "grant", name: "bob-role", grant: { access: "read" } },
+  );
+  const restore = (flags: string): Promise<Ran> =>
+    playground.run("admin", `restore saved ${flags}`);
+  assert.match((await restore("--add-prefix 1/")).text, "4 users and 4 roles (add --permissions)");
+  const { status, text } = await restore("--add-prefix 2/ --permissions");
+  assert.match(text, /role bob-role \(it differs.*user bob \(it needs the role bob-role\)/s);
+  assert.is(status, 4);
+  const { users, roles } = await playground.policy();
+  assert.equal(
+    users,
+    before.users.filter(({ name }) => name !== "bob"),
+  );
+  assert.equal(
+    roles.filter(({ name }) => name !== "bob-role"),
+    before.roles.slice(1),
+  );
 });
 
 test("ctl lists the policy, and explains what it refuses", async () => {

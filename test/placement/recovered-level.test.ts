@@ -1,6 +1,8 @@
 /** `recover-pd` raises the feature level past what a store may support only with consent. */
-import { is, match } from "uvu/assert";
+import { equal, is, match } from "uvu/assert";
+import { EMPTY_POLICY } from "../../engine/access/policy.ts";
 import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
+import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { missingConsent } from "../../engine/placement/recovery/consent.ts";
 import {
   heldAtLevel,
@@ -8,6 +10,7 @@ import {
   surveyOf,
   unregistered,
 } from "../../engine/placement/recovery/rebuild.ts";
+import { AccessPolicy } from "../../engine/protocol/gen/accesspb.ts";
 import type { Store } from "../../engine/protocol/gen/metapb.ts";
 import { RebuiltCatalog, StoreInventory } from "../../engine/protocol/gen/recoverypb.ts";
 import { suite } from "../harness.ts";
@@ -95,6 +98,30 @@ test("stopped and missing stores hold the level until they register, and old bui
     is(cluster.call("PutStore", { store }).header?.error, undefined);
   }
   cluster.until(() => level() === LATEST_LEVEL);
+});
+
+test("the newest policy of any store is recovered, and needs level 3", () => {
+  const policyOf = (revision: number, name: string): AccessPolicy =>
+    AccessPolicy.make({ revision, users: [{ name, roles: [] }] });
+  const policies = [policyOf(5, "revoked"), policyOf(9, "alice"), undefined];
+  const inventories = inventoriesOf(3, [running(1, 3), running(2, 3), stopped(4)]).map(
+    (inventory, i) => ({ ...inventory, policy: policies[i] }),
+  );
+  const rebuilt = rebuildCatalog(inventories, surveyOf(inventories), { id: 0, ms: 0 });
+  for (const maxLevel of [2, 3]) {
+    const cluster = new Cluster(1, 1);
+    cluster.settings.set(1, { maxLevel });
+    cluster.wipe(1);
+    cluster.start(1);
+    const catalog = (): Catalog => cluster.stateOf(cluster.leader()).catalog;
+    cluster.until(() => catalog().level === maxLevel);
+    cluster.order(1, { type: "rebuild_catalog", encoded: RebuiltCatalog.encode(rebuilt) });
+    cluster.crash(1);
+    cluster.start(1);
+    cluster.run(2000);
+    is(catalog().bootstrapped, maxLevel === 3);
+    equal(catalog().access, maxLevel === 3 ? policies[1] : EMPTY_POLICY);
+  }
 });
 
 test.run();

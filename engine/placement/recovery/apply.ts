@@ -102,6 +102,7 @@ function rebuild(catalog: Catalog, rebuilt: RebuiltCatalog, nowSeconds: number):
     ),
     etcd: publishSafePoint({ ...catalog, etcd }, safePoints),
     safePoints,
+    access: rebuilt.policy ?? catalog.access,
     recovery: { ...catalog.recovery, groupId: catalog.clusterId },
   };
 }

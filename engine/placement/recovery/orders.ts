@@ -134,6 +134,8 @@ function rebuiltProblem(rebuilt: RebuiltCatalog, level: number): string | undefi
     return "a region lacks its epoch or peers";
   if (stores.some(({ version }) => parseVersion(version) === undefined))
     return "a store has no valid version";
+  if (rebuilt.policy !== undefined && !allows(level, "permissions"))
+    return "users and roles need feature level 3";
   return stores.map((store) => checkLevel(level, store)).find((found) => found !== undefined)
     ?.message;
 }

@@ -4,6 +4,7 @@ import { buildTag, type FeatureLevel } from "../../base/features.ts";
 import { gapsIn, keyRangeOf } from "../../base/range-set.ts";
 import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
+import { AccessPolicy } from "../../protocol/gen/accesspb.ts";
 import { PeerRole, Region, type Store } from "../../protocol/gen/metapb.ts";
 import type { RebuiltCatalog, StoreInventory } from "../../protocol/gen/recoverypb.ts";
 import { isUnregistered } from "./state.ts";
@@ -12,7 +13,7 @@ import { confVerOf, emptyRegistry, unreported, all, put, versionOf } from "../ca
 /** For ids and timestamps that PD has issued and no store has seen. */
 export const ID_MARGIN = 100_000_000;
 export const TIMESTAMP_MARGIN_MS = 60_000;
-/** Further regions reach PD with their heartbeats. */
+/** With the access policy. Further regions reach PD with their heartbeats. */
 const MAX_REGION_BYTES = 2 << 20;
 
 export interface Survey {
@@ -67,7 +68,10 @@ export function rebuildCatalog(
     Math.max(floor.ms, ...inventories.map(({ latestMs }) => latestMs)) + TIMESTAMP_MARGIN_MS;
   const highest = (field: "txnSafePoint" | "gcSafePoint"): bigint =>
     inventories.reduce((max, one) => (one[field] > max ? one[field] : max), 0n);
-  let bytes = 0;
+  const [policy] = inventories
+    .flatMap((one) => (one.policy !== undefined && one.policy.revision > 0 ? one.policy : []))
+    .sort((a, b) => b.revision - a.revision);
+  let bytes = policy === undefined ? 0 : AccessPolicy.encode(policy).length;
   return {
     clusterId: first.clusterId,
     nextId: Math.max(floor.id, ...inventories.map(({ maxId }) => maxId + ID_MARGIN)),
@@ -83,6 +87,7 @@ export function rebuildCatalog(
       (region) => (bytes += Region.encode(region).length) <= MAX_REGION_BYTES,
     ),
     maxReplicas: usualVoters(survey.regions),
+    policy,
   };
 }
 

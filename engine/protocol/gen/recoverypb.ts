@@ -7,6 +7,7 @@ import * as reader from "../reader.ts";
 import type { Reader } from "../reader.ts";
 import * as writer from "../writer.ts";
 import type { Writer } from "../writer.ts";
+import * as accesspb from "./accesspb.ts";
 import * as metapb from "./metapb.ts";
 
 /** `recoverypb.ReplicaStatus`. */
@@ -555,6 +556,8 @@ export interface StoreInventory {
   readonly gcSafePoint: bigint;
   /** Where the next page starts; empty on the last. */
   readonly next: Key;
+  /** The last that the store has got since its start. Only on the first page. */
+  readonly policy: accesspb.AccessPolicy | undefined;
 }
 
 export const StoreInventory: MessageCodec<StoreInventory> = messageCodec(
@@ -576,6 +579,7 @@ function makeStoreInventory(partial: Partial<StoreInventory> = {}): StoreInvento
     txnSafePoint: partial.txnSafePoint ?? 0n,
     gcSafePoint: partial.gcSafePoint ?? 0n,
     next: partial.next ?? EMPTY_KEY,
+    policy: partial.policy,
   };
 }
 
@@ -590,6 +594,7 @@ export function readStoreInventory(r: Reader, end: number): StoreInventory {
   let txnSafePoint: bigint = 0n;
   let gcSafePoint: bigint = 0n;
   let next: Key = EMPTY_KEY;
+  let policy: accesspb.AccessPolicy | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -623,6 +628,9 @@ export function readStoreInventory(r: Reader, end: number): StoreInventory {
       case 82:
         next = reader.key(r);
         break;
+      case 90:
+        policy = accesspb.readAccessPolicy(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -639,10 +647,16 @@ export function readStoreInventory(r: Reader, end: number): StoreInventory {
     txnSafePoint,
     gcSafePoint,
     next,
+    policy,
   };
 }
 
 export function writeStoreInventory(w: Writer, m: StoreInventory): void {
+  if (m.policy !== undefined) {
+    const before = w.size;
+    accesspb.writeAccessPolicy(w, m.policy);
+    writer.lengthPrefix(w, 90, before);
+  }
   if (m.next.length !== 0) {
     writer.keyField(w, 82, m.next);
   }
@@ -689,6 +703,8 @@ export interface RebuiltCatalog {
   readonly stores: readonly metapb.Store[];
   readonly regions: readonly metapb.Region[];
   readonly maxReplicas: number;
+  /** From feature level 3. */
+  readonly policy: accesspb.AccessPolicy | undefined;
 }
 
 export const RebuiltCatalog: MessageCodec<RebuiltCatalog> = messageCodec(
@@ -708,6 +724,7 @@ function makeRebuiltCatalog(partial: Partial<RebuiltCatalog> = {}): RebuiltCatal
     stores: partial.stores ?? NO_ITEMS,
     regions: partial.regions ?? NO_ITEMS,
     maxReplicas: partial.maxReplicas ?? 0,
+    policy: partial.policy,
   };
 }
 
@@ -720,6 +737,7 @@ export function readRebuiltCatalog(r: Reader, end: number): RebuiltCatalog {
   let stores: metapb.Store[] | undefined;
   let regions: metapb.Region[] | undefined;
   let maxReplicas: number = 0;
+  let policy: accesspb.AccessPolicy | undefined;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -747,6 +765,9 @@ export function readRebuiltCatalog(r: Reader, end: number): RebuiltCatalog {
       case 64:
         maxReplicas = reader.uint32(r);
         break;
+      case 74:
+        policy = accesspb.readAccessPolicy(r, reader.nestedEnd(r));
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -761,10 +782,16 @@ export function readRebuiltCatalog(r: Reader, end: number): RebuiltCatalog {
     stores: stores ?? NO_ITEMS,
     regions: regions ?? NO_ITEMS,
     maxReplicas,
+    policy,
   };
 }
 
 export function writeRebuiltCatalog(w: Writer, m: RebuiltCatalog): void {
+  if (m.policy !== undefined) {
+    const before = w.size;
+    accesspb.writeAccessPolicy(w, m.policy);
+    writer.lengthPrefix(w, 74, before);
+  }
   if (m.maxReplicas !== 0) {
     writer.uint32Field(w, 64, m.maxReplicas);
   }

@@ -20,7 +20,12 @@ import { fileNumber } from "../files.ts";
 import { decodeHeader, FRAME_BYTES, HEADER_BYTES } from "../frame.ts";
 import { type Cipher, IV_BYTES } from "./cipher.ts";
 import { type DataKey, isDictionaryFile } from "./dictionary.ts";
-import { ENCRYPTION_HEADER_BYTES, encodeEncryptionHeader, isDataFile, readEncryptionHeader } from "./header.ts";
+import {
+  ENCRYPTION_HEADER_BYTES,
+  encodeEncryptionHeader,
+  isDataFile,
+  readEncryptionHeader,
+} from "./header.ts";
 import type { KeyRing } from "./keys.ts";
 
 interface Stream {

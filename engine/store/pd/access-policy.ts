@@ -50,10 +50,15 @@ export function onAccessPolicy(
 ): void {
   if (response.header?.error !== undefined) return;
   const policy = response.policy ?? turn.pd.access.policy ?? EMPTY_POLICY;
+  const before = turn.pd.access.policy?.revision ?? 0;
   const isNew = response.policy !== undefined;
   // The next call tells PD that the change is in force.
   turn.pd.access = { policy, confirmedAt: askedAt, askedAt: isNew ? -Infinity : askedAt };
   if (!isNew) return;
   const fields = { revision: policy.revision };
-  turn.effects.push({ type: "log", level: "info", message: "loaded the access policy", fields });
+  const [level, message] =
+    policy.revision < before
+      ? (["warn", "PD has an older access policy, so revoked rights may be back"] as const)
+      : (["info", "loaded the access policy"] as const);
+  turn.effects.push({ type: "log", level, message, fields });
 }
