@@ -34,7 +34,7 @@ export class Block implements Resident {
   readonly table: number;
   readonly ordinal: number;
   readonly weight: number;
-  used = false;
+  chances = 0;
   place = -1;
   /** How often something of it was copied for somebody outside the cache. */
   copies = 0;

@@ -20,6 +20,7 @@ import {
   OpenTable,
   PENDING,
   damageOf,
+  partitionSize,
   readBlock,
   readPartition,
   readPartsOf,
@@ -189,10 +190,7 @@ export class TableCache {
   /** The table, opened where it is not. Undefined where that fails, which is noted. */
   table(meta: TableMeta): OpenTable | undefined {
     const known = this.tables.get(meta.number);
-    if (known !== undefined) {
-      known.used = true;
-      return known;
-    }
+    if (known !== undefined) return known.touch();
     this.reads.expect(tableFile(meta.number), Math.max(0, meta.size - TAIL_BYTES), meta.size);
     const parts = readPartsOf(this.disk, meta);
     if (!parts.ok) {
@@ -210,11 +208,10 @@ export class TableCache {
   /** As `table`, for a partition of it. */
   partition(table: OpenTable, ordinal: number): OpenTable | undefined {
     const known = table.directory === undefined ? table : table.partitions[ordinal];
-    if (known !== undefined) {
-      known.used = true;
-      return known;
-    }
-    const read = readPartition(this.disk, table, ordinal);
+    if (known !== undefined) return known.touch();
+    const room = this.spares.take(partitionSize(table, ordinal));
+    const read = readPartition(this.disk, table, ordinal, room);
+    this.spares.give(room);
     if (!read.ok) {
       this.noteFlaw(table, ordinal, read.flaw);
       return undefined;
@@ -234,11 +231,11 @@ export class TableCache {
     const known = table.blocks[ordinal];
     if (known !== undefined) {
       this.hits += 1;
-      known.used = true;
+      known.chances = 1;
       return known;
     }
     const room = this.roomFor(sealedSize(table.index, ordinal));
-    const read = readBlock(this.disk, table.meta.number, table, ordinal, this.head, room);
+    const read = readBlock(this.disk, table, ordinal, this.head, room);
     if (read.ok || read.flaw !== PENDING) this.misses += 1;
     if (!read.ok) {
       this.spares.give(room);
@@ -340,12 +337,7 @@ export class TableCache {
     else table.parent.partitions[table.ordinal] = undefined;
     for (const partition of table.partitions) if (partition !== undefined) this.drop(partition);
     this.ring.remove(table);
-    for (const [ordinal, block] of table.blocks.entries()) {
-      if (block === undefined) continue;
-      this.ring.remove(block);
-      this.reuse(block);
-      table.blocks[ordinal] = undefined;
-    }
+    for (const block of table.blocks) if (block !== undefined) this.dropBlock(block);
   }
 }
 
@@ -356,10 +348,8 @@ class CachedBlocks extends TableBlocks<TableCache> {
   }
 
   protected used(): OpenTable {
-    const partition = this.partition!;
-    partition.used = true;
-    if (partition.parent !== undefined) partition.parent.used = true;
-    return partition;
+    this.partition!.parent?.touch();
+    return this.partition!.touch();
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * Cache eviction by the CLOCK algorithm. Entries form a ring; a hand goes around it, skips an entry
- * once if it was used since the last pass, and evicts the others. Entries that were read only once,
- * as by a long scan, go first.
+ * Cache eviction by the generalised CLOCK algorithm. Entries form a ring; a hand goes around it,
+ * counts down their `chances`, and evicts those without any. Blocks that were read only once, as by
+ * a long scan, go first.
  */
 import { assert } from "../../base/assert.ts";
 
@@ -9,8 +9,8 @@ import { assert } from "../../base/assert.ts";
 export interface Resident {
   /** Bytes of memory it takes. */
   readonly weight: number;
-  /** Set on a cache hit. */
-  used: boolean;
+  /** How often the hand will skip it. Set on a cache hit. */
+  chances: number;
   /** Its place on the ring, or -1. Only the ring writes it. */
   place: number;
 }
@@ -50,8 +50,8 @@ export class EvictionRing<R extends Resident> {
     for (;;) {
       if (this.hand >= this.ring.length) this.hand = 0;
       const resident = this.ring[this.hand]!;
-      if (!resident.used) return resident;
-      resident.used = false;
+      if (resident.chances === 0) return resident;
+      resident.chances -= 1;
       this.hand += 1;
     }
   }

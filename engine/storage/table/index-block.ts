@@ -18,9 +18,6 @@ import type { Key } from "../../base/bytes.ts";
 import { MAX_VARINT_BYTES, readVarint, writeVarint } from "../../base/varint.ts";
 import { grown, sharedLength } from "./block.ts";
 
-/** Bytes of a key that are compared as one number. */
-const DIGEST_BYTES = 6;
-
 export class IndexBuilder {
   private bytes: Uint8Array = new Uint8Array(1024);
   private end = 0;
@@ -51,51 +48,31 @@ export class IndexBuilder {
 export const blockStart = (last: Key, first: Key): Key =>
   first.slice(0, sharedLength(last, first) + 1) as Key;
 
-/** What a data block takes of the memory of an open table besides the bytes of its start. */
-const BYTES_PER_BLOCK = 4 + 4 + 8;
-
 /**
- * An index as it is kept in memory: in a few arrays, as there is a start for every few KiB of all
+ * An index as it is kept in memory: in one buffer, as there is a start for every few KiB of all
  * data that is in use, and a string for each would take three times as much.
  */
 export class TableIndex {
   /** Offset of each data block, and behind the last one the end of it. */
   readonly offsets: Uint32Array;
+  readonly count: number;
   /** What all starts have in common. */
   private readonly prefix: Key;
   /** The starts without it, one behind the other, and where each begins and the last one ends. */
   private readonly rests: Uint8Array;
   private readonly places: Uint32Array;
-  /**
-   * The first bytes of each rest as a number: the search goes through these, which lie one beside
-   * the other, and looks at rests only where they are equal.
-   */
-  private readonly digests: Float64Array;
 
-  constructor(
-    prefix: Key,
-    rests: Uint8Array,
-    places: Uint32Array,
-    offsets: Uint32Array,
-    digests: Float64Array,
-  ) {
+  constructor(prefix: Key, rests: Uint8Array, places: Uint32Array, offsets: Uint32Array) {
     this.offsets = offsets;
+    this.count = offsets.length - 1;
     this.prefix = prefix;
     this.rests = rests;
     this.places = places;
-    this.digests = digests;
-    for (let i = 0; i < this.digests.length; i++) {
-      this.digests[i] = digestOfRange(rests, places[i]!, places[i + 1]!);
-    }
-  }
-
-  get count(): number {
-    return this.digests.length;
   }
 
   /** About what it takes in memory, in bytes. */
   get weight(): number {
-    return this.rests.length + BYTES_PER_BLOCK * this.count;
+    return this.prefix.length + this.rests.length + 8 * this.count;
   }
 
   /** The start of a block; undefined behind the last one. */
@@ -107,21 +84,19 @@ export class TableIndex {
 
   /** The block in which `key` is if it is in the table; -1 where it is before all blocks. */
   find(key: Key): number {
-    const { prefix, digests } = this;
-    if (!key.startsWith(prefix)) return key < prefix ? -1 : digests.length - 1;
-    const wanted = digestOfKey(key, prefix.length);
+    const { prefix, count } = this;
+    if (!key.startsWith(prefix)) return key < prefix ? -1 : count - 1;
     let low = 0;
-    let high = digests.length;
+    let high = count;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const is = digests[middle]!;
-      if (is < wanted || (is === wanted && this.isReached(middle, key))) low = middle + 1;
+      if (this.isReached(middle, key)) low = middle + 1;
       else high = middle;
     }
     return low - 1;
   }
 
-  /** Whether the start of a block, whose digest is the key's, is at most `key`. */
+  /** Whether the start of a block is at most `key`, which begins with the prefix. */
   private isReached(ordinal: number, key: Key): boolean {
     const { rests, places } = this;
     const end = places[ordinal + 1]!;
@@ -136,121 +111,95 @@ export class TableIndex {
 }
 
 /**
- * A number that is less where the key is less, seen from byte `from` on; equal ones decide nothing.
+ * Reads the index of data blocks that fill [from, dataSize); undefined where it is none. Borrows
+ * `bytes`. A first pass finds the size of the result, because each buffer costs more than a pass.
  */
-function digestOfKey(key: Key, from: number): number {
-  const { length } = key;
-  if (from + DIGEST_BYTES <= length) {
-    return (
-      (key.charCodeAt(from) * 0x10000 +
-        ((key.charCodeAt(from + 1) << 8) | key.charCodeAt(from + 2))) *
-        0x1000000 +
-      ((key.charCodeAt(from + 3) << 16) |
-        (key.charCodeAt(from + 4) << 8) |
-        key.charCodeAt(from + 5))
-    );
-  }
-  let value = 0;
-  for (let i = from; i < from + DIGEST_BYTES; i++) {
-    value = value * 256 + (i < length ? key.charCodeAt(i) : 0);
-  }
-  return value;
-}
-
-/** The same of a key without what comes before `from`. */
-function digestOfRange(rests: Uint8Array, from: number, end: number): number {
-  let value = 0;
-  for (let i = from; i < from + DIGEST_BYTES; i++) value = value * 256 + (i < end ? rests[i]! : 0);
-  return value;
-}
-
-/** Reads the index of data blocks that fill [from, dataSize); undefined where it is none. */
 export function decodeIndex(
   bytes: Uint8Array,
   size: number,
   dataSize: number,
   from: number = 0,
 ): TableIndex | undefined {
-  const starts = new Starts(size);
-  const offsets: number[] = [from];
-  let at = 0;
-  let end = from;
-  while (at < size) {
-    const shared = readVarint(bytes, at);
-    if (!shared.ok) return undefined;
-    const unshared = readVarint(bytes, shared.next);
-    if (!unshared.ok) return undefined;
-    const blockSize = readVarint(bytes, unshared.next);
-    if (!blockSize.ok) return undefined;
-    const rest = blockSize.next;
-    at = rest + unshared.value;
-    end += blockSize.value;
-    if (at > size || end > dataSize) return undefined;
-    if (!starts.add(shared.value, bytes, rest, at)) return undefined;
-    offsets.push(end);
+  const entry = new IndexEntry(bytes);
+  let [count, total, common, length, end, first] = [0, 0, 0, 0, from, 0];
+  for (; entry.end < size; count++) {
+    if (!entry.next() || entry.end > size || entry.shared > length) return undefined;
+    length = entry.shared + entry.end - entry.start;
+    if (count === 0) first = entry.start;
+    common = count === 0 ? length : Math.min(common, entry.shared);
+    total += length;
+    end += entry.blockSize;
   }
   if (end !== dataSize) return undefined;
-  return starts.finish(offsets);
+
+  const buffer = new ArrayBuffer(8 * (count + 1) + total - count * common);
+  const offsets = new Uint32Array(buffer, 0, count + 1);
+  const places = new Uint32Array(buffer, 4 * (count + 1), count + 1);
+  const rests = new Uint8Array(buffer, 8 * (count + 1));
+  offsets[0] = from;
+  entry.end = 0;
+  for (let i = 0, last = 0, to = 0; i < count; i++) {
+    entry.next();
+    const own = to;
+    for (let k = common; k < entry.shared; k++) rests[to++] = rests[last + k - common]!;
+    const differing = to;
+    for (let at = entry.start + (i === 0 ? common : 0); at < entry.end; at++)
+      rests[to++] = bytes[at]!;
+    if (i > 0 && !isBelow(rests, last + differing - own, own, differing, to)) return undefined;
+    places[i + 1] = to;
+    offsets[i + 1] = offsets[i]! + entry.blockSize;
+    last = own;
+  }
+  return new TableIndex(keyFromRange(bytes, first, first + common), rests, places, offsets);
 }
 
-/** Starts as they are read, whole, one behind the other. */
-class Starts {
-  private bytes: Uint8Array;
-  private readonly places: number[] = [0];
+/** Whether `bytes[a, aEnd)` sorts before `bytes[b, bEnd)`. */
+function isBelow(bytes: Uint8Array, a: number, aEnd: number, b: number, bEnd: number): boolean {
+  for (let i = 0; b + i < bEnd; i++) {
+    if (a + i === aEnd) return true;
+    const difference = bytes[a + i]! - bytes[b + i]!;
+    if (difference !== 0) return difference < 0;
+  }
+  return false;
+}
 
-  /** `size` of the index: whole, its starts take a little more, or much. */
-  constructor(size: number) {
-    this.bytes = new Uint8Array(3 * size);
+/** One entry of an encoded index after another. */
+class IndexEntry {
+  shared = 0;
+  blockSize = 0;
+  /** Where the rest of its start lies. */
+  start = 0;
+  end = 0;
+  private readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
   }
 
-  /**
-   * Adds the one that has `shared` bytes of the start before and goes on with `from[begin, end)`.
-   * False where it is not above that one, or cannot share so much.
-   */
-  add(shared: number, from: Uint8Array, begin: number, end: number): boolean {
-    const { places } = this;
-    const at = places.at(-1)!;
-    const last = places.length === 1 ? at : places.at(-2)!;
-    if (shared > at - last) return false;
-    const length = shared + end - begin;
-    if (at + length > this.bytes.length) this.bytes = grown(this.bytes, at, at + length);
-    const { bytes } = this;
-    for (let i = 0; i < shared; i++) bytes[at + i] = bytes[last + i]!;
-    for (let i = begin; i < end; i++) bytes[at + shared + i - begin] = from[i]!;
-    if (places.length > 1 && !this.ascends(last, at, at + length, shared)) return false;
-    places.push(at + length);
-    return true;
+  /** False if a number is malformed. */
+  next(): boolean {
+    this.start = this.end;
+    this.shared = this.number();
+    const unshared = this.number();
+    this.blockSize = this.number();
+    this.end = this.start + unshared;
+    return this.shared >= 0 && unshared >= 0 && this.blockSize >= 0;
   }
 
-  /** Leaves out what all have in common. */
-  finish(ends: readonly number[]): TableIndex {
-    const { bytes, places } = this;
-    const count = places.length - 1;
-    const keyAt = (i: number): Key => keyFromRange(bytes, places[i]!, places[i + 1]!);
-    const prefix = count === 0 ? 0 : sharedLength(keyAt(0), keyAt(count - 1));
-    // One buffer for all arrays: allocating and freeing one costs more than filling it.
-    const buffer = new ArrayBuffer(BYTES_PER_BLOCK * count + 8 + places[count]! - count * prefix);
-    const digests = new Float64Array(buffer, 0, count);
-    const offsets = new Uint32Array(buffer, 8 * count, count + 1);
-    const restsAt = new Uint32Array(buffer, 12 * count + 4, count + 1);
-    const rests = new Uint8Array(buffer, 16 * count + 8);
-    offsets.set(ends);
-    for (let i = 0; i < count; i++) {
-      let to = restsAt[i]!;
-      for (let at = places[i]! + prefix; at < places[i + 1]!; at++) rests[to++] = bytes[at]!;
-      restsAt[i + 1] = to;
+  /** -1 if it is malformed. Nearly all have one or two bytes. */
+  private number(): number {
+    const { bytes, start } = this;
+    if (start + 1 < bytes.length) {
+      const low = bytes[start]!;
+      this.start = start + 1;
+      if (low < 0x80) return low;
+      const high = bytes[start + 1]!;
+      this.start = start + 2;
+      if (high > 0 && high < 0x80) return (high << 7) | (low & 0x7f);
     }
-    return new TableIndex(keyFromRange(bytes, 0, prefix), rests, restsAt, offsets, digests);
-  }
-
-  /** Whether the start in `[middle, end)` is above the one in `[from, middle)`. */
-  private ascends(from: number, middle: number, end: number, shared: number): boolean {
-    const { bytes } = this;
-    for (let i = shared; ; i++) {
-      if (middle + i === end) return false;
-      if (from + i === middle) return true;
-      const difference = bytes[middle + i]! - bytes[from + i]!;
-      if (difference !== 0) return difference > 0;
-    }
+    const read = readVarint(bytes, start);
+    if (!read.ok) return -1;
+    this.start = read.next;
+    return read.value;
   }
 }

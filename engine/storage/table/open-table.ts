@@ -33,9 +33,11 @@ export interface TableParts extends Partition {
 }
 
 /** About what an open table takes in memory besides what it holds. */
-const TABLE_OVERHEAD = 2200;
+const TABLE_OVERHEAD = 1300;
 /** Of a block, whether it is remembered or not: its place in an array. */
 const BLOCK_PLACE = 8;
+/** An index and filter serve many blocks, so they outlast a block by this factor in the cache. */
+const INDEX_CHANCES = 8;
 
 /**
  * An open table or partition, and what is remembered below it: blocks, or partitions. A table
@@ -43,6 +45,7 @@ const BLOCK_PLACE = 8;
  */
 export class OpenTable implements Resident {
   readonly meta: TableMeta;
+  readonly file: FileName;
   readonly seed: number;
   readonly index: TableIndex;
   readonly filter: Uint8Array | undefined;
@@ -54,7 +57,7 @@ export class OpenTable implements Resident {
   readonly parent: OpenTable | undefined;
   readonly ordinal: number;
   readonly weight: number;
-  used = false;
+  chances: number = INDEX_CHANCES;
   place = -1;
 
   constructor(
@@ -66,6 +69,7 @@ export class OpenTable implements Resident {
     const { count, weight } = parts.index;
     const isDivided = parts.directory !== undefined;
     this.meta = meta;
+    this.file = parent?.file ?? tableFile(meta.number);
     this.seed = parts.seed;
     this.index = parts.index;
     this.filter = parts.filter;
@@ -77,6 +81,12 @@ export class OpenTable implements Resident {
     this.ordinal = ordinal;
     const bytes = (parts.filter ?? parts.directory)?.buffer.byteLength ?? 0;
     this.weight = TABLE_OVERHEAD + bytes + weight + BLOCK_PLACE * count;
+  }
+
+  /** Counts a cache hit. */
+  touch(): this {
+    this.chances = INDEX_CHANCES;
+    return this;
   }
 
   get partitionCount(): number {
@@ -96,18 +106,25 @@ export class OpenTable implements Resident {
   }
 }
 
-/** Reads a partition of a table that has some. */
+/** Bytes of a partition in its file. */
+export const partitionSize = ({ directory }: OpenTable, ordinal: number): number =>
+  directory![ordinal + 1]! - directory![ordinal]!;
+
+/** Reads a partition of a table that has some, through `room` (borrowed) where it is given. */
 export function readPartition(
   disk: DiskReader,
   table: OpenTable,
   ordinal: number,
+  room: Uint8Array = new Uint8Array(partitionSize(table, ordinal)),
 ): Checked<OpenTable> {
   const { meta, seed, index, directory } = table;
   const offset = directory![ordinal]!;
-  const size = directory![ordinal + 1]! - offset;
-  const part = readPart(disk, tableFile(meta.number), offset, size, seed);
-  if (!part.ok) return part;
-  const found = decodePartition(part.value.bytes.subarray(0, part.value.size), index, ordinal);
+  const size = partitionSize(table, ordinal);
+  const failure = fill(disk, table.file, offset, size, room);
+  if (failure !== undefined) return failure;
+  const part = unseal(room, seed, offset, size);
+  if (!part.ok) return flawed(offset, part.detail);
+  const found = decodePartition(part.bytes.subarray(0, part.size), index, ordinal);
   if (found === undefined) return flawed(offset, "the partition does not match the table's index");
   const { index: own, filter, filterSize } = found;
   const parts = { seed, index: own, filter, filterSize, directory: undefined };
@@ -174,38 +191,43 @@ export function readPartsOf(disk: DiskReader, meta: TableMeta): Checked<TablePar
   return flawed(meta.size - FOOTER_BYTES, "the table's properties do not match the manifest");
 }
 
-/** What opening a data block needs to know of its table. */
-export type BlockPlaces = Pick<TableParts, "index" | "seed">;
-
 /** Reads data block `ordinal`, into `room` (kept) where it is given. */
 export function readBlock(
   disk: DiskReader,
-  number: number,
-  parts: BlockPlaces,
+  table: OpenTable,
   ordinal: number,
   head: EntryHead,
-  room: Uint8Array = new Uint8Array(sealedSize(parts.index, ordinal)),
+  room: Uint8Array = new Uint8Array(sealedSize(table.index, ordinal)),
 ): Checked<Block> {
-  const offset = parts.index.offsets[ordinal]!;
-  const size = sealedSize(parts.index, ordinal);
-  const read = disk.readInto(tableFile(number), offset, size, room);
+  const offset = table.index.offsets[ordinal]!;
+  const size = sealedSize(table.index, ordinal);
+  return fill(disk, table.file, offset, size, room) ?? openBlock(table, ordinal, head, room);
+}
+
+/** Reads exactly `size` bytes into `room`. Returns why it could not. */
+function fill(
+  disk: DiskReader,
+  file: FileName,
+  offset: number,
+  size: number,
+  room: Uint8Array,
+): Checked<never> | undefined {
+  const read = disk.readInto(file, offset, size, room);
   if (!read.ok) return unreadable(offset, read.reason);
-  if (read.length !== size) return flawed(offset, "the file ends too early");
-  return openBlock(number, parts, ordinal, head, room);
+  return read.length === size ? undefined : flawed(offset, "the file ends too early");
 }
 
 /** Data block `ordinal`, whose bytes as they lie in the file begin `sealed` (kept). */
 export function openBlock(
-  number: number,
-  parts: BlockPlaces,
+  table: OpenTable,
   ordinal: number,
   head: EntryHead,
   sealed: Uint8Array,
 ): Checked<Block> {
-  const offset = parts.index.offsets[ordinal]!;
-  const part = unseal(sealed, parts.seed, offset, sealedSize(parts.index, ordinal));
+  const offset = table.index.offsets[ordinal]!;
+  const part = unseal(sealed, table.seed, offset, sealedSize(table.index, ordinal));
   if (!part.ok) return flawed(offset, part.detail);
-  const block = decodeBlock(number, ordinal, part, head);
+  const block = decodeBlock(table.meta.number, ordinal, part, head);
   if (block === undefined)
     return flawed(offset, "the restart points of the block are out of order");
   return { ok: true, value: block };

@@ -28,7 +28,10 @@ export function encodePartition(filter: Uint8Array, index: Uint8Array): Uint8Arr
   return concatBytes([header, filter, index]);
 }
 
-/** Partition `ordinal` of the table whose index is `top`; undefined if it does not fit there. */
+/**
+ * Partition `ordinal` of the table whose index is `top`; undefined if it does not fit there.
+ * Borrows `bytes`.
+ */
 export function decodePartition(
   bytes: Uint8Array,
   top: TableIndex,
@@ -36,7 +39,7 @@ export function decodePartition(
 ): Partition | undefined {
   const filterSize = bytes.length < 4 ? Infinity : readU32(bytes, 0);
   if (4 + filterSize > bytes.length) return undefined;
-  const filter = filterSize === 0 ? undefined : bytes.subarray(4, 4 + filterSize);
+  const filter = filterSize === 0 ? undefined : bytes.slice(4, 4 + filterSize);
   if (filter !== undefined && !isFilter(filter, filterSize)) return undefined;
   const rest = bytes.subarray(4 + filterSize);
   const index = decodeIndex(rest, rest.length, top.offsets[ordinal + 1]!, top.offsets[ordinal]);

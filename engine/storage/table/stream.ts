@@ -6,7 +6,6 @@
 import type { Block } from "./block-reader.ts";
 import { TableBlocks, type Tables } from "./blocks.ts";
 import { EntryHead } from "./entry-head.ts";
-import { tableFile } from "./file.ts";
 import { openBlock, readBlock, sealedSize } from "./open-table.ts";
 import type { OpenTable } from "./open-table.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -63,13 +62,12 @@ export class BlockStream {
   }
 
   block(table: OpenTable, ordinal: number): Block | undefined {
-    const { number } = table.meta;
     const sealed = this.sealed(table, ordinal);
     // Where many blocks could not be read at once, perhaps this one can.
     const read =
       sealed === undefined
-        ? readBlock(this.tables.disk, number, table, ordinal, this.head)
-        : openBlock(number, table, ordinal, this.head, sealed);
+        ? readBlock(this.tables.disk, table, ordinal, this.head)
+        : openBlock(table, ordinal, this.head, sealed);
     if (read.ok) return read.value;
     this.tables.noteFlaw(table, ordinal, read.flaw);
     return undefined;
@@ -84,8 +82,7 @@ export class BlockStream {
     if (offset < this.start || offset + size > this.end) {
       const wanted = Math.min(Math.max(AHEAD_BYTES, size), index.offsets[index.count]! - offset);
       ahead.reserve(wanted);
-      const file = tableFile(table.meta.number);
-      const read = this.tables.disk.readInto(file, offset, wanted, ahead.bytes);
+      const read = this.tables.disk.readInto(table.file, offset, wanted, ahead.bytes);
       this.start = offset;
       this.end = read.ok ? offset + read.length : offset;
       if (offset + size > this.end) return undefined;

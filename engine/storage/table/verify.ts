@@ -101,7 +101,7 @@ class BlockVerifier {
 
   private checkBlock(ordinal: number): Flaw | undefined {
     const { index } = this.parts;
-    const read = readBlock(this.disk, this.meta.number, this.parts, ordinal, this.head);
+    const read = readBlock(this.disk, this.parts, ordinal, this.head);
     if (!read.ok) return read.flaw;
     const detail = this.checkEntries(read.value, ordinal);
     if (detail === undefined) return undefined;

@@ -8,7 +8,7 @@ const test = suite("cache eviction");
 class Named implements Resident {
   readonly name: number;
   readonly weight = 1;
-  used = false;
+  chances = 0;
   place = -1;
 
   constructor(name: number) {
@@ -45,7 +45,7 @@ test("what is used in every round stays, however much passes through", () => {
   const busy = new Named(1000);
   enter(ring, busy, 5);
   for (let name = 5; name < 100; name++) {
-    busy.used = true;
+    busy.chances = 1;
     enter(ring, new Named(name), 5);
     assert.is.not(busy.place, -1, `gone when ${name} came`);
   }
