@@ -21,6 +21,10 @@ export const CORRUPT = -2;
  */
 const BLOCK_OVERHEAD = 430;
 
+const CACHE_LINE_BYTES = 64;
+/** A larger block ends in a long value, which a scan may never look at. */
+const PREFETCH_BYTES = 8 << 10;
+
 /** What a block with an array of so many bytes takes in memory. */
 export const blockWeight = (bytes: number): number => bytes + BLOCK_OVERHEAD;
 
@@ -61,6 +65,18 @@ export class Block implements Resident {
   copied(copies: Copies): Block {
     const { table, ordinal, bytes, valuesEnd, groups } = this;
     return new Block(table, ordinal, copies.of(bytes, 0, valuesEnd), valuesEnd, groups);
+  }
+
+  /**
+   * Loads the block into the processor's cache. These loads overlap, whereas a scan waits for the
+   * memory at each value. The result has no meaning; a caller must store it, or they are dropped.
+   */
+  prefetch(): number {
+    const { bytes } = this;
+    const end = Math.min(this.valuesEnd, PREFETCH_BYTES);
+    let bits = 0;
+    for (let at = 0; at < end; at += CACHE_LINE_BYTES) bits |= bytes[at]!;
+    return bits;
   }
 
   /** Where the heads of a group start. */

@@ -25,6 +25,8 @@ export interface BlockSource {
 
 export class TableCursor implements EntryCursor {
   isPending = false;
+  /** See `Block.prefetch`. */
+  prefetched = 0;
   private readonly source: BlockSource;
   private readonly head: EntryHead = new EntryHead();
   private readonly group: Group = new Group();
@@ -143,7 +145,9 @@ export class TableCursor implements EntryCursor {
     this.at = 0;
     if (++this.groupNumber < this.block!.groups) return true;
     this.groupNumber = 0;
-    return this.enterNeighbour(1);
+    if (!this.enterNeighbour(1)) return false;
+    this.prefetched = this.block!.prefetch();
+    return true;
   }
 
   /** From behind a group to the first entry of the next. */
