@@ -11,6 +11,7 @@ import { regionOf } from "../cluster/region.ts";
 import { type Cluster, startCluster } from "../cluster/rutile.ts";
 import { splitBatch } from "../cluster/split.ts";
 import { waitFor } from "../cluster/processes.ts";
+import { haltScheduling } from "../stores/regions.ts";
 
 const SPLITS_AT_ONCE = 100;
 /** Splitting pauses above this, so that a slow machine is not overloaded by the setup. */
@@ -27,7 +28,6 @@ export async function idleRegions(regions: number): Promise<void> {
   try {
     cluster = await startCluster({ directory, pds: 1, stores: 3 });
     await splitEvenly(cluster, regions);
-    await untilHibernated(cluster, regions);
     await sleep(SETTLE_MS);
     console.log(`${regions} idle regions, for 60 s from 10 s after all have hibernated`);
     await printUsage(cluster);
@@ -53,6 +53,8 @@ async function splitEvenly(cluster: Cluster, regions: number): Promise<void> {
       moveLeader(pds[0]!.address, border(starts[i]!), address),
     );
   }
+  // PD would move a parent while the stores are briefly uneven, and all its later regions with it.
+  await haltScheduling(cluster);
   for (let done = 1; done < share; done += SPLITS_AT_ONCE) {
     await untilHibernated(cluster, done * stores.length - MAX_AWAKE);
     for (const start of starts) {
@@ -61,6 +63,8 @@ async function splitEvenly(cluster: Cluster, regions: number): Promise<void> {
       if (count > 0) await splitBatch(cluster, borders);
     }
   }
+  await untilHibernated(cluster, regions);
+  await haltScheduling(cluster, false);
 }
 
 /** True if the store at `address` leads the region of `key`. Otherwise asks PD for a transfer. */

@@ -47,8 +47,8 @@ export function awaitBalance(cluster: Cluster, regions: number, stores: number):
 }
 
 /** A load that starts and stops looks uneven to PD, which would keep moving hot regions. */
-export async function haltScheduling({ pds }: Cluster): Promise<void> {
-  const body = JSON.stringify({ "halt-scheduling": true });
+export async function haltScheduling({ pds }: Cluster, isHalted: boolean = true): Promise<void> {
+  const body = JSON.stringify({ "halt-scheduling": isHalted });
   const response = await fetch(`http://${pds[0]!.address}/pd/api/v1/config`, {
     method: "POST",
     body,

@@ -81,6 +81,10 @@ export function remember(
   update: ResolvedTs,
   applied: LogIndex,
 ): readonly ResolvedTs[] {
+  // The usual case, once per idle region and round.
+  const only = known.length === 1 ? known[0]! : undefined;
+  if (only !== undefined && only.index <= applied && update.index <= applied)
+    return supersedes(update, only) ? [update] : known;
   const all = [...known, update];
   const reached = all.filter(({ index }) => index <= applied);
   const ahead = all.filter(({ index }) => index > applied).sort((a, b) => a.index - b.index);

@@ -104,7 +104,8 @@ export const raftWithContact = (turn: Turn, replica: Replica): RaftState =>
 export const isLeaderSilent = (turn: Turn, replica: Replica): boolean =>
   turn.now.monotonicMs - seenAt(turn, replica, replica.raft.leader) >= turn.config.raft.electionMs;
 
-function seenAt({ replicas }: Turn, replica: Replica, peer: PeerId): number {
+/** When the store of `peer` was last heard. */
+export function seenAt({ replicas }: Turn, replica: Replica, peer: PeerId): number {
   const store = storeOf(replica, peer);
   return (
     (store === undefined ? undefined : replicas.activity.contacts.get(store))?.seenAt ?? NEVER_MS

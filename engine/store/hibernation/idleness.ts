@@ -1,12 +1,13 @@
 /** Whether a replica can do without ticks. */
 import type { PeerId } from "../../base/ids.ts";
 import { isJoint } from "../../raft/configuration.ts";
-import { configuration, isLeader, quorumActive } from "../../raft/query.ts";
+import { configuration, isLeader } from "../../raft/query.ts";
 import { isQuiescent } from "../../raft/quiescence.ts";
+import { quorumValue } from "../../raft/quorum.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { isStranger } from "../../region/members.ts";
 import type { Replica } from "../../region/replica.ts";
-import { isLeaderSilent, raftWithContact } from "../../region/wake.ts";
+import { isLeaderSilent, seenAt } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
 import type { HibernationTurn } from "./turn.ts";
 import { lacksGapTimestamp } from "../../region/feed-gaps.ts";
@@ -36,11 +37,15 @@ export function requiredFollowers(
 ): readonly PeerId[] | undefined {
   if (!isLeader(replica.raft) || !isIdle(replica) || !isSynced(turn, replica)) return undefined;
   const now = turn.now.monotonicMs;
-  const raft = raftWithContact(turn, replica);
-  const alive = raft.peers.filter(({ heardMs }) => now - heardMs < raft.config.electionMs);
-  if (!quorumActive(raft, now) || alive.some(({ matched }) => matched < raft.log.last))
-    return undefined;
-  return alive.map(({ peer }) => peer);
+  const { raft } = replica;
+  const alive: PeerId[] = [];
+  for (const { peer, heardMs, matched } of raft.peers) {
+    if (now - Math.max(heardMs, seenAt(turn, replica, peer)) >= raft.config.electionMs) continue;
+    if (matched < raft.log.last) return undefined;
+    alive.push(peer);
+  }
+  const isAlive = (voter: PeerId): number => Number(voter === raft.config.id || alive.includes(voter));
+  return quorumValue(configuration(raft), isAlive) > 0 ? alive : undefined;
 }
 
 /** True if a hibernating replica has lost its leader or its quorum, or a live follower lags. */

@@ -45,10 +45,11 @@ export function pollFollowers(
     assert(isLeader(replica.raft), "only a leader polls its followers");
     const [region, term, index] = [regionId(replica), replica.raft.term, replica.raft.log.last];
     polls.set(idKey(region), { region, term, index, ts, sentAt, accepted: [] });
-    for (const store of replica.region.peers.map(storeIdOf)) {
-      const regions = byStore.get(store) ?? [];
-      regions.push({ region, term, index });
-      byStore.set(store, regions);
+    const idle = { region, term, index };
+    for (const peer of replica.region.peers) {
+      const regions = byStore.get(storeIdOf(peer));
+      if (regions === undefined) byStore.set(storeIdOf(peer), [idle]);
+      else regions.push(idle);
     }
   }
   setHibernation(turn, { polls: polls.done() });

@@ -18,7 +18,7 @@ import { boundInData, boundInMemory } from "../../concurrency/resolved-ts.ts";
 import { header } from "../pd/header.ts";
 import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
 import { requestTimestamp } from "../timestamps/oracle.ts";
-import { learn, leastSafeTs, nextReportAt, setResolver } from "./safe-ts.ts";
+import { leastSafeTs, nextReportAt, onSafeTimestamps, setResolver } from "./safe-ts.ts";
 import type { LockScan, Resolver } from "./state.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
@@ -56,9 +56,12 @@ const reportsAsFollower = (turn: ResolverTurn): boolean =>
   allows(turn.level, "hibernation") && turn.pd.registration.type === "joined";
 
 function withoutGone(turn: ResolverTurn, resolved: Resolver["resolved"]): Resolver["resolved"] {
-  const { byId } = turn.replicas.done();
+  const replica = tree.first(turn.replicas.done().byId);
   const left = tree.edit(resolved);
-  for (const [key] of tree.entries(resolved)) if (!tree.has(byId, key)) left.remove(key);
+  for (const known = tree.first(resolved); known.valid; known.next()) {
+    while (replica.valid && replica.key < known.key) replica.next();
+    if (!replica.valid || replica.key !== known.key) left.remove(known.key);
+  }
   return left.done();
 }
 
@@ -152,10 +155,11 @@ export function continueScans(turn: ResolverTurn): void {
     budget -= Math.ceil(work.used / ENTRY_WORK) + REGION_COST;
     if (!part.isSound || !isSound(turn)) continue;
     if (next !== undefined) under = { ...scan, bound: part.bound, from: next };
-    else found.push(resolveRegion(turn, replica, part.bound));
+    else found.push({ region: scan.region, version: scan.version, index: replica.applied, ts: part.bound });
   }
   const left = [...scans.slice(done), ...waiting];
   setResolver(turn, { scans: under === undefined ? left : [under, ...left] });
+  onSafeTimestamps(turn, found);
   sendToFollowers(turn, found);
   if (left.length === 0 && under === undefined && !reportsAsFollower(turn))
     reportMinResolvedTs(turn);
@@ -169,13 +173,6 @@ function reportMinResolvedTs(turn: ResolverTurn): void {
     minResolvedTs,
   });
   callPdOnce(turn, { type: "resolved_report" }, { method: "ReportMinResolvedTS", request });
-}
-
-function resolveRegion(turn: ResolverTurn, replica: Replica, ts: Timestamp): SafeTimestamp {
-  const { version } = epochOf(replica.region);
-  const resolved = { version, index: replica.applied, ts };
-  learn(turn, replica, resolved);
-  return { region: regionId(replica), ...resolved };
 }
 
 function sendToFollowers(turn: ResolverTurn, found: readonly SafeTimestamp[]): void {

@@ -45,12 +45,18 @@ export function inheritSafeTs(turn: ResolverTurn, heir: Replica, from: readonly 
   learn(turn, heir, { version: epochOf(heir.region).version, index: heir.applied, ts });
 }
 
-/** Records resolved timestamps from a leader. */
+/** Records resolved timestamps of a leader, which may be this store. */
 export function onSafeTimestamps(turn: ResolverTurn, regions: readonly SafeTimestamp[]): void {
+  const resolved = tree.edit(turn.resolver.resolved);
+  let isChanged = false;
   for (const { region, version, index, ts } of regions) {
     const replica = turn.replicas.get(region);
-    if (replica !== undefined) learn(turn, replica, { version, index, ts });
+    if (replica === undefined) continue;
+    const key = idKey(region);
+    resolved.set(key, remember(resolved.get(key) ?? [], { version, index, ts }, replica.applied));
+    isChanged = true;
   }
+  if (isChanged) setResolver(turn, { resolved: resolved.done(), reportAt: nextReportAt(turn) });
 }
 
 export function learn(turn: ResolverTurn, replica: Replica, update: ResolvedTs): void {

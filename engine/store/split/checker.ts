@@ -77,11 +77,11 @@ export function refreshSize(turn: SplitTurn, replica: Replica): void {
 
 /** Keeps only the regions that this store leads. */
 function led({ replicas }: SplitTurn, known: Sizes["known"]): Sizes["known"] {
-  const kept = tree.edit(tree.empty<RegionSize>());
-  for (const replica of replicas.all()) {
-    const key = idKey(regionId(replica));
-    const size = tree.get(known, key);
-    if (size !== undefined && isLeader(replica.raft)) kept.set(key, size);
+  const { byId } = replicas.done();
+  const kept = tree.edit(known);
+  for (const size = tree.first(known); size.valid; size.next()) {
+    const replica = tree.get(byId, size.key);
+    if (replica === undefined || !isLeader(replica.raft)) kept.remove(size.key);
   }
   return kept.done();
 }
