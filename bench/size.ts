@@ -2,7 +2,7 @@
  * What the size of a store costs: random gets in a last level of real files, with and without
  * partitions and compression, and the manifest of a store of 1 TB.
  */
-import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { keyFromBytes } from "../engine/base/bytes.ts";
@@ -32,6 +32,7 @@ interface Options {
   readonly size: number;
   readonly value: number;
   readonly cache: number;
+  readonly keep?: string;
 }
 
 const TB = 1e12;
@@ -40,7 +41,7 @@ const MIB = 1 << 20;
 const LARGE_CACHE = 6.6 * 1024 * MIB;
 /** A round of gets ends at either. */
 const GETS = 100_000;
-const ROUND_MS = 2500;
+const ROUND_MS = 10_000;
 
 export const declare: Declare = (program) =>
   program
@@ -49,9 +50,10 @@ export const declare: Declare = (program) =>
     .option("--size <MB>", "the smaller size", whole(1), 1000)
     .option("--value <bytes>", `a multiple of ${VALUE_BYTES}`, whole(VALUE_BYTES), 512)
     .option("--cache <MiB>", "the block cache", whole(1), 128)
+    .option("--keep <dir>", "keeps the tables there, and reuses those of an earlier run")
     .action(run);
 
-async function run({ size, value, cache }: Options): Promise<void> {
+async function run({ size, value, cache, keep }: Options): Promise<void> {
   const { table } = DEFAULT_LSM;
   const stores: [string, number, TableOptions][] = [
     ["default", size, table],
@@ -61,11 +63,18 @@ async function run({ size, value, cache }: Options): Promise<void> {
   ];
   const rows: string[][] = [];
   for (const [name, megabytes, options] of stores) {
-    const directory = mkdtempSync(join(tmpdir(), "rutile-size-"));
-    const remove = (): void => rmSync(directory, { recursive: true, force: true });
+    const directory =
+      keep === undefined
+        ? mkdtempSync(join(tmpdir(), "rutile-size-"))
+        : join(keep, `${name}-${megabytes}-${value}`);
+    const remove = (): void => {
+      if (keep === undefined) rmSync(directory, { recursive: true, force: true });
+    };
     process.on("exit", remove);
     const count = Math.floor((megabytes * 1e6) / (KEY_BYTES + value));
-    const [tables, writeUs] = cpuOf(() => write(directory, count, value, options));
+    const [tables, writeUs] = once(directory, () =>
+      cpuOf(() => write(directory, count, value, options)),
+    );
     const row = [name, String(megabytes), (totalBytes(tables) / 1e6).toFixed(0)];
     row.push((writeUs / count).toFixed(2));
     // The second cache is as small for this store as the default one is for 1 TB.
@@ -75,7 +84,9 @@ async function run({ size, value, cache }: Options): Promise<void> {
     remove();
   }
   const caches = [`${cache} MiB of cache`, "cache as for 1 TB"];
-  console.log("Under each cache: CPU µs; disk reads; KB read, per random get.\n");
+  console.log(
+    "Under each cache: CPU µs; of that in the kernel; disk reads; KB read, per random get.\n",
+  );
   printTable(["tables", "data MB", "files MB", "CPU µs per entry written", ...caches], rows);
   manifest();
 }
@@ -83,11 +94,19 @@ async function run({ size, value, cache }: Options): Promise<void> {
 const lastLevel = (tables: readonly TableMeta[]): Version =>
   versionOf({ default: [[], [], [], [], [], [], tables] });
 
-function cpuOf<T>(work: () => T): [result: T, us: number] {
+/** The result of `fill`, which is stored in the directory that it fills. */
+function once<T>(directory: string, fill: () => T): T {
+  const file = join(directory, "tables.json");
+  mkdirSync(directory, { recursive: true });
+  if (!existsSync(file)) writeFileSync(file, JSON.stringify(fill()));
+  return JSON.parse(readFileSync(file, "utf8")) as T;
+}
+
+function cpuOf<T>(work: () => T): [result: T, us: number, kernelUs: number] {
   const before = process.cpuUsage();
   const result = work();
   const { user, system } = process.cpuUsage(before);
-  return [result, user + system];
+  return [result, user + system, system];
 }
 
 function write(directory: string, count: number, size: number, options: TableOptions): TableMeta[] {
@@ -102,7 +121,7 @@ function write(directory: string, count: number, size: number, options: TableOpt
       writer.add(keyFromBytes(keyAt(i)), new Uint8Array(bytes.buffer, at, size));
     }
     const { parts, meta } = writer.finish();
-    appendFileSync(join(directory, tableFile(meta.number)), Buffer.concat(parts));
+    writeFileSync(join(directory, tableFile(meta.number)), Buffer.concat(parts));
     tables.push(meta);
   }
   return tables;
@@ -130,11 +149,11 @@ async function gets(
   };
   round();
   const { blockingReads, readBytes } = tables.reads;
-  const [done, us] = cpuOf(round);
+  const [done, us, kernelUs] = cpuOf(round);
   await opened.disk.close();
   const reads = tables.reads.blockingReads - blockingReads;
   const kilobytes = (tables.reads.readBytes - readBytes) / 1000;
-  return [us, reads, kilobytes].map((sum) => (sum / done).toFixed(2)).join("; ");
+  return [us, kernelUs, reads, kilobytes].map((sum) => (sum / done).toFixed(2)).join("; ");
 }
 
 /** The tables are only named. */

@@ -7,7 +7,7 @@
 import { crc32 } from "../base/checksum.ts";
 import type { DiskOperation } from "../storage/disk.ts";
 import type { TableCache } from "../storage/table/cache.ts";
-import type { WaiterName } from "../storage/table/disk-reads.ts";
+import type { WaiterName } from "../storage/table/waiter.ts";
 import { tableFile } from "../storage/table/file.ts";
 import type { TableMeta } from "../storage/table/types.ts";
 

@@ -17,7 +17,7 @@ export const CORRUPT = -2;
 
 /**
  * About what a block takes in memory besides its bytes: this object, a typed array and its buffer
- * (measured: 430 bytes).
+ * (measured: about 430 bytes).
  */
 const BLOCK_OVERHEAD = 430;
 
@@ -44,6 +44,9 @@ export class Block implements Resident {
   copies = 0;
   /** While it is cached: the list that has it at `ordinal`. */
   siblings: (Block | undefined)[] | undefined = undefined;
+  /** Of `bytes`, from the first `view` on. Their getters leave compiled code. */
+  private buffer: ArrayBufferLike | undefined = undefined;
+  private byteOffset = 0;
 
   /** See `decodeBlock`. Keeps `bytes`. */
   constructor(
@@ -65,6 +68,13 @@ export class Block implements Resident {
   copied(copies: Copies): Block {
     const { table, ordinal, bytes, valuesEnd, groups } = this;
     return new Block(table, ordinal, copies.of(bytes, 0, valuesEnd), valuesEnd, groups);
+  }
+
+  /** A view of `length` bytes from `start` on. */
+  view(start: number, length: number): Uint8Array {
+    if (this.buffer === undefined)
+      ({ buffer: this.buffer, byteOffset: this.byteOffset } = this.bytes);
+    return new Uint8Array(this.buffer, this.byteOffset + start, length);
   }
 
   /**

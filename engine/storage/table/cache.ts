@@ -129,10 +129,9 @@ export class TableCache {
   private entryAt(block: Block, value: number): Entry {
     const { isTombstone, valueSize } = this.head;
     if (isTombstone) return TOMBSTONE;
-    const { bytes } = block;
     return this.isShared(block)
-      ? new Uint8Array(bytes.buffer, bytes.byteOffset + value, valueSize)
-      : this.copies.of(bytes, value, value + valueSize);
+      ? block.view(value, valueSize)
+      : this.copies.of(block.bytes, value, value + valueSize);
   }
 
   /** A cursor that stands nowhere yet. What it gives may be kept. */

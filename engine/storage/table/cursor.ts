@@ -221,9 +221,7 @@ export class TableCursor implements EntryCursor {
     assert(this.isValid, "only a cursor at an entry has one");
     const start = this.group.valueStart(this.at);
     const end = this.group.valueEnd(this.at);
-    if (end < 0) return TOMBSTONE;
-    const { bytes } = this.block!;
-    return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+    return end < 0 ? TOMBSTONE : this.block!.view(start, end - start);
   }
 }
 

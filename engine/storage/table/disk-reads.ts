@@ -8,42 +8,16 @@ import { assert } from "../../base/assert.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
 import { type Extent, Extents } from "./extents.ts";
 import { ReadLatency } from "./read-latency.ts";
+import type { Waiter, WaiterKind, WaiterName } from "./waiter.ts";
 
-/** Who makes attempts. `store/read-completions.ts` continues each kind. */
-export type WaiterKind =
-  | "read"
-  | "write"
-  | "apply"
-  | "lock_scan"
-  | "gc"
-  | "sampling"
-  | "ttl"
-  | "region_size"
-  | "split_keys"
-  | "import"
-  | "feed_scan"
-  | "feed_values"
-  | "snapshot_piece"
-  | "ingest_piece"
-  /** Gives up if it has to wait. */
-  | "optional";
-
-export interface WaiterName {
-  readonly kind: WaiterKind;
-  readonly id: number;
-}
-
-interface Waiter extends WaiterName {
-  /** Each extent, and whether a sequential read has yet to reach its end. */
-  readonly held: Map<Extent<Waiter>, boolean>;
-  /** The reads in flight that its last attempt has lacked. */
-  readonly awaited: Set<Extent<Waiter>>;
-  /** Monotonic time since which it has not waited; undefined until a tick sees that. */
-  idleSince: number | undefined;
-}
-
-/** Beyond this size of all extents no new waiter starts, and beyond twice that reads block. */
+/** Beyond this size of all extents no new waiter starts. */
 export const MAX_HELD_BYTES: number = 32 << 20;
+/**
+ * Waiters that hold bytes go on up to here, so that they can finish and release them. They could
+ * then wait for each other for ever, so one at a time may use the reserve. Beyond that it blocks.
+ */
+const HOLDERS_BYTES = 1.5 * MAX_HELD_BYTES;
+const RESERVE_BYTES = 0.5 * MAX_HELD_BYTES;
 /** Beyond this, one attempt orders no more. */
 const MAX_ATTEMPT_BYTES = 2 << 20;
 /** Each extent of a sequential read is this many times the last, up to `MAX_AHEAD_BYTES`. */
@@ -74,6 +48,7 @@ export class DiskReads implements DiskReader {
   /** Waiters that found no memory, oldest first. */
   readonly #queued: Set<Waiter> = new Set();
   #woken: Waiter[] = [];
+  #reserveOwner: Waiter | undefined;
   /** Of the running attempt. */
   #kind: WaiterKind | undefined;
   #id = 0;
@@ -140,6 +115,7 @@ export class DiskReads implements DiskReader {
     assert(!this.hasMissed, "a void attempt makes no progress");
     const waiter = this.#waiter;
     if (waiter === undefined) return;
+    if (waiter === this.#reserveOwner) this.#reserveOwner = undefined;
     let kept = 0;
     for (const [extent, isAhead] of [...waiter.held].reverse()) {
       if (isAhead && ++kept <= MAX_KEPT_AHEAD) continue;
@@ -165,6 +141,8 @@ export class DiskReads implements DiskReader {
     for (const waiters of this.#waiters.values()) {
       for (const waiter of waiters.values()) {
         if (this.#waits(waiter)) continue;
+        if (waiter === this.#reserveOwner && waiter.idleSince !== undefined)
+          this.#reserveOwner = undefined;
         if (nowMs - (waiter.idleSince ??= nowMs) >= ABANDONED_MS) this.#remove(waiter);
       }
     }
@@ -189,10 +167,11 @@ export class DiskReads implements DiskReader {
     if (this.#woken.length + this.#queued.size === 0) return NOBODY;
     const woken = this.#woken;
     this.#woken = [];
-    let room = MAX_HELD_BYTES - this.heldBytes;
+    let bytes = this.heldBytes;
     for (const waiter of this.#queued) {
-      if (room <= 0) break;
-      room -= MAX_AHEAD_BYTES;
+      // The owner of the reserve never waits for memory.
+      if (!this.#admit(waiter, bytes) && waiter !== this.#reserveOwner) continue;
+      bytes += MAX_AHEAD_BYTES;
       this.#queued.delete(waiter);
       woken.push(waiter);
     }
@@ -304,18 +283,22 @@ export class DiskReads implements DiskReader {
     return this.heldBytes < limit && this.#orderedBytes < MAX_ATTEMPT_BYTES;
   }
 
-  /** Waiters that hold bytes go first, so that they can finish and release them. */
   #mayOrder(): boolean {
-    const holds = (this.#waiter?.held.size ?? 0) > 0;
-    if (this.heldBytes >= (holds ? 2 : 1) * MAX_HELD_BYTES) return false;
-    return !this.hasMissed || this.#orderedBytes < MAX_ATTEMPT_BYTES;
+    if (this.hasMissed && this.#orderedBytes >= MAX_ATTEMPT_BYTES) return false;
+    return this.#admit(this.#waiter, this.heldBytes);
+  }
+
+  /** Whether the waiter may order more while `bytes` are held. It takes the reserve if it must. */
+  #admit(waiter: Waiter | undefined, bytes: number): boolean {
+    if (waiter === undefined || waiter.held.size === 0) return bytes < MAX_HELD_BYTES;
+    if (bytes < HOLDERS_BYTES) return true;
+    return (this.#reserveOwner ??= waiter) === waiter && bytes < HOLDERS_BYTES + RESERVE_BYTES;
   }
 
   #withoutMemory(): DiskFill | undefined {
     if (this.hasMissed) return PENDING;
     const waiter = this.#running();
-    // Waiters that hold all the memory could wait for each other for ever.
-    if (waiter.held.size > 0) return undefined;
+    if (waiter === this.#reserveOwner) return undefined;
     this.#queued.add(waiter);
     this.hasMissed = true;
     return PENDING;
@@ -386,6 +369,7 @@ export class DiskReads implements DiskReader {
   #remove(waiter: Waiter): void {
     for (const extent of waiter.held.keys()) this.#extents.release(extent, waiter);
     this.#queued.delete(waiter);
+    if (waiter === this.#reserveOwner) this.#reserveOwner = undefined;
     const waiters = this.#waiters.get(waiter.kind)!;
     waiters.delete(waiter.id);
     if (waiters.size === 0) this.#waiters.delete(waiter.kind);

@@ -44,7 +44,8 @@ export function requiredFollowers(
     if (matched < raft.log.last) return undefined;
     alive.push(peer);
   }
-  const isAlive = (voter: PeerId): number => Number(voter === raft.config.id || alive.includes(voter));
+  const isAlive = (voter: PeerId): number =>
+    Number(voter === raft.config.id || alive.includes(voter));
   return quorumValue(configuration(raft), isAlive) > 0 ? alive : undefined;
 }
 

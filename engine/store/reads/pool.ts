@@ -192,7 +192,7 @@ function run(
     if (call.method === "Coprocessor" && step.type === "suspended") repeated = step.task;
     return step;
   };
-  const result = tables.reads.attempt("read", ticket, slice, true);
+  const result = tables.reads.attempt("read", ticket, slice, call.method !== "RawGet");
   const { monotonicMs } = turn.now;
   if (!isSound(turn)) fail(turn, task, regionNotFound(task.region.id));
   else if (result?.type === "done") {

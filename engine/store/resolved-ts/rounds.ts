@@ -155,7 +155,13 @@ export function continueScans(turn: ResolverTurn): void {
     budget -= Math.ceil(work.used / ENTRY_WORK) + REGION_COST;
     if (!part.isSound || !isSound(turn)) continue;
     if (next !== undefined) under = { ...scan, bound: part.bound, from: next };
-    else found.push({ region: scan.region, version: scan.version, index: replica.applied, ts: part.bound });
+    else
+      found.push({
+        region: scan.region,
+        version: scan.version,
+        index: replica.applied,
+        ts: part.bound,
+      });
   }
   const left = [...scans.slice(done), ...waiting];
   setResolver(turn, { scans: under === undefined ? left : [under, ...left] });

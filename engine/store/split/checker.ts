@@ -11,7 +11,7 @@ import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { type SizeEstimate, estimateSizes } from "../../storage/lsm/size-estimates.ts";
 import { stackOf } from "../../storage/state.ts";
-import type { WaiterKind } from "../../storage/table/disk-reads.ts";
+import type { WaiterKind } from "../../storage/table/waiter.ts";
 import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, sumOf } from "./split-keys.ts";
 import { askForIds, isSplitting, keepsRawSplitKeys } from "./propose.ts";
 import type { SplitConfig } from "../types.ts";

@@ -2,6 +2,7 @@ import * as assert from "uvu/assert";
 import { idKey } from "../../../engine/base/big-endian.ts";
 import { EMPTY_KEY, keyAfter } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
+import { DEFAULT_LSM } from "../../../engine/storage/lsm/config.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { tableFile, tableNumber } from "../../../engine/storage/table/file.ts";
 import { ReadAhead } from "../../../engine/storage/table/stream.ts";
@@ -69,6 +70,22 @@ test("what is read again and again stays while a scan goes by", () => {
     misses += cache.misses - before;
   }
   assert.is(misses, 0);
+});
+
+test("random gets evict blocks and not the partitions that find them", () => {
+  const disk = new MemoryDisk();
+  const entries = Array.from({ length: 4000 }, (_, i) => [idKey(i), new Uint8Array(200)] as const);
+  const options = { ...DEFAULT_LSM.table, blockBytes: 200, partitionBlocks: 100 };
+  const meta = build(disk, 1, { cf: "default", entries, rangeTombstones: [] }, options);
+  const cache = new TableCache(disk, 170_000);
+  const getAll = (): void => {
+    for (let i = 0; i < entries.length; i++) cache.get(meta, idKey((i * i * 7919 + i) % 3989));
+  };
+  getAll();
+  const [reads, misses] = [disk.reads, cache.misses];
+  getAll();
+  const partitionReads = disk.reads - reads - (cache.misses - misses);
+  assert.ok(partitionReads < entries.length / 20, `${partitionReads} partitions were read again`);
 });
 
 test("a table that is forgotten takes no memory, and its file is read anew", () => {

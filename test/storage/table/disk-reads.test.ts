@@ -46,6 +46,50 @@ test("readers beyond the memory limit wait for their turn, and all end", () => {
   assert.equal([done, reads.blockingReads, reads.heldBytes], [80, 0, 0]);
 });
 
+test("readers that hold all the memory between them end one by one, without blocking", () => {
+  // Gets of long values, and scans: each read is known only after the one before.
+  for (const [readers, sizes] of [
+    [128, [2000, MIB]],
+    [400, Array<number>(8).fill(32 << 10)],
+  ] as const) {
+    const reads = slowReads();
+    let ready = Array.from({ length: readers }, (_, id) => id);
+    let done = 0;
+    while (ready.length > 0) {
+      for (const id of ready) {
+        const read = () => [
+          sizes.every((size, i) => reads.readInto(`${id}.${i}`, 0, size, ZEROS).ok),
+        ];
+        if (reads.attempt("read", id, read) !== undefined) done += 1;
+      }
+      assert.ok(reads.heldBytes <= 2 * MAX_HELD_BYTES);
+      completeAll(reads);
+      ready = reads.takeWoken().map(({ id }) => id);
+    }
+    assert.equal([done, reads.blockingReads, reads.heldBytes], [readers, 0, 0]);
+  }
+});
+
+test("the reserve passes to another reader if its owner makes no attempt for a tick", () => {
+  const reads = slowReads();
+  const attempt = (id: number, sizes: readonly number[]) =>
+    reads.attempt("read", id, () => [
+      sizes.every((size, i) => reads.readInto(`${id}.${i}`, 0, size, ZEROS).ok),
+    ]);
+  for (const id of [1, 2, 3, 4, 5]) attempt(id, [10]);
+  completeAll(reads);
+  for (const id of [1, 2, 3]) attempt(id, [10, ZEROS.length]);
+  for (const id of [4, 5]) attempt(id, [10, 10]);
+  completeAll(reads);
+  reads.takeWoken();
+  assert.ok(reads.isWaiting("read", 5));
+  for (const nowMs of [0, 50]) reads.expire(nowMs);
+  assert.equal(
+    reads.takeWoken().map(({ id }) => id),
+    [5],
+  );
+});
+
 test("a reader that needs more than all the memory ends with blocking reads", () => {
   const reads = slowReads();
   const readAll = (): boolean[] => {
