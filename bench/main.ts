@@ -28,6 +28,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   scale: () => import("./scale.ts"),
   sql: () => import("./sql.ts"),
   txn: () => import("./txn.ts"),
+  embedded: () => import("./embedded.ts"),
 };
 
 const args = process.argv.slice(2);

@@ -1,24 +1,27 @@
 /** The directory of an embedded database: the data directories of one member and of one store. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { listFiles } from "../files/reader.ts";
+import { CLAIM_PREFIX } from "../files/lock.ts";
 import { problemOf } from "../problem.ts";
 
 export const MEMBER_DIRECTORY = "pd";
 export const STORE_DIRECTORY = "store";
 
-/** What version control, file browsers and new file systems leave in an empty directory. */
-const isIgnored = (name: string): boolean => name.startsWith(".") || name === "lost+found";
+/** Without locks, and what version control, file browsers and new file systems leave behind. */
+const entriesOf = (directory: string): readonly string[] =>
+  readdirSync(directory).filter(
+    (name) => !name.startsWith(".") && !name.startsWith(CLAIM_PREFIX) && name !== "lost+found",
+  );
 
 /** Why `directory` can neither be opened nor become a database. Changes nothing. */
 export function layoutProblem(directory: string): string | undefined {
   try {
-    const names = readdirSync(directory).filter((name) => !isIgnored(name));
+    const names = entriesOf(directory);
     const parts = [MEMBER_DIRECTORY, STORE_DIRECTORY];
     const other = names.find((name) => !parts.includes(name));
     const missing = parts.find((name) => !names.includes(name));
     const files = parts.flatMap((name) =>
-      names.includes(name) ? listFiles(join(directory, name)).map((file) => join(name, file)) : [],
+      names.includes(name) ? entriesOf(join(directory, name)).map((file) => join(name, file)) : [],
     );
     // Both directories exist before either has a log.
     if (files.some((file) => /\/log-[0-9a-f]+$/.test(file)))

@@ -1,0 +1,223 @@
+/** `rutile/embedded` in this process. `cluster/embedded.test.ts` has the tests with other processes. */
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { ClientError, type Database, open, type OpenOptions } from "../../runtime/embedded/index.ts";
+import { afterRun, suite } from "../harness.ts";
+import { eventually } from "../runtime/eventually.ts";
+
+const test = suite("embedded");
+
+const root = mkdtempSync(join(tmpdir(), "rutile-embedded-"));
+afterRun(() => rmSync(root, { recursive: true }));
+const scratch = (): string => mkdtempSync(join(root, "db-"));
+
+const text = (bytes: Uint8Array | undefined): string | undefined =>
+  bytes && new TextDecoder().decode(bytes);
+const put = ({ client }: Database, key: string, value: string | Uint8Array): Promise<void> =>
+  client.transaction((t) => t.put(key, value));
+const get = async ({ client }: Database, key: string): Promise<string | undefined> =>
+  text(await client.transaction((t) => t.get(key)));
+
+/** The reason and the message of the `ClientError` with which `work` rejects. */
+async function failureOf(work: Promise<unknown>): Promise<string> {
+  const error = await work.then(
+    () => undefined,
+    (thrown: unknown) => thrown,
+  );
+  assert.ok(error instanceof ClientError, `a ClientError, not ${String(error)}`);
+  return `${error.reason}: ${error.message}`;
+}
+
+async function using<T>(
+  directory: string,
+  body: (database: Database) => Promise<T>,
+  options?: OpenOptions,
+): Promise<T> {
+  const database = await open(directory, options);
+  return body(database).finally(database.close);
+}
+
+test("databases of one process are separate, and keep their data when they are closed", async () => {
+  const directories = [scratch(), join(scratch(), "not", "made")];
+  const databases = await Promise.all(directories.map((directory) => open(directory)));
+  await Promise.all(databases.map((database, i) => put(database, "key", `of ${i}`)));
+  await Promise.all(databases.map(({ close }) => close()));
+  for (const [i, directory] of directories.entries())
+    assert.is(await using(directory, (database) => get(database, "key")), `of ${i}`);
+});
+
+test("concurrent transactions conflict or wait, and lose no update", () =>
+  using(scratch(), async (database) => {
+    for (const pessimistic of [false, true]) {
+      const key = `counter ${pessimistic}`;
+      const increment = (): Promise<void> =>
+        database.client.transaction(
+          async (t) => {
+            const value = await (pessimistic ? t.getForUpdate(key) : t.get(key));
+            await t.put(key, String(Number(text(value) ?? 0) + 1));
+          },
+          { pessimistic, attempts: 100 },
+        );
+      await Promise.all(Array.from({ length: 8 }, increment));
+      assert.is(await get(database, key), "8");
+    }
+  }));
+
+test("a caller that changes a value that it has read changes nothing in the database", () =>
+  using(scratch(), async (database) => {
+    for (const value of ["short", "long".repeat(200)]) {
+      await put(database, "key", value);
+      const snapshot = await database.client.snapshot();
+      (await snapshot.get("key"))!.fill(0);
+      for await (const pair of snapshot.scan({})) pair.value.fill(0);
+      assert.is(await get(database, "key"), value);
+    }
+  }));
+
+test("a wait for a lock ends at its timeout or signal", () =>
+  using(scratch(), async ({ client }) => {
+    const holder = await client.begin({ pessimistic: true });
+    await holder.getForUpdate("key");
+    const waiter = await client.begin({ pessimistic: true });
+    assert.match(await failureOf(waiter.getForUpdate("key", { timeoutMs: 20 })), /^timeout/);
+    const signal = AbortSignal.timeout(20);
+    assert.match(await failureOf(waiter.getForUpdate("key", { signal })), /^cancelled/);
+  }));
+
+test("a watch delivers commits in order, and resumes after the database was closed", async () => {
+  const directory = scratch();
+  const from = await using(directory, async (database) => {
+    const watch = database.client.watch({ prefix: "k" });
+    await put(database, "k1", "one");
+    const first = (await watch.next()).value!;
+    assert.equal(text(first.changes[0]?.value), "one");
+    await put(database, "k2", "two");
+    await put(database, "k3", "three");
+    await watch.return();
+    return first.commitTs;
+  });
+  const { client, close } = await open(directory);
+  const watch = client.watch({ prefix: "k", from });
+  for (const value of ["two", "three"])
+    assert.is(text((await watch.next()).value!.changes[0]?.value), value);
+  const waiting = failureOf(watch.next());
+  await close();
+  assert.is(await waiting, "cancelled: the database was closed");
+});
+
+test("close lets a commit in progress finish, and later calls fail", async () => {
+  const directory = scratch();
+  const database = await open(directory);
+  const begun = await database.client.begin();
+  const writing = put(database, "key", "value");
+  await Promise.all([database.close(), database.close(), writing]);
+  const { client } = database;
+  for (const call of [() => get(database, "key"), () => begun.get("k"), () => client.watch().next()])
+    assert.is(await failureOf(call()), "cancelled: the database was closed");
+  assert.is(await using(directory, (again) => get(again, "key")), "value");
+});
+
+test("old versions expire, and the latest stays", () =>
+  using(
+    scratch(),
+    async (database) => {
+      await put(database, "key", "old");
+      const old = await database.client.timestamp();
+      await put(database, "key", "new");
+      const read = async (): Promise<unknown> => (await database.client.snapshot(old)).get("key");
+      await eventually("the old version has expired", () =>
+        read().then(
+          () => false,
+          ({ reason }: ClientError) => reason === "expired",
+        ),
+      );
+      assert.is(await get(database, "key"), "new");
+    },
+    { gcLifeTimeMs: 1000 },
+  ));
+
+test("a directory is opened once at a time", async () => {
+  const directory = scratch();
+  await using(directory, async (database) => {
+    assert.match(await failureOf(open(directory)), /^refused: .* is in use by this process/);
+    await put(database, "key", "value");
+  });
+  const racing = await Promise.allSettled([open(directory), open(directory)]);
+  const opened = racing.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  await Promise.all(opened.map(({ close }) => close()));
+  assert.is(opened.length, 1);
+});
+
+test("a file or a directory with other content is refused and left as it is", async () => {
+  const directory = scratch();
+  const file = join(directory, "notes.txt");
+  writeFileSync(file, "text");
+  assert.is(await failureOf(open(file)), `refused: ${file} is not a directory`);
+  assert.match(await failureOf(open(join(file, "below"))), "is not a directory");
+  assert.match(await failureOf(open(directory)), 'nor an embedded database: it holds "notes.txt"');
+  assert.equal(readdirSync(directory), ["notes.txt"]);
+  const sources = scratch();
+  mkdirSync(join(sources, "store"));
+  writeFileSync(join(sources, "store", "Cart.ts"), "");
+  assert.match(await failureOf(open(sources)), 'it holds "store/Cart.ts"');
+  assert.equal(readdirSync(sources), ["store"]);
+});
+
+test("half of a database, or halves of two, are refused", async () => {
+  const [one, other] = [scratch(), scratch()];
+  for (const directory of [one, other]) await using(directory, (db) => put(db, "key", "value"));
+  const changed = (part: string, replace: (path: string) => void): Promise<string> => {
+    const copy = scratch();
+    cpSync(one, copy, { recursive: true });
+    rmSync(join(copy, part), { recursive: true });
+    replace(join(copy, part));
+    return failureOf(open(copy));
+  };
+  assert.match(await changed("pd", () => undefined), 'lacks its directory "pd"');
+  assert.match(await changed("store", mkdirSync), '"store" has lost its files');
+  assert.match(await changed("pd", mkdirSync), "are not of the same database");
+  const foreign = (path: string): void => cpSync(join(other, "store"), path, { recursive: true });
+  assert.match(await changed("store", foreign), "are not of the same database");
+  assert.match(await failureOf(open(join(one, "store"))), "nor an embedded database");
+});
+
+test("a corrupt table stops the database with the name of the file", async () => {
+  const directory = scratch();
+  const store = join(directory, "store");
+  const tables = (): string[] => readdirSync(store).filter((file) => file.startsWith("table-"));
+  const keys = Array.from({ length: 30 }, (_, i) => `key ${i}`);
+  const fill = async (database: Database): Promise<void> => {
+    for (const key of keys) await put(database, key, crypto.getRandomValues(new Uint8Array(65_536)));
+    await eventually("a flush has ended", () => readdirSync(store).some((f) => f.startsWith("manifest")));
+    await put(database, "last", "value");
+  };
+  await using(directory, fill, { memoryBytes: 16 << 20 });
+  for (const table of tables()) {
+    const bytes = readFileSync(join(store, table));
+    bytes[100]! ^= 1;
+    writeFileSync(join(store, table), bytes);
+  }
+  const read = using(directory, async (database) => {
+    for (const key of keys) await get(database, key);
+  });
+  assert.match(await failureOf(read), /^refused: .* its data is corrupt in store\/table-/);
+  assert.match(await failureOf(open(directory)), "its data is corrupt");
+});
+
+test("wrong arguments are misuse, and create nothing", async () => {
+  const parent = scratch();
+  const directory = join(parent, "db");
+  for (const path of ["", ":memory:", undefined, 7])
+    assert.match(await failureOf(open(path as string)), /^misuse: the directory must be/);
+  const wrong = [{ memoryBytes: 256 }, { memoryBytes: "1GB" }, { gcLifeTimeMs: 0 }, { log: true }];
+  for (const options of wrong) {
+    const failure = await failureOf(open(directory, options as OpenOptions));
+    assert.match(failure, new RegExp(`^misuse: .*${Object.keys(options)[0]}`));
+  }
+  assert.equal(readdirSync(parent), []);
+});
+
+test.run();
