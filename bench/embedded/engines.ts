@@ -34,7 +34,8 @@ export const ENGINES: Readonly<
           }),
         async scan(start, limit) {
           const pairs = [];
-          for await (const pair of (await client.snapshot()).scan({ start, limit })) pairs.push(pair);
+          for await (const pair of (await client.snapshot()).scan({ start, limit }))
+            pairs.push(pair);
           return pairs;
         },
         close,

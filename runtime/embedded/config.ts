@@ -35,6 +35,10 @@ export function memberConfig(): PlacementConfig {
 export function storeConfig(directory: string, memoryBytes: number, gcMs: number): StoreConfig {
   const settings = storeSettings({
     "memory-usage-limit": memoryBytes,
+    // A start reads the whole log, and applies what was not flushed.
+    "raft-engine.purge-threshold": 4 << 20,
+    "raft-engine.target-file-size": 512 << 10,
+    "raftstore.raft-log-gc-count-limit": 1,
     // A watch waits for the resolved timestamp, which costs no message here.
     "cdc.min-ts-interval": 50,
     // There is no other store to take a part of the load.

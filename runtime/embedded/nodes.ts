@@ -1,6 +1,7 @@
 /**
  * The placement member and the store of an embedded database, from their directories to their
- * stop. They are the hosts that the servers run, and call each other directly.
+ * stop. They are the hosts that the servers run, and call each other directly. The build
+ * bundles this module (`tools/bundle-embedded.mjs`), so it shares no class with `index.ts`.
  */
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";

@@ -10,13 +10,15 @@ import type { ChangeDataEvent } from "../../engine/protocol/gen/cdcpb.ts";
 import { CHANGE_DATA_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import * as status from "../../engine/protocol/status.ts";
-import { createWriter, writtenBytes } from "../../engine/protocol/writer.ts";
+import { createWriter, writtenView } from "../../engine/protocol/writer.ts";
 import { CANCELLED, failed } from "../client/failures.ts";
 import type { Codec, Method } from "../grpc/method.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import type { Requests } from "../service/requests.ts";
 import type { StreamCall } from "../service/streams.ts";
 
+/** A larger buffer for encoding is dropped at its next use. */
+const KEPT_BYTES = 1 << 20;
 const LATE = failed({ code: status.DEADLINE_EXCEEDED, message: "deadline exceeded" }, undefined);
 const STOPPED = failed(
   { code: status.UNAVAILABLE, message: "the database has stopped" },
@@ -29,6 +31,7 @@ export class LocalTransport implements Transport {
   readonly #member: Requests;
   readonly #store: StoreHost;
   readonly #feeds = new Set<StreamCall>();
+  #writer = createWriter();
   #closed = false;
 
   constructor(member: Requests, store: StoreHost) {
@@ -41,7 +44,7 @@ export class LocalTransport implements Transport {
     const codecs = TIKV_SERVICE.methods[call.method] as unknown as Method;
     let request: unknown;
     try {
-      request = copy(codecs.request, call.request);
+      request = this.#copy(codecs.request, call.request);
     } catch (error) {
       const message = `${ENCODING_FAILED}: ${String(error)}`;
       return Promise.resolve(failed({ code: status.INVALID_ARGUMENT, message }, undefined));
@@ -68,7 +71,7 @@ export class LocalTransport implements Transport {
       method,
       context: undefined,
       lastMessageBytes: 0,
-      send: (event) => inbox.push(copy(method.response, event as ChangeDataEvent), taken),
+      send: (event) => inbox.push(this.#copy(method.response, event as ChangeDataEvent), taken),
       whenFlushed: (callback) => (inbox.size === 0 ? callback() : void (flushed = callback)),
       setPaused: () => undefined,
       end: (code?: number, message?: string) => {
@@ -127,8 +130,8 @@ export class LocalTransport implements Transport {
       this.calls.pending += 1;
       const ticket = requests.ask(method, request, {
         call: this,
-        answered(given) {
-          const response = codec === undefined ? given : copy(codec, given);
+        answered: (given) => {
+          const response = codec === undefined ? given : this.#copy(codec, given);
           settle({ ok: true, reply: { method, response } as Reply });
         },
         refused: (code, message) => settle(failed({ code, message }, undefined)),
@@ -136,12 +139,13 @@ export class LocalTransport implements Transport {
       });
     });
   }
-}
 
-function copy<T>(codec: Codec<T>, message: T): T {
-  const writer = createWriter();
-  codec.write(writer, message);
-  const decoded = codec.decode(writtenBytes(writer));
-  assert(decoded.ok, "an encoded message can be decoded");
-  return decoded.value;
+  #copy<T>(codec: Codec<T>, message: T): T {
+    if (this.#writer.buffer.length > KEPT_BYTES) this.#writer = createWriter();
+    this.#writer.size = 0;
+    codec.write(this.#writer, message);
+    const decoded = codec.decode(writtenView(this.#writer).slice());
+    assert(decoded.ok, "an encoded message can be decoded");
+    return decoded.value;
+  }
 }

@@ -1,10 +1,16 @@
-/** `rutile/embedded` in this process. `cluster/embedded.test.ts` has the tests with other processes. */
+/** `rutile/embedded` in this process. `cluster/embedded.test.ts` starts other processes. */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { ClientError, type Database, open, type OpenOptions } from "../../runtime/embedded/index.ts";
+import { segmentFile } from "../../engine/storage/files.ts";
+import {
+  ClientError,
+  type Database,
+  open,
+  type OpenOptions,
+} from "../../runtime/embedded/index.ts";
 import { afterRun, suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
 
@@ -115,7 +121,11 @@ test("close lets a commit in progress finish, and later calls fail", async () =>
   const writing = put(database, "key", "value");
   await Promise.all([database.close(), database.close(), writing]);
   const { client } = database;
-  for (const call of [() => get(database, "key"), () => begun.get("k"), () => client.watch().next()])
+  for (const call of [
+    () => get(database, "key"),
+    () => begun.get("k"),
+    () => client.watch().next(),
+  ])
     assert.is(await failureOf(call()), "cancelled: the database was closed");
   assert.is(await using(directory, (again) => get(again, "key")), "value");
 });
@@ -190,9 +200,12 @@ test("a corrupt table stops the database with the name of the file", async () =>
   const tables = (): string[] => readdirSync(store).filter((file) => file.startsWith("table-"));
   const keys = Array.from({ length: 30 }, (_, i) => `key ${i}`);
   const fill = async (database: Database): Promise<void> => {
-    for (const key of keys) await put(database, key, crypto.getRandomValues(new Uint8Array(65_536)));
-    await eventually("a flush has ended", () => readdirSync(store).some((f) => f.startsWith("manifest")));
-    await put(database, "last", "value");
+    for (const key of keys)
+      await put(database, key, crypto.getRandomValues(new Uint8Array(65_536)));
+    await eventually(
+      "the flushed log is removed",
+      () => !readdirSync(store).includes(segmentFile(2)),
+    );
   };
   await using(directory, fill, { memoryBytes: 16 << 20 });
   for (const table of tables()) {

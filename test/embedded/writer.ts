@@ -29,7 +29,8 @@ try {
     });
     print(`committed ${count}`);
   }
-  const tables = (): number => readdirSync(`${directory}/store`).filter((f) => f.startsWith("table-")).length;
+  const tables = (): number =>
+    readdirSync(`${directory}/store`).filter((f) => f.startsWith("table-")).length;
   await eventually("tables are compacted", () => workers > 0 && tables() <= 4);
   process.off("worker", countWorker);
   const sockets = process.getActiveResourcesInfo().filter((name) => /TCP|UDP|Process/.test(name));

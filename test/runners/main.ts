@@ -1,19 +1,23 @@
 /**
- * `rutile/sim` in a project of its own, as `docs/simulate/testing.md` has it installed: under each
- * test runner a simulation runs, and what is not simulated is named by its line; and the programs
- * of the guide pass TypeScript. Needs the registry of npm. Arguments select runners by part of
- * name.
+ * The packed package in a project of its own. Under each test runner a simulation runs, and what is
+ * not simulated is named by its line; the programs of the guide pass TypeScript; `rutile/embedded`
+ * and the example work. Needs the registry of npm. Arguments select checks by part of name.
  */
+import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { createTally } from "../clients/tally.ts";
+import { withNodes } from "../upgrade/nodes.ts";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../../", import.meta.url));
+
+const EXAMPLE = join(root, "examples", "job-queue");
+const TSC = "node_modules/typescript/bin/tsc";
 
 const PACKAGES = [
   "@types/node@20.19.9",
@@ -74,22 +78,43 @@ for (const real of [() => Date.now(), () => readFile("package.json")]) {
 }
 `;
 
+/** Counts its runs. Without the types of Node it has to declare `console`. */
+const EMBEDDED = `
+import { ClientError, codecs, subspace } from "rutile/client";
+import { type Database, open } from "rutile/embedded";
+
+declare const console: { log(...parts: unknown[]): void };
+const counts = subspace("counts", { key: ["string"], value: codecs.json<number>() });
+
+void open("counts").then(async ({ client, close }: Database) => {
+  const runs = ((await counts.get(client, ["runs"])) ?? 0) + 1;
+  await counts.put(client, ["runs"], runs);
+  await close();
+  console.log(runs, await client.timestamp().catch((error) => error instanceof ClientError));
+});
+`;
+
 const tally = createTally();
 const wanted = process.argv.slice(2);
 const project = mkdtempSync(join(tmpdir(), "rutile-runners-"));
 try {
   await install();
-  await tally.check("the programs of docs/simulate/testing.md pass TypeScript", checkGuide);
-  for (const runner of RUNNERS) {
-    if (wanted.length > 0 && !wanted.some((part) => runner.name.includes(part))) continue;
-    await tally.check(`simulations run in ${runner.name}`, () => run(runner));
-  }
+  await check("the programs of docs/simulate/testing.md pass TypeScript", checkGuide);
+  for (const runner of RUNNERS) await check(`simulations run in ${runner.name}`, () => run(runner));
+  await check("rutile/embedded has strict types, and runs from both module systems", checkEmbedded);
+  await check("the example runs embedded, on a cluster and simulated", runExample);
+  await check("the example's property fails only with snapshot isolation", testExample);
 } catch (error) {
   tally.failed("the package is installed", error);
 } finally {
   rmSync(project, { recursive: true });
 }
 tally.end();
+
+async function check(name: string, body: () => Promise<void>): Promise<void> {
+  if (wanted.length === 0 || wanted.some((part) => name.includes(part)))
+    await tally.check(name, body);
+}
 
 /** The package as it is built. */
 async function install(): Promise<void> {
@@ -116,7 +141,7 @@ async function checkGuide(): Promise<void> {
   const compile = async (): Promise<void> => {
     const options = ["--noEmit", "--strict", "--skipLibCheck", "--target", "es2022"];
     const target = ["--module", "nodenext", ...files];
-    await node("node_modules/typescript/bin/tsc", ...options, ...target);
+    await node(TSC, ...options, ...target);
   };
   for (const [, name = "", program = ""] of programs) {
     if (files.has(name)) await compile();
@@ -127,9 +152,52 @@ async function checkGuide(): Promise<void> {
   await compile();
 }
 
-async function node(...args: readonly string[]): Promise<void> {
+async function checkEmbedded(): Promise<void> {
+  const files = ["embedded.mts", "embedded.cts"];
+  for (const file of files) writeFileSync(join(project, file), EMBEDDED);
+  const compilerOptions = { strict: true, module: "nodenext", lib: ["es2022"], types: [] };
+  writeFileSync(join(project, "embedded.json"), JSON.stringify({ compilerOptions, files }));
+  await node(TSC, "-p", "embedded.json");
+  assert.match(
+    readFileSync(join(project, "embedded.cjs"), "utf8"),
+    /require\("rutile\/embedded"\)/,
+  );
+  assert.equal(await node("embedded.mjs"), "1 true\n");
+  assert.equal(await node("embedded.cjs"), "2 true\n");
+  assert.ok(existsSync(join(project, "node_modules/rutile/deploy/compose.yaml")));
+}
+
+/** Copies and compiles it, once. */
+async function buildExample(): Promise<void> {
+  if (existsSync(join(project, "example"))) return;
+  const filter = (path: string): boolean => !/^(node_modules|dist|data)$/.test(basename(path));
+  cpSync(EXAMPLE, join(project, "example"), { recursive: true, filter });
+  await node(TSC, "-p", "example");
+}
+
+async function runExample(): Promise<void> {
+  await buildExample();
+  const [, printed] = /```text\n([^]*?)```/.exec(readFileSync(join(EXAMPLE, "README.md"), "utf8"))!;
+  await withNodes(async (nodes) => {
+    const pd = await nodes.member("pd");
+    const cli = join(project, "node_modules/rutile/dist/runtime/cli.js");
+    await Promise.all([pd, await nodes.store("store", [pd])].map((one) => one.start(cli)));
+    for (const place of ["./data", `http://${pd.address}`, "sim"])
+      assert.equal(await node("example/dist/main.js", place), printed, place);
+  });
+}
+
+async function testExample(): Promise<void> {
+  await buildExample();
+  const report = await node("--test", "--test-reporter=tap", "example/dist/queue.test.js");
+  assert.match(report, /ok 1 - snapshot isolation has write skew[^]*ok 2 - serializable/);
+}
+
+/** Resolves to the standard output. */
+async function node(...args: readonly string[]): Promise<string> {
   try {
-    await exec(process.execPath, args, { cwd: project, timeout: 300_000 });
+    const env = { RUNS: "10", ...process.env };
+    return (await exec(process.execPath, args, { cwd: project, env, timeout: 300_000 })).stdout;
   } catch (error) {
     const { stdout, stderr } = error as { readonly stdout: string; readonly stderr: string };
     throw new Error(`${stdout.slice(-3000)}${stderr.slice(-3000)}`, { cause: error });
