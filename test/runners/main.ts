@@ -78,12 +78,11 @@ for (const real of [() => Date.now(), () => readFile("package.json")]) {
 }
 `;
 
-/** Counts its runs. Without the types of Node it has to declare `console`. */
+/** Counts its runs. */
 const EMBEDDED = `
 import { ClientError, codecs, subspace } from "rutile/client";
 import { type Database, open } from "rutile/embedded";
 
-declare const console: { log(...parts: unknown[]): void };
 const counts = subspace("counts", { key: ["string"], value: codecs.json<number>() });
 
 void open("counts").then(async ({ client, close }: Database) => {
@@ -155,7 +154,7 @@ async function checkGuide(): Promise<void> {
 async function checkEmbedded(): Promise<void> {
   const files = ["embedded.mts", "embedded.cts"];
   for (const file of files) writeFileSync(join(project, file), EMBEDDED);
-  const compilerOptions = { strict: true, module: "nodenext", lib: ["es2022"], types: [] };
+  const compilerOptions = { strict: true, module: "nodenext", target: "es2022", types: [] };
   writeFileSync(join(project, "embedded.json"), JSON.stringify({ compilerOptions, files }));
   await node(TSC, "-p", "embedded.json");
   assert.match(
