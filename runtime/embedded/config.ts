@@ -36,6 +36,7 @@ export function storeConfig(directory: string, memoryBytes: number, gcMs: number
   const settings = storeSettings({
     "memory-usage-limit": memoryBytes,
     // A start reads the whole log, and applies what was not flushed.
+    "rocksdb.defaultcf.write-buffer-size": Math.min(4 << 20, Math.floor(memoryBytes / 16)),
     "raft-engine.purge-threshold": 4 << 20,
     "raft-engine.target-file-size": 512 << 10,
     "raftstore.raft-log-gc-count-limit": 1,

@@ -38,8 +38,8 @@ export interface Database {
   /** The same client as that of `connectTxn`. */
   readonly client: TxnClient;
   /**
-   * Gives calls in progress up to a second, ends the rest as `cancelled` or `undetermined`, and
-   * releases the directory. It may be called more than once.
+   * Gives calls in progress up to a second, ends the rest as `cancelled` or `undetermined`,
+   * gives flushes and compactions two more, and releases the directory. It may be called again.
    */
   readonly close: () => Promise<void>;
 }

@@ -9,6 +9,7 @@ import type { Transport } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
+import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import * as store from "../../engine/store/index.ts";
 import { openNodeDisk } from "../encryption/node-keys.ts";
 import type { FileDisk } from "../files/disk.ts";
@@ -39,7 +40,9 @@ export interface Nodes {
   stop(): Promise<void>;
 }
 
+/** How long a close waits for calls, and then for flushes and compactions. */
 const DRAIN_MS = 1000;
+const JOBS_MS = 2000;
 /** A millisecond or more apart. They are counted because the application may block the thread. */
 const START_TICKS = 20_000;
 
@@ -139,9 +142,21 @@ class LocalNodes implements Nodes {
 
   async #stop(): Promise<void> {
     this.transport.close();
+    const hasServed = this.#collector !== undefined;
+    if (hasServed) await this.#finishJobs();
     this.#member.driver.stop();
     await Promise.all([this.#store.stop(), this.#collector?.stop()]);
     await Promise.all(this.#disks.map((disk) => disk.close()));
+  }
+
+  /** Otherwise an application that always runs briefly would never complete one. */
+  async #finishJobs(): Promise<void> {
+    const { driver, jobs } = this.#store;
+    const deadline = performance.now() + JOBS_MS;
+    const isBusy = (): boolean =>
+      pressure(driver.state.storage).frozenBytes > 0 || jobs.counts.compaction.running > 0;
+    while (this.#failure === undefined && isBusy() && performance.now() < deadline)
+      await sleep(2);
   }
 
   /** Starts a node, and ticks it without the usual pauses until it is ready. */

@@ -1,10 +1,9 @@
 /** `rutile/embedded` in this process. `cluster/embedded.test.ts` starts other processes. */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
-import { rmSync, writeFileSync } from "node:fs";
+import { rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { segmentFile } from "../../engine/storage/files.ts";
 import {
   ClientError,
   type Database,
@@ -194,6 +193,22 @@ test("half of a database, or halves of two, are refused", async () => {
   assert.match(await failureOf(open(join(one, "store"))), "nor an embedded database");
 });
 
+test("the log stays short although each run of an application is brief", async () => {
+  const directory = scratch();
+  const value = crypto.getRandomValues(new Uint8Array(65_536));
+  for (let run = 0; run < 8; run++) {
+    const write = ({ client }: Database): Promise<void> =>
+      client.transaction(async (t) => {
+        for (let i = 0; i < 6; i++) await t.put(`${run}/${i}`, value);
+      });
+    await using(directory, write, { memoryBytes: 16 << 20 });
+  }
+  const store = join(directory, "store");
+  const segments = readdirSync(store).filter((file) => file.startsWith("log-"));
+  const bytes = segments.reduce((sum, file) => sum + statSync(join(store, file)).size, 0);
+  assert.ok(bytes < 2 << 20, `${bytes} bytes of log for 3 MiB of values`);
+});
+
 test("a corrupt table stops the database with the name of the file", async () => {
   const directory = scratch();
   const store = join(directory, "store");
@@ -202,10 +217,6 @@ test("a corrupt table stops the database with the name of the file", async () =>
   const fill = async (database: Database): Promise<void> => {
     for (const key of keys)
       await put(database, key, crypto.getRandomValues(new Uint8Array(65_536)));
-    await eventually(
-      "the flushed log is removed",
-      () => !readdirSync(store).includes(segmentFile(2)),
-    );
   };
   await using(directory, fill, { memoryBytes: 16 << 20 });
   for (const table of tables()) {
