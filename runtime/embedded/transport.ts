@@ -3,6 +3,7 @@
  * copied, so that the application never holds bytes of a memtable or of the block cache.
  */
 import { assert } from "../../engine/base/assert.ts";
+import type { Ticket } from "../../engine/base/ids.ts";
 import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
 import { FeedInbox } from "../../engine/client/feed/inbox.ts";
 import type { Answer, CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
@@ -16,14 +17,15 @@ import type { Codec, Method } from "../grpc/method.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import type { Requests } from "../service/requests.ts";
 import type { StreamCall } from "../service/streams.ts";
+import { Admission, needsAdmission, QUEUE_FULL } from "./admission.ts";
 
 /** A larger buffer for encoding is dropped at its next use. */
 const KEPT_BYTES = 1 << 20;
-const LATE = failed({ code: status.DEADLINE_EXCEEDED, message: "deadline exceeded" }, undefined);
-const STOPPED = failed(
-  { code: status.UNAVAILABLE, message: "the database has stopped" },
-  undefined,
-);
+
+const failure = (code: number, message: string): ReturnType<typeof failed> =>
+  failed({ code, message }, undefined);
+const LATE = failure(status.DEADLINE_EXCEEDED, "deadline exceeded");
+const STOPPED = failure(status.UNAVAILABLE, "the database has stopped");
 
 export class LocalTransport implements Transport {
   /** Calls that were made so far, and those without an answer. */
@@ -31,6 +33,7 @@ export class LocalTransport implements Transport {
   readonly #member: Requests;
   readonly #store: StoreHost;
   readonly #feeds = new Set<StreamCall>();
+  readonly #admission = new Admission();
   #writer = createWriter();
   #closed = false;
 
@@ -47,7 +50,7 @@ export class LocalTransport implements Transport {
       request = this.#copy(codecs.request, call.request);
     } catch (error) {
       const message = `${ENCODING_FAILED}: ${String(error)}`;
-      return Promise.resolve(failed({ code: status.INVALID_ARGUMENT, message }, undefined));
+      return Promise.resolve(failure(status.INVALID_ARGUMENT, message));
     }
     return this.#call(this.#store.requests, call.method, request, codecs.response, options);
   }
@@ -112,31 +115,43 @@ export class LocalTransport implements Transport {
     if (signal?.aborted === true) return Promise.resolve(CANCELLED);
     if (this.#closed) return Promise.resolve(STOPPED);
     return new Promise((resolve) => {
-      let unanswered: Answer<Reply> = STOPPED;
-      const giveUp = (answer: Answer<Reply>): void => {
-        unanswered = answer;
-        requests.cancel(ticket);
-      };
-      const cancel = (): void => giveUp(CANCELLED);
-      const timer = setTimeout(giveUp, timeoutMs, LATE);
+      const admission = needsAdmission(method) ? this.#admission : undefined;
+      let ticket: Ticket | undefined;
+      let isSettled = false;
       const settle = (answer: Answer<Reply>): void => {
+        if (isSettled) return;
+        isSettled = true;
         clearTimeout(timer);
         signal?.removeEventListener("abort", cancel);
         this.calls.pending -= 1;
+        if (ticket !== undefined) admission?.leave();
         resolve(answer);
       };
+      const giveUp = (answer: Answer<Reply>): void => {
+        settle(answer);
+        if (ticket !== undefined) requests.cancel(ticket);
+      };
+      const start = (): boolean => {
+        if (this.#closed) settle(STOPPED);
+        if (isSettled) return false;
+        ticket = requests.ask(method, request, {
+          call: this,
+          answered: (given) => {
+            const response = codec === undefined ? given : this.#copy(codec, given);
+            settle({ ok: true, reply: { method, response } as Reply });
+          },
+          refused: (code, message) => settle(failure(code, message)),
+          cancelled: () => settle(STOPPED),
+        });
+        return true;
+      };
+      const cancel = (): void => giveUp(CANCELLED);
+      const timer = setTimeout(giveUp, timeoutMs, LATE);
       signal?.addEventListener("abort", cancel);
       this.calls.made += 1;
       this.calls.pending += 1;
-      const ticket = requests.ask(method, request, {
-        call: this,
-        answered: (given) => {
-          const response = codec === undefined ? given : this.#copy(codec, given);
-          settle({ ok: true, reply: { method, response } as Reply });
-        },
-        refused: (code, message) => settle(failed({ code, message }, undefined)),
-        cancelled: () => settle(unanswered),
-      });
+      if (admission === undefined) start();
+      else if (!admission.enter(start)) settle(failure(status.RESOURCE_EXHAUSTED, QUEUE_FULL));
     });
   }
 

@@ -1,4 +1,5 @@
 /** `rutile/embedded` in this process. `cluster/embedded.test.ts` starts other processes. */
+import { setMaxListeners } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -69,6 +70,20 @@ test("concurrent transactions conflict or wait, and lose no update", () =>
       await Promise.all(Array.from({ length: 8 }, increment));
       assert.is(await get(database, key), "8");
     }
+  }));
+
+test("calls beyond those that run at once wait, and cancelled ones free their place", () =>
+  using(scratch(), async ({ client }) => {
+    await client.put("key", "value");
+    const snapshot = await client.snapshot();
+    const read = (options = {}): Promise<unknown>[] =>
+      Array.from({ length: 600 }, () => snapshot.get("key", options).then(text));
+    const stop = new AbortController();
+    setMaxListeners(0, stop.signal);
+    const cancelled = read({ signal: stop.signal }).map(failureOf);
+    setImmediate(() => stop.abort());
+    assert.equal(new Set(await Promise.all(cancelled)), new Set(["cancelled: cancelled"]));
+    assert.equal(new Set(await Promise.all(read())), new Set(["value"]));
   }));
 
 test("a caller that changes a value that it has read changes nothing in the database", () =>
