@@ -155,8 +155,7 @@ class LocalNodes implements Nodes {
     const deadline = performance.now() + JOBS_MS;
     const isBusy = (): boolean =>
       pressure(driver.state.storage).frozenBytes > 0 || jobs.counts.compaction.running > 0;
-    while (this.#failure === undefined && isBusy() && performance.now() < deadline)
-      await sleep(2);
+    while (this.#failure === undefined && isBusy() && performance.now() < deadline) await sleep(2);
   }
 
   /** Starts a node, and ticks it without the usual pauses until it is ready. */
