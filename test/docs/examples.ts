@@ -33,7 +33,7 @@ export interface Outcome {
 }
 
 export function runNode(folder: string, args: readonly string[]): Promise<Outcome> {
-  const child = spawn(process.execPath, args, { cwd: folder, timeout: 900_000 });
+  const child = spawn(process.execPath, args, { cwd: folder, timeout: 600_000 });
   let output = "";
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding("utf8").on("data", (text: string) => void (output += text));

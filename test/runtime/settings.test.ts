@@ -84,13 +84,13 @@ const lineOf = (key: string, kind: string, said: string): string => {
 
 test("docs/reference/settings.md lists all keys there are, with their defaults", () => {
   const file = fileURLToPath(new URL("../../../docs/reference/settings.md", import.meta.url));
-  const [, stores = "", members = ""] = readFileSync(file, "utf8").split(/^## /m);
+  const [, stores = "", members = "", both = ""] = readFileSync(file, "utf8").split(/^## /m);
   const made = [
     [stores, TIKV_SCHEMA, (values: object) => tikvSettings({}, values, 1)],
     [members, PD_SCHEMA, (values: object) => pdSettings({}, values, SEEDS)],
   ] as const;
   for (const [section, schema, settingsOf] of made) {
-    const rows = rowsOf(section);
+    const rows = rowsOf(section + both);
     assert.equal(rows.flatMap(([keys]) => keys).sort(), Object.keys(schema).sort());
     const usual = shown(settingsOf({}));
     let checked = 0;

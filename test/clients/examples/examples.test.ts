@@ -2,13 +2,13 @@
  * The examples of `docs/build/client.md` are programs of this folder: word for word the same, and
  * what they say that they print is what they print, each run by itself as a reader would run it.
  */
-import { spawn } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { makeCertificates } from "../../runtime/certificates.ts";
 import { startSmallCluster } from "../../runtime/small-cluster.ts";
+import { blocksOf, promisedBy, runNode } from "../../docs/examples.ts";
 import { suite } from "../../harness.ts";
 
 const test = suite("clients/examples");
@@ -29,13 +29,8 @@ const names = readdirSync(sources)
 const programOf = (name: string): string =>
   readFileSync(join(sources, name), "utf8").replace(/^\/\*\*[\s\S]*?\*\/\n/, "");
 
-/** What the comments of a program say that it prints, line by line. */
-const promisedBy = (program: string): string[] =>
-  [...program.matchAll(/\/\/ → (.*)$/gm)].map(([, line]) => line ?? "");
-
 test("the programs in docs/build/client.md are those of this folder, and all of them are there", () => {
-  const text = readFileSync(join(root, "docs/build/client.md"), "utf8");
-  const blocks = [...text.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, block]) => block ?? "");
+  const blocks = blocksOf("docs/build/client.md", "ts");
   assert.equal([...blocks].sort(), names.map(programOf).sort());
 });
 
@@ -75,23 +70,12 @@ async function runs(name: string, pd: string, beside?: string): Promise<void> {
   try {
     const code = readFileSync(join(compiled, name.replace(/ts$/, "js")), "utf8");
     writeFileSync(join(folder, "program.js"), code.replaceAll(USUAL, pd));
-    const { status, output } = await execute(folder);
-    assert.equal(output.trimEnd().split("\n"), promisedBy(program), name);
+    const { status, output } = await runNode(folder, ["program.js"]);
+    assert.equal(output.split("\n"), promisedBy(program), name);
     assert.is(status, 0, name);
   } finally {
     rmSync(folder, { recursive: true });
   }
-}
-
-function execute(folder: string): Promise<{ status: number | null; output: string }> {
-  const child = spawn(process.execPath, ["program.js"], { cwd: folder, timeout: 60_000 });
-  let output = "";
-  const take = (chunk: Buffer): void => void (output += chunk.toString());
-  child.stdout.on("data", take);
-  child.stderr.on("data", take);
-  return new Promise((resolve) => {
-    child.on("close", (status) => resolve({ status, output }));
-  });
 }
 
 test.run();

@@ -37,7 +37,7 @@ export const neverOversold = (checkout: Checkout): fc.IRawProperty<unknown> =>
 const count = (txn: TxnClient): Promise<{ sold: number; left: number }> =>
   txn.transaction(async (t) => {
     let sold = 0;
-    for await (const _ of t.scan({ start: "order/", end: "order0" })) sold += 1;
+    for await (const _ of t.scan({ prefix: "order/" })) sold += 1;
     const left = Number(new TextDecoder().decode(await t.get("stock/ring")));
     return { sold, left };
   });
