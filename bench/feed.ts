@@ -31,12 +31,14 @@ interface Options {
 interface Session extends Options {
   readonly cluster: Cluster;
   readonly client: TxnClient;
+  readonly committed: { transfers: number };
 }
 
 const PREFIX = "bank/";
 const VALUE_BYTES = 100;
 /** Enough to fill the buffers between a store and its consumer within seconds. */
 const STALL_VALUE_BYTES = 50_000;
+const STALL_SAMPLES = 6;
 const PATIENT = { timeoutMs: 60_000, attempts: 100 };
 
 export const declare: Declare = (program) =>
@@ -53,11 +55,24 @@ export const declare: Declare = (program) =>
 const keyOf = (account: number): string => `${PREFIX}${String(account).padStart(7, "0")}`;
 
 async function run(options: Options): Promise<void> {
+  const { only, seconds } = options;
+  if (only.includes("cost") || only.includes("faults")) {
+    await withBank(options, async (session) => {
+      await transfer(session, sleep(seconds * 2000));
+      if (only.includes("cost")) await measureCost(session);
+      if (only.includes("faults")) await surviveFaults(session);
+    });
+  }
+  if (only.includes("stall")) await compareStall(options);
+}
+
+/** On a new cluster. */
+async function withBank<T>(options: Options, body: (session: Session) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-feed-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }));
   const cluster = await startCluster({ directory, pds: 1, stores: 3 });
   const { client, close } = connectTxn(cluster.endpoints);
-  const session = { ...options, cluster, client };
+  const session = { ...options, cluster, client, committed: { transfers: 0 } };
   try {
     await split(session, [1 / 3, 2 / 3]);
     for (let first = 0; first < options.accounts; first += 1000) {
@@ -66,10 +81,7 @@ async function run(options: Options): Promise<void> {
           await transaction.put(keyOf(i), "1000".padEnd(VALUE_BYTES));
       }, PATIENT);
     }
-    await transfer(session, sleep(options.seconds * 2000));
-    if (options.only.includes("cost")) await measureCost(session);
-    if (options.only.includes("faults")) await surviveFaults(session);
-    if (options.only.includes("stall")) await stall(session);
+    return await body(session);
   } finally {
     close();
     await cluster.stop();
@@ -85,11 +97,11 @@ const split = ({ cluster, accounts }: Session, parts: readonly number[]): Promis
 
 /** Transfers money until `done` settles. Returns transactions per second. */
 async function transfer(
-  { client, accounts, writers }: Session,
+  { client, accounts, writers, committed }: Session,
   done: Promise<unknown>,
   valueBytes: number = VALUE_BYTES,
 ): Promise<number> {
-  const state = { isDone: false, count: 0, startMs: performance.now() };
+  const state = { isDone: false, before: committed.transfers, startMs: performance.now() };
   const writer = async (): Promise<void> => {
     while (!state.isDone) {
       const from = Math.floor(Math.random() * accounts);
@@ -102,7 +114,7 @@ async function transfer(
             await transaction.put(key, String(balance).padEnd(valueBytes));
           }
         }, PATIENT);
-        state.count += 1;
+        committed.transfers += 1;
       } catch (error) {
         if (!(error instanceof ClientError) || error.reason !== "undetermined") throw error;
       }
@@ -110,7 +122,7 @@ async function transfer(
   };
   const stopping = done.finally(() => (state.isDone = true));
   await Promise.all([stopping, ...Array.from({ length: writers }, writer)]);
-  return state.count / ((performance.now() - state.startMs) / 1000);
+  return (committed.transfers - state.before) / ((performance.now() - state.startMs) / 1000);
 }
 
 interface Watcher {
@@ -189,31 +201,61 @@ async function surviveFaults(session: Session): Promise<void> {
   );
 }
 
-/** The stores' resident memory grows with their memtables, so their feeds are shown beside it. */
-async function stall(session: Session): Promise<void> {
-  const { cluster, seconds } = session;
-  const watcher = await startWatcher(session);
-  const rows: string[][] = [];
+/** Of all stores, after so many transfers. */
+interface Memory {
+  readonly transfers: number;
+  readonly feedBytes: number;
+  readonly residentBytes: number;
+}
+
+/** Resident memory grows with the written data, so a cluster without a watcher gets as much. */
+async function compareStall(options: Options): Promise<void> {
+  const stalled = await withBank(options, async (session) => {
+    const watcher = await startWatcher(session);
+    watcher.signal("SIGSTOP");
+    const samples = await sampleMemory(session, () => sleep(options.seconds * 1000));
+    watcher.signal("SIGCONT");
+    console.log(`the stalled watcher caught up ${(await watcher.finish()).transactions} commits`);
+    return samples;
+  });
+  const control = await withBank(options, (session) =>
+    sampleMemory(session, async (i) => {
+      while (session.committed.transfers < stalled[i]!.transfers) await sleep(10);
+    }),
+  );
+  printTable(
+    ["seconds stalled", "written, MiB", "feeds, MiB", "resident, MiB", "without a watcher, MiB"],
+    stalled.map(({ transfers, feedBytes, residentBytes }, i) => [
+      String(i * options.seconds),
+      ...[
+        transfers * 2 * STALL_VALUE_BYTES,
+        feedBytes,
+        residentBytes,
+        control[i]!.residentBytes,
+      ].map((bytes) => (bytes / 2 ** 20).toFixed(0)),
+    ]),
+  );
+}
+
+/** Writes large values meanwhile. `until` waits for each sample after the first. */
+async function sampleMemory(
+  session: Session,
+  until: (sample: number) => Promise<void>,
+): Promise<Memory[]> {
+  const samples: Memory[] = [];
   const observe = async (): Promise<void> => {
-    for (let i = 0; i <= 5; i++) {
-      if (i > 0) await sleep(seconds * 1000);
-      let [feedBytes, residentKib] = [0, 0];
-      for (const store of cluster.stores) {
+    for (let i = 0; i < STALL_SAMPLES; i++) {
+      if (i > 0) await until(i);
+      const memory = { transfers: session.committed.transfers, feedBytes: 0, residentBytes: 0 };
+      for (const store of session.cluster.stores) {
         const metrics = await (await fetch(new URL("/metrics", store.statusUrl))).text();
-        feedBytes += Number(/^tikv_cdc_sink_memory_bytes\S* (\S+)/m.exec(metrics)?.[1]);
+        memory.feedBytes += Number(/^tikv_cdc_sink_memory_bytes\S* (\S+)/m.exec(metrics)?.[1]);
         const status = readFileSync(`/proc/${store.pid()}/status`, "latin1");
-        residentKib += Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]);
+        memory.residentBytes += 1024 * Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]);
       }
-      rows.push([i * seconds, feedBytes / 2 ** 20, residentKib / 1024].map((n) => n.toFixed(0)));
+      samples.push(memory);
     }
   };
-  watcher.signal("SIGSTOP");
-  const rate = await transfer(session, observe(), STALL_VALUE_BYTES);
-  watcher.signal("SIGCONT");
-  printTable(["seconds stalled", "feeds of all stores, MiB", "resident memory, MiB"], rows);
-  const { transactions } = await watcher.finish();
-  const mib = (rate * 2 * STALL_VALUE_BYTES) / 2 ** 20;
-  console.log(
-    `writers went on at ${mib.toFixed(1)} MiB/s; the watcher then caught up ${transactions} commits`,
-  );
+  await transfer(session, observe(), STALL_VALUE_BYTES);
+  return samples;
 }
