@@ -1,6 +1,6 @@
 /** The cipher port on `node:crypto`: counter mode for files, AES-256-GCM for sealing. */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
-import type { Cipher, CipherMethod } from "../../engine/storage/encryption/cipher.ts";
+import type { Cipher, CipherKey, CipherMethod } from "../../engine/storage/encryption/cipher.ts";
 
 export const ALGORITHMS: Readonly<Record<CipherMethod, string>> = {
   "aes128-ctr": "aes-128-ctr",
@@ -14,14 +14,24 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const SKIPPED = new Uint8Array(BLOCK_BYTES);
 
+interface Stream {
+  readonly key: CipherKey;
+  readonly cipher: ReturnType<typeof createCipheriv>;
+  offset: number;
+}
+
+/** By IV, where the last call has left off. Making a cipher costs more than a batch of the log. */
+const streams = new WeakMap<Uint8Array, Stream>();
+
 export const NODE_CIPHER: Cipher = {
   random: (length) => new Uint8Array(randomBytes(length)),
 
-  xor({ method, secret }, iv, offset, bytes) {
-    const counter = counterAt(iv, Math.floor(offset / BLOCK_BYTES));
-    const cipher = createCipheriv(ALGORITHMS[method], secret, counter);
-    if (offset % BLOCK_BYTES > 0) cipher.update(SKIPPED.subarray(0, offset % BLOCK_BYTES));
-    const result = cipher.update(bytes);
+  xor(key, iv, offset, bytes) {
+    let stream = streams.get(iv);
+    if (stream?.key !== key || stream.offset !== offset)
+      streams.set(iv, (stream = { key, offset, cipher: cipherAt(key, iv, offset) }));
+    const result = stream.cipher.update(bytes);
+    stream.offset += bytes.length;
     return new Uint8Array(result.buffer, result.byteOffset, result.length);
   },
 
@@ -45,6 +55,13 @@ export const NODE_CIPHER: Cipher = {
     return new Uint8Array(bytes);
   },
 };
+
+function cipherAt({ method, secret }: CipherKey, iv: Uint8Array, offset: number): Stream["cipher"] {
+  const counter = counterAt(iv, Math.floor(offset / BLOCK_BYTES));
+  const cipher = createCipheriv(ALGORITHMS[method], secret, counter);
+  if (offset % BLOCK_BYTES > 0) cipher.update(SKIPPED.subarray(0, offset % BLOCK_BYTES));
+  return cipher;
+}
 
 /** `iv + blocks` as 128-bit big-endian numbers, which is how OpenSSL counts. */
 function counterAt(iv: Uint8Array, blocks: number): Uint8Array {

@@ -78,8 +78,11 @@ test("any part of a key stream is that of OpenSSL's counter mode, also where the
     Buffer.alloc(16, 0xff).fill(1, 0, 8),
   ]) {
     const whole = createCipheriv("aes-128-ctr", secret, iv).update(new Uint8Array(5000));
-    for (const at of [0, 1, 15, 16, 17, 4099]) {
-      const part = NODE_CIPHER.xor({ method: "aes128-ctr", secret }, iv, at, new Uint8Array(40));
+    const key = { method: "aes128-ctr", secret } as const;
+    // A call may continue where the last has ended, but not with another key.
+    NODE_CIPHER.xor({ ...key, secret: randomBytes(16) }, iv, 0, new Uint8Array(3));
+    for (const at of [3, 0, 1, 15, 16, 17, 57, 97, 97, 4099]) {
+      const part = NODE_CIPHER.xor(key, iv, at, new Uint8Array(40));
       assert.ok(whole.subarray(at, at + 40).equals(part), `at ${at}`);
     }
   }

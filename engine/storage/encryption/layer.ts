@@ -215,6 +215,10 @@ const isSegment = (file: FileName): boolean => fileNumber("log", file) !== undef
 
 function zerosFrom(bytes: Uint8Array): number {
   let end = bytes.length;
+  if (bytes[end - 1] === 0) {
+    const words = new DataView(bytes.buffer, bytes.byteOffset, end);
+    while (end >= 8 && (words.getInt32(end - 8) | words.getInt32(end - 4)) === 0) end -= 8;
+  }
   while (end > 0 && bytes[end - 1] === 0) end--;
   return end;
 }
