@@ -32,7 +32,7 @@ export interface NodeLogger extends Logger {
 const NO_ROTATION: Rotation = { maxBytes: Infinity, maxDays: 0, maxBackups: 0 };
 
 /** A key or a value may be logged only in a field with one of these names. */
-const USER_DATA_FIELDS: readonly string[] = ["key", "request", "detail", "because"];
+const USER_DATA_FIELDS: readonly string[] = ["key", "request", "detail", "because", "error"];
 
 const RANK: Readonly<Record<Level, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 

@@ -109,7 +109,7 @@ export class BrService implements Handler {
       if (signal.aborted && error instanceof BrError) return;
       const isExpected = error instanceof BrError;
       const cause = isExpected ? error.message : describeError(error);
-      const fields = { method: methodName(call.method.path), cause };
+      const fields = { method: methodName(call.method.path), detail: cause };
       this.#logger.log(isExpected ? "warn" : "error", "a call of BR failed", fields);
       call.end(isExpected ? error.code : status.INTERNAL, isExpected ? cause : String(error));
     });

@@ -71,6 +71,11 @@ test("redact-info-log hides or marks the fields that hold users' data", () => {
     "[region=7] [key=‹a››b›]",
     'true, false or "marker"',
   ]);
+  const path = join(directory, "errors.log");
+  const log = openLog("info", path, "text", undefined, "on");
+  log.log("error", "event", { detail: "key 6b has no expiry", error: "cannot convert secret" });
+  log.close();
+  assert.match(readFileSync(path, "utf8"), "[event] [detail=?] [error=?]");
 });
 
 test.run();
