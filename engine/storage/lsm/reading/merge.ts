@@ -30,6 +30,8 @@ export class MergeCursor implements EntryCursor {
    * backward at its last one up to here, and the greatest is ahead. Of equal keys the newest is.
    */
   private forward = true;
+  /** After `next`: the key that it left. No source has an entry between that and `key`. */
+  private left: Key | undefined;
   private readonly budget: ReadBudget | undefined;
 
   /** Newest first. `budget` is charged for entries that newer ones shadow. */
@@ -51,12 +53,17 @@ export class MergeCursor implements EntryCursor {
   }
 
   seek(key: Key): void {
+    // A transactional scan seeks the visible version of each key, which is mostly the newest.
+    const { left, ahead } = this;
+    if (left !== undefined && ahead !== undefined && left < key && key <= ahead.key) return;
+    this.left = undefined;
     this.forward = true;
     for (const source of this.sources) source.seek(key);
     this.ahead = this.gather(undefined);
   }
 
   seekBefore(key: Key): void {
+    this.left = undefined;
     this.forward = false;
     for (const source of this.sources) source.seekBefore(key);
     this.ahead = this.gather(undefined);
@@ -66,6 +73,7 @@ export class MergeCursor implements EntryCursor {
     const { ahead } = this;
     assert(ahead !== undefined, "a step is made from an entry");
     if (!this.forward) this.turn(ahead, true);
+    this.left = ahead.key;
     this.pass(ahead.key);
     ahead.next();
     this.settle(ahead);
@@ -75,6 +83,7 @@ export class MergeCursor implements EntryCursor {
     const { ahead } = this;
     assert(ahead !== undefined, "a step is made from an entry");
     if (this.forward) this.turn(ahead, false);
+    this.left = undefined;
     this.pass(ahead.key);
     ahead.previous();
     this.settle(ahead);
@@ -84,6 +93,7 @@ export class MergeCursor implements EntryCursor {
   drain(sink: Sink, bound: Key): void {
     const { ahead } = this;
     assert(ahead !== undefined && this.forward, "only a valid forward cursor is drained");
+    this.left = undefined;
     this.pass(ahead.key);
     ahead.drain(sink, lesserBound(bound, this.heap[0]?.key));
     this.settle(ahead);
