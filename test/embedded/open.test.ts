@@ -11,6 +11,7 @@ import {
   open,
   type OpenOptions,
 } from "../../runtime/embedded/index.ts";
+import { simulate } from "../../simhost/simulation/index.ts";
 import { afterRun, suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
 
@@ -244,6 +245,18 @@ test("a corrupt table stops the database with the name of the file", async () =>
   });
   assert.match(await failureOf(read), /^refused: .* its data is corrupt in store\/table-/);
   assert.match(await failureOf(open(directory)), "its data is corrupt");
+});
+
+test("in a simulation, open gives the simulated client and touches no directory", async () => {
+  const parent = scratch();
+  const { value } = await simulate(
+    async ({ txn }) => {
+      await using(join(parent, "db"), (database) => put(database, "key", "value"));
+      return text(await txn.get("key"));
+    },
+    { faults: [], stores: 1, members: 1, settings: "usual" },
+  );
+  assert.equal([value, readdirSync(parent)], ["value", []]);
 });
 
 test("wrong arguments are misuse, and create nothing", async () => {
