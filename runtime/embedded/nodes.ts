@@ -45,6 +45,8 @@ const DRAIN_MS = 1000;
 const JOBS_MS = 2000;
 /** A millisecond or more apart. They are counted because the application may block the thread. */
 const START_TICKS = 20_000;
+/** Enough to remove the placeholder file and to retry a write. */
+const FULL_DISK_TICKS = 2000;
 
 /** A string says why the database cannot be opened. Nothing is left open then. */
 export async function startNodes(options: NodesOptions): Promise<Nodes | string> {
@@ -163,6 +165,8 @@ class LocalNodes implements Nodes {
     host.start();
     for (let ticks = 0; this.#failure === undefined && !isReady(); ticks++) {
       if (ticks === START_TICKS) return `it is not ready in time${this.#lastWarning}`;
+      if (ticks >= FULL_DISK_TICKS && pressure(host.driver.state.storage).blocked)
+        return "the disk is full";
       await sleep(1);
       host.driver.push({ type: "tick" });
     }
