@@ -5,12 +5,14 @@ import { rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { verify } from "../../admin/ctl/verify.ts";
 import {
   ClientError,
   type Database,
   open,
   type OpenOptions,
 } from "../../runtime/embedded/index.ts";
+import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { simulate } from "../../simhost/simulation/index.ts";
 import { afterRun, suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
@@ -223,6 +225,19 @@ test("the log stays short although each run of an application is brief", async (
   const segments = readdirSync(store).filter((file) => file.startsWith("log-"));
   const bytes = segments.reduce((sum, file) => sum + statSync(join(store, file)).size, 0);
   assert.ok(bytes < 2 << 20, `${bytes} bytes of log for 3 MiB of values`);
+});
+
+test("ctl verify tells the two halves apart, and finds no damage", async () => {
+  const directory = scratch();
+  for (const value of ["one", "two"]) await using(directory, (db) => put(db, "key", value));
+  for (const half of ["pd", "store"]) {
+    const reader = new DirectoryReader(join(directory, half));
+    const steps = verify(reader);
+    let step = steps.next();
+    while (step.done !== true) step = steps.next();
+    reader.close();
+    assert.equal([step.value.isMember, step.value.findings], [half === "pd", []]);
+  }
 });
 
 test("a corrupt table stops the database with the name of the file", async () => {
