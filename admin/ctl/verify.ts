@@ -113,7 +113,11 @@ export function* verify(reader: DiskReader): Generator<Progress, Report> {
   return {
     identity: opened.ok ? opened.recovered.identity : undefined,
     // A store keeps its directory mark in a tombstone of the same group.
-    isMember: opened.ok && opened.recovered.groups.some(({ region, tombstone }) => region === GROUP && tombstone === undefined),
+    isMember:
+      opened.ok &&
+      opened.recovered.groups.some(
+        ({ region, tombstone }) => region === GROUP && tombstone === undefined,
+      ),
     logs: logs.length,
     tables: numbers.length,
     bytes: total,

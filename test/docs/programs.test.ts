@@ -8,7 +8,12 @@ import { ROOT } from "./pages.ts";
 
 const test = suite("programs of the documentation");
 
-const PAGES = ["README.md", "docs/start/install.md", "docs/build/recipes.md", "docs/build/embedded.md"];
+const PAGES = [
+  "README.md",
+  "docs/start/install.md",
+  "docs/build/recipes.md",
+  "docs/build/embedded.md",
+];
 const COMPILE = ["--ignoreConfig", "--strict", "--skipLibCheck", "--lib", "es2023"];
 const TARGET = ["--target", "es2023", "--module", "nodenext", "--types", "node"];
 
