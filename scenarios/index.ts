@@ -49,6 +49,7 @@ import { mixedLevels, rollingUpgrade } from "./rolling-upgrade.ts";
 import { etcdWatches } from "./etcd-watches.ts";
 import { coprocessor } from "./coprocessor.ts";
 import { ingestion, tableIngestion } from "./ingestion.ts";
+import { serializable } from "./serializable.ts";
 import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
 import { keyspaces } from "./keyspaces.ts";
@@ -119,6 +120,7 @@ export const SCENARIOS: readonly Scenario[] = [
   plugins,
   isolation,
   isolationClocks,
+  serializable,
   lastingLocks,
   lateAnswers,
   lateCalls,

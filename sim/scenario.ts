@@ -118,6 +118,8 @@ export interface Workload {
   readonly bank: number;
   /** Clients whose transactions are recorded. They have the same needs as those of the bank. */
   readonly recorded: number;
+  /** More recorded clients, which run serializable transactions. They need one of `recorded`. */
+  readonly serializable?: number;
   /** False keeps the recorded clients from that kind of read. */
   readonly staleReads?: boolean;
   readonly followerReads?: boolean;

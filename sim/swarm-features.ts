@@ -38,6 +38,7 @@ export const SWARM_FEATURES = [
   "encryption",
   "keyspaces",
   "BR",
+  "serializable",
 ] as const;
 
 export type SwarmFeature = (typeof SWARM_FEATURES)[number];
@@ -252,6 +253,11 @@ const DEFINITIONS: Readonly<Record<SwarmFeature, Definition>> = {
     chance: 300_000,
     enable: (scenario) => ({ ...scenario, encrypted: true }),
     happened: hasPassed("encryption"),
+  },
+  serializable: {
+    chance: CLIENTS_CHANCE,
+    enable: withWorkload({ serializable: 3 }),
+    happened: hasPassed("serializability"),
   },
   // Not drawn: API version 2 needs other clients, and has a swarm of its own.
   keyspaces: { chance: 0, happened: hasPassed("keyspaces") },

@@ -52,6 +52,7 @@ export function clientCount({ workload }: Scenario): number {
     workload.timestamps +
     workload.bank +
     workload.recorded +
+    (workload.serializable ?? 0) +
     (workload.regions === undefined ? 0 : 1) +
     workload.collectors +
     workload.lockResolvers +
@@ -119,6 +120,9 @@ export function addClients(
   } else if (workloadState !== undefined) {
     for (let i = 0; i < workload.recorded; i++) {
       add((node, name) => recordedClient(node, name, workloadState, thinkUs));
+    }
+    for (let i = 0; i < (workload.serializable ?? 0); i++) {
+      add((node, name) => recordedClient(node, name, workloadState, thinkUs, [[1, "table"]]));
     }
     const { regions } = workload;
     if (regions !== undefined)

@@ -6,7 +6,7 @@
  * The check is a read at the commit timestamp. It meets the lock of any transaction that may still
  * commit at or below it, and raises the stores' `max_ts`, so later prewrites commit above it.
  */
-import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
+import { type Key, keyAfter } from "../base/bytes.ts";
 import { type KeyRange, within } from "../base/range.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import {
@@ -123,7 +123,7 @@ class Validator {
       const locks = await this.#scan(backoff, located, part);
       if (locks === undefined) continue;
       if (locks.length === 0) {
-        if (part.end === end || part.end === EMPTY_KEY) return;
+        if (part.end === end) return;
         from = part.end;
         continue;
       }

@@ -5,6 +5,7 @@ import { countOutcome } from "../workloads/history.ts";
 import { checkCommittedReads } from "./transactions/committed-reads.ts";
 import { type Anomaly, describeTransaction, type Level } from "./transactions/history.ts";
 import { checkIsolation } from "./transactions/isolation.ts";
+import { checkSerializable, checkValidatedReads } from "./transactions/serializable.ts";
 import { checkSnapshots } from "./transactions/snapshots.ts";
 import { newestAt, type Timeline, timelinesOf } from "./transactions/timelines.ts";
 import { type CheckName, passed, type Subject, violated } from "./verdict.ts";
@@ -38,6 +39,11 @@ export function checkRecorded(
   judge(world, "committed reads", history, looks, workloadState.looks);
   const locking = only(history, "locking skew");
   judge(world, "locked reads", locking, checkIsolation(locking, SERIALIZABLE));
+  const tables = only(history, "table");
+  if (tables.some(({ serializable, commitTs }) => serializable === true && commitTs !== undefined)) {
+    judge(world, "serializability", tables, checkSerializable(tables));
+    judge(world, "validated reads", tables, checkValidatedReads(tables));
+  }
   const timelines = timelinesOf(history);
   checkCounters(world, workloadState, timelines);
   checkRefusals(world, workloadState, timelines);

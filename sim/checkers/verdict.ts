@@ -87,6 +87,10 @@ export type CheckName =
   | "committed reads"
   /** Transactions that lock whatever they read are serializable. */
   | "locked reads"
+  /** No dependency cycle passes through a read of a serializable transaction. */
+  | "serializability"
+  /** What a serializable transaction has read is unchanged at its commit timestamp. */
+  | "validated reads"
   | "counters"
   /** What is refused because it exists did exist. */
   | "inserts"

@@ -23,6 +23,8 @@ export interface Read {
   readonly seen: readonly Value[];
   /** Nobody may write the key from this read on until the transaction has ended. */
   readonly locking: boolean;
+  /** The key lies in the range that a scan has observed. */
+  readonly scanned?: boolean;
 }
 
 export interface Transaction {
@@ -44,6 +46,8 @@ export interface Transaction {
    * are of the instant of its commit, while its other reads are of its start.
    */
   readonly pessimistic: boolean;
+  /** It was begun with `isolation: "serializable"`. */
+  readonly serializable?: boolean;
   /** It reads a past that it was told, so real time binds it to nobody. */
   readonly stale: boolean;
   /** In the order in which they were answered. */
@@ -74,6 +78,7 @@ export type AnomalyName =
   | "G-single"
   | "G-nonadjacent"
   | "G2-item"
+  | "G2"
   | `${CycleName}-${"process" | "realtime"}`
   /** Two transactions read one version, and both wrote the next. */
   | "lost update"
@@ -95,12 +100,14 @@ export type AnomalyName =
   | "cyclic versions"
   /** What the known timestamps say: a read is not of the newest version that it ought to see. */
   | "wrong version"
+  /** A serializable transaction committed after a change of what it had read. */
+  | "stale read"
   /** Two transactions that overlap in time wrote one key. */
   | "concurrent writes"
   /** Timestamps that are out of order, or not unique where they must be. */
   | "timestamps";
 
-export type CycleName = "G0" | "G1c" | "G-single" | "G-nonadjacent" | "G2-item";
+export type CycleName = "G0" | "G1c" | "G-single" | "G-nonadjacent" | "G2-item" | "G2";
 
 export interface Anomaly {
   readonly name: AnomalyName;

@@ -36,7 +36,7 @@ export function checkIsolation(history: History, level: Level): readonly Anomaly
 }
 
 /** The order that does not come from data: within transactions, of sessions, of real time. */
-function addOrder(parts: readonly Part[], { order }: Level, edges: Edge[]): void {
+export function addOrder(parts: readonly Part[], { order }: Level, edges: Edge[]): void {
   const spans = spansOf(parts);
   for (const { first, last } of spans) {
     if (first !== last) edges.push(ordering("within", first.index, last.index));

@@ -13,6 +13,7 @@ export function recordedClient(
   name: string,
   workloadState: WorkloadState,
   thinkUs: number,
+  kinds: WorkloadState["transactionKinds"] = workloadState.transactionKinds,
 ): Client {
   const { world } = workloadState;
   return asyncClient(world, node, name, async (ports, operate) => {
@@ -22,7 +23,7 @@ export function recordedClient(
       writer.random = random;
       return runTransactionKind(
         writer,
-        pickNamed(random, "kind", workloadState.transactionKinds),
+        pickNamed(random, "kind", kinds),
         modeOf(random, workloadState.mix),
       );
     });

@@ -116,6 +116,7 @@ function note(
     startTs,
     commitTs,
     pessimistic: mode.options.pessimistic,
+    serializable: mode.options.isolation === "serializable",
     stale: false,
     accesses: outcome === "ok" ? accesses : accesses.filter((one) => !implied.has(one)),
     transactionKind,

@@ -26,6 +26,7 @@ import {
   write,
   type Writer,
 } from "./history-recorder.ts";
+import { runSerializable } from "./serializable.ts";
 import { scanSet } from "./sets.ts";
 import { readInstants, readSnapshot } from "./snapshots.ts";
 import { runRelapse, runTwins } from "./rollbacks.ts";
@@ -44,6 +45,7 @@ export function runTransactionKind(
   if (transactionKind === "twins") return runTwins(writer, mode);
   if (transactionKind === "relapse") return runRelapse(writer, mode);
   if (transactionKind === "vigil") return runLongTransaction(writer, mode);
+  if (transactionKind === "table") return runSerializable(writer, mode);
   return record(writer, transactionKind, mode, (historyRecorder) =>
     bodyOf(historyRecorder, transactionKind),
   );
@@ -53,7 +55,7 @@ function bodyOf(
   historyRecorder: HistoryRecorder,
   transactionKind: Exclude<
     TransactionKind,
-    "instants" | "snapshot" | "twins" | "relapse" | "vigil"
+    "instants" | "snapshot" | "twins" | "relapse" | "vigil" | "table"
   >,
 ): Promise<void> {
   const { writer } = historyRecorder;

@@ -8,7 +8,7 @@ import type { Transaction } from "../../checkers/transactions/history.ts";
 import type { World } from "../../model.ts";
 import { decide } from "../../decisions/choices.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import { below, pick, type Random } from "../../random.ts";
+import { below, chance, pick, type Random } from "../../random.ts";
 import { boundOf, type Mix, mixOf, type Readers, readersOf } from "../library.ts";
 import type { Workload } from "../../scenario.ts";
 
@@ -23,6 +23,7 @@ export type TransactionKind =
   | "counter"
   | "insert"
   | "many"
+  | "table"
   | "twins"
   | "relapse"
   | "vigil"
@@ -59,6 +60,8 @@ export interface WorkloadState {
   readonly skews: Pool;
   readonly lockingSkews: Pool;
   readonly many: Pool;
+  /** Has no names unless there are serializable clients. */
+  readonly tables: Pool;
   readonly twins: Pool;
   readonly relapses: Pool;
   readonly longTransactions: Pool;
@@ -139,6 +142,7 @@ export function workloadStateOf(world: World, workload: Workload): WorkloadState
     skews: pool("skew", 2, 30),
     lockingSkews: pool("locked", 2, 30),
     many: pool("many", 2, 10),
+    tables: pool("rows", workload.serializable === undefined ? 0 : 1, 300),
     twins: pool("common", 4, 20),
     relapses: pool("again", 4, 5),
     longTransactions: pool("watched", 4, 20),
@@ -151,6 +155,12 @@ export const MANY_KEYS = 18;
 
 /** Keys of one fork, each of which is written once. */
 export const FORK_KEYS = 5;
+
+/** Rows that one table can have. */
+export const TABLE_ROWS = 12;
+
+export const rowOf = (table: string, row: number): string =>
+  `${table}/${String(row).padStart(2, "0")}`;
 
 const nextOf = (pool: Pool): { readonly name: string; uses: number } => {
   pool.next += 1;
@@ -181,6 +191,9 @@ export function freshNumber(workloadState: WorkloadState, key: string): number {
 
 /** Where regions are to be split: before some key that is used, or will be. */
 export function workloadStateBorder(workloadState: WorkloadState, random: Random): Key {
+  const [table] = workloadState.tables.active;
+  if (table !== undefined && chance(random, 600_000))
+    return rowOf(table.name, below(random, TABLE_ROWS)) as Key;
   const pools = [
     workloadState.lists,
     workloadState.registers,
