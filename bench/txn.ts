@@ -11,6 +11,7 @@ import type { Declare } from "./options.ts";
 import { measureBanks, READS } from "./txn/bank.ts";
 import { contestants } from "./txn/commands.ts";
 import { declareOptions, type Options } from "./txn/options.ts";
+import { ISOLATION_LOADS } from "./txn/rutile-loads.ts";
 import { printComparisons, printSamples, Samples } from "./txn/table.ts";
 import type { Comparison } from "./txn/table.ts";
 
@@ -30,6 +31,12 @@ const TRANSFERS: readonly Comparison[] = [
   { ours: "Rutile, transfer, one phase", peer: FUNCTION, by: "server" },
   { ours: "Rutile, transfer, two regions, async commit", peer: FUNCTION, by: "server" },
 ];
+
+const ISOLATION: readonly Comparison[] = ISOLATION_LOADS.map((load) => ({
+  ours: `Rutile, ${load}, serializable`,
+  peer: `Rutile, ${load}, snapshot`,
+  by: "both",
+}));
 
 const SNAPSHOT_READS: readonly Comparison[] = [
   { ours: "Rutile, get", peer: "PostgreSQL, select", by: "server" },
@@ -62,6 +69,7 @@ async function run(options: Options): Promise<void> {
     );
     printSamples(samples);
     printComparisons(samples, "transfers per CPU-second of the servers", TRANSFERS);
+    printComparisons(samples, "CPU of servers and client for one transaction", ISOLATION);
     printComparisons(samples, "keys read per CPU-second of the servers", SNAPSHOT_READS);
     printComparisons(samples, "the client's own CPU for one operation", CALLS);
   }

@@ -30,6 +30,8 @@ const WARM_UP_SECONDS = 4;
 /** A system with its accounts. */
 interface Bank {
   readonly transfers: readonly Load[];
+  /** The same transactions under snapshot isolation and serializable. */
+  readonly isolation: readonly Load[];
   readonly reads: readonly Load[];
   /** The same calls by the library and without it. */
   readonly calls: readonly Load[];
@@ -70,10 +72,11 @@ export async function measureBanks(options: Options, samples: Samples): Promise<
 
 /** What is wanted of every bank, so that loads that are compared follow each other closely. */
 function schedule(banks: readonly Bank[], { only: parts }: Options): (readonly [Bank, Load])[] {
-  const of = (part: "transfers" | "reads" | "calls"): (readonly [Bank, Load])[] =>
+  const of = (part: "transfers" | "isolation" | "reads" | "calls"): (readonly [Bank, Load])[] =>
     banks.flatMap((bank) => bank[part].map((load) => [bank, load] as const));
   return [
     ...(parts.includes("transfers") ? of("transfers") : []),
+    ...(parts.includes("isolation") ? of("isolation") : []),
     ...(parts.includes("reads") ? of("reads") : []),
     ...(parts.includes("client") ? of("calls") : []),
   ];
@@ -106,6 +109,7 @@ async function openPostgres(
   console.log(`txn: ${server.version} is the peer`);
   return {
     ...postgresLoads(connections, draw, READS),
+    isolation: [],
     calls: [],
     serverCpu: () => server.cpuSeconds(),
     total: () => totalOfPostgres(server),
@@ -126,7 +130,7 @@ async function openRutile({ keys }: Options, directory: string, draw: Draw): Pro
   try {
     await splitAt(cluster, [Key(accountKey(middleOf(keys)))], false);
     await fillRutile(client, keys);
-    const { transfers, reads } = rutileLoads(client, draw, READS);
+    const { transfers, isolation, reads } = rutileLoads(client, draw, READS);
     const bare = await Promise.all(
       stubs.map(async (stub) => {
         const routes = new Routes(stub, cluster.endpoints, keys);
@@ -143,6 +147,7 @@ async function openRutile({ keys }: Options, directory: string, draw: Draw): Pro
     ];
     return {
       transfers,
+      isolation,
       reads,
       calls,
       serverCpu: () => nodes.reduce((sum, node) => sum + cpuSeconds(node.pid() ?? process.pid), 0),

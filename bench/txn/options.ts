@@ -2,7 +2,7 @@
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { type Declare, listOption } from "../options.ts";
 
-export const PARTS = ["commands", "transfers", "reads", "client"] as const;
+export const PARTS = ["commands", "transfers", "isolation", "reads", "client"] as const;
 export type Part = (typeof PARTS)[number];
 
 export interface Options {

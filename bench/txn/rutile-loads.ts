@@ -30,6 +30,7 @@ export async function fillRutile(client: TxnClient, accounts: number): Promise<v
     }
   };
   await Promise.all(Array.from({ length: FILLERS }, fill));
+  await client.transaction((t) => Promise.all(RULES.map((rule) => t.put(rule, "allowed"))));
 }
 
 /** All money that there is. */
@@ -54,9 +55,26 @@ async function move(t: Transaction, [a, b]: Pair): Promise<void> {
   await t.put(to, String(balanceOf(target.value) + 1));
 }
 
+/** Keys that nobody changes, which a transfer checks first. */
+const RULES = Array.from({ length: 10 }, (_, i) => `rule/${i}`);
+
+const CHECKS: Readonly<Record<string, (t: Transaction) => Promise<unknown>>> = {
+  transfer: () => Promise.resolve(),
+  "get and transfer": (t) => t.get(RULES[0]!),
+  "scan and transfer": async (t) => {
+    let count = 0;
+    for await (const _ of t.scan({ prefix: "rule/" })) count += 1;
+    if (count !== RULES.length) throw new Error("a rule is missing");
+  },
+};
+
+/** The labels of the loads that compare isolation levels, without the level. */
+export const ISOLATION_LOADS: readonly string[] = Object.keys(CHECKS);
+
 /** Loads of the client: transfers by kind of commit, and reads. */
 export interface RutileLoads {
   readonly transfers: readonly Load[];
+  readonly isolation: readonly Load[];
   readonly reads: readonly Load[];
 }
 
@@ -103,6 +121,15 @@ export function rutileLoads(
       transfer("transfer, two phases", within, { onePC: false, asyncCommit: false }),
       transfer("transfer, two regions, async commit", () => draw.across(), {}),
     ],
+    isolation: Object.entries(CHECKS).flatMap(([label, check]) =>
+      (["snapshot", "serializable"] as const).map((isolation) =>
+        load(`${label}, ${isolation}`, () => async () => {
+          const accounts = within();
+          await client.transaction((t) => check(t).then(() => move(t, accounts)), { isolation });
+          return 1;
+        }),
+      ),
+    ),
     reads: [load("get", read(1)), load(`batch get of ${keysPerTurn}`, read(keysPerTurn))],
   };
 }

@@ -26,8 +26,8 @@ const nameOf = (system: string, label: string): string => `${system}, ${label}`;
 export interface Comparison {
   readonly ours: string;
   readonly peer: string;
-  /** Operations per CPU-second of the servers, or CPU of the client for one operation. */
-  readonly by: "server" | "client";
+  /** Operations per CPU-second of the servers, or CPU of the client or both for one operation. */
+  readonly by: "server" | "client" | "both";
 }
 
 interface Figures {
@@ -94,6 +94,10 @@ function rowOf(samples: Samples, { ours, peer, by }: Comparison): string[][] {
   const [mine, theirs] = [samples.of(ours), samples.of(peer)];
   if (mine.length === 0 || theirs.length === 0) return [];
   const [a, b] = [figuresOf(mine), figuresOf(theirs)];
-  const ratio = by === "server" ? b.serverUs / a.serverUs : a.clientUs / b.clientUs;
+  const ratio = {
+    server: b.serverUs / a.serverUs,
+    client: a.clientUs / b.clientUs,
+    both: (a.serverUs + a.clientUs) / (b.serverUs + b.clientUs),
+  }[by];
   return [[ours, peer, ratio.toFixed(2)]];
 }
