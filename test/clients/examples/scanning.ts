@@ -9,14 +9,14 @@ await client.transaction(async (t) => {
 });
 
 const snapshot = await client.snapshot();
-for await (const { key } of snapshot.scan({ start: "day/", end: "day0", pageSize: 10 })) {
+for await (const { key } of snapshot.scan({ prefix: "day/", pageSize: 10 })) {
   if (text(key) > "day/02") break; // No further page is asked for.
   console.log(text(key));
 }
 // → day/01
 // → day/02
 
-for await (const { key } of snapshot.scan({ end: "day0", reverse: true, limit: 1 })) {
+for await (const { key } of snapshot.scan({ prefix: "day/", reverse: true, limit: 1 })) {
   console.log(text(key)); // → day/31
 }
 close();
