@@ -40,7 +40,9 @@ export function checkRecorded(
   const locking = only(history, "locking skew");
   judge(world, "locked reads", locking, checkIsolation(locking, SERIALIZABLE));
   const tables = only(history, "table");
-  if (tables.some(({ serializable, commitTs }) => serializable === true && commitTs !== undefined)) {
+  if (
+    tables.some(({ serializable, commitTs }) => serializable === true && commitTs !== undefined)
+  ) {
     judge(world, "serializability", tables, checkSerializable(tables));
     judge(world, "validated reads", tables, checkValidatedReads(tables));
   }

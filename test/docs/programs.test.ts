@@ -11,7 +11,9 @@ const test = suite("programs of the documentation");
 const PAGES = [
   "README.md",
   "docs/start/install.md",
-  "docs/build/recipes.md", "docs/build/isolation.md", "docs/build/typed-data.md",
+  "docs/build/recipes.md",
+  "docs/build/isolation.md",
+  "docs/build/typed-data.md",
   "docs/build/embedded.md",
 ];
 const COMPILE = ["--ignoreConfig", "--strict", "--skipLibCheck", "--lib", "es2023"];

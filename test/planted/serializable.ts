@@ -1,7 +1,13 @@
 /** Bugs in the validation of serializable transactions. */
 import type { PlantedBug } from "./bug.ts";
 
-const bug = (id: string, name: string, file: string, find: string, replace: string): PlantedBug => ({
+const bug = (
+  id: string,
+  name: string,
+  file: string,
+  find: string,
+  replace: string,
+): PlantedBug => ({
   id,
   name,
   source: "design note 010",
@@ -11,8 +17,32 @@ const bug = (id: string, name: string, file: string, find: string, replace: stri
 });
 
 export const SERIALIZABLE_BUGS: readonly PlantedBug[] = [
-  bug("T41", "a serializable transaction does not validate the keys that it read", "transaction", "    this.#serializable?.addKey(key);\n", ""),
-  bug("T42", "a serializable transaction does not validate the ranges that it scanned", "transaction", "ask, this.#serializable?.addRange);", "ask);"),
-  bug("T43", "a validation ignores the locks of other transactions", "serializable", "if (locks.length === 0) {", "if (locks.length >= 0) {"),
-  bug("T44", "a scan that ends early does not validate its last row", "paging", "{ ...range, end: keyAfter(key) }", "{ ...range, end: key }"),
+  bug(
+    "T41",
+    "a serializable transaction does not validate the keys that it read",
+    "transaction",
+    "    this.#serializable?.addKey(key);\n",
+    "",
+  ),
+  bug(
+    "T42",
+    "a serializable transaction does not validate the ranges that it scanned",
+    "transaction",
+    "ask, this.#serializable?.addRange);",
+    "ask);",
+  ),
+  bug(
+    "T43",
+    "a validation ignores the locks of other transactions",
+    "serializable",
+    "if (locks.length === 0) {",
+    "if (locks.length >= 0) {",
+  ),
+  bug(
+    "T44",
+    "a scan that ends early does not validate its last row",
+    "paging",
+    "{ ...range, end: keyAfter(key) }",
+    "{ ...range, end: key }",
+  ),
 ];

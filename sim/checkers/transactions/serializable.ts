@@ -1,6 +1,6 @@
 /**
- * Serializable transactions among weaker ones, by Adya's mixed serialization graph: it has the write
- * and read dependencies of all transactions, and the anti-dependencies of those that are
+ * Serializable transactions among weaker ones, by Adya's mixed serialization graph: it has the
+ * write and read dependencies of all transactions, and the anti-dependencies of those that are
  * serializable or have written nothing. It must have no cycle, also with the order of real time.
  *
  * The audited versions give each key's version order, and `snapshots.ts` has shown which version
@@ -52,7 +52,14 @@ export function checkSerializable(history: History): readonly Anomaly[] {
         add(seen.transaction, transaction, { kind: "wr", key, before, after: before, free: false });
       if (missed === undefined || (serializable !== true && commitTs !== undefined)) continue;
       const predicate = before === 0 && isScanned(transaction, key);
-      add(transaction, missed.transaction, { kind: "rw", key, before, after, free: !locked, predicate });
+      add(transaction, missed.transaction, {
+        kind: "rw",
+        key,
+        before,
+        after,
+        free: !locked,
+        predicate,
+      });
     }
   }
   addOrder(parts, STRICT, edges);

@@ -38,7 +38,8 @@ export function runSerializable(writer: Writer, { how, options }: Mode): Promise
 async function useTable(recorder: HistoryRecorder): Promise<void> {
   const { random, workloadState, ports } = recorder.writer;
   const table = nameIn(workloadState.tables, random);
-  const anyRow = (): string => rowOf(table, decide(random, "row", below(random, TABLE_ROWS), isRow));
+  const anyRow = (): string =>
+    rowOf(table, decide(random, "row", below(random, TABLE_ROWS), isRow));
   const look = async (): Promise<void> => {
     const kind = pickNamed(random, "read", READS);
     if (kind === "scan") await scanRows(recorder, table);

@@ -18,7 +18,13 @@ const at = (start: number, commit: number, ...accesses: Access[]): Transaction =
   serializable: true,
 });
 const weak = (one: Transaction): Transaction => ({ ...one, serializable: false });
-const gap = (key: string): Access => ({ type: "read", key, seen: [], locking: false, scanned: true });
+const gap = (key: string): Access => ({
+  type: "read",
+  key,
+  seen: [],
+  locking: false,
+  scanned: true,
+});
 const names = (...history: Transaction[]): readonly string[] =>
   [...checkSerializable(history), ...checkValidatedReads(history)].map(({ name }) => name);
 
@@ -35,7 +41,10 @@ test("write skew is a cycle, unless one side is weaker", () => {
 test("two scans that miss each other's inserts are a cycle, also of rows that were deleted", () => {
   const skew = [at(5, 7, gap("x"), write("y", 5)), at(6, 8, gap("y"), write("x", 6))];
   assert.equal(names(...skew), ["G2", "stale read"]);
-  assert.equal(names(setup, at(3, 4, remove("x", 3), remove("y", 4)), ...skew), ["G2", "stale read"]);
+  assert.equal(names(setup, at(3, 4, remove("x", 3), remove("y", 4)), ...skew), [
+    "G2",
+    "stale read",
+  ]);
 });
 
 test("a transaction that only reads closes a cycle", () => {
@@ -47,7 +56,10 @@ test("a transaction that only reads closes a cycle", () => {
 });
 
 test("a serial history passes, with reads under pessimistic locks and locks of others", () => {
-  const pessimistic = { ...at(3, 9, read("y", 2), locked("x", 3), write("x", 4)), pessimistic: true };
+  const pessimistic = {
+    ...at(3, 9, read("y", 2), locked("x", 3), write("x", 4)),
+    pessimistic: true,
+  };
   assert.equal(names(setup, at(4, 5, locked("y", 2), write("x", 3)), pessimistic), []);
 });
 
