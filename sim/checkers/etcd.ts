@@ -42,6 +42,12 @@ export class EtcdChecker {
   readonly #claims = new Map<string, { readonly client: string; readonly text: string }>();
   readonly #leases = new Map<string, LeaseTimes>();
   readonly #hasGc: boolean;
+  /**
+   * Until the first write, PD keeps only the last move of the safe point, and reports the earlier
+   * ones as compacted. Such a revision must therefore precede every write.
+   */
+  #compactedByGc = 0;
+  #firstWrite = Infinity;
 
   /** With GC, PD uses revisions of its own to publish safe points. */
   constructor(world: World, hasGc = false) {
@@ -59,6 +65,9 @@ export class EtcdChecker {
 
   /** `changes` are all that `revision` did below `prefix`. */
   claim(client: string, prefix: string, revision: number, changes: readonly Change[]): void {
+    if (changes.length > 0) this.#firstWrite = Math.min(this.#firstWrite, revision);
+    if (this.#firstWrite <= this.#compactedByGc)
+      this.fail(client, `saw a write at ${this.#firstWrite}, which PD compacted unasked`);
     if (prefix === ALL_KEYS && changes.length === 0 && !this.#hasGc)
       this.fail(client, `missed revision ${revision}`);
     for (const scope of PREFIXES.filter((each) => each.startsWith(prefix))) {
@@ -79,7 +88,10 @@ export class EtcdChecker {
   watched(client: string, prefix: string, next: number, response: WatchResponse): number {
     const { events, header, canceled, compactRevision } = response;
     if (canceled) {
-      if (compactRevision <= next || compactRevision > this.compacted) {
+      const isUnasked = compactRevision > this.compacted;
+      const isByGc = isUnasked && this.#hasGc && compactRevision < this.#firstWrite;
+      if (isByGc) this.#compactedByGc = Math.max(this.#compactedByGc, compactRevision);
+      if (compactRevision <= next || (isUnasked && !isByGc)) {
         this.fail(client, `was cancelled at revision ${next}, compacted at ${compactRevision}`);
       }
       return compactRevision;
