@@ -255,11 +255,13 @@ test("a corrupt table stops the database with the name of the file", async () =>
     bytes[100]! ^= 1;
     writeFileSync(join(store, table), bytes);
   }
-  const read = using(directory, async (database) => {
-    for (const key of keys) await get(database, key);
-  });
-  assert.match(await failureOf(read), /^refused: .* its data is corrupt in store\/table-/);
-  assert.match(await failureOf(open(directory)), "its data is corrupt");
+  const read = (): Promise<void> =>
+    using(directory, async (database) => {
+      for (const key of keys) await get(database, key);
+    });
+  assert.match(await failureOf(read()), /^refused: .* its data is corrupt in store\/table-/);
+  // `open` fails if the quarantine was synced before the stop. Otherwise the same get does.
+  assert.match(await failureOf(read()), /^refused: .* its data is corrupt/);
 });
 
 test("in a simulation, open gives the simulated client and touches no directory", async () => {
