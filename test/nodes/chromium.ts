@@ -70,6 +70,6 @@ export async function inChromium(): Promise<Place | undefined> {
 }
 
 const requestOf = ({ scenario, seed }: Smoke, recorded: boolean): Proving => {
-  const { name, safetyMs } = scenario;
-  return { type: "prove", scenario: name, seed, safetyMs, recorded };
+  const { name, safetyMs, workload } = scenario;
+  return { type: "prove", scenario: name, seed, safetyMs, regions: workload.regions, recorded };
 };

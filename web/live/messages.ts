@@ -37,6 +37,8 @@ export interface Proving {
   readonly seed: string;
   /** Overrides the scenario's duration. */
   readonly safetyMs?: number;
+  /** Overrides the number of regions that its workload makes. */
+  readonly regions?: number | undefined;
   /** Whether to return every event. */
   readonly recorded?: boolean;
 }

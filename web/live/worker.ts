@@ -102,10 +102,12 @@ async function grant(workerRequest: WorkerRequest, course: Course, post: Post): 
   return course;
 }
 
-async function prove({ scenario: name, seed, safetyMs, recorded }: Proving): Promise<void> {
+async function prove(request: Proving): Promise<void> {
+  const { scenario: name, seed, safetyMs, regions, recorded } = request;
   const known = SCENARIOS.find((one) => one.name === name);
   if (known === undefined) throw new Error(`there is no scenario ${name}`);
-  const scenario = { ...known, safetyMs: safetyMs ?? known.safetyMs };
+  const workload = regions === undefined ? known.workload : { ...known.workload, regions };
+  const scenario = { ...known, workload, safetyMs: safetyMs ?? known.safetyMs };
   const options = { ...DEFAULT_OPTIONS, recorded: recorded === true };
   const result = await runSeed(scenario, seed, drain, options);
   const { trace, events, violation, recording } = result;
