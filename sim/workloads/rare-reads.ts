@@ -7,7 +7,7 @@ import { Backoff } from "../../engine/client/backoff.ts";
 import { type Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { keyFailure } from "../../engine/client/key-errors.ts";
-import { GetRequest, MvccGetByKeyRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { GetRequest, MvccGetByKeyRequest, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import type { Client, World } from "../model.ts";
 import { pick, type Random } from "../random.ts";
@@ -70,5 +70,7 @@ async function getRecords(cluster: Cluster, key: Key): Promise<number> {
   }));
   if (error !== "") throw new ClientError("refused", error);
   const records = [...(info?.writes ?? []), ...(info?.lock === undefined ? [] : [info.lock])];
-  return Math.max(0, ...records.map(({ shortValue }) => numberIn(shortValue)));
+  // The value of a protected rollback is a marker.
+  const puts = records.filter(({ type }) => type === Op.Put);
+  return Math.max(0, ...puts.map(({ shortValue }) => numberIn(shortValue)));
 }
