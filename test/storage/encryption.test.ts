@@ -184,6 +184,23 @@ test("the log and the manifest survive a crash at any write, and reuse no key st
   assert.ok(markers > 1000);
 });
 
+test("appends to a file continue after a write failed to remove or rename it", () => {
+  const file = "table-1";
+  for (const failed of [
+    { type: "remove", file },
+    { type: "rename", file, to: "table-2" },
+  ] as const) {
+    const disk = new SimulatedDisk();
+    const layer = layerOf(disk, ON);
+    perform(disk, layer.translate(fileOf(file)));
+    layer.translate([failed]);
+    perform(disk, layer.translate([...fileOf("table-3"), { type: "remove", file: "table-3" }]));
+    perform(disk, layer.translate([{ type: "append", file, bytes: TEXT }]));
+    const read = layer.read(file, TEXT.length, TEXT.length);
+    assert.equal(read.ok && [...read.bytes], [...TEXT]);
+  }
+});
+
 test("real files are decrypted by blocking and by asynchronous reads", async () => {
   const directory = mkdtempSync(join(tmpdir(), "rutile-encrypted-"));
   const opened = openDisk(directory);

@@ -53,6 +53,8 @@ export class EncryptionLayer implements DiskReader {
   readonly #layouts: Map<FileName, Layout> = new Map();
   /** The files that this layer has created. */
   readonly #streams: Map<FileName, Stream | "plain"> = new Map();
+  /** Those of them that were to be removed or renamed, and may still exist. */
+  readonly #leaving: Set<FileName> = new Set();
 
   constructor(disk: DiskReader, ring: KeyRing, cipher: Cipher) {
     this.#disk = disk;
@@ -117,6 +119,7 @@ export class EncryptionLayer implements DiskReader {
   translate(operations: readonly DiskOperation[]): readonly DiskOperation[] {
     const real: DiskOperation[] = [];
     const sizes = new Map<FileName, number>();
+    if (operations.some(({ type }) => type === "remove" || type === "rename")) this.#dropGone();
     for (const operation of operations) {
       switch (operation.type) {
         case "create":
@@ -137,7 +140,8 @@ export class EncryptionLayer implements DiskReader {
         case "rename": {
           const stream = this.#streams.get(operation.file);
           this.#forget(operation.file);
-          this.#forget(operation.to);
+          this.#layouts.delete(operation.to);
+          this.#streams.delete(operation.to);
           if (stream !== undefined) this.#own(operation.to, stream);
           real.push(operation);
           break;
@@ -190,6 +194,7 @@ export class EncryptionLayer implements DiskReader {
 
   #own(file: FileName, stream: Stream | "plain"): void {
     this.#streams.set(file, stream);
+    this.#leaving.delete(file);
     this.#remember(file, stream);
   }
 
@@ -205,9 +210,19 @@ export class EncryptionLayer implements DiskReader {
     return layout;
   }
 
+  /** Keeps the key stream: if the write fails before the file is gone, appends to it continue. */
   #forget(file: FileName): void {
-    this.#streams.delete(file);
+    if (this.#streams.has(file)) this.#leaving.add(file);
     this.#layouts.delete(file);
+  }
+
+  #dropGone(): void {
+    for (const file of this.#leaving) {
+      if (this.#disk.size(file) !== undefined) continue;
+      this.#leaving.delete(file);
+      this.#streams.delete(file);
+      this.#layouts.delete(file);
+    }
   }
 }
 
