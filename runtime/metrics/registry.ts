@@ -32,9 +32,12 @@ export interface Metrics extends Families {
   page(): Promise<Page>;
 }
 
+/** Each sample wakes the process. The default of 10 ms would cause most wake-ups of an idle node. */
+const LAG_SAMPLE_MS = 50;
+
 export function createMetrics(): Metrics {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: LAG_SAMPLE_MS });
   return {
     ...familiesIn(registry),
     page: async () => ({
