@@ -32,7 +32,7 @@ export interface Metrics extends Families {
   page(): Promise<Page>;
 }
 
-/** Each sample wakes the process. The default of 10 ms would cause most wake-ups of an idle node. */
+/** Each sample wakes the process. The default of 10 ms causes most wake-ups of an idle node. */
 const LAG_SAMPLE_MS = 50;
 
 export function createMetrics(): Metrics {

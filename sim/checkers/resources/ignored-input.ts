@@ -43,7 +43,10 @@ function followerProblem(
         : undefined;
     }
     case "heartbeat_request":
-      return after.commit < message.commit ? "does not advance its commit index" : undefined;
+      // A log that ends in an earlier term may be an older copy. The next append commits it.
+      return before.log.lastTerm === message.term && after.commit < message.commit
+        ? "does not advance its commit index"
+        : undefined;
     case "append_request": {
       const { previousIndex, previousTerm, entries } = message;
       const last = entries.at(-1);
