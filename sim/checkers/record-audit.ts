@@ -245,7 +245,9 @@ function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefin
   if (committed === undefined) {
     if (told.type !== "committed") return undefined;
     const missed = [...writes.keys()].some(
-      (key) => !isGarbage(author, key, told.commitTs, txnStatuses),
+      (key) =>
+        !isGarbage(author, key, told.commitTs, txnStatuses) &&
+        !isRewound(author, key, told.commitTs, txnStatuses),
     );
     return missed ? "was acknowledged, but has no commit record" : undefined;
   }
