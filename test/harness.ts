@@ -47,7 +47,11 @@ export function suite(name: string): Suite {
           return;
         }
         counts.failed += 1;
-        throw error instanceof Error ? error : new Error(`threw a non-Error: ${String(error)}`);
+        if (!(error instanceof Error))
+          throw new Error(`threw a non-Error: ${String(error)}`, { cause: error });
+        // uvu prints no cause, and "fetch failed" says nothing without it.
+        if (error.cause !== undefined) console.error(`\n"${title}" failed because of`, error.cause);
+        throw error;
       }
     });
   };

@@ -3,7 +3,8 @@ import { execFile } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { answersOk, flags, freePorts, startProcess, waitFor } from "./processes.ts";
+import { freePorts } from "./ports.ts";
+import { answersOk, flags, startProcess, waitFor } from "./processes.ts";
 import type { ServerProcess } from "./processes.ts";
 
 /** A running etcd. */

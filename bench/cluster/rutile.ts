@@ -6,7 +6,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
-import { answersOk, flags, freePortRange, freePorts, startProcess, waitFor } from "./processes.ts";
+import { freePortRange, freePorts } from "./ports.ts";
+import { answersOk, flags, startProcess, waitFor } from "./processes.ts";
 import type { ServerProcess } from "./processes.ts";
 import { regionOf } from "./region.ts";
 

@@ -2,7 +2,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Connection, createConnection } from "mysql2/promise";
-import { flags, freePorts, startProcess, waitFor } from "./processes.ts";
+import { freePorts } from "./ports.ts";
+import { flags, startProcess, waitFor } from "./processes.ts";
 
 export interface TidbPlan {
   readonly binary: string;

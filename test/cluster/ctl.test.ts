@@ -8,7 +8,8 @@ import { reachCluster } from "../../admin/cli/pd-http.ts";
 import { connectTxn } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";
 import { makeCertificates } from "../runtime/certificates.ts";
-import { freePort, startSmallCluster } from "../runtime/small-cluster.ts";
+import { freePort } from "../../bench/cluster/ports.ts";
+import { startSmallCluster } from "../runtime/small-cluster.ts";
 import { MARKUP, planOf, splitWhenHealthy, tlsFlagsOf } from "./ctl-cluster.ts";
 
 const test = suite("rutile ctl on a running cluster");

@@ -20,7 +20,7 @@ import type { Event } from "../../engine/protocol/gen/mvccpb.ts";
 import { createGrpcClient, type GrpcClient } from "../../runtime/grpc/client.ts";
 import { below, pick, type Random, randomOf } from "../../sim/random.ts";
 import { skip, suite } from "../harness.ts";
-import { freePort } from "../runtime/small-cluster.ts";
+import { freePort } from "../../bench/cluster/ports.ts";
 import { until, withNodes } from "../upgrade/nodes.ts";
 
 const test = suite("cluster/etcd differential");

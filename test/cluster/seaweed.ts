@@ -2,7 +2,8 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { freePorts, startProcess, waitFor } from "../../bench/cluster/processes.ts";
+import { freePorts } from "../../bench/cluster/ports.ts";
+import { startProcess, waitFor } from "../../bench/cluster/processes.ts";
 import type { S3Credentials } from "../../runtime/objects/credentials.ts";
 import { S3Bucket } from "../../runtime/objects/s3-bucket.ts";
 import { afterRun, skip } from "../harness.ts";

@@ -12,7 +12,7 @@ import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { PD_SERVICE } from "../../engine/protocol/services.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import type { Certificates } from "../../runtime/network/tls.ts";
-import { freePort } from "../runtime/small-cluster.ts";
+import { freePortRange } from "../../bench/cluster/ports.ts";
 import { issue } from "../../admin/cert/authority.ts";
 import { type PdRequest, pdRequest } from "../../admin/cli/pd-http.ts";
 import type { PermissionsJson } from "../../runtime/pd-api/permissions.ts";
@@ -40,7 +40,7 @@ export class SecurePlayground {
   /** Also starts it again, on the same ports. */
   async start(flags: readonly string[]): Promise<void> {
     await this.#stop();
-    this.port ||= await freePort();
+    this.port ||= await freePortRange(8);
     const args = [`--data-dir=${this.directory}`, `--port-base=${this.port}`, "--stores=1"];
     const child = spawn(process.execPath, [CLI, "playground", ...args, ...flags]);
     const closed = once(child, "close");

@@ -2,12 +2,11 @@
 import { execFile, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
-import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
+import { freePort } from "../../bench/cluster/ports.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/cli");
@@ -42,15 +41,6 @@ async function withDirectory(body: (directory: string) => Promise<void>): Promis
   } finally {
     rmSync(directory, { recursive: true });
   }
-}
-
-/** A port that nobody has, as far as anybody can tell. */
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise<void>((resolve) => server.close(() => resolve()));
-  return port;
 }
 
 test("the version and the help go to standard output with status 0", async () => {

@@ -10,7 +10,7 @@ import { pdSettings } from "../../runtime/config/pd.ts";
 import type { RunningNode } from "../../runtime/node/node.ts";
 import { startPdServer } from "../../runtime/node/pd-server.ts";
 import { suite } from "../harness.ts";
-import { freePort } from "./small-cluster.ts";
+import { freePort } from "../../bench/cluster/ports.ts";
 
 const test = suite("runtime/lost member");
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { portsFrom } from "../../admin/playground/playground.ts";
+import { freePortRange } from "../../bench/cluster/ports.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/playground");
@@ -57,7 +58,7 @@ test("a directory that cannot be used, or has more stores than are started, is r
 
 test("Ctrl-C ends it cleanly whatever it is doing", () =>
   withDirectory(async (directory) => {
-    const port = 10_000 + Math.floor(Math.random() * 20_000);
+    const port = await freePortRange(80);
     for (const [i, interruptMs] of [0, 300, 700, 1500].entries()) {
       const args = [`--data-dir=${join(directory, String(i))}`, `--port-base=${port + 20 * i}`];
       const [status, said] = await run(args, interruptMs);

@@ -2,9 +2,9 @@
  * A placement driver and a store, or more, in this process, on ports that were free a moment ago.
  */
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePort } from "../../bench/cluster/ports.ts";
 import { pdSettings } from "../../runtime/config/pd.ts";
 import type { PdFile } from "../../runtime/config/pd.ts";
 import { tikvSettings } from "../../runtime/config/tikv.ts";
@@ -86,20 +86,4 @@ export async function startSmallCluster(plan: SmallPlan = {}): Promise<SmallClus
     rmSync(directory, { recursive: true });
   };
   return { pd: members[0]?.client ?? "", store, add, members: running, stopNode, stop };
-}
-
-/** Below those that the system gives to outgoing connections, which would take it again. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = 10_000 + Math.floor(Math.random() * 20_000);
-    if (await isFree(port)) return port;
-  }
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(false));
-    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
 }

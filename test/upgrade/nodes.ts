@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CURRENT_CLI } from "../../bench/released.ts";
-import { freePort } from "../runtime/small-cluster.ts";
+import { freePort } from "../../bench/cluster/ports.ts";
 
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   const deadline = performance.now() + 60_000;
