@@ -3,11 +3,14 @@
  * threads free for them. The pool has four threads unless `UV_THREADPOOL_SIZE` is set before Node
  * starts. While that is too few, further reads go to a child process with a pool of its own.
  */
-import { type ChildProcess, fork } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
+import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { describeError, type Logger } from "../log.ts";
+import { inMicrotask } from "../microtask.ts";
 import type { FilePool } from "./pool.ts";
 import { type ReadDone, readOnPool, type ReadRange } from "./pooled-read.ts";
+import { CHANNEL_FD, MAX_ID, READY_ID, ReaderChannel, type ReadOutcome } from "./reader-channel.ts";
 
 /** Reads in flight. */
 export const MAX_READS = 64;
@@ -19,11 +22,6 @@ const DEMAND_READS = 128;
 const DEMAND_MS = 1000;
 /** It ends after this long without a read. After a failure the next one starts no sooner. */
 const CHILD_IDLE_MS = 30_000;
-
-/** Messages to the child are lists of these, and its own are lists of `ChildResult`. */
-export type ChildRead = readonly [id: number, file: string, offset: number, length: number];
-/** `outcome` is the bytes or the code of an error. */
-export type ChildResult = readonly [id: number, outcome: Uint8Array | string, waitedUs: number];
 
 interface Read {
   readonly range: ReadRange;
@@ -40,9 +38,9 @@ export class AsyncReader {
   #queue: Set<Read> = new Set();
   #local = 0;
   #child: ChildProcess | undefined;
-  #isChildReady = false;
+  /** Set once the child serves reads. */
+  #channel: ReaderChannel | undefined;
   readonly #remote: Map<number, Read> = new Map();
-  #unsent: ChildRead[] = [];
   #lastId = 0;
   #demand = { since: 0, reads: 0 };
   #failedAt = Number.NEGATIVE_INFINITY;
@@ -58,7 +56,7 @@ export class AsyncReader {
 
   /** The process id of the child, while it serves reads. */
   get childId(): number | undefined {
-    return this.#isChildReady ? this.#child?.pid : undefined;
+    return this.#channel && this.#child?.pid;
   }
 
   /** `done` is never called before this has returned. */
@@ -78,7 +76,8 @@ export class AsyncReader {
   #dispatch(): void {
     for (const read of this.#queue) {
       if (this.#local < this.#localLimit) this.#readHere(read);
-      else if (this.#isChildReady && this.#local + this.#remote.size < MAX_READS) this.#send(read);
+      else if (this.#channel !== undefined && this.#local + this.#remote.size < MAX_READS)
+        this.#send(this.#channel, read);
       else return;
       this.#queue.delete(read);
     }
@@ -94,15 +93,10 @@ export class AsyncReader {
     });
   }
 
-  /** The reads of one step go in one message. */
-  #send(read: Read): void {
-    const { file, offset, length } = read.range;
-    this.#remote.set(++this.#lastId, read);
-    if (this.#unsent.push([this.#lastId, file, offset, length]) > 1) return;
-    queueMicrotask(() => {
-      if (this.#unsent.length > 0) this.#child?.send(this.#unsent.splice(0));
-      this.#idleTimer?.refresh();
-    });
+  #send(channel: ReaderChannel, read: Read): void {
+    this.#lastId = (this.#lastId % MAX_ID) + 1;
+    this.#remote.set(this.#lastId, read);
+    channel.sendRead(this.#lastId, read.range);
   }
 
   #noteDemand(): void {
@@ -115,11 +109,10 @@ export class AsyncReader {
   #startChild(): void {
     let child: ChildProcess;
     try {
-      child = fork(fileURLToPath(new URL("reader-child.js", import.meta.url)), [this.#directory], {
+      const entry = fileURLToPath(new URL("reader-child.js", import.meta.url));
+      child = spawn(process.execPath, ["--max-semi-space-size=1", entry, this.#directory], {
         env: { ...process.env, UV_THREADPOOL_SIZE: String(MAX_READS) },
-        execArgv: ["--max-semi-space-size=1"],
-        serialization: "advanced",
-        stdio: ["ignore", "ignore", "inherit", "ipc"],
+        stdio: ["ignore", "ignore", "inherit", "pipe"],
       });
     } catch (error) {
       return this.#onChildFailed(describeError(error));
@@ -130,8 +123,18 @@ export class AsyncReader {
     };
     child.on("error", (error) => failed(describeError(error)));
     child.on("exit", (code, signal) => failed(`it ended with ${signal ?? code}`));
-    child.on("message", (results: readonly ChildResult[]) => {
-      if (this.#child === child) this.#onResults(results);
+    // Without a free file descriptor there is no socket, and an error follows.
+    if (child.pid === undefined) return undefined;
+    const socket = child.stdio[CHANNEL_FD] as Socket;
+    socket.on("error", (error) => failed(describeError(error)));
+    const channel = new ReaderChannel(socket, (flush) => {
+      this.#idleTimer?.refresh();
+      inMicrotask(flush);
+    });
+    channel.onResult((id, outcome, waitedUs) => {
+      if (id === READY_ID) this.#channel = channel;
+      else this.#onResult(id, outcome, waitedUs);
+      this.#dispatch();
     });
     this.#idleTimer = setTimeout(() => {
       this.#stopChild();
@@ -140,19 +143,12 @@ export class AsyncReader {
     return undefined;
   }
 
-  /** The first message is empty. */
-  #onResults(results: readonly ChildResult[]): void {
-    this.#isChildReady = true;
-    for (const [id, outcome, waitedUs] of results) {
-      const { range, done } = this.#remote.get(id)!;
-      this.#remote.delete(id);
-      if (typeof outcome !== "string") done(outcome, waitedUs);
-      else {
-        const error = new Error(`${outcome}: cannot read ${this.#pool.path(range.file)}`);
-        done(Object.assign(error, { code: outcome }), waitedUs);
-      }
-    }
-    this.#dispatch();
+  #onResult(id: number, outcome: ReadOutcome, waitedUs: number): void {
+    const { range, done } = this.#remote.get(id)!;
+    this.#remote.delete(id);
+    if (typeof outcome !== "string") return done(outcome, waitedUs);
+    const error = new Error(`${outcome}: cannot read ${this.#pool.path(range.file)}`);
+    return done(Object.assign(error, { code: outcome }), waitedUs);
   }
 
   #onChildFailed(reason: string): void {
@@ -165,11 +161,13 @@ export class AsyncReader {
   /** Its reads return to the head of the queue. */
   #stopChild(): void {
     clearTimeout(this.#idleTimer);
-    this.#child?.kill("SIGKILL");
+    if (this.#child?.pid !== undefined) {
+      this.#child.stdio[CHANNEL_FD]?.destroy();
+      this.#child.kill("SIGKILL");
+    }
     this.#child = undefined;
-    this.#isChildReady = false;
+    this.#channel = undefined;
     this.#queue = new Set([...this.#remote.values(), ...this.#queue]);
     this.#remote.clear();
-    this.#unsent = [];
   }
 }

@@ -17,7 +17,8 @@ export function readOnPool(pool: FilePool, range: ReadRange, done: ReadDone): vo
     return queueMicrotask(() => done(error as NodeJS.ErrnoException, 0));
   }
   const length = Math.max(0, Math.min(range.length, file.size - range.offset));
-  const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+  const { buffer, byteOffset } = Buffer.allocUnsafe(length);
+  const bytes = new Uint8Array(buffer, byteOffset, length);
   // A busy event loop notices a completion late. Only its idle time is certainly the disk's.
   const idleMs = performance.nodeTiming.idleTime;
   const end = (outcome: Parameters<ReadDone>[0]): void => {
@@ -27,7 +28,8 @@ export function readOnPool(pool: FilePool, range: ReadRange, done: ReadDone): vo
   const readFrom = (at: number): void =>
     read(file.fd, bytes, at, length - at, range.offset + at, (error, count) => {
       if (error !== null) end(error);
-      else if (count === 0 || at + count === length) end(bytes.subarray(0, at + count));
+      else if (at + count === length) end(bytes);
+      else if (count === 0) end(bytes.subarray(0, at));
       else readFrom(at + count);
     });
   pool.hold(file);

@@ -1,25 +1,27 @@
 /** The child process of `async-reader.ts`. It reads one directory, and ends with its parent. */
-import type { ChildRead, ChildResult } from "./async-reader.ts";
+import { Socket } from "node:net";
 import { FilePool, MAX_OPEN } from "./pool.ts";
 import { readOnPool } from "./pooled-read.ts";
+import { CHANNEL_FD, READY_ID, ReaderChannel } from "./reader-channel.ts";
 
 /** A removed file keeps its disk space while it is open here. */
 const REOPEN_MS = 2000;
 
-const pool = new FilePool(process.argv[2]!, MAX_OPEN);
-const results: ChildResult[] = [];
-const flush = (): void => void process.send!(results.splice(0), () => undefined);
+// Nothing keeps the bytes of a read here, so many can share an allocation.
+Buffer.poolSize = 256 << 10;
 
-process.on("message", (reads: readonly ChildRead[]) => {
-  for (const [id, file, offset, length] of reads) {
-    readOnPool(pool, { file, offset, length }, (outcome, waitedUs) => {
-      const sent = outcome instanceof Uint8Array ? outcome : (outcome.code ?? outcome.message);
-      if (results.push([id, sent, waitedUs]) === 1) setImmediate(flush);
-    });
-  }
-});
-process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
+const pool = new FilePool(process.argv[2]!, MAX_OPEN);
+const socket = new Socket({ fd: CHANNEL_FD });
+const channel = new ReaderChannel(socket, setImmediate);
+
+channel.onRead((id, range) =>
+  readOnPool(pool, range, (outcome, waitedUs) => {
+    const sent = outcome instanceof Uint8Array ? outcome : (outcome.code ?? outcome.message);
+    channel.sendResult(id, sent, waitedUs);
+  }),
+);
+for (const event of ["end", "error"]) socket.on(event, () => process.kill(process.pid, "SIGKILL"));
 // A signal to the process group stops the store, which reads until its leaders have moved.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
 setInterval(() => pool.dropAll(), REOPEN_MS);
-flush();
+channel.sendResult(READY_ID, new Uint8Array(0), 0);

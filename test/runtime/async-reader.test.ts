@@ -8,7 +8,7 @@ import { suite } from "../harness.ts";
 
 const test = suite("runtime: asynchronous reads");
 
-const CONTENT = Uint8Array.from({ length: 10_000 }, (_, i) => i % 251);
+const CONTENT = Uint8Array.from({ length: 1_000_000 }, (_, i) => i % 251);
 
 test("reads give the same outcomes here and in the child process, and survive its death", async () => {
   const directory = mkdtempSync(join(tmpdir(), "rutile-reads-"));
@@ -16,11 +16,16 @@ test("reads give the same outcomes here and in the child process, and survive it
   const pool = new FilePool(directory, 8);
   const reader = new AsyncReader(directory, pool, undefined, 4);
   const check = async (i: number): Promise<void> => {
-    const range = { file: i % 7 === 0 ? "absent" : "table-1", offset: 37 * i, length: 500 };
+    // Some reads span several chunks of the socket, and some pass the end of the file.
+    const [offset, length] = [3700 * i, i % 10 === 3 ? 400_000 : 500];
+    const range = { file: i % 7 === 0 ? "absent" : "table-1", offset, length };
     const outcome = await new Promise((resolve) => reader.read(range, resolve));
     if (range.file === "absent") assert.is((outcome as NodeJS.ErrnoException).code, "ENOENT");
     else
-      assert.is(Buffer.compare(outcome as Uint8Array, CONTENT.subarray(37 * i, 37 * i + 500)), 0);
+      assert.is(
+        Buffer.compare(outcome as Uint8Array, CONTENT.subarray(offset, offset + length)),
+        0,
+      );
   };
   const burst = (): Promise<unknown> =>
     Promise.all(Array.from({ length: 300 }, (_, i) => check(i)));
