@@ -8,13 +8,14 @@ import { measure, preload, type Report, type Target } from "./cluster/loadgen.ts
 import { startCluster } from "./cluster/rutile.ts";
 import { slowReads } from "./disk/slow-read.ts";
 import { buildGo } from "./go.ts";
-import { printTable } from "./measure.ts";
+import { median, printTable } from "./measure.ts";
 import type { Declare } from "./options.ts";
 
 interface Options {
   readonly readUs: number;
   readonly keys: number;
   readonly seconds: number;
+  readonly rounds: number;
 }
 
 const VALUE_BYTES = 512;
@@ -28,9 +29,10 @@ export const declare: Declare = (program) =>
     .option("--read-us <n>", "added to each read", whole(0), 1000)
     .option("--keys <n>", `with values of ${VALUE_BYTES} bytes`, whole(1000), 200_000)
     .option("--seconds <n>", "of each load", whole(1), 3)
+    .option("--rounds <n>", "windows that count, after one that does not", whole(1), 3)
     .action(run);
 
-async function run({ readUs, keys, seconds }: Options): Promise<void> {
+async function run({ readUs, keys, seconds, rounds }: Options): Promise<void> {
   const binary = await buildGo("bench/cluster/loadgen");
   if (binary === undefined) throw new Error("this benchmark needs Go");
   const directory = mkdtempSync(join(tmpdir(), "rutile-disk-"));
@@ -52,7 +54,6 @@ async function run({ readUs, keys, seconds }: Options): Promise<void> {
     if (report.errors > 0) throw new Error(`${report.errors} errors: ${report.lastError}`);
     return report;
   };
-  const rate = ({ ops }: Report): string => (ops / seconds).toFixed(0);
   const times = ({ p50Us, p99Us }: Report): string =>
     [p50Us, p99Us].map((us) => (us / 1000).toFixed(2)).join("; ");
   const rows: string[][] = [];
@@ -62,12 +63,18 @@ async function run({ readUs, keys, seconds }: Options): Promise<void> {
     await quiet([store.pid()!], 30);
     for (const name of ["tikv-server", "tikv-server --stores 1"]) {
       if (rows.length > 0) await store.stop().then(() => store.start());
-      const one = await load("get", 1, keys);
-      const many = await load("get", 64, keys);
+      const [ones, manys]: [number[], number[]] = [[], []];
+      for (let round = 0; round <= rounds; round++) {
+        const [many, one] = [await load("get", 64, keys), await load("get", 1, keys)];
+        if (round === 0) continue;
+        ones.push(one.ops / seconds);
+        manys.push(many.ops / seconds);
+      }
       const [, cached] = await Promise.all([load("get", 64, keys), load("get", 1, 1)]);
       const [, put] = await Promise.all([load("get", 64, keys), load("put", 1, 1)]);
-      const ratio = (many.ops / one.ops).toFixed(1);
-      rows.push([name, rate(one), rate(many), ratio, times(cached), times(put)]);
+      const [one, many] = [median(ones), median(manys)];
+      const rates = [one.toFixed(0), many.toFixed(0), (many / one).toFixed(1)];
+      rows.push([name, ...rates, times(cached), times(put)]);
     }
   } finally {
     await cluster.stop();
