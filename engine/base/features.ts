@@ -46,6 +46,7 @@ const FEATURES = {
   temporary_settings: 3,
   table_ingestion: 3,
   whole_table_snapshots: 3,
+  feed_end_ts: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

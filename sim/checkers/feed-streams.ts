@@ -31,6 +31,7 @@ export function checkedStream(
   const subscriptions = new Map<string, Subscription>();
   return {
     send(request) {
+      if (request.request?.case === "deregister") return stream.send(request);
       const { requestId, regionId, startKey: start, endKey: end, checkpointTs: from } = request;
       const delivery: Delivery = {
         client,
@@ -44,7 +45,7 @@ export function checkedStream(
       checker.deliveries.push(delivery);
       const subscription = { delivery, isInitialized: false, prewrites: new Map() };
       subscriptions.set(`${requestId}/${regionId}`, subscription);
-      stream.send(request);
+      return stream.send(request);
     },
     async receive() {
       const answer = await stream.receive();

@@ -177,4 +177,26 @@ test("ingestions and range deletions are reported after a split and a restart, i
   );
 });
 
+test("a scan leaves out ingested versions, and reports them even if the region has not", () => {
+  const store = new Store();
+  const checkpointTs = store.timestamp();
+  const ingest = (key: string, commitVersion: bigint): void => {
+    const mutations = [kv.Mutation.make({ key: Key(key), value: bytes("1") })];
+    const request = kv.ImportRequest.make({ context: store.context(), mutations, commitVersion });
+    store.send({ method: "KvImport", request });
+  };
+  let requestId = 0n;
+  const linesFor = (fields: Partial<ChangeDataRequest>): string[] => {
+    store.request({ ...fields, requestId: (requestId += 1n) });
+    return store.read().filter((line) => line !== "resolved");
+  };
+  ingest("a", store.timestamp());
+  assert.equal(linesFor({ checkpointTs }), [INITIALIZED]);
+  assert.equal(linesFor({ checkpointTs, complete: true }), [INITIALIZED, "gap"]);
+  // Its gap gets a timestamp below the next checkpoint.
+  ingest("b", store.timestamp() + composeTimestamp(60_000, 0));
+  store.read();
+  assert.equal(linesFor({ checkpointTs: store.timestamp(), complete: true }), ["gap", INITIALIZED]);
+});
+
 test.run();

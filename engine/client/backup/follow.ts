@@ -151,7 +151,7 @@ class Follower {
     const options = { start, end, from: this.#position, previous: false, signal: run.stop };
     for await (const event of followChanges(cluster, options)) {
       if (event.type === "gap") this.#addGap(event, event.cause);
-      else await this.#onResolved(event);
+      else if (event.type === "resolved") await this.#onResolved(event);
     }
   }
 

@@ -1,6 +1,6 @@
 /** Turns the messages of subscriptions into commits, gaps and the resolved timestamps of spans. */
 import type { Key } from "../../base/bytes.ts";
-import type { Timestamp } from "../../base/timestamp.ts";
+import { Timestamp } from "../../base/timestamp.ts";
 import type { ChangeDataEvent, Error as FeedError, Event_Row } from "../../protocol/gen/cdcpb.ts";
 import { Event_LogType, Event_Row_OpType } from "../../protocol/gen/cdcpb.ts";
 import { type FeedGap, FeedGap_Cause } from "../../protocol/gen/metapb.ts";
@@ -9,7 +9,7 @@ import { keyText } from "../bytes.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { CallFailure } from "../ports.ts";
-import { Backlog, bytesOfChange, type FeedChange } from "./backlog.ts";
+import { Backlog, bytesOfChange, type FeedChange, type FeedCommit } from "./backlog.ts";
 import { type Connection, nameOf, type Spans, type Subscription } from "./spans.ts";
 
 /** Keys in [start, end) have changed without a commit, at some time after the last resolved ts. */
@@ -20,10 +20,19 @@ export interface GapEvent {
   readonly cause: "ingestion" | "range_deletion";
 }
 
+/** Committed changes that have no room. They are not part of any later event, unless repeated. */
+export interface OverflowEvent {
+  readonly type: "overflow";
+  /** In order, but each may have more changes, and other commits may lie between them. */
+  readonly commits: readonly FeedCommit[];
+}
+
+/** The part of the memory that one overflow frees. No stream is read while it is being stored. */
+const OVERFLOW_SHARE = 1 / 16;
 const FINAL_CODES: readonly number[] = [UNIMPLEMENTED, PERMISSION_DENIED, UNAUTHENTICATED];
 
 export class Assembler {
-  readonly backlog: Backlog = new Backlog();
+  readonly backlog: Backlog;
   readonly gaps: GapEvent[] = [];
   /** Commits up to it have been delivered. */
   position: Timestamp;
@@ -35,34 +44,58 @@ export class Assembler {
   readonly #spans: Spans;
   readonly #from: Timestamp;
   readonly #limitBytes: number;
+  readonly #isLog: boolean;
 
-  constructor(cluster: Cluster, spans: Spans, from: Timestamp, limitBytes: number) {
+  constructor(cluster: Cluster, spans: Spans, from: Timestamp, limitBytes: number, isLog: boolean) {
+    this.backlog = new Backlog(limitBytes);
+    this.#isLog = isLog;
     this.#cluster = cluster;
     this.#spans = spans;
     this.#from = this.position = from;
     this.#limitBytes = limitBytes;
   }
 
-  /** Handles the message that each stream has received. */
+  /** Handles the message that each stream has received, unless an overflow is due. */
   readStreams(): void {
+    if (this.#isFull()) return;
     for (const connection of this.#spans.connections.values()) {
       const answer = this.#spans.take(connection);
       if (answer?.ok === true) this.#onMessage(connection, answer.reply);
       else if (answer !== undefined) this.#onFailure(connection, answer);
     }
     if (!this.#isFull()) return;
-    this.backlog.cut(this.#limitBytes / 2);
+    if (this.#isLog) return this.#dropPrewrites(this.#limitBytes / 2);
+    this.backlog.cut();
     for (const { subscription } of this.#spans.all) {
       for (const [key, { startTs }] of subscription?.prewrites ?? [])
         if (startTs >= this.backlog.horizon) this.#takePrewrite(subscription!, key);
     }
     if (!this.#isFull()) return;
+    this.#dropPrewrites(Math.min(this.#limitBytes / 4, this.#limitBytes - this.backlog.bytes));
+    if (!this.#isFull()) return;
     const text = `a transaction does not fit into the buffer of ${this.#limitBytes} bytes`;
     throw new ClientError("refused", `${text}: raise bufferBytes`);
   }
 
+  takeOverflow(): OverflowEvent | undefined {
+    if (!this.#isFull()) return undefined;
+    const room = this.#limitBytes * (1 - OVERFLOW_SHARE) - this.#spans.prewriteBytes;
+    return { type: "overflow", commits: this.backlog.evict(this.backlog.bytes - room) };
+  }
+
   #isFull(): boolean {
     return this.backlog.bytes + this.#spans.prewriteBytes > this.#limitBytes;
+  }
+
+  /** Drops those of the largest subscriptions. If they commit, their spans are scanned again. */
+  #dropPrewrites(keptBytes: number): void {
+    if (this.#spans.prewriteBytes <= keptBytes) return;
+    const subscriptions = this.#spans.all.flatMap(({ subscription }) => subscription ?? []);
+    for (const one of subscriptions.sort((a, b) => b.prewriteBytes - a.prewriteBytes)) {
+      if (this.#spans.prewriteBytes <= keptBytes || one.prewriteBytes === 0) return;
+      for (const key of one.prewrites.keys()) this.#takePrewrite(one, key);
+      one.lacksPrewrites = true;
+    }
   }
 
   #onFailure(connection: Connection, { code, message }: CallFailure): void {
@@ -85,11 +118,19 @@ export class Assembler {
     }
     if (resolvedTs === undefined) return;
     for (const region of resolvedTs.regions) {
-      const span = subscriptions.get(nameOf(resolvedTs.requestId, region))?.span;
-      if (span === undefined || resolvedTs.ts <= span.resolvedTs) continue;
-      span.resolvedTs = resolvedTs.ts as Timestamp;
-      span.failures = 0;
+      const subscription = subscriptions.get(nameOf(resolvedTs.requestId, region));
+      if (subscription !== undefined) this.#onResolved(subscription, Timestamp(resolvedTs.ts));
     }
+  }
+
+  #onResolved(subscription: Subscription, ts: Timestamp): void {
+    const { span, missedTs } = subscription;
+    if (ts <= span.resolvedTs) return;
+    span.failures = 0;
+    if (missedTs === undefined || ts < missedTs) return void (span.resolvedTs = ts);
+    // That transaction has no locks left, so a new scan finds it as committed.
+    if (missedTs > span.resolvedTs) span.resolvedTs = Timestamp(missedTs - 1n);
+    return this.#spans.deregister(subscription);
   }
 
   #onError(subscription: Subscription, error: FeedError): void {
@@ -110,7 +151,8 @@ export class Assembler {
     const { type, startTs, commitTs } = row;
     const key = this.#cluster.keys.withoutPrefix(row.key);
     if (row.gap !== undefined) this.#onGap(row.gap);
-    else if (type === Event_LogType.COMMITTED) this.#commit(key, commitTs, changeOf(key, row));
+    else if (type === Event_LogType.COMMITTED)
+      this.#commit(subscription, key, commitTs, changeOf(key, row));
     else if (type === Event_LogType.PREWRITE) {
       this.#takePrewrite(subscription, key);
       if (startTs >= this.backlog.horizon) return;
@@ -121,7 +163,7 @@ export class Assembler {
     } else if (type === Event_LogType.COMMIT || type === Event_LogType.ROLLBACK) {
       const isKnown = subscription.prewrites.get(key)?.startTs === startTs;
       const change = isKnown ? this.#takePrewrite(subscription, key) : undefined;
-      if (type === Event_LogType.COMMIT) this.#commit(key, commitTs, change);
+      if (type === Event_LogType.COMMIT) this.#commit(subscription, key, commitTs, change);
     }
   }
 
@@ -134,12 +176,23 @@ export class Assembler {
     return change;
   }
 
-  #commit(key: Key, commitTs: bigint, change: FeedChange | undefined): void {
-    if (commitTs <= this.#from || commitTs > this.backlog.horizon) return;
-    if (change !== undefined && commitTs > this.position)
-      return this.backlog.add(commitTs as Timestamp, change);
-    const problem = change === undefined ? "has no prewrite" : "is below the resolved ts";
-    throw new ClientError("refused", `the commit of ${keyText(key)} at ${commitTs} ${problem}`);
+  #commit(subscription: Subscription, key: Key, ts: bigint, change: FeedChange | undefined): void {
+    if (ts <= this.#from) return;
+    const { span, lacksPrewrites, missedTs } = subscription;
+    const isLate = ts <= this.position;
+    if (change !== undefined && !isLate) return this.backlog.add(Timestamp(ts), change);
+    if (ts > this.backlog.horizon) return;
+    if (!isLate && lacksPrewrites) {
+      if (missedTs === undefined || ts < missedTs) subscription.missedTs = ts;
+    } else if (this.#isLog) {
+      // A client has committed in the past, as an ingestion does.
+      const [{ start, end }, last] = [span, this.gaps.at(-1)];
+      if (last?.start !== start || last.end !== end)
+        this.gaps.push({ type: "gap", start, end, cause: "ingestion" });
+    } else {
+      const problem = isLate ? "is below the resolved ts" : "has no prewrite";
+      throw new ClientError("refused", `the commit of ${keyText(key)} at ${ts} ${problem}`);
+    }
   }
 
   #onGap({ startKey, endKey, cause }: FeedGap): void {

@@ -1,9 +1,11 @@
 /**
  * The commits that a consumer has received and not yet delivered. They arrive in any order and may
- * repeat. When they exceed their memory, the later ones are dropped, to be fetched again.
+ * repeat. When they exceed their memory, some are evicted for the caller to store, or the later
+ * ones are dropped and fetched again. A sample of the dropped timestamps then ends each further
+ * pass at what will fit, so that a change is received about twice, however large the backlog is.
  */
 import type { Key } from "../../base/bytes.ts";
-import { MAX_TIMESTAMP, type Timestamp } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, maxTimestamp, Timestamp } from "../../base/timestamp.ts";
 
 export interface FeedChange {
   readonly key: Key;
@@ -26,17 +28,34 @@ interface Commit {
 }
 
 const CHANGE_BYTES = 320;
+/** A pass is planned to fill half of the memory. */
+const SAMPLES_PER_PASS = 16;
+/** Above it the later half is forgotten, and is sampled again by the last pass. */
+const MAX_SAMPLES = 1 << 18;
 
 export const bytesOfChange = ({ key, value, previous }: FeedChange): number =>
   CHANGE_BYTES + key.length + (value?.length ?? 0) + (previous?.length ?? 0);
+
+const ascending = (a: bigint, b: bigint): number => (a < b ? -1 : Number(a > b));
 
 export class Backlog {
   bytes = 0;
   /** Commits above it are not kept. */
   horizon: Timestamp = MAX_TIMESTAMP;
+  /** The horizon at the start of the pass. Stores need not send commits above it. */
+  passEnd: Timestamp = MAX_TIMESTAMP;
   readonly #commits = new Map<Timestamp, Commit>();
+  readonly #limitBytes: number;
+  /** Timestamps of dropped changes. Each stands for the same number of bytes. */
+  #samples: Timestamp[] = [];
+  #unsampledBytes = 0;
+
+  constructor(limitBytes: number) {
+    this.#limitBytes = limitBytes;
+  }
 
   add(commitTs: Timestamp, change: FeedChange): void {
+    if (commitTs > this.horizon) return this.#sample(commitTs, bytesOfChange(change));
     const commit: Commit = this.#commits.get(commitTs) ?? { changes: new Map(), bytes: 0 };
     if (commit.changes.has(change.key)) return;
     this.#commits.set(commitTs, commit);
@@ -54,22 +73,56 @@ export class Backlog {
     });
   }
 
-  /**
-   * Keeps the first commit and as many more as fit into `limit`, and lowers the horizon to them.
-   */
-  cut(limit: number): void {
+  /** Removes and returns at least `bytes` of changes, in order. Its commits may be incomplete. */
+  evict(bytes: number): FeedCommit[] {
+    const evicted = new Backlog(bytes);
+    for (const [commitTs, commit] of this.#commits) {
+      for (const change of commit.changes.values()) {
+        if (evicted.bytes >= bytes) break;
+        evicted.add(commitTs, change);
+        commit.changes.delete(change.key);
+        commit.bytes -= bytesOfChange(change);
+      }
+      if (commit.changes.size > 0) break;
+      this.#commits.delete(commitTs);
+    }
+    this.bytes -= evicted.bytes;
+    return evicted.take(MAX_TIMESTAMP);
+  }
+
+  /** Keeps the first commit and all that fit into half of the memory, and lowers the horizon. */
+  cut(): void {
     let total = 0;
     for (const [i, [commitTs, { bytes }]] of this.#sorted(MAX_TIMESTAMP).entries()) {
       total += bytes;
-      if (i === 0 || total <= limit) this.horizon = commitTs;
+      if (i === 0 || total <= this.#limitBytes / 2) this.horizon = commitTs;
       else {
         this.#commits.delete(commitTs);
         this.bytes -= bytes;
+        this.#sample(commitTs, bytes);
       }
     }
   }
 
+  /** Raises the horizon, once all commits up to it are taken. */
+  startPass(): void {
+    const samples = this.#samples.filter((ts) => ts > this.horizon).sort(ascending);
+    const [first = MAX_TIMESTAMP, next] = [samples[0], samples[SAMPLES_PER_PASS]];
+    const end = next === undefined ? MAX_TIMESTAMP : maxTimestamp(first, Timestamp(next - 1n));
+    this.horizon = this.passEnd = end;
+    this.#samples = samples.filter((ts) => ts > end);
+  }
+
+  #sample(commitTs: Timestamp, bytes: number): void {
+    // An earlier pass has sampled these. Only older stores send them.
+    if (commitTs > this.passEnd) return;
+    const step = Math.ceil(this.#limitBytes / 2 / SAMPLES_PER_PASS);
+    this.#unsampledBytes += Math.min(bytes, this.#limitBytes);
+    for (; this.#unsampledBytes >= step; this.#unsampledBytes -= step) this.#samples.push(commitTs);
+    if (this.#samples.length > MAX_SAMPLES) this.#samples.sort(ascending).length = MAX_SAMPLES / 2;
+  }
+
   #sorted(upTo: Timestamp): [Timestamp, Commit][] {
-    return [...this.#commits].filter(([ts]) => ts <= upTo).sort(([a], [b]) => (a < b ? -1 : 1));
+    return [...this.#commits].filter(([ts]) => ts <= upTo).sort(([a], [b]) => ascending(a, b));
   }
 }

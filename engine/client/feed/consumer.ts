@@ -4,19 +4,14 @@
  */
 import { inRange } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
-import {
-  composeTimestamp,
-  MAX_TIMESTAMP,
-  physicalOf,
-  type Timestamp,
-} from "../../base/timestamp.ts";
+import { composeTimestamp, physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { Backoff, TIMEOUT_MS } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
 import { clearLocks } from "../collector.ts";
 import { ClientError } from "../errors.ts";
 import type { Signal } from "../ports.ts";
 import { eitherOf, Ending } from "../signals.ts";
-import { Assembler, type GapEvent } from "./assembler.ts";
+import { Assembler, type GapEvent, type OverflowEvent } from "./assembler.ts";
 import type { FeedCommit } from "./backlog.ts";
 import { Spans } from "./spans.ts";
 
@@ -31,6 +26,11 @@ export interface FeedOptions extends KeyRange {
   readonly signal?: Signal | undefined;
   /** Memory for undelivered changes. A larger backlog is fetched in several passes. */
   readonly bufferBytes?: number | undefined;
+  /**
+   * For a log backup, which no commit may end: what exceeds the memory comes as `overflow`, and a
+   * commit below the position as a gap.
+   */
+  readonly isLog?: boolean;
   /** Fails if the position stands still for this long. By default only if no store has answered. */
   readonly timeoutMs?: number | undefined;
 }
@@ -39,7 +39,9 @@ export type FeedEvent =
   /** All commits since the previous one. It also comes while nothing changes. */
   | { readonly type: "resolved"; readonly resolvedTs: Timestamp; readonly commits: FeedCommit[] }
   /** It precedes every resolved ts that it affects, and may be repeated. */
-  | GapEvent;
+  | GapEvent
+  /** Only with `isLog`. */
+  | OverflowEvent;
 
 const BUFFER_BYTES = 256 << 20;
 /** When the position stands still for this long, locks are resolved and leaders are checked. */
@@ -59,7 +61,7 @@ export async function* followChanges(
   }
 }
 
-const isTemporary = ({ reason, message }: ClientError): boolean =>
+export const isTemporary = ({ reason, message }: ClientError): boolean =>
   reason === "timeout" || (reason === "refused" && message.includes("in flashback progress"));
 
 class Consumer {
@@ -71,11 +73,11 @@ class Consumer {
   #arrival = new Ending();
 
   constructor(cluster: Cluster, options: FeedOptions) {
-    const { from, previous, bufferBytes = BUFFER_BYTES } = options;
+    const { from, previous, bufferBytes = BUFFER_BYTES, isLog = false } = options;
     this.#cluster = cluster;
     this.#options = options;
     this.#spans = new Spans(cluster, options, from, !previous, () => this.#arrival.abort());
-    this.#assembler = new Assembler(cluster, this.#spans, from, bufferBytes);
+    this.#assembler = new Assembler(cluster, this.#spans, from, bufferBytes, isLog);
   }
 
   close(): void {
@@ -95,14 +97,15 @@ class Consumer {
       const leftMs = backoff.timeoutMs(STALL_MS);
       this.#arrival = new Ending();
       assembler.readStreams();
-      const event = assembler.gaps.shift() ?? this.#advance();
+      const event = assembler.gaps.shift() ?? this.#advance() ?? assembler.takeOverflow();
       if (event !== undefined) return event;
       const nowMs = ports.clock.nowMs();
       const waitMs = Math.min(spans.retryAtMs, checkAtMs, nowMs + leftMs) - nowMs;
       if (nowMs >= checkAtMs) {
         await this.#attempt((calls) => this.#checkStalled(calls));
         checkAtMs = ports.clock.nowMs() + STALL_MS;
-      } else if (nowMs >= spans.retryAtMs) await this.#attempt((calls) => spans.subscribe(calls));
+      } else if (nowMs >= spans.retryAtMs)
+        await this.#attempt((calls) => spans.subscribe(calls, assembler.backlog.passEnd));
       else await ports.clock.sleep(waitMs, eitherOf(this.#arrival, signal));
     }
   }
@@ -118,7 +121,7 @@ class Consumer {
     if (resolvedTs === backlog.horizon) {
       this.#spans.disconnectAll();
       for (const span of this.#spans.all) span.resolvedTs = resolvedTs;
-      backlog.horizon = MAX_TIMESTAMP;
+      backlog.startPass();
     }
     return { type: "resolved", resolvedTs, commits: backlog.take(resolvedTs) };
   }

@@ -4,7 +4,7 @@
  */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
-import type { Timestamp } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, type Timestamp } from "../../base/timestamp.ts";
 import { type ChangeDataEvent, ChangeDataRequest } from "../../protocol/gen/cdcpb.ts";
 import type { Backoff } from "../backoff.ts";
 import type { Cluster, Located } from "../cluster.ts";
@@ -35,6 +35,11 @@ export interface Subscription {
   /** By key: the prewrites that await their commit or rollback. */
   readonly prewrites: Map<Key, { readonly startTs: bigint; readonly change: FeedChange }>;
   prewriteBytes: number;
+  readonly requestId: bigint;
+  /** True once prewrites were dropped for lack of memory. */
+  lacksPrewrites: boolean;
+  /** The least timestamp at which one of those has committed. */
+  missedTs: bigint | undefined;
 }
 
 /** The stream to one store. */
@@ -45,6 +50,8 @@ export interface Connection {
   readonly subscriptions: Map<string, Subscription>;
   /** The stream is read on only when this has been taken. */
   received: Answer<ChangeDataEvent> | undefined;
+  /** Lower ids may still get events of subscriptions that were deregistered. */
+  firstRequestId: bigint;
 }
 
 export const nameOf = (requestId: bigint, region: number): string => `${requestId}/${region}`;
@@ -83,8 +90,8 @@ export class Spans {
     return waiting.reduce((at, { retryAtMs }) => Math.min(at, retryAtMs), Infinity);
   }
 
-  /** Subscribes some of the spans that are due. */
-  async subscribe(backoff: Backoff): Promise<void> {
+  /** Subscribes some of the spans that are due, for the commits up to `endTs`. */
+  async subscribe(backoff: Backoff, endTs: Timestamp): Promise<void> {
     const cluster = this.#cluster;
     let left = SPANS_PER_PASS;
     for (let at = 0; at < this.all.length && left > 0; at++) {
@@ -96,7 +103,7 @@ export class Spans {
       const clusterId = await cluster.placement.clusterId(backoff);
       const span = this.#fit(at, located);
       if (address === undefined) this.#retryLater(span);
-      else this.#register(span, located.route, address, clusterId);
+      else this.#register(span, located.route, address, clusterId, endTs);
     }
   }
 
@@ -106,6 +113,17 @@ export class Spans {
     this.prewriteBytes -= prewriteBytes;
     span.subscription = undefined;
     this.#retryLater(span);
+  }
+
+  /** Its span is subscribed again. */
+  deregister(subscription: Subscription): void {
+    const { connection, route, requestId } = subscription;
+    const request = { case: "deregister", value: {} } as const;
+    connection.stream.send(
+      ChangeDataRequest.make({ regionId: route.region.id, requestId, request }),
+    );
+    if (requestId >= connection.firstRequestId) connection.firstRequestId = requestId + 1n;
+    this.forget(subscription);
   }
 
   disconnect(connection: Connection): void {
@@ -151,14 +169,24 @@ export class Spans {
     return span;
   }
 
-  #register(span: Span, route: Route, address: string, clusterId: bigint): void {
+  #register(span: Span, route: Route, address: string, clusterId: bigint, endTs: Timestamp): void {
     const connection = this.#connect(route.peer.storeId, address);
     const { id: regionId, regionEpoch } = route.region;
     // After a merge, two spans can lie in one region.
-    let requestId = 1n;
+    let requestId = connection.firstRequestId;
     while (connection.subscriptions.has(nameOf(requestId, regionId))) requestId += 1n;
     const name = nameOf(requestId, regionId);
-    span.subscription = { span, connection, route, name, prewrites: new Map(), prewriteBytes: 0 };
+    span.subscription = {
+      span,
+      connection,
+      route,
+      name,
+      prewrites: new Map(),
+      prewriteBytes: 0,
+      requestId,
+      lacksPrewrites: false,
+      missedTs: undefined,
+    };
     connection.subscriptions.set(name, span.subscription);
     const { start: startKey, end: endKey } = this.#cluster.keys.regionRange(span);
     connection.stream.send(
@@ -167,6 +195,7 @@ export class Spans {
         regionId,
         regionEpoch,
         checkpointTs: span.resolvedTs,
+        endTs: endTs === MAX_TIMESTAMP ? 0n : endTs,
         startKey,
         endKey,
         requestId,
@@ -181,7 +210,13 @@ export class Spans {
     if (known !== undefined) return known;
     const stream = this.#cluster.ports.transport.feed?.(address);
     if (stream === undefined) throw new ClientError("misuse", "the transport has no change feed");
-    const connection: Connection = { store, stream, subscriptions: new Map(), received: undefined };
+    const connection: Connection = {
+      store,
+      stream,
+      subscriptions: new Map(),
+      received: undefined,
+      firstRequestId: 1n,
+    };
     this.connections.set(store, connection);
     this.#read(connection);
     return connection;

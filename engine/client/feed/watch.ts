@@ -1,4 +1,5 @@
 /** `TxnClient.watch`: the change feed as an application wants it. See docs/build/watch.md. */
+import { assert } from "../../base/assert.ts";
 import { keyToBytes, prefixEnd } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
@@ -134,6 +135,7 @@ async function* eventsOf(
     let position = from;
     for await (const event of feed) {
       if (event.type === "gap") throw gapError(event, position);
+      assert(event.type === "resolved", "only a log backup gets an overflow");
       for (const { commitTs, changes } of event.commits) {
         running.check();
         yield { commitTs, changes: changes.map((one) => ({ ...one, key: keyToBytes(one.key) })) };

@@ -120,6 +120,8 @@ export interface ChangeDataRequest {
   readonly complete: boolean;
   /** Not in TiKV. */
   readonly omitOldValues: boolean;
+  /** Not in TiKV. Unless it is 0, later commits may be left out, and no later ts is resolved. */
+  readonly endTs: bigint;
 }
 
 export const ChangeDataRequest: MessageCodec<ChangeDataRequest> = messageCodec(
@@ -143,6 +145,7 @@ function makeChangeDataRequest(partial: Partial<ChangeDataRequest> = {}): Change
     filterLoop: partial.filterLoop ?? false,
     complete: partial.complete ?? false,
     omitOldValues: partial.omitOldValues ?? false,
+    endTs: partial.endTs ?? 0n,
   };
 }
 
@@ -163,6 +166,7 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
   let filterLoop: boolean = false;
   let complete: boolean = false;
   let omitOldValues: boolean = false;
+  let endTs: bigint = 0n;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -217,6 +221,9 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
       case 8008:
         omitOldValues = reader.bool(r);
         break;
+      case 8016:
+        endTs = reader.uint64(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -235,10 +242,14 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
     filterLoop,
     complete,
     omitOldValues,
+    endTs,
   };
 }
 
 export function writeChangeDataRequest(w: Writer, m: ChangeDataRequest): void {
+  if (m.endTs !== 0n) {
+    writer.big64Field(w, 8016, m.endTs);
+  }
   if (m.omitOldValues) {
     writer.boolField(w, 8008, m.omitOldValues);
   }

@@ -4,11 +4,10 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import { keyOfVersion, timestampOfVersion, versionKey } from "../../mvcc/keys.ts";
 import { hasLongValue } from "../../mvcc/record/fields.ts";
 import { decodeLock, type Lock } from "../../mvcc/record/lock.ts";
-import { decodeWrite, isChange, type Write } from "../../mvcc/record/write.ts";
-import { isIngested } from "../../region/feed-gaps.ts";
+import { decodeWrite, type Write } from "../../mvcc/record/write.ts";
 import type { KvOperation } from "../../storage/types.ts";
 import { onLeadershipConfirmed, resolveIfReady } from "./resolve.ts";
-import { Rows } from "./rows.ts";
+import { isCommit, Rows } from "./rows.ts";
 import type { Subscription } from "./state.ts";
 import { checkSubscriptions, enforceQuota, setSubscription } from "./subscriptions.ts";
 import { subscriptionsOf } from "./subscriptions.ts";
@@ -67,7 +66,7 @@ function addOperations(
       const { write } = decoded;
       const commitTs = timestampOfVersion(operation.key) as Timestamp;
       // A record with a fence is an old commit, rewritten for an overlapped rollback.
-      if (!isChange(write) || write.gcFence !== undefined || isIngested(write, commitTs)) continue;
+      if (!isCommit(write, commitTs) || write.gcFence !== undefined) continue;
       if (!rows.commit(key, commitTs, write))
         rows.committed(key, commitTs, write, valueOf(key, write));
     }

@@ -10,10 +10,10 @@ import * as tree from "../../base/tree.ts";
 import { boundOf } from "../../concurrency/resolved-ts.ts";
 import { decodeKey } from "../../mvcc/keys.ts";
 import type { Lock } from "../../mvcc/record/lock.ts";
-import type { Write } from "../../mvcc/record/write.ts";
+import { isChange, type Write } from "../../mvcc/record/write.ts";
 import { Event_LogType, Event_Row, Event_Row_OpType } from "../../protocol/gen/cdcpb.ts";
 import type { FeedGap } from "../../protocol/gen/metapb.ts";
-import { gapsWithin } from "../../region/feed-gaps.ts";
+import { gapsWithin, isIngested } from "../../region/feed-gaps.ts";
 import { bytesOfLock, bytesOfRow, type Item, type OldValueRead, RESOLVED_BYTES } from "./state.ts";
 import type { Subscription, TrackedLock } from "./state.ts";
 
@@ -22,6 +22,14 @@ const { PREWRITE, COMMIT, ROLLBACK, COMMITTED, INITIALIZED } = Event_LogType;
 /** Bits of `txn_source`: written by TiCDC; by a DDL job or an import of TiDB. */
 const FROM_REPLICATION = 0xffn;
 const FROM_BULK_JOB = 0x1_ff00n;
+
+/** Whether a write record is a row, in a scan as in the live path. An ingested one is a gap. */
+export const isCommit = (write: Write, commitTs: Timestamp): boolean =>
+  isChange(write) && !isIngested(write, commitTs);
+
+/** Whether commits at `ts` lie above the last that the subscription asks for. */
+export const isAfterEnd = ({ request: { endTs } }: Subscription, ts: Timestamp): boolean =>
+  endTs !== 0n && ts > endTs;
 
 /** The changes to a subscription within one step. Keys are encoded; values are copied. */
 export class Rows {
@@ -45,6 +53,7 @@ export class Rows {
   lock(key: Key, lock: Lock, value: Uint8Array | undefined): void {
     const { type, startTs, forUpdateTs, generation } = lock;
     if ((type !== "put" && type !== "delete") || this.#isFiltered(lock)) return this.unlock(key);
+    if (isAfterEnd(this.#subscription, startTs)) return this.unlock(key);
     const isTracked = this.#locks.set(key, { startTs, bound: boundOf(lock) }) !== undefined;
     if (!isTracked) this.#bytes += bytesOfLock(key);
     if (type === "put" && value === undefined) return;
@@ -78,6 +87,7 @@ export class Rows {
 
   committed(key: Key, commitTs: Timestamp, write: Write, value: Uint8Array | undefined): void {
     if (commitTs <= this.#subscription.request.checkpointTs || this.#isFiltered(write)) return;
+    if (isAfterEnd(this.#subscription, commitTs)) return;
     this.#add(key, COMMITTED, write, commitTs, value, (commitTs - 1n) as Timestamp, 0);
   }
 
@@ -91,7 +101,9 @@ export class Rows {
     this.#push(Event_Row.make({ type: INITIALIZED }));
   }
 
-  resolved(ts: Timestamp): void {
+  resolved(reached: Timestamp): void {
+    const { endTs } = this.#subscription.request;
+    const ts = isAfterEnd(this.#subscription, reached) ? (endTs as Timestamp) : reached;
     this.#enqueue({ type: "resolved", ts, bytes: RESOLVED_BYTES });
   }
 

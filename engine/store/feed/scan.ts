@@ -3,19 +3,20 @@
  * It holds no snapshot, so a slow client pins no tables. Each slice reads the current data, and the
  * keys that it has passed get live rows from then on.
  */
-import type { Key } from "../../base/bytes.ts";
-import { isEmptyRange } from "../../base/range.ts";
-import { keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
+import { inRange, type Key } from "../../base/bytes.ts";
+import { hullOf, isEmptyRange, type KeyRange } from "../../base/range.ts";
+import { afterVersions, keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
 import { scanLocks } from "../../mvcc/read/locks.ts";
 import { MvccReader, type RecordDamage } from "../../mvcc/read/reader.ts";
 import type { Lock } from "../../mvcc/record/lock.ts";
 import { isChange, type Write } from "../../mvcc/record/write.ts";
 import type { Error as FeedError } from "../../protocol/gen/cdcpb.ts";
+import { FeedGap, FeedGap_Cause } from "../../protocol/gen/metapb.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ReadBudget } from "../../storage/read-budget.ts";
 import { chargeWork } from "../reads/work.ts";
 import { damageErrorOf, gcErrorOf } from "./errors.ts";
-import { Rows } from "./rows.ts";
+import { isAfterEnd, isCommit, Rows } from "./rows.ts";
 import type { Subscription } from "./state.ts";
 import type { FeedTurn } from "./turn.ts";
 
@@ -59,15 +60,27 @@ function readSlice(turn: FeedTurn, subscription: Subscription, from: Key): Slice
     found.push([key, lock, valueOf(locks.reader, key, lock)]);
 
   const writes = readerOf(turn, "write");
+  const recorded = turn.replicas.get(subscription.region)?.region.feedGaps ?? [];
+  const gaps = recorded.filter(({ ts }) => ts === 0n || ts > request.checkpointTs);
+  const unrecorded: KeyRange[] = [];
   const upper = locks.budget.stoppedAt ?? range.end;
   const cursor = writes.reader.view.cursor("write", { lower: from, upper });
   for (cursor.seek(from); cursor.valid; cursor.next()) {
     const commitTs = timestampOfVersion(cursor.key);
     if (commitTs === undefined || commitTs <= request.checkpointTs) continue;
+    if (isAfterEnd(subscription, commitTs)) continue;
     const key = keyOfVersion(cursor.key);
     const write = writes.reader.writeOf(cursor.key, new Uint8Array(cursor.value));
-    if (write !== undefined && isChange(write))
+    if (write === undefined || !isChange(write)) continue;
+    if (isCommit(write, commitTs))
       rows.committed(key, commitTs, write, valueOf(writes.reader, key, write));
+    else if (!gaps.some(({ startKey, endKey }) => inRange(key, startKey, endKey)))
+      unrecorded.push({ start: key, end: afterVersions(key) });
+  }
+  // These were ingested before regions recorded their gaps, or at a timestamp in the future.
+  if (unrecorded.length > 0) {
+    const { start: startKey, end: endKey } = hullOf(unrecorded);
+    rows.gaps([FeedGap.make({ cause: FeedGap_Cause.Ingestion, startKey, endKey })]);
   }
 
   chargeWork(turn, "resumedReads", locks.budget.used + writes.budget.used);

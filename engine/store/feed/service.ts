@@ -106,7 +106,7 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
     region,
     id: takeTicket(turn),
     stream: stream.ticket,
-    request,
+    request: allows(turn.level, "feed_end_ts") ? request : { ...request, endTs: 0n },
     term: term(raft),
     range,
     scanFrom: range.start,
