@@ -1,5 +1,5 @@
 /** Turns the locations on a command line into backup directories. */
-import { findCredentials } from "../../runtime/objects/credentials.ts";
+import { currentCredentials } from "../../runtime/objects/credentials.ts";
 import { S3Storage } from "../../runtime/objects/s3.ts";
 import { StorageError } from "../../runtime/objects/storage.ts";
 import type { ConnectionFlags } from "../cli/connection.ts";
@@ -7,12 +7,14 @@ import { CommandError, EXIT } from "../cli/failure.ts";
 import { BackupDirectory, type OpenBucket, S3_URL } from "./directory.ts";
 import { readKeyFile } from "../../runtime/encryption/key-file.ts";
 import { BackupKey } from "./encryption.ts";
+import { warn } from "./progress.ts";
 
 export interface LocationFlags extends Pick<ConnectionFlags, "timeout"> {
   readonly encryptionKey?: string;
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
   readonly s3VirtualHost?: true;
+  readonly follow?: true;
 }
 
 /** `signal` cancels requests to S3. */
@@ -37,9 +39,9 @@ export function directoryAt(
   );
 }
 
-const bucketOpener =
-  (flags: LocationFlags, signal: AbortSignal): OpenBucket =>
-  (bucket, prefix) => {
+function bucketOpener(flags: LocationFlags, signal: AbortSignal): OpenBucket {
+  const credentials = currentCredentials();
+  return (bucket, prefix) => {
     const { env } = process;
     const endpoint =
       flags.s3Endpoint ||
@@ -53,8 +55,9 @@ const bucketOpener =
         bucket,
         prefix,
         forcePathStyle: flags.s3VirtualHost !== true,
-        credentials: findCredentials(),
+        credentials,
         timeoutMs: Number(flags.timeout),
+        onOutage: flags.follow && ((problem) => warn(`S3: ${problem}; trying again`)),
         signal,
       });
     } catch (error) {
@@ -62,6 +65,7 @@ const bucketOpener =
       return usage(error.message);
     }
   };
+}
 
 function usage(message: string): never {
   throw new CommandError(EXIT.usage, message);

@@ -8,9 +8,9 @@ import type { Signal } from "../../engine/client/ports.ts";
 import type { S3, StorageBackend } from "../../engine/protocol/gen/brpb.ts";
 import * as status from "../../engine/protocol/status.ts";
 import { type AllowedStorage, endpointOf, trimSlashes } from "../config/br.ts";
-import { findCredentials, type S3Credentials } from "../objects/credentials.ts";
+import { currentCredentials } from "../objects/credentials.ts";
 import { LocalStorage } from "../objects/local.ts";
-import { S3Storage } from "../objects/s3.ts";
+import { type S3Options, S3Storage } from "../objects/s3.ts";
 import { type ObjectStorage, StorageError } from "../objects/storage.ts";
 
 export function openStorage(
@@ -70,15 +70,22 @@ function openS3(allowed: readonly AllowedStorage[], s3: S3, signal: Signal): Obj
     prefix,
     forcePathStyle,
     credentials: credentialsOf(s3),
+    // BR has used it before it calls a store.
+    isEndpointKnown: true,
     headers: Object.fromEntries(headers),
     signal: signal instanceof AbortSignal ? signal : undefined,
   });
 }
 
 /** Those of the request, or else the store's own. */
-function credentialsOf({ accessKey, secretAccessKey, sessionToken, roleArn }: S3): S3Credentials {
+function credentialsOf({
+  accessKey,
+  secretAccessKey,
+  sessionToken,
+  roleArn,
+}: S3): S3Options["credentials"] {
   if (roleArn !== "") throw new StorageError("S3 roles (role-arn) are not supported");
-  if (accessKey === "") return findCredentials();
+  if (accessKey === "") return currentCredentials();
   return { accessKeyId: accessKey, secretAccessKey, sessionToken: sessionToken || undefined };
 }
 

@@ -11,7 +11,23 @@ export interface S3Credentials {
   readonly sessionToken?: string | undefined;
 }
 
-export function findCredentials(env: NodeJS.ProcessEnv = process.env): S3Credentials {
+/**
+ * Returns a function that finds them anew, because temporary ones are replaced in their file. While
+ * that file is being rewritten, it returns the last ones.
+ */
+export function currentCredentials(env: NodeJS.ProcessEnv = process.env): () => S3Credentials {
+  let last: S3Credentials | undefined;
+  return () => {
+    try {
+      last = findCredentials(env);
+    } catch (error) {
+      if (last === undefined) throw error;
+    }
+    return last;
+  };
+}
+
+function findCredentials(env: NodeJS.ProcessEnv): S3Credentials {
   const variable = (name: string): string | undefined => env[name] || undefined;
   const given = credentialsOf("the environment", (name) => variable(name.toUpperCase()));
   if (given !== undefined) return given;
@@ -28,7 +44,11 @@ export function findCredentials(env: NodeJS.ProcessEnv = process.env): S3Credent
     throw new StorageError(`${missing} (${problemOf(error)})`);
   }
   const section = sectionOf(text, profile);
-  const found = credentialsOf(source, (name) => section.get(name));
+  const found = credentialsOf(source, (name) => {
+    const value = section.get(name);
+    if (!/^(["']).*\1$/.test(value ?? "")) return value;
+    throw new StorageError(`${name} in ${source} is in quotes: remove them`);
+  });
   if (found === undefined) throw new StorageError(missing);
   return found;
 }

@@ -1,6 +1,6 @@
 /** Object storage in a directory. A file is written as `NAME.tmp`, synced and renamed. */
 import { constants, existsSync } from "node:fs";
-import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { access, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import {
   attempt,
@@ -13,6 +13,8 @@ import {
 
 export class LocalStorage implements ObjectStorage {
   readonly location: string;
+  /** The folder of the last write. The path to it is durable. */
+  #durableFolder: string | undefined;
 
   constructor(path: string) {
     this.location = resolve(path);
@@ -23,9 +25,14 @@ export class LocalStorage implements ObjectStorage {
     return attempt("list", this, folder, async () => (await unlessAbsent(readdir(path))) ?? []);
   }
 
-  read(name: string, maxBytes: number): Promise<Uint8Array | undefined> {
+  read(name: string, maxBytes: number, offset: number = 0): Promise<Uint8Array | undefined> {
     const path = join(this.location, name);
-    return attempt("read", this, name, () => unlessAbsent(readStart(path, maxBytes)));
+    return attempt("read", this, name, () => unlessAbsent(readPart(path, maxBytes, offset)));
+  }
+
+  size(name: string): Promise<number | undefined> {
+    const path = join(this.location, name);
+    return attempt("read", this, name, async () => (await unlessAbsent(stat(path)))?.size);
   }
 
   write(name: string, bytes: Uint8Array, { exclusive }: WriteOptions = {}): Promise<void> {
@@ -35,7 +42,9 @@ export class LocalStorage implements ObjectStorage {
       if (exclusive === true && existsSync(path) && !(await holds(this, name, bytes))) {
         throw new StorageError(WRITTEN_BY_ANOTHER);
       }
-      await createDirectory(dirname(path));
+      const folder = dirname(path);
+      if (folder !== this.#durableFolder || !existsSync(folder)) await createDirectory(folder);
+      this.#durableFolder = folder;
       // A killed process may have left one.
       await rm(temporary, { force: true });
       const file = await open(temporary, "wx");
@@ -49,7 +58,7 @@ export class LocalStorage implements ObjectStorage {
       } finally {
         await file.close();
       }
-      await syncDirectory(dirname(path));
+      await syncDirectory(folder);
     });
   }
 
@@ -58,13 +67,26 @@ export class LocalStorage implements ObjectStorage {
   }
 }
 
-/** Durably, with its parents. Returns false if it existed. */
+/**
+ * Durably, with its parents. Returns false if it existed. Even then the parents on its file system
+ * are synced: whoever created it may not have done that yet, or may have been killed.
+ */
 export async function createDirectory(path: string): Promise<boolean> {
   const first = await mkdir(path, { recursive: true });
-  if (first === undefined) return false;
-  for (let at = path; at.startsWith(first); at = dirname(at)) await syncDirectory(dirname(at));
-  return true;
+  const { dev } = await stat(path);
+  for (let at = path; at !== dirname(at); at = dirname(at)) {
+    const parent = dirname(at);
+    if ((await stat(parent)).dev !== dev || !(await mayChange(parent))) break;
+    await syncDirectory(parent);
+  }
+  return first !== undefined;
 }
+
+const mayChange = (path: string): Promise<boolean> =>
+  access(path, constants.R_OK | constants.W_OK).then(
+    () => true,
+    () => false,
+  );
 
 const unlessAbsent = <T>(work: Promise<T>): Promise<T | undefined> =>
   work.catch((error: unknown) => {
@@ -72,13 +94,15 @@ const unlessAbsent = <T>(work: Promise<T>): Promise<T | undefined> =>
     throw error;
   });
 
-async function readStart(path: string, maxBytes: number): Promise<Uint8Array> {
+async function readPart(path: string, maxBytes: number, offset: number): Promise<Uint8Array> {
   // Without O_NONBLOCK, opening a FIFO would wait for a writer.
   const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
-    const bytes = new Uint8Array(Math.min((await file.stat()).size, maxBytes));
+    const bytes = new Uint8Array(
+      Math.min(Math.max((await file.stat()).size - offset, 0), maxBytes),
+    );
     for (let at = 0; at < bytes.length;) {
-      const { bytesRead } = await file.read(bytes, at, bytes.length - at, at);
+      const { bytesRead } = await file.read(bytes, at, bytes.length - at, offset + at);
       if (bytesRead === 0) return bytes.subarray(0, at);
       at += bytesRead;
     }

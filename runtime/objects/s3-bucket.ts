@@ -2,7 +2,7 @@
  * Signed requests to one S3 bucket, with retries. They go only to the endpoint that was named:
  * there is no default, and redirects are not followed. No error holds a credential.
  */
-import { createHash } from "node:crypto";
+import { createHash, getFips } from "node:crypto";
 import { once } from "node:events";
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
@@ -18,11 +18,16 @@ export interface BucketOptions {
   /** By default `us-east-1`. */
   readonly region?: string | undefined;
   readonly bucket: string;
-  /** False puts the bucket into the host name instead of the path. */
+  /** False puts the bucket into the host name instead of the path, if it fits there. */
   readonly forcePathStyle?: boolean | undefined;
-  readonly credentials: S3Credentials;
+  /** A function is asked before each attempt. */
+  readonly credentials: S3Credentials | (() => S3Credentials);
   /** For each request, with its retries. */
   readonly timeoutMs?: number | undefined;
+  /** True if the endpoint is taken to be right even before it has answered. */
+  readonly isEndpointKnown?: boolean;
+  /** If given, retries never end. It is called after the first few, and then at each timeout. */
+  readonly onOutage?: ((problem: string) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -35,6 +40,10 @@ export interface S3Request {
   readonly body?: Uint8Array;
   /** The reply is cut off after this many bytes, if they are more than a reply in XML may have. */
   readonly maxBytes?: number;
+  /** The element without which a reply is no success, whatever its status. */
+  readonly result?: string;
+  /** Asked before each attempt. If it is false, the request ends with the code `EXISTS`. */
+  readonly precondition?: () => Promise<boolean>;
 }
 
 export interface S3Reply {
@@ -45,65 +54,113 @@ export interface S3Reply {
   readonly code: string | undefined;
 }
 
+export const EXISTS = "PreconditionFailed";
+const NOT_SENT: S3Reply = { status: 412, headers: {}, body: Buffer.alloc(0), code: EXISTS };
 const TIMEOUT_MS = 120_000;
 const MAX_IDLE_MS = 30_000;
 const FIRST_WAIT_MS = 100;
 const MAX_WAIT_MS = 5000;
 /** An endpoint that has never answered is probably wrong, so it is not retried for long. */
 const FIRST_CONTACT_ATTEMPTS = 3;
+const DISCARD_WITHIN_MS = 4000;
 const MAX_XML_BYTES = 8 << 20;
-const TRANSIENT = /^(RequestTimeout|InternalError|SlowDown|ConditionalRequestConflict)$/;
+const TRANSIENT =
+  /^(RequestTimeout|InternalError|ServiceUnavailable|SlowDown|ConditionalRequestConflict|OperationAborted|BadDigest|IncompleteBody)$/;
+
+/** The endpoints that have answered this process. The operator names them, so they are few. */
+const answered = new Set<string>();
 
 export class S3Bucket {
+  readonly url: string;
   readonly #options: BucketOptions;
-  readonly #url: string;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
-  #hasAnswered = false;
 
   constructor(options: BucketOptions) {
     this.#options = options;
-    this.#url = bucketUrl(options);
-    // The error of an invalid header would quote it.
-    if (![...this.#secrets(), options.region ?? ""].every((text) => /^[ -~]*$/.test(text))) {
-      throw new StorageError("S3 credentials and regions must be printable ASCII");
-    }
+    this.url = bucketUrl(options);
+    this.#credentials();
+  }
+
+  /** After so long without a byte, a request is repeated. */
+  get idleMs(): number {
+    return Math.ceil(Math.min((this.#options.timeoutMs ?? TIMEOUT_MS) / 4, MAX_IDLE_MS));
   }
 
   /** Returns a success, or a reply with one of the `expected` error codes. */
   async send(request: S3Request, ...expected: readonly string[]): Promise<S3Reply> {
-    const { timeoutMs = TIMEOUT_MS, signal } = this.#options;
-    const deadlineMs = performance.now() + timeoutMs;
+    const { endpoint, timeoutMs = TIMEOUT_MS, isEndpointKnown, onOutage } = this.#options;
+    let deadlineMs = performance.now() + timeoutMs;
     for (let attempts = 1; ; attempts++) {
-      const reply = await this.#exchange(request).catch((error: unknown) => error as Error);
-      if (signal?.aborted) throw new StorageError("the request was cancelled");
+      if ((await request.precondition?.()) === false) return NOT_SENT;
+      const credentials = this.#credentials();
+      const reply = await this.#exchange(request, credentials).catch((e: unknown) => e as Error);
+      this.#checkSignal();
       let problem: string;
       if (reply instanceof Error) {
         const cause = reply.message || (reply as NodeJS.ErrnoException).code;
-        problem = `no reply from ${new URL(this.#url).origin}: ${cause}`;
+        problem = `no reply from ${new URL(this.url).origin}: ${cause}`;
       } else {
-        this.#hasAnswered = true;
+        answered.add(endpoint);
         if (reply.code === undefined || expected.includes(reply.code)) return reply;
-        problem = this.#describe(reply);
+        problem = describe(reply, credentials);
         if (!isTransient(reply)) throw new StorageError(problem);
       }
+      problem += ` (attempt ${attempts})`;
       const waitMs = Math.min(FIRST_WAIT_MS * 2 ** attempts, MAX_WAIT_MS) * (1 - Math.random() / 2);
-      const isUnknown = !this.#hasAnswered && attempts === FIRST_CONTACT_ATTEMPTS;
-      if (isUnknown || performance.now() + waitMs > deadlineMs) {
-        throw new StorageError(`${problem} (attempt ${attempts})`);
+      const isKnown = isEndpointKnown === true || answered.has(endpoint);
+      if (!isKnown && attempts === FIRST_CONTACT_ATTEMPTS) throw new StorageError(problem);
+      const isLate = performance.now() + waitMs > deadlineMs;
+      if (isLate && onOutage === undefined) throw new StorageError(problem);
+      if (isLate || attempts === FIRST_CONTACT_ATTEMPTS) {
+        onOutage?.(problem);
+        if (isLate) deadlineMs = performance.now() + timeoutMs;
       }
-      await sleep(waitMs, undefined, { signal });
+      await this.pause(waitMs);
     }
   }
 
-  async #exchange({ method, key, query = {}, body, ...rest }: S3Request): Promise<S3Reply> {
-    const { credentials, region, timeoutMs = TIMEOUT_MS, signal } = this.#options;
+  /** Fails when the requests are cancelled. */
+  async pause(ms: number): Promise<void> {
+    await sleep(ms, undefined, { signal: this.#options.signal }).catch(() => this.#checkSignal());
+  }
+
+  /** Frees what a write has left, also after a cancellation. It does not fail. */
+  async discard(key: string, query: S3Request["query"] = {}): Promise<void> {
+    const brief = { timeoutMs: DISCARD_WITHIN_MS, onOutage: undefined, signal: undefined };
+    const bucket = new S3Bucket({ ...this.#options, ...brief });
+    await bucket.send({ method: "DELETE", key, query }).catch(() => undefined);
+  }
+
+  #checkSignal(): void {
+    if (this.#options.signal?.aborted) throw new StorageError("the request was cancelled");
+  }
+
+  #credentials(): S3Credentials {
+    const { credentials: given, region = "" } = this.#options;
+    const credentials = typeof given === "function" ? given() : given;
+    // The error of an invalid header would quote it.
+    if (![...secretsOf(credentials), region].every((text) => /^[ -~]*$/.test(text))) {
+      throw new StorageError("S3 credentials and regions must be printable ASCII");
+    }
+    return credentials;
+  }
+
+  async #exchange(
+    { method, key, query = {}, body, ...rest }: S3Request,
+    credentials: S3Credentials,
+  ): Promise<S3Reply> {
+    const { region, signal } = this.#options;
     const search = Object.entries(query).map(([name, value]) => `${name}=${encode(value)}`);
     const path = key.split("/").map(encode).join("/");
     const payload = createHash("sha256").update(body ?? "");
     const signed = await new AwsV4Signer({
       method,
-      url: `${this.#url}/${path}${search.length === 0 ? "" : "?"}${search.join("&")}`,
-      headers: { ...rest.headers, "x-amz-content-sha256": payload.digest("hex") },
+      url: `${this.url}/${path}${search.length === 0 ? "" : "?"}${search.join("&")}`,
+      headers: {
+        ...rest.headers,
+        ...md5Header(body),
+        "x-amz-content-sha256": payload.digest("hex"),
+      },
       accessKeyId: credentials.accessKeyId,
       secretAccessKey: credentials.secretAccessKey,
       sessionToken: credentials.sessionToken ?? "",
@@ -112,7 +169,7 @@ export class S3Bucket {
       cache: this.#signingKeys,
     }).sign();
     const headers = Object.fromEntries(signed.headers);
-    const idleMs = Math.ceil(Math.min(timeoutMs / 4, MAX_IDLE_MS));
+    const { idleMs } = this;
     const open = signed.url.protocol === "https:" ? httpsRequest : httpRequest;
     const request = open(signed.url, { method, headers, timeout: idleMs, signal });
     request.on("timeout", () => request.destroy(new Error(`nothing arrived for ${idleMs} ms`)));
@@ -121,25 +178,33 @@ export class S3Bucket {
     const [response] = (await once(request, "response")) as [IncomingMessage];
     const bytes = await readBody(response, Math.max(rest.maxBytes ?? 0, MAX_XML_BYTES));
     const status = response.statusCode!;
-    // The completion of a multipart upload can fail after its status was sent.
-    const isError = status >= 300 || (method === "POST" && bytes.includes("<Error>"));
-    const code = isError ? (elementsOf(bytes, "Code")[0] ?? `status ${status}`) : undefined;
+    // A write can fail after its status was sent.
+    const isError = status >= 300 || (method !== "GET" && bytes.includes("<Error>"));
+    if (!isError && rest.result !== undefined && !bytes.includes(`</${rest.result}>`)) {
+      throw new Error(`status ${status} came without a ${rest.result}`);
+    }
+    const plainCode = status === 412 ? EXISTS : `status ${status}`;
+    const code = isError ? (elementsOf(bytes, "Code")[0] ?? plainCode) : undefined;
     return { status, headers: response.headers, body: bytes, code };
   }
-
-  #describe({ code, body, headers }: S3Reply): string {
-    const region = headers["x-amz-bucket-region"];
-    const parts = [code, ...elementsOf(body, "Message").slice(0, 1)];
-    if (region !== undefined) parts.push(`the bucket is in region ${String(region)}`);
-    const hide = (text: string, secret: string): string => text.replaceAll(secret, "***");
-    return this.#secrets().reduce(hide, parts.join(": ")).slice(0, 500);
-  }
-
-  #secrets(): string[] {
-    const { accessKeyId, secretAccessKey, sessionToken = "" } = this.#options.credentials;
-    return [sessionToken, secretAccessKey, accessKeyId].filter((text) => text !== "");
-  }
 }
+
+function describe({ code, body, headers }: S3Reply, credentials: S3Credentials): string {
+  const region = headers["x-amz-bucket-region"];
+  const parts = [code, ...elementsOf(body, "Message").slice(0, 1)];
+  if (region !== undefined) parts.push(`the bucket is in region ${String(region)}`);
+  const hide = (text: string, secret: string): string => text.replaceAll(secret, "***");
+  return secretsOf(credentials).reduce(hide, parts.join(": ")).slice(0, 500);
+}
+
+const secretsOf = ({ accessKeyId, secretAccessKey, sessionToken = "" }: S3Credentials): string[] =>
+  [sessionToken, secretAccessKey, accessKeyId].filter((text) => text !== "");
+
+/** A bucket with Object Lock requires it. OpenSSL in FIPS mode has no MD5. */
+const md5Header = (body: Uint8Array | undefined): Record<string, string> =>
+  body === undefined || getFips() === 1
+    ? {}
+    : { "content-md5": createHash("md5").update(body).digest("base64") };
 
 /** The texts of all elements of that name. S3's replies need no more of XML. */
 export const elementsOf = (xml: Buffer | string, name: string): string[] =>
@@ -175,7 +240,9 @@ export function bucketUrl({
   }
   const path = url.pathname.replace(/\/$/, "");
   const isAddress = isIP(url.hostname.replace(/^\[|\]$/g, "")) !== 0;
-  return forcePathStyle === false && !isAddress
+  // A host name has no capitals, and a wildcard certificate covers no name with a dot.
+  const fitsHost = !(url.protocol === "https:" ? /[A-Z.]/ : /[A-Z]/).test(bucket);
+  return forcePathStyle === false && !isAddress && fitsHost
     ? `${url.protocol}//${bucket}.${url.host}${path}`
     : `${url.origin}${path}/${bucket}`;
 }

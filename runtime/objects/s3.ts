@@ -1,5 +1,13 @@
 /** Object storage below a prefix of an S3 bucket. */
-import { type BucketOptions, elementsOf, S3Bucket, type S3Reply } from "./s3-bucket.ts";
+import {
+  type BucketOptions,
+  elementsOf,
+  EXISTS,
+  S3Bucket,
+  type S3Reply,
+  type S3Request,
+} from "./s3-bucket.ts";
+import { sendIfAbsent } from "./s3-exclusive.ts";
 import {
   attempt,
   holds,
@@ -21,8 +29,13 @@ export interface S3Options extends BucketOptions {
 /** The smallest that S3 allows. A larger file is uploaded in parts, each with its own retries. */
 export const PART_BYTES: number = 5 << 20;
 const MAX_NAMES = 4_000_000;
-const ABORT_WITHIN_MS = 4000;
-const EXISTS = "PreconditionFailed";
+const MAX_UPLOADS = 3;
+/** A restart of the server or a lifecycle rule can drop an upload or its parts. */
+const UPLOAD_LOST = ["NoSuchUpload", "InvalidPart"];
+const NO_RANGES = "the server does not serve ranges of an object";
+
+/** Sends the request that makes an object visible. */
+type Finish = (request: S3Request, ...expected: readonly string[]) => Promise<S3Reply>;
 
 export class S3Storage implements ObjectStorage {
   readonly location: string;
@@ -62,29 +75,45 @@ export class S3Storage implements ObjectStorage {
     });
   }
 
-  read(name: string, maxBytes: number): Promise<Uint8Array | undefined> {
-    const headers = { range: `bytes=0-${Math.max(maxBytes - 1, 0)}` };
-    const request = { method: "GET", key: this.#prefix + name, headers, maxBytes } as const;
+  read(name: string, maxBytes: number, offset: number = 0): Promise<Uint8Array | undefined> {
     return attempt("read", this, name, async () => {
-      // An empty object has no first byte.
-      const { code, body } = await this.#bucket.send(request, "NoSuchKey", "InvalidRange");
+      const { status, code, body } = await this.#get(name, maxBytes, offset);
       if (code === "NoSuchKey") return undefined;
+      if (offset > 0 && status === 200) throw new StorageError(NO_RANGES);
       const length = code === undefined ? Math.min(body.length, maxBytes) : 0;
       return new Uint8Array(body.buffer, body.byteOffset, length);
     });
   }
 
+  size(name: string): Promise<number | undefined> {
+    return attempt("read", this, name, async () => {
+      const { code, headers } = await this.#get(name, 1, 0);
+      if (code !== undefined) return code === "NoSuchKey" ? undefined : 0;
+      const [, size] = /\/(\d+)$/.exec(headers["content-range"] ?? "") ?? [];
+      if (size === undefined) throw new StorageError(NO_RANGES);
+      return Number(size);
+    });
+  }
+
   write(name: string, body: Uint8Array, { exclusive }: WriteOptions = {}): Promise<void> {
-    const key = this.#prefix + name;
-    const condition = exclusive === true ? { "if-none-match": "*" } : {};
-    const headers = { ...this.#options.headers, ...condition };
+    const [bucket, { headers = {} }, key] = [this.#bucket, this.#options, this.#prefix + name];
+    const finish: Finish = (request, ...expected) =>
+      exclusive === true
+        ? sendIfAbsent(bucket, request, headers, expected)
+        : bucket.send(request, ...expected);
     return attempt("write", this, name, async () => {
-      const { code } = await (body.length > PART_BYTES
-        ? this.#uploadParts(key, body, condition)
-        : this.#bucket.send({ method: "PUT", key, headers, body }, EXISTS));
-      // An earlier attempt may have succeeded and lost its reply.
-      if (code === undefined || (await holds(this, name, body))) return;
-      throw new StorageError(code === EXISTS ? WRITTEN_BY_ANOTHER : code);
+      for (let uploads = 1; ; uploads++) {
+        const isLarge = body.length > PART_BYTES;
+        const reply = await (isLarge
+          ? this.#uploadParts(key, body, finish)
+          : finish({ method: "PUT", key, headers, body }));
+        const { code } = reply;
+        if (code === undefined && (isLarge || reply.headers.etag !== undefined)) return;
+        // An earlier attempt may have succeeded and lost its reply.
+        if (await holds(this, name, body)) return;
+        if (code === EXISTS) throw new StorageError(WRITTEN_BY_ANOTHER);
+        if (uploads === MAX_UPLOADS) throw new StorageError(code ?? "the server did not store it");
+      }
     });
   }
 
@@ -94,40 +123,43 @@ export class S3Storage implements ObjectStorage {
     });
   }
 
-  async #uploadParts(
-    key: string,
-    bytes: Uint8Array,
-    condition: Readonly<Record<string, string>>,
-  ): Promise<S3Reply> {
+  /** `InvalidRange` says that the object ends before `offset`. */
+  #get(name: string, maxBytes: number, offset: number): Promise<S3Reply> {
+    const headers = { range: `bytes=${offset}-${offset + Math.max(maxBytes - 1, 0)}` };
+    const request = { method: "GET", key: this.#prefix + name, headers, maxBytes } as const;
+    return this.#bucket.send(request, "NoSuchKey", "InvalidRange");
+  }
+
+  async #uploadParts(key: string, bytes: Uint8Array, finish: Finish): Promise<S3Reply> {
     const [bucket, { headers = {} }] = [this.#bucket, this.#options];
-    const begun = await bucket.send({ method: "POST", key, query: { uploads: "" }, headers });
-    const [uploadId] = elementsOf(begun.body, "UploadId");
-    if (uploadId === undefined) throw new StorageError("the reply has no upload id");
+    const begun = await bucket.send({
+      method: "POST",
+      key,
+      query: { uploads: "" },
+      headers,
+      result: "UploadId",
+    });
+    const [uploadId = ""] = elementsOf(begun.body, "UploadId");
     let reply: S3Reply | undefined;
     try {
       let parts = "";
       for (let at = 0, number = 1; at < bytes.length; at += PART_BYTES, number++) {
         const query = { partNumber: String(number), uploadId };
         const body = bytes.subarray(at, at + PART_BYTES);
-        const { etag = "" } = (await bucket.send({ method: "PUT", key, query, body })).headers;
+        const part = await bucket.send({ method: "PUT", key, query, body }, ...UPLOAD_LOST);
+        if (part.code !== undefined) return part;
+        const { etag = "" } = part.headers;
         parts += `<Part><PartNumber>${number}</PartNumber><ETag>${etag}</ETag></Part>`;
       }
       const body = Buffer.from(`<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`);
-      const request = { method: "POST", key, query: { uploadId }, headers: condition } as const;
-      reply = await bucket.send({ ...request, body }, EXISTS, "NoSuchUpload");
+      const result = "CompleteMultipartUploadResult";
+      reply = await finish(
+        { method: "POST", key, query: { uploadId }, body, result },
+        ...UPLOAD_LOST,
+      );
       return reply;
     } finally {
-      if (reply === undefined || reply.code === EXISTS) await this.#abortUpload(key, uploadId);
+      if (reply === undefined || reply.code !== undefined) await bucket.discard(key, { uploadId });
     }
-  }
-
-  /** Frees the parts, also after a cancellation. */
-  async #abortUpload(key: string, uploadId: string): Promise<void> {
-    const bucket = new S3Bucket({
-      ...this.#options,
-      timeoutMs: ABORT_WITHIN_MS,
-      signal: undefined,
-    });
-    await bucket.send({ method: "DELETE", key, query: { uploadId } }).catch(() => undefined);
   }
 }

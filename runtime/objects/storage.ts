@@ -7,8 +7,10 @@ export interface ObjectStorage {
   readonly location: string;
   /** The files and folders directly below `folder`; none if it is absent. */
   list(folder?: string): Promise<string[]>;
-  /** At most the first `maxBytes`; undefined if the file is absent. */
-  read(name: string, maxBytes: number): Promise<Uint8Array | undefined>;
+  /** At most `maxBytes`, by default from the start; undefined if the file is absent. */
+  read(name: string, maxBytes: number, offset?: number): Promise<Uint8Array | undefined>;
+  /** Undefined if the file is absent. */
+  size(name: string): Promise<number | undefined>;
   /** Atomic and durable. */
   write(name: string, bytes: Uint8Array, options?: WriteOptions): Promise<void>;
   /** An absent file is no error. */
