@@ -181,7 +181,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
   let opened = false;
   const take = (storageEffects: readonly StorageEffect[]): void => {
     for (const effect of storageEffects) {
-      if (effect.type === "write") effects.push(effect);
+      if (effect.type === "write" || effect.type === "log") effects.push(effect);
       else if (effect.type === "opened") opened = true;
     }
   };

@@ -27,6 +27,8 @@ export function describeEffect(effect: StorageEffect): string {
   switch (effect.type) {
     case "write":
       return `write ${effect.lane} ticket=${effect.ticket}: ${effect.operations.map(describeOperation).join("; ")}`;
+    case "log":
+      return `${effect.level} ${effect.message}`;
     case "opened":
       return "opened";
     case "durable":

@@ -9,6 +9,7 @@
  */
 import { LogIndex, Ticket } from "../base/ids.ts";
 import { idKey } from "../base/big-endian.ts";
+import type { LogEffect } from "../base/log.ts";
 import * as tree from "../base/tree.ts";
 import type { Wire } from "../base/wire.ts";
 import { corrupt, unreadable } from "./damage.ts";
@@ -33,6 +34,9 @@ import { tableFile, tableNumber } from "./table/file.ts";
 import { damageOf } from "./table/open-table.ts";
 import type { TableDamage, TableMeta } from "./table/types.ts";
 import type { OpenResult, RecoveredGroup, StorageConfig, StorageEffect } from "./types.ts";
+
+export const TAIL_CUT =
+  "the last write to a file is incomplete or damaged, and is dropped. This is normal only after a crash or a disk failure";
 
 /**
  * Reads the directory of a store. Nothing is changed before the effects are performed. Keeps
@@ -74,7 +78,7 @@ export function open(
   const effects: StorageEffect[] =
     operations.length === 0
       ? [{ type: "opened" }]
-      : [{ type: "write", lane: "log", ticket, operations }];
+      : [{ type: "write", lane: "log", ticket, operations }, ...cutTails(replay, manifest)];
   const settled: StorageState = {
     ...initial(config, wire),
     identity: replay.identity,
@@ -273,6 +277,19 @@ function repairs(
   if (replay.leftover !== undefined) remove(replay.leftover);
   if (operations.length > 0) operations.push({ type: "sync_directory" });
   return operations;
+}
+
+/** A torn write cannot be told from damage to a write that was synced, so each cut is reported. */
+function cutTails(replay: Replay, read: ManifestReplay | undefined): LogEffect[] {
+  const ends: [FileName, number][] = replay.torn ? [endOf(replay)] : [];
+  if (read?.manifest.torn === true)
+    ends.push([manifestFile(read.manifest.number), read.manifest.size]);
+  return ends.map(([file, offset]) => ({
+    type: "log",
+    level: "warn",
+    message: TAIL_CUT,
+    fields: { file, offset },
+  }));
 }
 
 function recoveredGroups(

@@ -7,6 +7,7 @@
  */
 import type { Key } from "../base/bytes.ts";
 import type { LogIndex, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
+import type { LogEffect } from "../base/log.ts";
 import type { Entry, HardState, SnapshotMetadata } from "../raft/types.ts";
 import type { DiskFailure, DiskInput, FileName, WriteEffect } from "./disk.ts";
 import type { ApplyState, LsmConfig, Stack, TreeEffect, TreeInput } from "./lsm/types.ts";
@@ -142,6 +143,8 @@ export type StorageInput =
 
 export type StorageEffect =
   | WriteEffect
+  /** Only from `open`: one warning for each tail that it cuts off. */
+  | LogEffect
   /**
    * What `open` recovered is durable. The owner must not act on it before: a process that was
    * killed leaves unsynced bytes which a loss of power would still take away.

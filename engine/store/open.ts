@@ -105,7 +105,9 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     problems: NO_PROBLEMS,
     nextTicket: Ticket(1),
   };
-  const repairs = opened.effects.filter((effect) => effect.type === "write");
+  const repairs = opened.effects.filter(
+    (effect) => effect.type === "write" || effect.type === "log",
+  );
   const known = readApplyStates(fresh, recovered.applyStates);
   const turn = openTurn({ ...fresh, replicas: known.replicas }, now, tables, true);
   const begun = recoverGroups(turn, known.regions, recovered.groups);

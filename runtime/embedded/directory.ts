@@ -2,15 +2,19 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { CLAIM_PREFIX } from "../files/lock.ts";
+import { PLACEHOLDER_FILE } from "../files/placeholder.ts";
 import { problemOf } from "../problem.ts";
 
 export const MEMBER_DIRECTORY = "pd";
 export const STORE_DIRECTORY = "store";
 
-/** Without locks, and what version control, file browsers and new file systems leave behind. */
+/** They say nothing about the data: a node makes them before its log, a new file system at once. */
+const IGNORED = [PLACEHOLDER_FILE, "lost+found"];
+
+/** Without those, locks, and what version control and file browsers leave behind. */
 const entriesOf = (directory: string): readonly string[] =>
   readdirSync(directory).filter(
-    (name) => !name.startsWith(".") && !name.startsWith(CLAIM_PREFIX) && name !== "lost+found",
+    (name) => !name.startsWith(".") && !name.startsWith(CLAIM_PREFIX) && !IGNORED.includes(name),
   );
 
 /** Why `directory` can neither be opened nor become a database. Changes nothing. */

@@ -86,6 +86,7 @@ export async function open(directory: string, options: OpenOptions = {}): Promis
     log: (level, message, fields = {}) => {
       if (options.log) queueMicrotask(() => options.log?.({ level, message, fields }));
     },
+    warn: options.log ? () => undefined : warn,
     failed: (cause) =>
       end(new ClientError("refused", `the database in ${path} has stopped: ${cause}`)),
   });

@@ -10,6 +10,7 @@ import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
+import { TAIL_CUT } from "../../engine/storage/open.ts";
 import * as store from "../../engine/store/index.ts";
 import { openNodeDisk } from "../encryption/node-keys.ts";
 import type { FileDisk } from "../files/disk.ts";
@@ -27,6 +28,8 @@ export interface NodesOptions {
   readonly memoryBytes: number;
   readonly gcLifeTimeMs: number;
   readonly log: Logger["log"];
+  /** Gets what the application should learn even without a log: data may have been lost. */
+  readonly warn: (message: string) => void;
   /** Called once if the nodes cannot go on. They stop by themselves. */
   readonly failed: (cause: string) => void;
 }
@@ -43,6 +46,8 @@ export interface Nodes {
 /** How long a close waits for calls, and then for flushes and compactions. */
 const DRAIN_MS = 1000;
 const JOBS_MS = 2000;
+/** How long the nodes run on so that a quarantine reaches the disk. */
+const QUARANTINE_MS = 10_000;
 /** A millisecond or more apart. They are counted because the application may block the thread. */
 const START_TICKS = 20_000;
 /** Enough to remove the placeholder file and to retry a write. */
@@ -94,17 +99,23 @@ class LocalNodes implements Nodes {
   #collector: Collector | undefined;
   #lastWarning = "";
   #failure: string | undefined;
+  #reporting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
 
   constructor(options: NodesOptions, openedMember: OpenedMember, openedStore: OpenedStore) {
     this.#options = options;
     this.#disks = [openedMember.disk, openedStore.disk];
-    this.#logger = { log: this.#log, close: () => undefined };
+    this.#logger = this.#loggerOf(STORE_DIRECTORY);
     // Neither has a peer to send to.
-    const shared = { logger: this.#logger, failed: this.#fail, send: () => undefined };
-    this.#member = new MemberHost(openedMember, { ...shared, responseOf: (r) => r.response });
+    const shared = { failed: this.#fail, send: () => undefined };
+    this.#member = new MemberHost(openedMember, {
+      ...shared,
+      logger: this.#loggerOf(MEMBER_DIRECTORY),
+      responseOf: (reply) => reply.response,
+    });
     this.#store = new StoreHost(openedStore, {
       ...shared,
+      logger: this.#logger,
       askPlacement: (call) => this.#askPlacement(call),
       worker: new URL("job-worker.js", import.meta.url),
       // The application's loaders and preloaded modules are not for this thread.
@@ -146,8 +157,8 @@ class LocalNodes implements Nodes {
     this.transport.close();
     const hasServed = this.#collector !== undefined;
     if (hasServed) await this.#finishJobs();
-    this.#member.driver.stop();
-    await Promise.all([this.#store.stop(), this.#collector?.stop()]);
+    await this.#reporting;
+    await Promise.all([this.#member.stop(), this.#store.stop(), this.#collector?.stop()]);
     await Promise.all(this.#disks.map((disk) => disk.close()));
   }
 
@@ -227,18 +238,36 @@ class LocalNodes implements Nodes {
   }
 
   /** The store logs an error in the step in which it fails or finds corruption. */
-  readonly #log: Logger["log"] = (level, message, fields) => {
-    this.#options.log(level, message, fields);
-    if (level === "warn" || level === "error") this.#lastWarning = `: ${message}`;
-    const problem = level === "error" ? this.#diskProblem() : undefined;
-    if (problem !== undefined) this.#fail(problem);
-  };
+  #loggerOf(half: string): Logger {
+    const { directory, log, warn } = this.#options;
+    return {
+      log: (level, message, fields) => {
+        log(level, message, fields);
+        if (message === TAIL_CUT)
+          warn(`${join(directory, half, String(fields?.["file"]))}: ${message}`);
+        else if (level === "warn" || level === "error") this.#lastWarning = `: ${message}`;
+        const problem = level === "error" ? this.#diskProblem() : undefined;
+        if (problem !== undefined) this.#fail(problem);
+      },
+      close: () => undefined,
+    };
+  }
 
   readonly #fail = (cause: string): void => {
     if (this.#failure !== undefined) return;
     this.#failure = cause;
-    this.#options.failed(cause);
+    this.#reporting = this.#syncQuarantine().then(() => this.#options.failed(cause));
     // `close` reports an error of this.
-    this.stop().catch(() => undefined);
+    this.#reporting.then(() => this.stop()).catch(() => undefined);
   };
+
+  /** Once the application has heard of corruption, the directory must not open again. */
+  async #syncQuarantine(): Promise<void> {
+    const { driver } = this.#store;
+    const deadline = performance.now() + QUARANTINE_MS;
+    const isPending = (state: store.StoreState): boolean =>
+      store.diskFailure(state) === undefined &&
+      store.damage(state).some(({ region }) => !state.storage.tree.quarantined.has(region));
+    while (isPending(driver.state) && performance.now() < deadline) await sleep(1);
+  }
 }

@@ -6,6 +6,7 @@
 import { closeSync, constants, fsyncSync, mkdirSync, openSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { assert } from "../../engine/base/assert.ts";
+import type { Ticket } from "../../engine/base/ids.ts";
 import type {
   DiskFill,
   DiskInput,
@@ -53,6 +54,9 @@ interface Task {
 interface LaneQueue {
   readonly tasks: Task[];
   running: boolean;
+  /** The last effect that succeeded. */
+  written?: Ticket;
+  onIdle?: () => void;
 }
 
 /** Makes `directory` where it is missing, and takes it for this process. */
@@ -146,6 +150,13 @@ export class FileDisk implements DiskReader {
     lane.running = true;
     this.#active += 1;
     inMicrotask(() => this.#nextTask(lane));
+  }
+
+  /** Waits for the effects that were given to `lane`. Resolves to the last one that succeeded. */
+  async lastWritten(lane: Lane): Promise<Ticket | undefined> {
+    const queue = this.#lanes[lane];
+    if (queue.running) await new Promise<void>((resolve) => (queue.onIdle = resolve));
+    return queue.written;
   }
 
   /** `failed` gets an error that says nothing about the file's data, as `read` would throw it. */
@@ -265,6 +276,7 @@ export class FileDisk implements DiskReader {
     const task = lane.tasks.shift();
     if (task === undefined) {
       lane.running = false;
+      lane.onIdle?.();
       this.#active -= 1;
       this.#endIfIdle();
       return;
@@ -273,6 +285,7 @@ export class FileDisk implements DiskReader {
     const stored = this.#layer?.translate(operations) ?? operations;
     performOperations(this.#pool, this.#directoryFd, stored, (failure) => {
       this.#logFailure(failure);
+      if (failure === undefined) lane.written = ticket;
       task.done(
         failure === undefined
           ? { type: "written", ticket }

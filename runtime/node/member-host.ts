@@ -18,6 +18,7 @@ import type { FileDisk } from "../files/disk.ts";
 import { describeError, type Logger } from "../log.ts";
 import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
+import { closeLog } from "./close-log.ts";
 import { type Failed, logEffect } from "./node.ts";
 import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
 
@@ -56,6 +57,7 @@ export class MemberHost {
   );
   readonly #disk: FileDisk;
   readonly #options: MemberHostOptions;
+  #hasFailed = false;
 
   constructor({ disk, state, effects }: OpenedMember, options: MemberHostOptions) {
     this.#disk = disk;
@@ -67,7 +69,10 @@ export class MemberHost {
       perform: (effect) => this.#perform(effect),
       tick: { type: "tick" },
       tickMs: engine.TICK_MS,
-      failed: (error) => options.failed(describeError(error)),
+      failed: (error) => {
+        this.#hasFailed = true;
+        options.failed(describeError(error));
+      },
     });
     this.requests = new Requests({
       request: (ticket, method, request) => {
@@ -89,6 +94,12 @@ export class MemberHost {
   start(): void {
     this.driver.start();
     this.#disk.reserveSpace(MEMBER_RESERVE_BYTES, () => MEMBER_RESERVE_BYTES);
+  }
+
+  /** The disk may be closed afterwards. */
+  async stop(): Promise<void> {
+    this.driver.stop();
+    if (!this.#hasFailed) await closeLog(this.#disk, this.driver.state.storage);
   }
 
   #perform(effect: PlacementEffect): void {

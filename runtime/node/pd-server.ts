@@ -230,7 +230,7 @@ class Member {
     await this.#collector?.stop();
     await this.#grpc.close(DRAIN_MS);
     this.#forwarder.close();
-    this.#driver.stop();
+    await this.#host.stop();
     this.#members.stop();
     this.#heat.stop();
     this.#transport.close();

@@ -18,6 +18,7 @@ import { JobRunner, type JobRunnerOptions } from "../jobs/jobs.ts";
 import { describeError, type Logger } from "../log.ts";
 import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
+import { closeLog } from "./close-log.ts";
 import { type Failed, logEffect } from "./node.ts";
 import { recoveryBytes } from "./reserved-space.ts";
 
@@ -63,6 +64,7 @@ export class StoreHost {
   readonly jobs: JobRunner;
   readonly #disk: FileDisk;
   readonly #options: StoreHostOptions;
+  #hasFailed = false;
 
   constructor({ disk, tables, state, effects }: OpenedStore, options: StoreHostOptions) {
     this.#disk = disk;
@@ -113,6 +115,9 @@ export class StoreHost {
   async stop(): Promise<void> {
     this.driver.stop();
     await this.jobs.close();
+    const { state } = this.driver;
+    if (!this.#hasFailed && engine.diskFailure(state) === undefined)
+      await closeLog(this.#disk, state.storage);
   }
 
   #perform(effect: StoreEffect): void {
@@ -162,6 +167,7 @@ export class StoreHost {
   }
 
   readonly #fail = (error: unknown): void => {
+    this.#hasFailed = true;
     this.driver.stop();
     this.#options.failed(describeError(error));
   };

@@ -1,53 +1,23 @@
 /** `rutile/embedded` in this process. `cluster/embedded.test.ts` starts other processes. */
 import { setMaxListeners } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { verify } from "../../admin/ctl/verify.ts";
 import {
-  ClientError,
+  type ClientError,
   type Database,
   open,
   type OpenOptions,
 } from "../../runtime/embedded/index.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { simulate } from "../../simhost/simulation/index.ts";
-import { afterRun, suite } from "../harness.ts";
+import { suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
+import { failureOf, get, put, scratch, text, using } from "./databases.ts";
 
 const test = suite("embedded");
-
-const root = mkdtempSync(join(tmpdir(), "rutile-embedded-"));
-afterRun(() => rmSync(root, { recursive: true }));
-const scratch = (): string => mkdtempSync(join(root, "db-"));
-
-const text = (bytes: Uint8Array | undefined): string | undefined =>
-  bytes && new TextDecoder().decode(bytes);
-const put = ({ client }: Database, key: string, value: string | Uint8Array): Promise<void> =>
-  client.transaction((t) => t.put(key, value));
-const get = async ({ client }: Database, key: string): Promise<string | undefined> =>
-  text(await client.transaction((t) => t.get(key)));
-
-/** The reason and the message of the `ClientError` with which `work` rejects. */
-async function failureOf(work: Promise<unknown>): Promise<string> {
-  const error = await work.then(
-    () => undefined,
-    (thrown: unknown) => thrown,
-  );
-  assert.ok(error instanceof ClientError, `a ClientError, not ${String(error)}`);
-  return `${error.reason}: ${error.message}`;
-}
-
-async function using<T>(
-  directory: string,
-  body: (database: Database) => Promise<T>,
-  options?: OpenOptions,
-): Promise<T> {
-  const database = await open(directory, options);
-  return body(database).finally(database.close);
-}
 
 test("databases of one process are separate, and keep their data when they are closed", async () => {
   const directories = [scratch(), join(scratch(), "not", "made")];
@@ -255,13 +225,11 @@ test("a corrupt table stops the database with the name of the file", async () =>
     bytes[100]! ^= 1;
     writeFileSync(join(store, table), bytes);
   }
-  const read = (): Promise<void> =>
-    using(directory, async (database) => {
-      for (const key of keys) await get(database, key);
-    });
-  assert.match(await failureOf(read()), /^refused: .* its data is corrupt in store\/table-/);
-  // `open` fails if the quarantine was synced before the stop. Otherwise the same get does.
-  assert.match(await failureOf(read()), /^refused: .* its data is corrupt/);
+  const read = using(directory, async (database) => {
+    for (const key of keys) await get(database, key);
+  });
+  assert.match(await failureOf(read), /^refused: .* its data is corrupt in store\/table-/);
+  assert.match(await failureOf(open(directory)), "its data is corrupt");
 });
 
 test("in a simulation, open gives the simulated client and touches no directory", async () => {

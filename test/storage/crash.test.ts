@@ -122,7 +122,10 @@ test("nothing is written behind a torn tail before the cut is synced", () => {
   const writes = rig.transcript.filter((line) => line.startsWith("< write"));
   assert.is(writes.length, 1);
   assert.match(writes[0]!, /truncate \S+ to \d+; sync log-0000000000000001; sync_directory$/);
-  assert.is(rig.seen.length, 0);
+  assert.equal(
+    rig.seen.splice(0).map(({ type }) => type),
+    ["log"],
+  );
   rig.settle();
   assert.equal(
     rig.seen.map(({ type }) => type),

@@ -9,7 +9,7 @@ import type { DiskOperation } from "../disk.ts";
 import type { StorageState } from "../state.ts";
 import type { LogRecord, StorageEffect } from "../types.ts";
 import { nextBatch } from "./batch.ts";
-import { withQueue, withWriting } from "./state.ts";
+import { isRefused, withQueue, withWriting } from "./state.ts";
 import type { LogState, LogWriting, RecordsWriting } from "./state.ts";
 
 /** A write of the lane: `log` is its state while that is under way. */
@@ -78,6 +78,18 @@ export function nextLogWrite(state: StorageState): LogWrite | undefined {
   // A write that is repeated for lack of space leaves out the zeros.
   const all = zeros === undefined ? operations : operations.toSpliced(-1, 0, zeros);
   return { log: withWriting(next, writing), operations: all };
+}
+
+/**
+ * The last write of a clean stop: an empty batch, so that recovery takes damage to the batch before
+ * it for corruption. It may follow only when the write under way has succeeded. Records that wait
+ * are left out: nobody was told that they are durable.
+ */
+export function closingBatch(state: StorageState): readonly DiskOperation[] | undefined {
+  const { log } = state;
+  if (!state.opened || state.closed || log.segments.length === 0 || isRefused(log))
+    return undefined;
+  return nextBatch({ ...state, log: withQueue(log, [], undefined, false) }).operations;
 }
 
 /** The end of the last segment. */
