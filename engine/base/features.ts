@@ -47,6 +47,7 @@ const FEATURES = {
   table_ingestion: 3,
   whole_table_snapshots: 3,
   feed_end_ts: 4,
+  feed_notices: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

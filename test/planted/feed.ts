@@ -49,14 +49,11 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     "TiKV #16526",
     edit(
       "live",
-      "else addOperations(rows, subscription, event.operations);",
-      `else {
-          const [{ range }] = subscriptionsOf(turn, event.region)
-            .toSorted((a, b) => a.id - b.id) as [Subscription];
-          addOperations(rows, subscription, event.operations.filter(
-            (one) => one.type !== "put" || one.cf !== "lock" ||
-              inRange(one.key, range.start, range.end)));
-        }`,
+      "addOperations(rows, subscription, own)",
+      `addOperations(rows, subscription, own.filter((one) => {
+        const [{ range }] = idMap.values(feed.byId) as [Subscription];
+        return one.type !== "put" || one.cf !== "lock" || inRange(one.key, range.start, range.end);
+      }))`,
     ),
   ),
   bug(
@@ -88,8 +85,8 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     "TiKV #7433",
     edit(
       "subscriptions",
-      "if (one.stream === ticket) removeSubscription(turn, one);",
-      "if (one.stream === ticket) for (const other of subscriptionsOf(turn, one.region)) removeSubscription(turn, other);",
+      "subscriptionsNamed(turn, ticket)) removeSubscription(turn, one);",
+      "subscriptionsNamed(turn, ticket)) for (const other of idMap.values(regionFeedOf(turn, one.region)?.byId ?? idMap.empty<Subscription>())) removeSubscription(turn, other);",
     ),
   ),
   bug(

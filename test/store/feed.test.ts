@@ -1,5 +1,7 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import {
@@ -10,6 +12,7 @@ import {
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { TsoRequest, type TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
+import type { RegionFeed } from "../../engine/store/feed/state.ts";
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { bytes } from "./calls.ts";
@@ -25,7 +28,7 @@ class Store extends RunningCluster {
   #isOpen = false;
 
   constructor(change: Partial<StoreConfig> = {}) {
-    super(1, change, 3);
+    super(1, change, LATEST_LEVEL);
   }
 
   request(fields: Partial<ChangeDataRequest>, key: string = "", version: string = "5.0.0"): void {
@@ -76,7 +79,9 @@ class Store extends RunningCluster {
 function linesOf({ event }: Event): string[] {
   if (event?.case === "resolvedTs") return ["resolved alone"];
   if (event?.case === "error") return [Object.entries(event.value).find(([, set]) => set)![0]];
-  return (event?.value.entries ?? []).map(({ type, key, value, oldValue, gap }) =>
+  if (event?.case !== "entries") return [event?.case ?? "no event"];
+  if (event.value.entries.length === 0) return ["no rows"];
+  return event.value.entries.map(({ type, key, value, oldValue, gap }) =>
     gap ? "gap" : `${Event_LogTypeName(type)} ${key} ${text(oldValue)}>${text(value)}`,
   );
 }
@@ -103,6 +108,38 @@ test("an old client gets resolved timestamps alone, and the whole region for une
   store.write(["a"], "1");
   store.request({ startKey: Key("b") }, "", "4.0.7");
   assert.equal(store.read(), ["COMMITTED a >1", INITIALIZED, "resolved alone"]);
+});
+
+test("a complete registration is acknowledged before its scan", () => {
+  const store = new Store();
+  store.write(["a"], "1");
+  store.request({ complete: true });
+  assert.equal(store.read(), ["no rows", "COMMITTED a >1", INITIALIZED, "resolved"]);
+});
+
+test("a region takes more than 1,024 subscriptions, and a write or a round leaves idle ones alone", () => {
+  const store = new Store();
+  const keys = numberedKeys(1100);
+  for (const [i, key] of keys.entries()) {
+    const [startKey, endKey] = [encodeKey(Key(key)), encodeKey(Key(`${key}\0`))];
+    store.request({ requestId: BigInt(i), startKey, endKey, allowsIdle: true }, "", "4.0.7");
+  }
+  const feed = (): RegionFeed => idMap.values(store.nodes[0]!.state!.feeds.regions)[0]!;
+  for (let i = 0; i < 10 && feed().active.size > 0; i++) store.read();
+  store.read();
+  const before = idMap.values(feed().byId);
+  assert.is(before.length, keys.length);
+  assert.equal(store.read(), ["idleResolvedTs"]);
+  store.write([keys[7]!], "v");
+  assert.equal(
+    store.read().filter((line) => !/resolved/i.test(line)),
+    ["no rows", `PREWRITE ${keys[7]} >v`, `COMMIT ${keys[7]} >`, "idle"],
+  );
+  const changed = idMap.values(feed().byId).filter((one, i) => one !== before[i]);
+  assert.equal(
+    changed.map(({ request }) => request.requestId),
+    [7n],
+  );
 });
 
 test("rows are left out by their source, unless the subscription is complete", () => {
@@ -192,7 +229,7 @@ test("a scan leaves out ingested versions, and reports them even if the region h
   };
   ingest("a", store.timestamp());
   assert.equal(linesFor({ checkpointTs }), [INITIALIZED]);
-  assert.equal(linesFor({ checkpointTs, complete: true }), [INITIALIZED, "gap"]);
+  assert.equal(linesFor({ checkpointTs, complete: true }), ["no rows", INITIALIZED, "gap"]);
   // Its gap gets a timestamp below the next checkpoint.
   ingest("b", store.timestamp() + composeTimestamp(60_000, 0));
   store.read();

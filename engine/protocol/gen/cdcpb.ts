@@ -122,6 +122,8 @@ export interface ChangeDataRequest {
   readonly omitOldValues: boolean;
   /** Not in TiKV. Unless it is 0, later commits may be left out, and no later ts is resolved. */
   readonly endTs: bigint;
+  /** Not in TiKV. The subscription may become idle: see `Event.idle`. */
+  readonly allowsIdle: boolean;
 }
 
 export const ChangeDataRequest: MessageCodec<ChangeDataRequest> = messageCodec(
@@ -146,6 +148,7 @@ function makeChangeDataRequest(partial: Partial<ChangeDataRequest> = {}): Change
     complete: partial.complete ?? false,
     omitOldValues: partial.omitOldValues ?? false,
     endTs: partial.endTs ?? 0n,
+    allowsIdle: partial.allowsIdle ?? false,
   };
 }
 
@@ -167,6 +170,7 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
   let complete: boolean = false;
   let omitOldValues: boolean = false;
   let endTs: bigint = 0n;
+  let allowsIdle: boolean = false;
   while (r.at < end) {
     const tag = reader.tag(r);
     switch (tag) {
@@ -224,6 +228,9 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
       case 8016:
         endTs = reader.uint64(r);
         break;
+      case 8024:
+        allowsIdle = reader.bool(r);
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -243,10 +250,14 @@ export function readChangeDataRequest(r: Reader, end: number): ChangeDataRequest
     complete,
     omitOldValues,
     endTs,
+    allowsIdle,
   };
 }
 
 export function writeChangeDataRequest(w: Writer, m: ChangeDataRequest): void {
+  if (m.allowsIdle) {
+    writer.boolField(w, 8024, m.allowsIdle);
+  }
   if (m.endTs !== 0n) {
     writer.big64Field(w, 8016, m.endTs);
   }
@@ -717,6 +728,8 @@ export interface Event {
     | { readonly case: "entries"; readonly value: Event_Entries }
     | { readonly case: "error"; readonly value: Error }
     | { readonly case: "resolvedTs"; readonly value: bigint }
+    | { readonly case: "idle"; readonly value: Event_Idle }
+    | { readonly case: "idleResolvedTs"; readonly value: bigint }
     | undefined;
   readonly requestId: bigint;
 }
@@ -742,6 +755,8 @@ export function readEvent(r: Reader, end: number): Event {
     | { readonly case: "entries"; readonly value: Event_Entries }
     | { readonly case: "error"; readonly value: Error }
     | { readonly case: "resolvedTs"; readonly value: bigint }
+    | { readonly case: "idle"; readonly value: Event_Idle }
+    | { readonly case: "idleResolvedTs"; readonly value: bigint }
     | undefined;
   let requestId: bigint = 0n;
   while (r.at < end) {
@@ -762,6 +777,12 @@ export function readEvent(r: Reader, end: number): Event {
       case 56:
         requestId = reader.uint64(r);
         break;
+      case 8002:
+        event = { case: "idle", value: readEvent_Idle(r, reader.nestedEnd(r)) };
+        break;
+      case 8008:
+        event = { case: "idleResolvedTs", value: reader.uint64(r) };
+        break;
       default:
         reader.skip(r, tag);
     }
@@ -775,9 +796,6 @@ export function readEvent(r: Reader, end: number): Event {
 }
 
 export function writeEvent(w: Writer, m: Event): void {
-  if (m.requestId !== 0n) {
-    writer.big64Field(w, 56, m.requestId);
-  }
   switch (m.event?.case) {
     case "entries": {
       const before = w.size;
@@ -795,8 +813,21 @@ export function writeEvent(w: Writer, m: Event): void {
       writer.big64Field(w, 48, m.event.value);
       break;
     }
+    case "idle": {
+      const before = w.size;
+      writeEvent_Idle(w, m.event.value);
+      writer.lengthPrefix(w, 8002, before);
+      break;
+    }
+    case "idleResolvedTs": {
+      writer.big64Field(w, 8008, m.event.value);
+      break;
+    }
     case undefined:
       break;
+  }
+  if (m.requestId !== 0n) {
+    writer.big64Field(w, 56, m.requestId);
   }
   if (m.regionId !== 0) {
     writer.safe64Field(w, 8, m.regionId);
@@ -991,6 +1022,30 @@ export function writeEvent_Entries(w: Writer, m: Event_Entries): void {
     writer.lengthPrefix(w, 10, before);
   }
 }
+
+export interface Event_Idle {}
+
+export const Event_Idle: MessageCodec<Event_Idle> = messageCodec(
+  "cdcpb.Event.Idle",
+  makeEvent_Idle,
+  readEvent_Idle,
+  writeEvent_Idle,
+);
+
+function makeEvent_Idle(): Event_Idle {
+  return {};
+}
+
+export function readEvent_Idle(r: Reader, end: number): Event_Idle {
+  while (r.at < end) {
+    const tag = reader.tag(r);
+    reader.skip(r, tag);
+  }
+  reader.finish(r, end);
+  return {};
+}
+
+export function writeEvent_Idle(_w: Writer, _m: Event_Idle): void {}
 
 /** No later row of these subscriptions commits at or below `ts`. */
 export interface ResolvedTs {

@@ -1,16 +1,21 @@
 /** Feeds the events of a step (`region/events.ts`) to subscriptions. It reads no data. */
-import { inRange, type Key } from "../../base/bytes.ts";
-import type { Timestamp } from "../../base/timestamp.ts";
+import { inRange, type Key, keyAfter } from "../../base/bytes.ts";
+import * as idMap from "../../base/id-map.ts";
+import type { RegionId } from "../../base/ids.ts";
+import { forEachOverlapping } from "../../base/interval-tree.ts";
+import type { KeyRange } from "../../base/range.ts";
+import { maxTimestamp, type Timestamp } from "../../base/timestamp.ts";
 import { keyOfVersion, timestampOfVersion, versionKey } from "../../mvcc/keys.ts";
 import { hasLongValue } from "../../mvcc/record/fields.ts";
 import { decodeLock, type Lock } from "../../mvcc/record/lock.ts";
 import { decodeWrite, type Write } from "../../mvcc/record/write.ts";
+import type { FeedGap } from "../../protocol/gen/metapb.ts";
 import type { KvOperation } from "../../storage/types.ts";
-import { onLeadershipConfirmed, resolveIfReady } from "./resolve.ts";
+import { onLeadershipConfirmed, resolveRegion } from "./resolve.ts";
 import { isCommit, Rows } from "./rows.ts";
-import type { Subscription } from "./state.ts";
+import type { RegionFeed, Subscription } from "./state.ts";
 import { checkSubscriptions, enforceQuota, setSubscription } from "./subscriptions.ts";
-import { subscriptionsOf } from "./subscriptions.ts";
+import { endCongested, regionFeedOf } from "./subscriptions.ts";
 import type { FeedTurn } from "./turn.ts";
 
 /** Afterwards the subscriptions know all that is applied, as scans and resolved ts require. */
@@ -20,21 +25,58 @@ export function handleFeedEvents(turn: FeedTurn): void {
   if (events.length === 0) return;
   for (const event of events) {
     if (event.type === "confirmed") onLeadershipConfirmed(turn, event.region, event.ts);
-    else if (event.type !== "written" && event.type !== "gap")
-      checkSubscriptions(turn, event.region);
-    else {
-      for (const subscription of subscriptionsOf(turn, event.region)) {
-        const rows = new Rows(subscription);
-        if (event.type === "gap") rows.gaps([event.gap]);
-        else addOperations(rows, subscription, event.operations);
-        const next = rows.done();
-        if (next !== subscription) setSubscription(turn, next);
-      }
-    }
+    else if (event.type === "written") onWritten(turn, event.region, event.operations);
+    else if (event.type === "gap") onGap(turn, event.region, event.gap);
+    else checkSubscriptions(turn, event.region);
   }
-  for (const { region } of events)
-    for (const subscription of subscriptionsOf(turn, region)) resolveIfReady(turn, subscription);
+  for (const { region } of events) resolveRegion(turn, region);
   enforceQuota(turn);
+}
+
+function onWritten(turn: FeedTurn, region: RegionId, operations: readonly KvOperation[]): void {
+  const feed = regionFeedOf(turn, region);
+  if (feed === undefined) return;
+  const touched = new Map<number, KvOperation[]>();
+  for (const operation of operations) {
+    forEachOverlapping(feed.byRange, keysOf(operation), (id) => {
+      if (touched.get(id)?.push(operation) === undefined) touched.set(id, [operation]);
+    });
+  }
+  for (const [id, own] of touched)
+    addRows(turn, feed, id, (rows, subscription) => addOperations(rows, subscription, own));
+}
+
+function keysOf(operation: KvOperation): KeyRange {
+  if (operation.type === "delete_range") return operation;
+  const start = operation.cf === "lock" ? operation.key : keyOfVersion(operation.key);
+  return { start, end: keyAfter(start) };
+}
+
+function onGap(turn: FeedTurn, region: RegionId, gap: FeedGap): void {
+  const feed = regionFeedOf(turn, region);
+  if (feed === undefined) return;
+  forEachOverlapping(feed.byRange, { start: gap.startKey, end: gap.endKey }, (id) =>
+    addRows(turn, feed, id, (rows) => rows.gaps([gap])),
+  );
+}
+
+function addRows(
+  turn: FeedTurn,
+  { byId, idleTs }: RegionFeed,
+  id: number,
+  add: (rows: Rows, subscription: Subscription) => void,
+): void {
+  const found = idMap.get(byId, id) as Subscription;
+  const subscription = found.isIdle
+    ? { ...found, resolvedTs: maxTimestamp(found.resolvedTs, idleTs) }
+    : found;
+  const rows = new Rows(subscription);
+  add(rows, subscription);
+  const next = rows.done();
+  if (next === subscription) return;
+  // Each subscription copies the values, so one write could take many times the quota.
+  if (turn.feeds.bytes > 2 * turn.settings.feed.quotaBytes) endCongested(turn, found);
+  else setSubscription(turn, next);
 }
 
 function addOperations(

@@ -2,9 +2,10 @@
  * The resolved timestamps of subscriptions, by the argument of `concurrency/resolved-ts.ts`. Unlike
  * those of stale reads they scan no data: a subscription tracks the locks of its range.
  */
+import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { RegionId } from "../../base/ids.ts";
-import { composeTimestamp, type Timestamp } from "../../base/timestamp.ts";
+import { composeTimestamp, maxTimestamp, type Timestamp } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import { boundInMemory } from "../../concurrency/resolved-ts.ts";
 import type { TsoResponse } from "../../protocol/gen/pdpb.ts";
@@ -18,8 +19,9 @@ import { hasLease } from "../resolved-ts/rounds.ts";
 import { raiseMaxTs } from "../timestamps/max-ts.ts";
 import { requestTimestamp } from "../timestamps/oracle.ts";
 import { Rows } from "./rows.ts";
-import type { Subscription } from "./state.ts";
-import { checkSubscriptions, setSubscription } from "./subscriptions.ts";
+import type { RegionFeed, Subscription } from "./state.ts";
+import { activeOf, checkSubscriptions, MAX_SUBSCRIPTIONS, queueNotice } from "./subscriptions.ts";
+import { regionFeedOf, setRegionFeed, setSubscription, streamOf } from "./subscriptions.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
 
 const REGIONS_PER_TICK = 1024;
@@ -47,13 +49,12 @@ export function onFeedTimestamp(turn: FeedTurn, response: TsoResponse | undefine
 
 /** A lease confirms leadership at once. Hibernating leaders have none, and ask their followers. */
 function continueRound(turn: FeedTurn, from: number): void {
-  const { round, subscriptions } = turn.feeds;
+  const { round, regions } = turn.feeds;
   const hibernating: Replica[] = [];
   let visits = 0;
-  const next = idMap.findId(subscriptions, from, ([first]) => {
+  const next = idMap.findId(regions, from, ({ region }) => {
     if (visits++ === REGIONS_PER_TICK) return true;
-    const { region } = first as Subscription;
-    if (checkSubscriptions(turn, region).length === 0) return false;
+    if (checkSubscriptions(turn, region) === undefined) return false;
     const replica = turn.replicas.get(region) as Replica;
     if (hasLease(turn, replica)) turn.events.push({ type: "confirmed", region, ts: round.ts });
     else if (isHibernating(turn, replica) && !isPolled(turn, replica)) hibernating.push(replica);
@@ -69,11 +70,53 @@ export function onLeadershipConfirmed(turn: FeedTurn, region: RegionId, ts: Time
   // The target of a merge may already commit to the source's keys. A flashback locks only one key.
   if (replica === undefined || isMergeSource(replica) || replica.region.isInFlashback) return;
   const index = committed(replica.raft);
-  for (const subscription of checkSubscriptions(turn, region)) {
-    const bound = boundInMemory(turn.timestamps.concurrency, subscription.range, ts);
+  const feed = checkSubscriptions(turn, region);
+  if (feed === undefined) return;
+  const { concurrency } = turn.timestamps;
+  const { startKey: start, endKey: end } = replica.region;
+  const confirmed = { index, ts: boundInMemory(concurrency, { start, end }, ts) };
+  setRegionFeed(turn, { ...feed, confirmed });
+  for (const subscription of activeOf(feed)) {
+    const bound = boundInMemory(concurrency, subscription.range, ts);
     setSubscription(turn, { ...subscription, confirmed: { index, ts: bound } });
   }
 }
+
+/** Ends the round of `region` if its index is applied. All events must have been handled. */
+export function resolveRegion(turn: FeedTurn, region: RegionId): void {
+  const feed = regionFeedOf(turn, region);
+  const applied = turn.replicas.get(region)?.applied;
+  if (feed?.confirmed === undefined || applied === undefined || applied < feed.confirmed.index)
+    return;
+  const idleTs = maxTimestamp(feed.idleTs, feed.confirmed.ts);
+  setRegionFeed(turn, { ...feed, confirmed: undefined, idleTs });
+  for (const subscription of activeOf(feed)) {
+    if (mayIdle(turn, subscription)) {
+      queueNotice(turn, subscription.stream, subscription.request, { case: "idle", value: {} });
+      setSubscription(turn, { ...subscription, confirmed: undefined, isIdle: true });
+    } else resolveIfReady(turn, subscription);
+  }
+  const event = { case: "idleResolvedTs", value: idleTs } as const;
+  for (const { stream } of idMap.values((regionFeedOf(turn, region) as RegionFeed).idle)) {
+    const { blockedAt = Infinity, notices } = streamOf(turn, stream);
+    const isStalled = turn.now.monotonicMs - blockedAt >= turn.settings.feed.stallMs;
+    if (!isStalled && notices.length < MAX_SUBSCRIPTIONS)
+      queueNotice(turn, stream, { regionId: region, requestId: 0n }, event);
+    setFeeds(turn, { isUrgent: true });
+  }
+}
+
+/** The first resolved ts follows the scan and the gaps. An unlisted one has sent all its rows. */
+const mayIdle = (
+  { level }: FeedTurn,
+  { request, resolvedTs, isListed, locks }: Subscription,
+): boolean =>
+  request.allowsIdle &&
+  request.endTs === 0n &&
+  allows(level, "feed_notices") &&
+  resolvedTs > request.checkpointTs &&
+  !isListed &&
+  locks.size === 0;
 
 /** Queues a resolved ts behind the rows that it covers. All events must have been handled. */
 export function resolveIfReady(turn: FeedTurn, subscription: Subscription): void {

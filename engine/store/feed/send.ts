@@ -17,12 +17,12 @@ import { handleFeedEvents } from "./live.ts";
 import { resolveIfReady } from "./resolve.ts";
 import { scanSlice } from "./scan.ts";
 import { bytesOfRow, type FeedStream, type OldValueRead } from "./state.ts";
-import type { Resolved, Subscription, SubscriptionRef } from "./state.ts";
+import type { Resolved, ResolvedGroup, Subscription, SubscriptionRef } from "./state.ts";
 import { checkSubscription, endSubscription, enforceQuota } from "./subscriptions.ts";
 import { findSubscription, setStream, setSubscription, streamOf } from "./subscriptions.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
 
-const MAX_ERRORS_PER_MESSAGE = 4096;
+const MAX_NOTICES_PER_MESSAGE = 4096;
 /** The slowest regions share a resolved ts. Each further group is four times as large. */
 const FIRST_GROUP = 8;
 
@@ -52,8 +52,8 @@ export function serveFeeds(turn: FeedTurn): void {
   setFeeds(turn, { isUrgent: idMap.findId(turn.feeds.streams, 0, isDue) !== undefined });
 }
 
-export const canSend = ({ blockedAt, resolved, errors, ready }: FeedStream): boolean =>
-  blockedAt === undefined && resolved.length + errors.length + ready.length > 0;
+export const canSend = ({ blockedAt, resolved, notices, ready }: FeedStream): boolean =>
+  blockedAt === undefined && (resolved !== undefined || notices.length + ready.length > 0);
 
 const awaitsDisk = ({ tables: { reads } }: FeedTurn, ticket: Ticket): boolean =>
   reads.isWaiting("feed_scan", ticket) || reads.isWaiting("feed_values", ticket);
@@ -66,10 +66,10 @@ function send(turn: FeedTurn, stream: FeedStream, fields: Partial<ChangeDataEven
 
 /** False if the stream has no group of resolved timestamps. */
 function sendResolved(turn: FeedTurn, ticket: Ticket): boolean {
-  const [group, ...resolved] = streamOf(turn, ticket).resolved;
+  const group = streamOf(turn, ticket).resolved;
   if (group === undefined) return false;
-  const stream = { ...streamOf(turn, ticket), resolved };
-  const members = group.filter((member) => findSubscription(turn, member) !== undefined);
+  const stream = { ...streamOf(turn, ticket), resolved: group.next };
+  const members = group.members.filter((member) => findSubscription(turn, member) !== undefined);
   const [slowest] = members;
   if (slowest === undefined) setStream(turn, stream);
   else {
@@ -83,15 +83,15 @@ function sendResolved(turn: FeedTurn, ticket: Ticket): boolean {
 /** Subscriptions take turns until the read work of the step reaches `limit`. */
 function sendEvents(turn: FeedTurn, ticket: Ticket, limit: number): void {
   const before = streamOf(turn, ticket);
-  const errors = itemsOf(before.errors);
-  const message: Message = { events: errors.slice(0, MAX_ERRORS_PER_MESSAGE), resolved: [] };
-  const laterErrors = errors.slice(MAX_ERRORS_PER_MESSAGE);
+  const notices = itemsOf(before.notices);
+  const message: Message = { events: notices.slice(0, MAX_NOTICES_PER_MESSAGE), resolved: [] };
+  const laterNotices = notices.slice(MAX_NOTICES_PER_MESSAGE);
   const ready = itemsOf(before.ready);
-  setStream(turn, { ...before, errors: queueOf(laterErrors), ready: queueOf() });
+  setStream(turn, { ...before, notices: queueOf(laterNotices), ready: queueOf() });
   let at = 0;
   // An error must precede the rows of a later subscription with the same ids.
   const canRead = (): boolean => turn.work.resumedReads < limit && !awaitsDisk(turn, ticket);
-  while (at < ready.length && laterErrors.length === 0 && canRead())
+  while (at < ready.length && laterNotices.length === 0 && canRead())
     if (takeTurn(turn, ready[at]!, message, limit)) at += 1;
   const after = streamOf(turn, ticket);
   const stream = {
@@ -187,7 +187,7 @@ function withOldValue(reader: MvccReader, row: Event_Row, read: OldValueRead): E
 }
 
 /** Groups of one request id, each with its least timestamp first. */
-function groupsOf(resolved: readonly Resolved[]): readonly (readonly Resolved[])[] {
+function groupsOf(resolved: readonly Resolved[]): ResolvedGroup | undefined {
   const groups: Resolved[][] = [];
   let room = FIRST_GROUP;
   for (const member of resolved.toSorted((a, b) =>
@@ -202,5 +202,8 @@ function groupsOf(resolved: readonly Resolved[]): readonly (readonly Resolved[])
       groups.push([member]);
     }
   }
-  return groups;
+  return groups.reduceRight<ResolvedGroup | undefined>(
+    (next, members) => ({ members, next }),
+    undefined,
+  );
 }

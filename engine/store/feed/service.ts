@@ -26,7 +26,6 @@ import * as subscriptions from "./subscriptions.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
 
 const MAX_SCANS = 10_000;
-const MAX_PER_REGION = 1024;
 
 export function isFeedInput(
   { feeds }: FeedTurn,
@@ -61,8 +60,8 @@ function onOpened(turn: FeedTurn, ticket: Ticket, { method, request }: FeedCall)
     batchesResolvedTs: isAtLeast(version, [4, 0, 8]),
     checksClusterId: isAtLeast(version, [5, 3, 0]),
     blockedAt: undefined,
-    resolved: [],
-    errors: queueOf(),
+    resolved: undefined,
+    notices: queueOf(),
     ready: queueOf(),
   });
   return onRequest(turn, ticket, request);
@@ -117,7 +116,11 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
     skipped: undefined,
     resolvedTs: Timestamp(request.checkpointTs),
     confirmed: undefined,
+    isIdle: false,
   });
+  // A scan may find nothing for a long time. TiKV's clients expect no event before its rows.
+  if (request.complete && allows(turn.level, "feed_notices"))
+    subscriptions.queueNotice(turn, stream.ticket, request, subscriptions.NO_ROWS);
   return setFeeds(turn, { isUrgent: true });
 }
 
@@ -131,25 +134,20 @@ function refusalOf(
     return FeedError.make({ clusterIdMismatch: { current, request } });
   if (kvApi !== ChangeDataRequest_KvAPI.TiDB || isRawOnly(turn.config.raw))
     return finalError("the change feed carries only transactional keys (kv_api TiDB)");
-  const others = subscriptions.subscriptionsOf(turn, regionId as RegionId);
-  if (others.some((one) => one.stream === ticket && one.request.requestId === requestId))
+  if (subscriptions.subscriptionsNamed(turn, ticket, requestId, regionId).length > 0)
     return FeedError.make({ duplicateRequest: { regionId } });
   if (turn.feeds.scans >= MAX_SCANS) return busyError(`${MAX_SCANS} incremental scans are pending`);
-  if (turn.feeds.count >= subscriptions.MAX_SUBSCRIPTIONS || others.length >= MAX_PER_REGION)
+  if (turn.feeds.count >= subscriptions.MAX_SUBSCRIPTIONS)
     return busyError("too many subscriptions");
   return undefined;
 }
 
 /** Region 0 stands for all regions. */
 function deregister(turn: FeedTurn, ticket: Ticket, request: ChangeDataRequest): void {
-  const candidates =
-    request.regionId === 0
-      ? subscriptions.allSubscriptions(turn)
-      : subscriptions.subscriptionsOf(turn, request.regionId as RegionId);
-  for (const one of candidates) {
-    if (one.stream === ticket && one.request.requestId === request.requestId)
-      subscriptions.removeSubscription(turn, one);
-  }
+  const { requestId, regionId } = request;
+  const name = regionId === 0 ? [requestId] : [requestId, regionId];
+  for (const one of subscriptions.subscriptionsNamed(turn, ticket, ...name))
+    subscriptions.removeSubscription(turn, one);
 }
 
 /** A client that accepts nothing loses the subscriptions that wait for it, and their memory. */

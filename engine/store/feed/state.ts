@@ -3,9 +3,11 @@ import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { IdMap } from "../../base/id-map.ts";
 import type { LogIndex, RegionId, Term, Ticket } from "../../base/ids.ts";
+import type { IntervalTree } from "../../base/interval-tree.ts";
 import type { Queue } from "../../base/queue.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { ChangeDataRequest, Event, Event_Row } from "../../protocol/gen/cdcpb.ts";
 import type { FeedCall } from "../../protocol/services.ts";
@@ -14,8 +16,10 @@ import type { TombstoneRuns } from "../../storage/read-budget.ts";
 export interface Feeds {
   /** By ticket. */
   readonly streams: IdMap<FeedStream>;
-  /** By region; no list is empty. */
-  readonly subscriptions: IdMap<readonly Subscription[]>;
+  /** The regions that have subscriptions. */
+  readonly regions: IdMap<RegionFeed>;
+  /** By `STREAM/REQUEST/REGION`, as clients name them. */
+  readonly names: Tree<SubscriptionRef>;
   /** Sums over all subscriptions. */
   readonly count: number;
   readonly scans: number;
@@ -25,6 +29,27 @@ export interface Feeds {
   /** The stream that was served last. */
   readonly served: Ticket;
   readonly round: Round;
+}
+
+/** A write visits only the subscriptions of its keys, and a round only those that are not idle. */
+export interface RegionFeed {
+  readonly region: RegionId;
+  readonly byId: IdMap<Subscription>;
+  readonly byRange: IntervalTree;
+  /** The ids of those that are not idle. */
+  readonly active: IdMap<Ticket>;
+  /** By stream: how many are idle. */
+  readonly idle: IdMap<{ readonly stream: Ticket; readonly count: number }>;
+  /** For the whole region. Undefined once its index is applied. */
+  readonly confirmed: Confirmation | undefined;
+  /** The resolved ts of the idle ones. */
+  readonly idleTs: Timestamp;
+}
+
+/** Once `index` is applied, only tracked locks can still commit at or below `ts`. */
+export interface Confirmation {
+  readonly index: LogIndex;
+  readonly ts: Timestamp;
 }
 
 /** Resolves one timestamp in all subscribed regions. */
@@ -45,9 +70,16 @@ export interface FeedStream {
   /** Monotonic time of the message that the client has not accepted yet. */
   readonly blockedAt: number | undefined;
   /** What is sent next, in this order. */
-  readonly resolved: readonly (readonly Resolved[])[];
-  readonly errors: Queue<Event>;
+  readonly resolved: ResolvedGroup | undefined;
+  /** Events without rows: errors, acknowledgements, and those of idle subscriptions. */
+  readonly notices: Queue<Event>;
   readonly ready: Queue<SubscriptionRef>;
+}
+
+/** The subscriptions that share one message, the slowest first. */
+export interface ResolvedGroup {
+  readonly members: readonly Resolved[];
+  readonly next: ResolvedGroup | undefined;
 }
 
 export interface SubscriptionRef {
@@ -84,8 +116,9 @@ export interface Subscription extends SubscriptionRef {
   readonly skipped: TombstoneRuns | undefined;
   /** The last one that was queued, or the checkpoint. */
   readonly resolvedTs: Timestamp;
-  /** Once `index` is applied, only tracked locks can still commit at or below `ts`. */
-  readonly confirmed: { readonly index: LogIndex; readonly ts: Timestamp } | undefined;
+  readonly confirmed: Confirmation | undefined;
+  /** It has no locks and nothing to send, and shares the resolved ts of its region. */
+  readonly isIdle: boolean;
 }
 
 export interface TrackedLock {
@@ -111,7 +144,8 @@ export interface OldValueRead {
 
 export const NO_FEEDS: Feeds = {
   streams: idMap.empty(),
-  subscriptions: idMap.empty(),
+  regions: idMap.empty(),
+  names: tree.empty(),
   count: 0,
   scans: 0,
   bytes: 0,

@@ -1,30 +1,53 @@
 /** Keeps subscriptions and their sums, and ends them. Nothing of one follows its error. */
 import { assert } from "../../base/assert.ts";
+import { type Key, prefixEnd } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
+import * as intervals from "../../base/interval-tree.ts";
 import { enqueue } from "../../base/queue.ts";
+import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import * as tree from "../../base/tree.ts";
 import { type ChangeDataRequest, Error as FeedError, Event } from "../../protocol/gen/cdcpb.ts";
 import { RESOURCE_EXHAUSTED } from "../../protocol/status.ts";
 import { endStream } from "../../protocol/stream.ts";
 import { term } from "../../raft/query.ts";
 import { staleLeaderError, regionErrorOf } from "./errors.ts";
-import type { FeedStream, Subscription, SubscriptionRef } from "./state.ts";
+import type { FeedStream, RegionFeed, Subscription, SubscriptionRef } from "./state.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
 
 export const MAX_SUBSCRIPTIONS: number = 1 << 17;
 
-const NONE: readonly Subscription[] = [];
+/** Acknowledges a registration, and tells that an idle subscription is active again. */
+export const NO_ROWS: Event["event"] = { case: "entries", value: { entries: [] } };
 
-export const subscriptionsOf = ({ feeds }: FeedTurn, region: RegionId): readonly Subscription[] =>
-  idMap.get(feeds.subscriptions, region) ?? NONE;
+export const regionFeedOf = ({ feeds }: FeedTurn, region: RegionId): RegionFeed | undefined =>
+  idMap.get(feeds.regions, region);
 
-export const allSubscriptions = ({ feeds }: FeedTurn): readonly Subscription[] =>
-  idMap.values(feeds.subscriptions).flat();
+export function setRegionFeed(turn: FeedTurn, feed: RegionFeed): void {
+  setFeeds(turn, { regions: idMap.set(turn.feeds.regions, feed.region, feed) });
+}
 
-export const findSubscription = (
+export function findSubscription(
   turn: FeedTurn,
   { region, id }: SubscriptionRef,
-): Subscription | undefined => subscriptionsOf(turn, region).find((one) => one.id === id);
+): Subscription | undefined {
+  const feed = regionFeedOf(turn, region);
+  return feed && idMap.get(feed.byId, id);
+}
+
+export const activeOf = ({ active, byId }: RegionFeed): readonly Subscription[] =>
+  idMap.values(active).map((id) => idMap.get(byId, id) as Subscription);
+
+const nameOf = (...parts: readonly (number | bigint)[]): Key => `${parts.join("/")}/` as Key;
+
+/** The subscriptions of a stream; of one of its request ids; or of that in one region. */
+export function subscriptionsNamed(
+  { feeds }: FeedTurn,
+  ...parts: readonly [stream: Ticket, ...requestAndRegion: (number | bigint)[]]
+): readonly SubscriptionRef[] {
+  const prefix = nameOf(...parts);
+  return Array.from(tree.entries(feeds.names, prefix, prefixEnd(prefix)), ([, ref]) => ref);
+}
 
 export function streamOf({ feeds }: FeedTurn, ticket: Ticket): FeedStream {
   const stream = idMap.get(feeds.streams, ticket);
@@ -39,6 +62,11 @@ export function setStream(turn: FeedTurn, stream: FeedStream): void {
 /** Adds or replaces a subscription, and lists it in its stream if it has something to send. */
 export function setSubscription(turn: FeedTurn, given: Subscription): void {
   const { region, id, isListed, queue, scanFrom } = given;
+  if (given.isIdle && queue.length + given.locks.size > 0) {
+    // It precedes the next resolved ts of the idle ones, which the rows might not.
+    queueNotice(turn, given.stream, given.request, NO_ROWS);
+    return setSubscription(turn, { ...given, isIdle: false });
+  }
   if (isListed || (queue.length === 0 && scanFrom === undefined))
     return replace(turn, given, given);
   const stream = streamOf(turn, given.stream);
@@ -50,20 +78,55 @@ export const removeSubscription = (turn: FeedTurn, ref: SubscriptionRef): void =
   replace(turn, ref, undefined);
 
 function replace(turn: FeedTurn, ref: SubscriptionRef, next: Subscription | undefined): void {
-  const { subscriptions, count, scans, bytes } = turn.feeds;
-  const all = subscriptionsOf(turn, ref.region);
-  const old = all.find(({ id }) => id === ref.id);
-  const others = all.filter((one) => one !== old);
-  const list = next === undefined ? others : [...others, next];
+  const { region, id } = ref;
+  const { regions, count, scans, bytes } = turn.feeds;
+  let { names } = turn.feeds;
+  const old = findSubscription(turn, ref);
+  const either = next ?? old;
+  if (either === undefined) return;
+  const feed = withSubscription(regionFeedOf(turn, region) ?? emptyFeed(region), either, old, next);
+  if (old === undefined || next === undefined) {
+    const name = nameOf(either.stream, either.request.requestId, region);
+    names = next === undefined ? tree.remove(names, name) : tree.set(names, name, { region, id });
+  }
   setFeeds(turn, {
-    subscriptions:
-      list.length === 0
-        ? idMap.remove(subscriptions, ref.region)
-        : idMap.set(subscriptions, ref.region, list),
-    count: count + list.length - all.length,
+    regions:
+      feed.byId.size === 0 ? idMap.remove(regions, region) : idMap.set(regions, region, feed),
+    names,
+    count: count + Number(next !== undefined) - Number(old !== undefined),
     scans: scans + Number(next?.scanFrom !== undefined) - Number(old?.scanFrom !== undefined),
     bytes: bytes + (next?.bytes ?? 0) - (old?.bytes ?? 0),
   });
+}
+
+const emptyFeed = (region: RegionId): RegionFeed => ({
+  region,
+  byId: idMap.empty(),
+  byRange: undefined,
+  active: idMap.empty(),
+  idle: idMap.empty(),
+  confirmed: undefined,
+  idleTs: ZERO_TIMESTAMP,
+});
+
+function withSubscription(
+  feed: RegionFeed,
+  { id, range, stream }: Subscription,
+  old: Subscription | undefined,
+  next: Subscription | undefined,
+): RegionFeed {
+  let { byRange, active, idle } = feed;
+  if (old === undefined) byRange = intervals.insert(byRange, { ...range, id });
+  if (next === undefined) byRange = intervals.remove(byRange, { ...range, id });
+  if (old?.isIdle !== next?.isIdle) {
+    active = next?.isIdle === false ? idMap.set(active, id, id) : idMap.remove(active, id);
+    const change = Number(next?.isIdle === true) - Number(old?.isIdle === true);
+    const count = (idMap.get(idle, stream)?.count ?? 0) + change;
+    idle = count === 0 ? idMap.remove(idle, stream) : idMap.set(idle, stream, { stream, count });
+  }
+  const byId = next === undefined ? idMap.remove(feed.byId, id) : idMap.set(feed.byId, id, next);
+  const { region, confirmed, idleTs } = feed;
+  return { region, byId, byRange, active, idle, confirmed, idleTs };
 }
 
 /** Drops what the subscription has not sent: the client registers again at its resolved ts. */
@@ -75,18 +138,32 @@ export function endSubscription(turn: FeedTurn, ended: Subscription, error: Feed
 export function queueError(
   turn: FeedTurn,
   ticket: Ticket,
-  { regionId, requestId }: ChangeDataRequest,
+  request: ChangeDataRequest,
   error: FeedError,
 ): void {
-  const stream = streamOf(turn, ticket);
-  const event = Event.make({ regionId, requestId, event: { case: "error", value: error } });
-  setStream(turn, { ...stream, errors: enqueue(stream.errors, event) });
+  queueNotice(turn, ticket, request, { case: "error", value: error });
   setFeeds(turn, { isUrgent: true });
 }
 
-/** Ends the subscriptions of `region` whose leader or epoch has changed. Returns the others. */
-export function checkSubscriptions(turn: FeedTurn, region: RegionId): readonly Subscription[] {
-  return subscriptionsOf(turn, region).filter((one) => checkSubscription(turn, one));
+export function queueNotice(
+  turn: FeedTurn,
+  ticket: Ticket,
+  { regionId, requestId }: Pick<ChangeDataRequest, "regionId" | "requestId">,
+  event: Event["event"],
+): void {
+  const stream = streamOf(turn, ticket);
+  const notices = enqueue(stream.notices, Event.make({ regionId, requestId, event }));
+  setStream(turn, { ...stream, notices });
+}
+
+/**
+ * Ends the subscriptions of `region` whose leader or epoch has changed, and returns the rest. Terms
+ * and epochs only grow, so all that are younger than a valid one are valid.
+ */
+export function checkSubscriptions(turn: FeedTurn, region: RegionId): RegionFeed | undefined {
+  const feed = regionFeedOf(turn, region);
+  if (feed !== undefined) idMap.findId(feed.byId, 0, (one) => checkSubscription(turn, one));
+  return regionFeedOf(turn, region);
 }
 
 /** False if it has ended. */
@@ -108,14 +185,14 @@ export function endCongested(turn: FeedTurn, subscription: Subscription): void {
 export function enforceQuota(turn: FeedTurn): void {
   const { quotaBytes } = turn.settings.feed;
   if (turn.feeds.bytes <= quotaBytes) return;
-  for (const subscription of allSubscriptions(turn).toSorted((a, b) => b.bytes - a.bytes)) {
+  const all = idMap.values(turn.feeds.regions).flatMap(activeOf);
+  for (const subscription of all.toSorted((a, b) => b.bytes - a.bytes)) {
     if (turn.feeds.bytes > quotaBytes) endCongested(turn, subscription);
   }
 }
 
 export function closeStream(turn: FeedTurn, ticket: Ticket, code: number, message: string): void {
-  for (const one of allSubscriptions(turn))
-    if (one.stream === ticket) removeSubscription(turn, one);
+  for (const one of subscriptionsNamed(turn, ticket)) removeSubscription(turn, one);
   setFeeds(turn, { streams: idMap.remove(turn.feeds.streams, ticket) });
   turn.effects.push(endStream(ticket, code, message));
 }
@@ -124,8 +201,8 @@ export function closeStream(turn: FeedTurn, ticket: Ticket, code: number, messag
  * A client that registers but does not read would fill the stream with errors and stale entries.
  */
 export function closeIfFlooded(turn: FeedTurn, ticket: Ticket): boolean {
-  const { errors, ready } = streamOf(turn, ticket);
-  if (errors.length + ready.length <= 2 * MAX_SUBSCRIPTIONS) return false;
+  const { notices, ready } = streamOf(turn, ticket);
+  if (notices.length + ready.length <= 4 * MAX_SUBSCRIPTIONS) return false;
   closeStream(turn, ticket, RESOURCE_EXHAUSTED, "the client does not read its events");
   return true;
 }

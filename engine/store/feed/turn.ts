@@ -14,7 +14,8 @@ export function setFeeds(turn: FeedTurn, change: Partial<Feeds>): void {
   const { feeds } = turn;
   turn.feeds = {
     streams: change.streams ?? feeds.streams,
-    subscriptions: change.subscriptions ?? feeds.subscriptions,
+    regions: change.regions ?? feeds.regions,
+    names: change.names ?? feeds.names,
     count: change.count ?? feeds.count,
     scans: change.scans ?? feeds.scans,
     bytes: change.bytes ?? feeds.bytes,
