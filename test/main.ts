@@ -3,13 +3,14 @@
  * ends with the line `N passed, N failed, N skipped`. A group of slow tests runs only with its
  * flag, such as `--cluster`, or when an argument selects its files. An argument that selects
  * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
- * core and at most four.
+ * core and at most four. `--record` runs them in one process, and records their CPU times.
  */
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { join, relative, sep } from "node:path";
+import { join, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { run } from "uvu/run";
+import { cpuSeconds, deal, readCpuTimes, secondsOf, writeCpuTimes } from "./cpu-times.ts";
 import { runShards } from "./shards.ts";
 
 // Tells uvu, which the harness loads, that a runner will start the suites.
@@ -33,25 +34,53 @@ const SLOW_GROUPS: Readonly<Record<string, readonly string[]>> = {
     "simulation/guide.",
   ],
 };
-const groups = Object.keys(SLOW_GROUPS);
-const only = groups.find((group) => process.argv.includes(`--${group}`));
+/** Any other file that takes more CPU seconds is in the group `slow`. */
+const FAST_SECONDS = 3;
+const SUFFIX = ".test.js";
+
+const times = readCpuTimes();
+const only = [...Object.keys(SLOW_GROUPS), "slow"].find((group) =>
+  process.argv.includes(`--${group}`),
+);
+const records = process.argv.includes("--record");
 const [shardFlag, shard = 0, shards = 1] =
   /^--shard=(\d+)\/(\d+)$/.exec(process.argv.at(-1)!) ?? [];
 const wanted = process.argv
   .slice(2)
-  .filter((argument) => argument !== `--${only}` && argument !== shardFlag);
-const files = readdirSync(root, { recursive: true, encoding: "utf8" })
-  .filter((file) => file.endsWith(".test.js") && isSelected(file))
-  .sort()
-  .filter((_, index) => index % Number(shards) === Number(shard));
+  .filter((argument) => ![`--${only}`, "--record", shardFlag].includes(argument));
+const names = readdirSync(root, { recursive: true, encoding: "utf8" })
+  .filter((file) => file.endsWith(SUFFIX))
+  .map((file) => file.replaceAll(sep, "/").slice(0, -SUFFIX.length))
+  .sort();
+const files = deal(names.filter(isSelected), times, Number(shards))[Number(shard)]!.map(
+  (name) => name + SUFFIX,
+);
 
-function isSelected(file: string): boolean {
-  const path = file.replaceAll(sep, "/");
-  const slow = groups.find((group) =>
-    SLOW_GROUPS[group]!.some((prefix) => path.startsWith(prefix)),
+function groupOf(name: string): string | undefined {
+  const named = Object.keys(SLOW_GROUPS).find((group) =>
+    SLOW_GROUPS[group]!.some((prefix) => (name + SUFFIX).startsWith(prefix)),
   );
-  if (wanted.length === 0) return slow === only;
-  return (only === undefined || slow === only) && wanted.some((part) => file.includes(part));
+  return named ?? (secondsOf(times, name) > FAST_SECONDS ? "slow" : undefined);
+}
+
+function isSelected(name: string): boolean {
+  if (wanted.length === 0) return groupOf(name) === only;
+  const isInGroup = only === undefined || groupOf(name) === only;
+  return isInGroup && wanted.some((part) => (name + SUFFIX).includes(part));
+}
+
+const runFiles = (some: readonly string[]): Promise<void> =>
+  run(some.map((file) => ({ name: file, file: join(root, file) })));
+
+async function record(): Promise<void> {
+  for (const file of files) {
+    // uvu would run the suites of the earlier files again.
+    Object.assign(globalThis, { UVU_QUEUE: [] });
+    const before = cpuSeconds();
+    await runFiles([file]);
+    const seconds = Number((cpuSeconds() - before).toFixed(1));
+    writeCpuTimes({ [file.slice(0, -SUFFIX.length)]: seconds }, names);
+  }
 }
 
 const unmatched = wanted.filter((part) => !files.some((file) => file.includes(part)));
@@ -77,14 +106,12 @@ process.on("exit", () => {
 
 const jobs = Number(process.env["TEST_JOBS"] ?? Math.min(4, availableParallelism()));
 // The TiDB tests share one cluster.
-if (jobs > 1 && shardFlag === undefined && wanted.length === 0 && only !== "tidb") {
+if (jobs > 1 && shardFlag === undefined && wanted.length === 0 && only !== "tidb" && !records) {
   process.on("SIGTERM", () => process.exit(1));
   const totals = await runShards(process.argv.slice(1), files.length, jobs, console.log);
   Object.assign(counts, totals, { suites: files.length });
 } else {
-  await run(
-    files.map((file) => ({ name: relative(root, join(root, file)), file: join(root, file) })),
-  );
+  await (records ? record() : runFiles(files));
   await cleanUp();
 }
 done = true;
