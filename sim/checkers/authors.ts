@@ -26,6 +26,8 @@ export interface Rewind {
   readonly to: bigint;
   readonly start: Key;
   readonly end: Key;
+  /** Known from its second phase on. */
+  readonly commitTs?: bigint;
 }
 
 /** Mutable: what is known of one transaction that wanted to write. */
@@ -54,6 +56,9 @@ export function noteCall(authors: Authors, client: string, call: TikvCall): void
   if (call.method === "KvPrewrite") notePrewrite(authors, client, call.request);
   else if (call.method === "KvPrepareFlashbackToVersion") {
     noteRewind(authors, client, call.request);
+  } else if (call.method === "KvFlashbackToVersion") {
+    const author = authors.get(call.request.startTs);
+    if (author?.rewinds) author.rewinds = { ...author.rewinds, commitTs: call.request.commitTs };
   } else if (call.method === "KvImport") {
     const { commitVersion: startVersion, mutations } = call.request;
     notePrewrite(authors, client, { startVersion, mutations });
@@ -92,6 +97,7 @@ function noteRewind(
   const author = authorOf(authors, client, startTs);
   const { start = startKey, end = endKey } = author.rewinds ?? {};
   author.rewinds = {
+    ...author.rewinds,
     to,
     start: startKey < start ? startKey : start,
     end: endKey > end ? endKey : end,

@@ -10,6 +10,7 @@
  */
 import { idKey } from "../../engine/base/big-endian.ts";
 import * as tree from "../../engine/base/tree.ts";
+import { DENIED } from "../../engine/protocol/status.ts";
 import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { Outcome, StoreMachine, World } from "../model.ts";
@@ -118,8 +119,8 @@ export function noteRead(world: World, call: TikvCall, outcome: Outcome): void {
   const ts = maxTsOf(call);
   const { reads, prepared } = world.checks.merges;
   if (response.regionError !== undefined || ts === MAX_TIMESTAMP) return;
-  // A refusal, as for a missing permission, has read nothing.
-  if (response.error !== undefined && response.error.abort !== "") return;
+  // A request that lacks a permission has read nothing.
+  if (response.error?.abort.startsWith(DENIED) === true) return;
   if (prepared.has(`${context.regionId}/${context.regionEpoch?.version}`)) {
     const text = `region ${context.regionId} answers ${call.method} while it is prepared for a merge`;
     violated(world, "merges", text, { group: context.regionId });

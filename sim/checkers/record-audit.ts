@@ -10,7 +10,7 @@ import { isChange, type Write } from "../../engine/mvcc/record/write.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
 import { takesPart } from "../liveness/freeze.ts";
 import type { World } from "../model.ts";
-import type { Author, Authors } from "./authors.ts";
+import type { Author, Authors, Rewind } from "./authors.ts";
 import { checkBackups, copyProblem, isCopy } from "./backups.ts";
 import { type Placed, placedReplicas, replicasOf } from "./look.ts";
 import { isExplained } from "./named-tables.ts";
@@ -244,11 +244,16 @@ function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefin
   const committed = txnStatuses.committed.get(startTs);
   if (committed === undefined) {
     if (told.type !== "committed") return undefined;
-    const missed = [...writes.keys()].some(
-      (key) =>
-        !isGarbage(author, key, told.commitTs, txnStatuses) &&
-        !isRewound(author, key, told.commitTs, txnStatuses),
-    );
+    const isExcused = (key: Key, isPrimary: boolean): boolean =>
+      isGarbage(author, key, told.commitTs, txnStatuses) ||
+      flashbacksOver(author, key, told.commitTs, txnStatuses).some(
+        ({ commitTs = told.commitTs }) => !isPrimary || told.commitTs <= commitTs,
+      );
+    // A flashback rolls back the secondary locks of a later commit, but cannot undo its primary.
+    const keys = [...writes.keys()];
+    const missed =
+      keys.some((key) => !isExcused(key, false)) ||
+      (keys.length > 0 && !keys.some((key) => isExcused(key, true)));
     return missed ? "was acknowledged, but has no commit record" : undefined;
   }
   if (told.type === "refused") return `was refused (${told.reason}), and is committed`;
@@ -258,7 +263,8 @@ function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefin
     // Who asks late what became of it, where its commit has been collected, is told that it was
     // rolled back, and leaves a record of that. It binds nobody: no lock of it is left anywhere.
     if (commitTs === undefined && isGarbage(author, key, at ?? 0n, txnStatuses)) continue;
-    if (commitTs === undefined && isRewound(author, key, at ?? 0n, txnStatuses)) continue;
+    if (commitTs === undefined && flashbacksOver(author, key, at ?? 0n, txnStatuses).length > 0)
+      continue;
     if (txnStatuses.rolledBack.get(startTs)?.has(key) === true) {
       return `is committed on ${text(first)}, and rolled back on ${text(key)}`;
     }
@@ -273,21 +279,16 @@ function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefin
   return undefined;
 }
 
-/** Whether a flashback has taken `key` back behind the commit, and its lock with it. */
-const isRewound = (
+/** The flashbacks that began after the transaction, and restored `key` to before `commitTs`. */
+const flashbacksOver = (
   { startTs }: Author,
   key: Key,
   commitTs: bigint,
-  { rewinds }: TxnStatuses,
-): boolean =>
-  rewinds.some(
-    (one) =>
-      one.startTs > startTs &&
-      one.rewinds !== undefined &&
-      one.rewinds.to < commitTs &&
-      key >= one.rewinds.start &&
-      key < one.rewinds.end,
-  );
+  statuses: TxnStatuses,
+): readonly Rewind[] =>
+  statuses.rewinds
+    .flatMap((one) => (one.startTs > startTs ? (one.rewinds ?? []) : []))
+    .filter(({ to, start, end }) => to < commitTs && key >= start && key < end);
 
 /** Whether what the transaction did to `key` at `commitTs` may have been collected. */
 function isGarbage(author: Author, key: Key, commitTs: bigint, txnStatuses: TxnStatuses): boolean {

@@ -110,6 +110,15 @@ test("a flashback writes what was there, and what it rolls back need not be whol
   );
 });
 
+test("a flashback excuses the loss of all records only if the commit preceded it", () => {
+  const rewinds = { to: 4n, start: "c" as Key, end: "e" as Key, commitTs: 9n };
+  const flashback: Author = { ...author(7n, NOTHING, "", "put"), rewinds };
+  const judge = (commitTs: bigint) =>
+    judgeRecords(authorsOf(flashback, author(6n, acknowledged(commitTs), "cd", "put")), whole);
+  assert.is(judge(8n), undefined);
+  assert.match(judge(10n) ?? "", "was acknowledged, but has no commit record");
+});
+
 test("each broken rule is told in words", () => {
   const b = stored("b", record(3n, 1n));
   const deleted = author(6n, NOTHING, "a", "delete");
