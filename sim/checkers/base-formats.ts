@@ -55,7 +55,8 @@ export function batchOf(entry: Shape, snapshot: Shape, meta: Shape): Shape {
   return encoded(tuple(atom, list(record)));
 }
 
-export const editOf = (meta: Shape): Shape =>
+/** `added` are the fields that a later level appends. */
+export const editOf = (meta: Shape, ...added: readonly Shape[]): Shape =>
   encoded(
     tuple(
       atom,
@@ -67,6 +68,7 @@ export const editOf = (meta: Shape): Shape =>
       IDS,
       IDS,
       list(flat(3)),
+      ...added,
     ),
   );
 

@@ -10,6 +10,7 @@ import { FRAME_BYTES, HEADER_BYTES } from "../../engine/storage/frame.ts";
 import type { Machine, World } from "../model.ts";
 import { BASE_FORMATS } from "./base-formats.ts";
 import { LEVEL_2_FORMATS } from "./level-2-formats.ts";
+import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { passed, violated } from "./verdict.ts";
 import { isSurvivor } from "../../engine/placement/recovery/state.ts";
@@ -17,6 +18,7 @@ import { isSurvivor } from "../../engine/placement/recovery/state.ts";
 const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [1, BASE_FORMATS],
   [2, LEVEL_2_FORMATS],
+  [3, LEVEL_3_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>
@@ -26,8 +28,8 @@ export const isUpgrading = (world: World): boolean =>
   world.knobs.upgrades && world.servers.some((machine) => isOldBuild(world, machine));
 
 /**
- * The formats that the nodes are limited to: during an upgrade, and throughout a run at level 2.
- * Undefined if they may use all of this build's.
+ * The formats that the nodes are limited to: during an upgrade, and throughout a run at level 2 or
+ * 3. Undefined if they may use all of this build's.
  */
 function frozenFormats(world: World): LevelFormats | undefined {
   const { featureLevel, firstLevel } = world.knobs;
@@ -54,6 +56,7 @@ export function checkWrite(world: World, machine: Machine, { operations }: Write
       file.startsWith(prefix),
     );
     if (kind === undefined) continue;
+    if (kind === "log" && formats.preallocates && bytes.every((byte) => byte === 0)) continue;
     const magic: string = keyFromBytes(bytes.subarray(0, 8));
     let at = magic.startsWith("RUTILE") ? HEADER_BYTES : 0;
     if (at > 0 && (kind === "catalog" || !formats.magic[kind].includes(magic)))

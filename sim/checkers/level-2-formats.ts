@@ -36,19 +36,20 @@ import {
   tuple,
 } from "./shapes.ts";
 
-const REGION_ENTRY = entryOf(
-  either(REGION_COMMAND, encoded(tuple(is(5), is(0, 1, 2, 3, 4, 5), ...atoms(3)))),
-  REGION_CONTEXT,
+export const REGION_COMMAND_2: Shape = either(
+  REGION_COMMAND,
+  encoded(tuple(is(5), is(0, 1, 2, 3, 4, 5), ...atoms(3))),
 );
+const REGION_ENTRY = entryOf(REGION_COMMAND_2, REGION_CONTEXT);
 const MERGE_STATE = tuple(is(0, 1, 2), atom);
-const REPLICA_META = either(
+export const REPLICA_META: Shape = either(
   REPLICA,
   encoded(either(tuple(is(0), ...atoms(2), MERGE_STATE), tuple(is(1), ...atoms(5)))),
 );
-const SNAPSHOT_HEAD = encoded(
+export const SNAPSHOT_HEAD: Shape = encoded(
   endingWith([atom, METADATA, list(TABLE), either(atom, tuple(atom, list(flat(2))))], MERGE_STATE),
 );
-const STORE_MESSAGE = either(
+export const STORE_MESSAGE: Shape = either(
   storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD),
   tuple(is(6), atom, list(flat(3))),
   tuple(is(7), atom, list(flat(3)), IDS),
@@ -66,7 +67,9 @@ const SETTING_NAMES = `
   enable-make-up-replica enable-remove-down-replica enable-replace-offline-replica
   enable-remove-extra-replica enable-location-replacement halt-scheduling default-add-peer-limit
   default-remove-peer-limit`;
-const SETTINGS = list(tuple(is(...SETTING_NAMES.trim().split(/\s+/)), either(atom, list(atom))));
+export const SETTING_NAME: Shape = is(...SETTING_NAMES.trim().split(/\s+/));
+export const SETTING_VALUE: Shape = either(atom, list(atom));
+export const SETTINGS: Shape = list(tuple(SETTING_NAME, SETTING_VALUE));
 const SCHEDULER = is(
   "balance-leader-scheduler",
   "balance-region-scheduler",
@@ -91,7 +94,7 @@ const RULE_EDIT = either(
   tuple(is(3)),
 );
 const LABEL_RULES = list(tuple(atom, atom, list(flat(4)), PAIRS));
-const POLICY_CHANGE = either(
+export const POLICY_CHANGE: Shape = either(
   tuple(is(0), SETTINGS),
   tuple(is(1), ...atoms(3)),
   tuple(is(2), atom, is("add-peer", "remove-peer"), atom),
@@ -111,7 +114,7 @@ const POLICY = tuple(
   LABEL_RULES,
 );
 
-const COMMAND = either(
+export const COMMAND: Shape = either(
   CATALOG_COMMAND,
   tuple(is(17), is(2)),
   tuple(is(18), either(tuple(is(0), ...atoms(2)), tuple(is(1), atom), tuple(is(2), list(atom)))),
@@ -129,29 +132,43 @@ const COMMAND = either(
 );
 const ADDRESS = tuple(atom, list(atom), list(atom), atom);
 const PEERS = list(endingWith([atom, atom, is(0, 1, 2)], ADDRESS));
-const CATALOG_ENTRY = entryOf(encoded(COMMAND), either(CATALOG_CONTEXT, encoded(PEERS)));
 
-const PAGES = list(
-  either(
-    tuple(is("policy"), POLICY),
-    tuple(is("regions", "etcd_keys", "etcd_history"), list(atom)),
-    tuple(is("etcd"), flat(3)),
-    tuple(is("etcd_leases"), list(flat(3))),
-    tuple(is("recovery"), tuple(atom, atom, list(atom))),
-    tuple(is("keyspaces"), list(tuple(atom, atom, either(is(null), SAFE_POINTS)))),
-  ),
+export const PAGE: Shape = either(
+  tuple(is("policy"), POLICY),
+  tuple(is("regions", "etcd_keys", "etcd_history"), list(atom)),
+  tuple(is("etcd"), flat(3)),
+  tuple(is("etcd_leases"), list(flat(3))),
+  tuple(is("recovery"), tuple(atom, atom, list(atom))),
+  tuple(is("keyspaces"), list(tuple(atom, atom, either(is(null), SAFE_POINTS)))),
 );
-const HEAD = endingWith([...atoms(6), IDS, IDS, SAFE_POINTS, atom, PEERS], is(2), PAGES);
-const CHUNK = encoded(either(HEAD, PAGES));
-/** A catalog of one chunk, or the number and size of its file. */
-const STORED_CATALOG: Shape = encoded(either(HEAD, flat(2)));
-const PLACEMENT_MESSAGE = either(
-  addressed(is(0), raftMessageOf(CATALOG_ENTRY)),
-  addressed(is(1), atom, METADATA, encoded(HEAD)),
-  endingWith([is(2), atom, atom, PEERS], ADDRESS),
-  addressed(is(3), atom, METADATA, atom, atom, CHUNK),
-  addressed(is(4), ...atoms(3)),
-);
+
+/** The formats of placement members with these commands, catalog pages and catalog levels. */
+export function placementFormats(
+  command: Shape,
+  page: Shape,
+  level: Shape,
+): Pick<LevelFormats, "placement" | "catalogChunk"> {
+  const entry = entryOf(encoded(command), either(CATALOG_CONTEXT, encoded(PEERS)));
+  const head = endingWith([...atoms(6), IDS, IDS, SAFE_POINTS, atom, PEERS], level, list(page));
+  const catalogChunk = encoded(either(head, list(page)));
+  // A catalog of one chunk, or the number and size of its file.
+  const stored = encoded(either(head, flat(2)));
+  const message = either(
+    addressed(is(0), raftMessageOf(entry)),
+    addressed(is(1), atom, METADATA, encoded(head)),
+    endingWith([is(2), atom, atom, PEERS], ADDRESS),
+    addressed(is(3), atom, METADATA, atom, atom, catalogChunk),
+    addressed(is(4), ...atoms(3)),
+  );
+  return {
+    placement: {
+      message: encoded(message),
+      log: batchOf(entry, stored, stored),
+      manifest: editOf(stored),
+    },
+    catalogChunk,
+  };
+}
 
 export const LEVEL_2_FORMATS: LevelFormats = {
   store: {
@@ -159,12 +176,7 @@ export const LEVEL_2_FORMATS: LevelFormats = {
     log: batchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META)),
     manifest: editOf(REPLICA_META),
   },
-  placement: {
-    message: encoded(PLACEMENT_MESSAGE),
-    log: batchOf(CATALOG_ENTRY, STORED_CATALOG, STORED_CATALOG),
-    manifest: editOf(STORED_CATALOG),
-  },
-  catalogChunk: CHUNK,
+  ...placementFormats(COMMAND, PAGE, is(2)),
   fileName: /^((log|table|catalog)-\d{16}|manifest-\d{16}(\.tmp)?)$/,
   magic: { ...BASE_FORMATS.magic, log: ["RUTILEL\x02", "RUTILEL\x03"] },
 };

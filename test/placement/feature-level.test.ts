@@ -39,7 +39,10 @@ test("a new cluster has the latest level when its first store registers, and ref
   assert.is(cluster.call("PutStore", { store: storeOf(1) }).featureLevel, LATEST_LEVEL);
   const { header } = cluster.call("PutStore", { store: storeOf(9, OLD) });
   assert.match(header?.error?.message ?? "", "supports only level 1");
-  assert.throws(() => restart(cluster, 1, BASE_LEVEL), /is at feature level 3/);
+  assert.throws(
+    () => restart(cluster, 1, BASE_LEVEL),
+    new RegExp(`is at feature level ${LATEST_LEVEL}`),
+  );
 });
 
 test("a store that was rolled back holds the level back until it is upgraded again", () => {

@@ -7,6 +7,7 @@ import { rollingUpgrade } from "../../scenarios/rolling-upgrade.ts";
 import { BASE_FORMATS } from "../../sim/checkers/base-formats.ts";
 import { isUpgrading } from "../../sim/checkers/feature-level.ts";
 import { LEVEL_2_FORMATS } from "../../sim/checkers/level-2-formats.ts";
+import { LEVEL_3_FORMATS } from "../../sim/checkers/level-3-formats.ts";
 import { replicasOf } from "../../sim/checkers/look.ts";
 import { drain, endDrains } from "../../sim/faults/orders.ts";
 import { crash, startLater } from "../../sim/machines/process.ts";
@@ -55,7 +56,22 @@ test("a new command, setting, catalog section and tuple item do not have the for
   assert.not(store.message(wire.encode([8, 1]), wire));
 });
 
-for (const firstLevel of [1, 2]) {
+test("level 3 has the commands and sections of release 0.3.0, and no later ones", () => {
+  const wire = createWire();
+  const { store, placement, catalogChunk } = LEVEL_3_FORMATS;
+  const isLogged = (command: unknown): boolean =>
+    placement.log(wire.encode([1, [[1, 1, null, [[5, 2, 0, wire.encode(command)]]]]]), wire);
+  assert.ok(isLogged([17, 3]));
+  assert.not(isLogged([17, 4]));
+  assert.ok(isLogged([20, [[12, 1000]]]));
+  assert.not(isLogged([20, [[13, 1000]]]));
+  assert.ok(catalogChunk(wire.encode([["access", new Uint8Array()]]), wire));
+  assert.not(catalogChunk(wire.encode([["quotas", []]]), wire));
+  assert.ok(store.message(wire.encode([21, 1, "", "", ""]), wire));
+  assert.not(store.message(wire.encode([22, 1, "", "", ""]), wire));
+});
+
+for (const firstLevel of [1, 2, 3]) {
   test(`a store that takes the new level beside a node of level ${firstLevel} is caught`, async () => {
     const scenario = { ...THREE, faults: rollingUpgrade.faults };
     const schedule = { ...QUICK.schedule, settings: { firstLevel } };
