@@ -37,16 +37,19 @@ async function prewrite(keys: readonly string[], lockTtl: number): Promise<bigin
   return startVersion;
 }
 
-test("the full and the incremental backup of release 0.2.0 are restored", async () => {
+test("the full and the incremental backup of releases 0.2.0 and 0.3.0 are restored", async () => {
   const site = new Site({});
-  for (const [name, pairs] of [
-    ["full", PAIRS],
-    ["incremental", PAIRS.slice(DELETED)],
+  for (const [release, name, pairs] of [
+    ["0.2.0", "full", PAIRS],
+    ["0.2.0", "incremental", PAIRS.slice(DELETED)],
+    ["0.3.0", "full", PAIRS],
+    ["0.3.0", "incremental", PAIRS.slice(DELETED)],
   ] as const) {
-    const directory = new BackupDirectory(join(fixtureOf("0.2.0", "backups"), name));
-    await site.restore(await openChain(directory, [], sha256), { addPrefix: Key(`${name}/`) });
+    const directory = new BackupDirectory(join(fixtureOf(release, "backups"), name));
+    const prefix = `${release}/${name}/`;
+    await site.restore(await openChain(directory, [], sha256), { addPrefix: Key(prefix) });
     assert.equal(
-      await site.read(`${name}/`),
+      await site.read(prefix),
       pairs.map((pair) => pair.join("=")),
     );
   }

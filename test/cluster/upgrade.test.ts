@@ -87,7 +87,7 @@ async function upgradeFrom(release: Release): Promise<void> {
   });
 }
 
-for (const release of ["0.1.0", "0.2.0"] as const) {
+for (const release of Object.keys(RELEASES) as Release[]) {
   test(`nodes of ${release} upgrade and roll back until the level rises; then it is refused`, () =>
     upgradeFrom(release));
 }

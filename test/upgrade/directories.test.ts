@@ -1,13 +1,17 @@
 /** Directories that the releases wrote open whole, and again after the feature level has risen. */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import * as assert from "uvu/assert";
-import type { Release } from "../../bench/released.ts";
+import { CURRENT_CLI, type Release, RELEASES } from "../../bench/released.ts";
 import { hex, Key } from "../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
+import { open } from "../../runtime/embedded/index.ts";
 import { etcdValueOf, placementOf } from "../backup/placement.ts";
 import { suite } from "../harness.ts";
 import {
@@ -16,7 +20,8 @@ import {
   fixtureOf,
   KEYSPACE,
   type Kind,
-  MEMBER_TOML,
+  KINDS,
+  memberToml,
   PAIRS,
   storeToml,
   TTL_SECONDS,
@@ -37,12 +42,12 @@ async function pairsOf(
 const withFixture = (
   release: Release,
   kind: Kind,
-  body: (member: Node, store: Node, facts: Facts) => Promise<void>,
+  body: (member: Node, store: Node, facts: Facts, scratch: string) => Promise<void>,
 ): Promise<void> =>
   withNodes(async (nodes) => {
     cpSync(fixtureOf(release, kind), nodes.directory, { recursive: true });
     const facts = JSON.parse(readFileSync(join(nodes.directory, "facts.json"), "utf8")) as Facts;
-    const member = await nodes.member("pd", MEMBER_TOML);
+    const member = await nodes.member("pd", memberToml(kind));
     const store = await nodes.store("store", [member], storeToml(kind));
     await Promise.all([member.start(), store.start()]);
     await until("the level rises", async () => (await member.level()) === LATEST_LEVEL);
@@ -51,36 +56,42 @@ const withFixture = (
       assert.equal(await placementOf(member.address), facts.placement);
       assert.is(await etcdValueOf(member.address), "on");
     }
-    await body(member, store, facts);
+    await body(member, store, facts, nodes.directory);
   });
 
-for (const release of ["0.1.0", "0.2.0"] as const) {
-  test(`${release}: tables, the log tail, old versions, locks and the catalog are kept`, () =>
-    withFixture(release, "txn", async (member, _, facts) => {
-      const { client, close } = connectTxn([member.address]);
-      try {
-        const committed = [
-          ["lock/primary", "1"],
-          ["lock/secondary", "1"],
-        ];
-        assert.equal(await pairsOf((await client.snapshot()).scan()), [
-          ...PAIRS.slice(DELETED),
-          ...committed,
-        ]);
-        const old = await client.snapshot(Timestamp(BigInt(facts.beforeDeletes)));
-        assert.equal(await pairsOf(old.scan()), PAIRS);
-        // The borders of placement rules, from `t` on, may split further regions.
-        const starts = (await member.regionStarts()).filter((start) => start < "74");
-        assert.equal(starts, ["", hex(encodeMemcomparable(Key("key/1080"))).toUpperCase()]);
-        assert.is(
-          (await member.api<{ gc_safe_point: number }>("gc/safepoint")).gc_safe_point,
-          Number(facts.safePoint),
-        );
-      } finally {
-        close();
-      }
-    }));
+const releasesWith = (kind: Kind): readonly Release[] =>
+  (Object.keys(RELEASES) as Release[]).filter((release) => KINDS[release].includes(kind));
 
+for (const kind of ["txn", "encrypted"] as const)
+  for (const release of releasesWith(kind)) {
+    test(`${release}, ${kind}: tables, the log tail, old versions, locks and the catalog are kept`, () =>
+      withFixture(release, kind, async (member, _, facts) => {
+        const { client, close } = connectTxn([member.address]);
+        try {
+          const committed = [
+            ["lock/primary", "1"],
+            ["lock/secondary", "1"],
+          ];
+          assert.equal(await pairsOf((await client.snapshot()).scan()), [
+            ...PAIRS.slice(DELETED),
+            ...committed,
+          ]);
+          const old = await client.snapshot(Timestamp(BigInt(facts.beforeDeletes)));
+          assert.equal(await pairsOf(old.scan()), PAIRS);
+          // The borders of placement rules, from `t` on, may split further regions.
+          const starts = (await member.regionStarts()).filter((start) => start < "74");
+          assert.equal(starts, ["", hex(encodeMemcomparable(Key("key/1080"))).toUpperCase()]);
+          assert.is(
+            (await member.api<{ gc_safe_point: number }>("gc/safepoint")).gc_safe_point,
+            Number(facts.safePoint),
+          );
+        } finally {
+          close();
+        }
+      }));
+  }
+
+for (const release of releasesWith("ttl")) {
   test(`${release}: raw values keep their expiry, and the store remembers the new level`, () =>
     withFixture(release, "ttl", async (member, store, facts) => {
       const { client, close } = connectRaw([member.address]);
@@ -101,20 +112,77 @@ for (const release of ["0.1.0", "0.2.0"] as const) {
     }));
 }
 
-test("0.2.0: a keyspace keeps its raw and its transactional keys", () =>
-  withFixture("0.2.0", "keyspaces", async ({ address }) => {
-    const raw = connectRaw([address], { keyspace: KEYSPACE });
-    const txn = connectTxn([address], { keyspace: KEYSPACE });
+for (const release of releasesWith("keyspaces")) {
+  test(`${release}: a keyspace keeps its raw and its transactional keys`, () =>
+    withFixture(release, "keyspaces", async ({ address }) => {
+      const raw = connectRaw([address], { keyspace: KEYSPACE });
+      const txn = connectTxn([address], { keyspace: KEYSPACE });
+      try {
+        assert.equal(await pairsOf(raw.client.scan()), PAIRS.slice(DELETED, 2 * DELETED));
+        assert.ok(((await raw.client.ttl("key/1010")) ?? 0) > 0);
+        assert.equal(
+          await pairsOf((await txn.client.snapshot()).scan()),
+          PAIRS.slice(0, 2 * DELETED),
+        );
+      } finally {
+        raw.close();
+        txn.close();
+      }
+    }));
+}
+
+for (const name of ["closed", "killed"]) {
+  test(`0.3.0: an embedded database that was ${name} opens, takes a write and opens again`, () =>
+    withNodes(async ({ directory }) => {
+      cpSync(join(fixtureOf("0.3.0", "embedded"), name), directory, { recursive: true });
+      for (const added of [[], [["new", "1"]]]) {
+        const { client, close } = await open(directory);
+        try {
+          assert.equal(await pairsOf(client.scan()), [...PAIRS.slice(DELETED), ...added]);
+          await client.put("new", "1");
+        } finally {
+          await close();
+        }
+      }
+    }));
+}
+
+test("0.3.0: a followed backup is continued, and restored to times of both releases", () =>
+  withFixture("0.3.0", "txn", async ({ address }, _store, facts, scratch) => {
+    const backup = join(scratch, "followed");
+    cpSync(join(fixtureOf("0.3.0", "backups"), "followed"), backup, { recursive: true });
+    const { client, close } = connectTxn([address]);
+    const flags = ["--pd", address, "--follow", "--flush-interval", "1s", "--json"];
+    const follower = spawn(process.execPath, [CURRENT_CLI, "backup", backup, ...flags]);
+    const ended = once(follower, "close");
+    let output = "";
+    follower.stdout.on("data", (data) => (output += data));
+    follower.stderr.on("data", (data) => (output += data));
     try {
-      assert.equal(await pairsOf(raw.client.scan()), PAIRS.slice(DELETED, 2 * DELETED));
-      assert.ok(((await raw.client.ttl("key/1010")) ?? 0) > 0);
-      assert.equal(
-        await pairsOf((await txn.client.snapshot()).scan()),
-        PAIRS.slice(0, 2 * DELETED),
-      );
+      await client.put("key/new", "1");
+      const now = await client.timestamp();
+      await until("the log has caught up", () => {
+        assert.is(follower.exitCode, null, output);
+        const ends = [...output.matchAll(/"timestamp":"(\d+)".*"gaps":0/g)];
+        return BigInt(ends.at(-1)?.[1] ?? 0) > now;
+      });
+      follower.kill();
+      await ended;
+      for (const [at, pairs] of [
+        [facts.beforeDeletes, PAIRS],
+        [facts.afterDeletes, PAIRS.slice(DELETED)],
+        [now, [...PAIRS.slice(DELETED), ["key/new", "1"]]],
+      ] as const) {
+        const restore = ["restore", backup, "--pd", address, `--at=${at}`, `--add-prefix=${at}/`];
+        await promisify(execFile)(process.execPath, [CURRENT_CLI, ...restore, "--verify"]);
+        assert.equal(
+          await pairsOf(client.scan({ prefix: `${at}/key/` })),
+          pairs.map(([key, value]) => [`${at}/${key}`, value]),
+        );
+      }
     } finally {
-      raw.close();
-      txn.close();
+      follower.kill("SIGKILL");
+      close();
     }
   }));
 

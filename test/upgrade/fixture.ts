@@ -1,23 +1,45 @@
-/** What the directories in `0.1.0/` and `0.2.0/` hold. `make-fixtures.ts` wrote them. */
+/** What the directories named after releases hold. `make-fixtures.ts` wrote them. */
 import { fileURLToPath } from "node:url";
 import type { Release } from "../../bench/released.ts";
 
-/** A cluster of transactional data, of raw data with TTL, or of API V2 (since 0.2.0). */
-export type Kind = "txn" | "ttl" | "keyspaces";
+/**
+ * A cluster of transactional data, of raw data with TTL, of API V2 (since 0.2.0), or of
+ * transactional data on encrypted disks (since 0.3.0).
+ */
+export type Kind = "txn" | "ttl" | "keyspaces" | "encrypted";
 
-/** The backups are those of the cluster `txn` of 0.2.0, before and after its deletes. */
-export const fixtureOf = (release: Release, name: Kind | "backups"): string =>
+export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
+  "0.1.0": ["txn", "ttl"],
+  "0.2.0": ["txn", "ttl", "keyspaces"],
+  "0.3.0": ["txn", "ttl", "keyspaces", "encrypted"],
+};
+
+/**
+ * `backups` are those of the cluster `txn`: `full` before its deletes, `incremental` after them,
+ * and since 0.3.0 `followed` across them. `embedded` has the databases `closed` and `killed`.
+ */
+export const fixtureOf = (release: Release, name: Kind | "backups" | "embedded"): string =>
   fileURLToPath(new URL(`../../../test/upgrade/${release}/${name}`, import.meta.url));
 
 const STORAGE: Readonly<Record<Kind, string>> = {
   txn: "enable-ttl = false",
   ttl: "enable-ttl = true",
   keyspaces: "api-version = 2",
+  encrypted: "enable-ttl = false",
 };
 
-export const MEMBER_TOML = "[gc]\nenable = false\n";
+const MASTER_KEY = fileURLToPath(new URL("../../../test/upgrade/master.key", import.meta.url));
+const encryption = (kind: Kind): string =>
+  kind === "encrypted"
+    ? `[security.encryption]
+data-encryption-method = "aes256-ctr"
+master-key = { type = "file", path = ${JSON.stringify(MASTER_KEY)} }
+`
+    : "";
+
+export const memberToml = (kind: Kind): string => `[gc]\nenable = false\n${encryption(kind)}`;
 export const storeToml = (kind: Kind): string =>
-  `[storage]\n${STORAGE[kind]}\n[rocksdb.defaultcf]\nwrite-buffer-size = "64KiB"\n`;
+  `[storage]\n${STORAGE[kind]}\n[rocksdb.defaultcf]\nwrite-buffer-size = "64KiB"\n${encryption(kind)}`;
 export const KEYSPACE = "shop";
 
 /** More than a memtable holds, so that some are in tables and the others only in the log. */
@@ -36,6 +58,8 @@ export interface Facts {
   /** Timestamps, in decimal. */
   readonly safePoint: string;
   readonly beforeDeletes: string;
+  /** Since 0.3.0, a time that the log of the backup `followed` covers. */
+  readonly afterDeletes?: string;
   /** Since 0.2.0, `placementOf` the cluster before it was killed. */
   readonly placement?: unknown;
 }

@@ -2,10 +2,12 @@
  * `make-fixtures.js RELEASE` writes the directories of `fixture.ts` with that release, and kills
  * its processes.
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { type Release, releasedCli } from "../../bench/released.ts";
+import { pathToFileURL } from "node:url";
+import { type Release, releasedCli, RELEASES } from "../../bench/released.ts";
 import { fail } from "../../engine/base/assert.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/backoff.ts";
@@ -22,8 +24,8 @@ import {
   type Facts,
   fixtureOf,
   KEYSPACE,
-  type Kind,
-  MEMBER_TOML,
+  KINDS,
+  memberToml,
   PAIRS,
   storeToml,
   TTL_SECONDS,
@@ -98,30 +100,76 @@ function backUp({ address }: Node, name: string, ...flags: string[]): void {
   execFileSync(process.execPath, [cli, "backup", directory, "--pd", address, ...flags]);
 }
 
-const KINDS: readonly Kind[] = isFirst ? ["txn", "ttl"] : ["txn", "ttl", "keyspaces"];
+/** Starts `backup --follow`. The result stops it once its log covers the given time. */
+async function follow({ address }: Node): Promise<(ts: bigint) => Promise<void>> {
+  const directory = join(fixtureOf(release, "backups"), "followed");
+  rmSync(directory, { recursive: true, force: true });
+  const flags = ["--pd", address, "--follow", "--flush-interval", "1s", "--json"];
+  const child = spawn(process.execPath, [cli, "backup", directory, ...flags]);
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (data) => (output += data));
+  const end = (): bigint =>
+    BigInt([...output.matchAll(/"timestamp":"(\d+)".*"gaps":0/g)].at(-1)?.[1] ?? 0);
+  await until("the log has begun", () => end() > 0n);
+  return async (ts) => {
+    await until("the log has caught up", () => end() > ts);
+    child.kill();
+    await once(child, "close");
+  };
+}
 
-for (const kind of KINDS) {
+const isKept = (path: string): boolean =>
+  !/^lock\.|^space_placeholder|\.toml$/.test(basename(path));
+
+function writeEmbedded(name: "closed" | "killed", scratch: string): void {
+  const entry = new URL("embedded/index.js", pathToFileURL(cli));
+  const program = `
+    const { open } = await import(${JSON.stringify(entry)});
+    const { client, close } = await open(${JSON.stringify(join(scratch, name))});
+    const pairs = ${JSON.stringify(PAIRS)};
+    for (const [key, value] of pairs) await client.put(key, value);
+    for (const [key] of pairs.slice(0, ${DELETED})) await client.delete(key);
+    ${name === "closed" ? "await close()" : 'process.kill(process.pid, "SIGKILL")'};`;
+  writeFileSync(join(scratch, "program.mjs"), program);
+  spawnSync(process.execPath, [join(scratch, "program.mjs")], { stdio: "inherit" });
+  const target = join(fixtureOf(release, "embedded"), name);
+  rmSync(target, { recursive: true, force: true });
+  cpSync(join(scratch, name), target, { recursive: true, filter: isKept });
+}
+
+if (RELEASES[release].level >= 3) {
+  await withNodes(async ({ directory }) => {
+    for (const name of ["closed", "killed"] as const) writeEmbedded(name, directory);
+  });
+}
+
+for (const kind of KINDS[release]) {
   await withNodes(async (nodes) => {
     const keyspace = kind === "keyspaces" ? KEYSPACE : undefined;
     const keyspaces = keyspace === undefined ? "" : `[keyspace]\npre-alloc = ["${keyspace}"]\n`;
-    const member = await nodes.member("pd", MEMBER_TOML + keyspaces);
+    const member = await nodes.member("pd", memberToml(kind) + keyspaces);
     const store = await nodes.store("store", [member], storeToml(kind));
     await Promise.all([member.start(cli), store.start(cli)]);
     const cluster = new Cluster(ports, [member.address], "transactional", keyspace);
     const txn = new TxnClient(cluster);
     const raw = new RawClient(new Cluster(ports, [member.address], "raw", keyspace));
+    const isTransactional = kind === "txn" || kind === "encrypted";
     const hasLevel2 = kind === "txn" && !isFirst;
     const safePoint = await txn.timestamp();
     for (const [key, value] of kind === "keyspaces" ? PAIRS.slice(0, 2 * DELETED) : PAIRS) {
-      if (kind !== "txn") await raw.put(key, value, { ttlSeconds: TTL_SECONDS });
+      if (!isTransactional) await raw.put(key, value, { ttlSeconds: TTL_SECONDS });
       if (kind !== "ttl") await txn.transaction((t) => t.put(key, value));
     }
+    const stopFollowing =
+      kind === "txn" && RELEASES[release].level >= 3 ? await follow(member) : undefined;
     const beforeDeletes = await txn.timestamp();
+    let afterDeletes: bigint | undefined;
     const clusterId = await cluster.placement.clusterId(backoff());
     if (hasLevel2) backUp(member, "full");
-    if (kind !== "txn") await raw.deleteRange("key/", PAIRS[DELETED]![0]);
+    if (!isTransactional) await raw.deleteRange("key/", PAIRS[DELETED]![0]);
     else {
       for (const [key] of PAIRS.slice(0, DELETED)) await txn.transaction((t) => t.delete(key));
+      if (stopFollowing) await stopFollowing((afterDeletes = await txn.timestamp()));
       if (hasLevel2)
         backUp(member, "incremental", "--base", join(fixtureOf(release, "backups"), "full"));
       await leaveLocks(cluster, store);
@@ -131,7 +179,7 @@ for (const kind of KINDS) {
     // 1,000 entries make a checkpoint of the catalog. The other clusters have none.
     const request = { header: RequestHeader.make({ clusterId }), safePoint };
     await Promise.all(
-      Array.from({ length: kind === "txn" ? 1000 : 1 }, () =>
+      Array.from({ length: isTransactional ? 1000 : 1 }, () =>
         transport.pd(member.address, { method: "UpdateGCSafePoint", request }, options),
       ),
     );
@@ -141,6 +189,7 @@ for (const kind of KINDS) {
       writtenSeconds: Math.floor(Date.now() / 1000),
       safePoint: `${safePoint}`,
       beforeDeletes: `${beforeDeletes}`,
+      ...(afterDeletes !== undefined && { afterDeletes: `${afterDeletes}` }),
       ...(!isFirst && { placement: await placementOf(member.address) }),
     };
     await Promise.all(nodes.all.map((node) => node.stop("SIGKILL")));
@@ -148,7 +197,7 @@ for (const kind of KINDS) {
     rmSync(target, { recursive: true, force: true });
     cpSync(nodes.directory, target, {
       recursive: true,
-      filter: (path) => !/^lock\.|^space_placeholder|\.toml$/.test(basename(path)),
+      filter: isKept,
     });
     writeFileSync(join(target, "facts.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
   });
