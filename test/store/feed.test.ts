@@ -233,7 +233,11 @@ test("a scan leaves out ingested versions, and reports them even if the region h
   // Its gap gets a timestamp below the next checkpoint.
   ingest("b", store.timestamp() + composeTimestamp(60_000, 0));
   store.read();
-  assert.equal(linesFor({ checkpointTs: store.timestamp(), complete: true }), ["gap", INITIALIZED]);
+  assert.equal(linesFor({ checkpointTs: store.timestamp(), complete: true }), [
+    "no rows",
+    "gap",
+    INITIALIZED,
+  ]);
 });
 
 test.run();
