@@ -6,9 +6,15 @@
  * Its imports end in `.js` because the compiler does not rewrite them for another output folder.
  */
 import type { Command } from "commander";
-import { commandLine, endWithReader, statusOf } from "../runtime/cli/command-line.js";
+import {
+  commandLine,
+  endOnSignalAsProcessOne,
+  endWithReader,
+  statusOf,
+} from "../runtime/cli/command-line.js";
 import { RUTILE_VERSION } from "../runtime/version.js";
 
+endOnSignalAsProcessOne();
 endWithReader();
 const program = commandLine("rutile")
   .description("A distributed, transactional key-value database that speaks TiKV's protocol.")

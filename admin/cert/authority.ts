@@ -5,9 +5,9 @@ import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import type * as selfsigned from "selfsigned";
 import { problemOf } from "../../runtime/problem.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
+import type * as Signing from "./signing.ts";
 
 export const AUTHORITY = "ca";
 /** All nodes share it, so that a new node needs no change in the others' settings. */
@@ -33,11 +33,8 @@ const DAY_MS = 86_400_000;
 const BACKDATE_MS = 3_600_000;
 const NAME = /^\w[\w.@-]{0,63}$/;
 const HOST = /^(?=.{1,253}$)(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/;
-const ALGORITHM = { keyType: "ec", curve: "P-256", algorithm: "sha256" } as const;
 
-/** Loads the library on first use, which takes longer than most commands. */
-const generate: typeof selfsigned.generate = async (...given) =>
-  (await import("selfsigned")).generate(...given);
+const signing = (): Promise<typeof Signing> => import("./signing.ts");
 
 export const filesOf = (directory: string, name: string): CertificateFiles => ({
   cert: join(directory, `${name}.pem`),
@@ -49,16 +46,9 @@ export async function createAuthority(directory: string, days: number): Promise<
   const files = filesOf(directory, AUTHORITY);
   refuseExisting(files, "");
   // Two authorities must differ in name to be trusted side by side.
-  const value = `Rutile CA ${randomBytes(4).toString("hex")}`;
-  const pems = await generate([{ name: "commonName", value }], {
-    ...ALGORITHM,
-    ...validity(days),
-    extensions: [
-      { name: "basicConstraints", cA: true, critical: true },
-      { name: "keyUsage", keyCertSign: true, cRLSign: true, critical: true },
-    ],
-  });
-  return write(directory, files, pems);
+  const commonName = `Rutile CA ${randomBytes(4).toString("hex")}`;
+  const { signAuthority } = await signing();
+  return write(directory, files, await signAuthority({ commonName, ...validity(days) }));
 }
 
 export async function issue(directory: string, plan: CertificatePlan): Promise<CertificateFiles> {
@@ -69,58 +59,53 @@ export async function issue(directory: string, plan: CertificatePlan): Promise<C
   if (badHost !== undefined) refuse(`--host needs host names or IP addresses, not "${badHost}"`);
   const files = filesOf(directory, name);
   if (!replace) refuseExisting(files, ": pass --replace to renew it");
-  const { endMs, ...ca } = readAuthority(directory);
-  const altNames = hosts.map((host) =>
-    isIP(host) === 0 ? { type: 2 as const, value: host } : { type: 7 as const, ip: host },
+  const { endMs, ...issuer } = readAuthority(directory);
+  const { signLeaf } = await signing();
+  const pems = await signLeaf({ commonName, ...validity(days, endMs) }, hosts, issuer).catch(
+    (error: unknown) => refuseAuthority(directory, error),
   );
-  const pems = await generate([{ name: "commonName", value: commonName }], {
-    ...ALGORITHM,
-    ...validity(days, endMs),
-    ca,
-    extensions: [
-      { name: "basicConstraints", cA: false, critical: true },
-      { name: "keyUsage", digitalSignature: true, critical: true },
-      { name: "extKeyUsage", clientAuth: true, serverAuth: hosts.length > 0 },
-      ...(hosts.length > 0 ? [{ name: "subjectAltName" as const, altNames }] : []),
-    ],
-  });
   return write(directory, files, pems);
 }
+
+export const authorityHasKeyIdentifier = async (directory: string): Promise<boolean> =>
+  (await signing()).hasKeyIdentifier(readAuthority(directory).raw);
 
 export const expiryOf = ({ cert }: CertificateFiles): Date =>
   new Date(new X509Certificate(readFileSync(cert)).validTo);
 
-function readAuthority(directory: string): { cert: string; key: string; endMs: number } {
+function readAuthority(directory: string): Signing.Issuer & { readonly endMs: number } {
   const files = filesOf(directory, AUTHORITY);
   if (!existsSync(files.cert)) refuse(`there is no ${files.cert}: run "rutile cert ca" first`);
   try {
-    const [cert, key] = [readFileSync(files.cert, "utf8"), readFileSync(files.key, "utf8")];
-    const certificate = new X509Certificate(cert);
+    const certificate = new X509Certificate(readFileSync(files.cert));
+    const key = createPrivateKey(readFileSync(files.key));
     const endMs = Date.parse(certificate.validTo);
-    if (!certificate.checkPrivateKey(createPrivateKey(key)))
+    if (!certificate.checkPrivateKey(key))
       throw new Error(`${files.key} is not the key of ${files.cert}`);
     if (endMs <= Date.now()) throw new Error("it has expired");
-    return { cert, key, endMs };
+    return { raw: certificate.raw, key, endMs };
   } catch (error) {
-    return refuse(`cannot use the authority in ${directory}: ${problemOf(error)}`);
+    return refuseAuthority(directory, error);
   }
 }
 
-const validity = (days: number, endMs = Infinity): { notBeforeDate: Date; notAfterDate: Date } => ({
-  notBeforeDate: new Date(Date.now() - BACKDATE_MS),
-  notAfterDate: new Date(Math.min(Date.now() + days * DAY_MS, endMs)),
+const refuseAuthority = (directory: string, error: unknown): never =>
+  refuse(`cannot use the authority in ${directory}: ${problemOf(error)}`);
+
+/** RFC 5280 allows no fractions of a second. */
+const wholeSecond = (ms: number): Date => new Date(ms - (ms % 1000));
+
+const validity = (days: number, endMs = Infinity): { notBefore: Date; notAfter: Date } => ({
+  notBefore: wholeSecond(Date.now() - BACKDATE_MS),
+  notAfter: wholeSecond(Math.min(Date.now() + days * DAY_MS, endMs)),
 });
 
 /** Each file appears at once, because running nodes reload them. */
-function write(
-  directory: string,
-  files: CertificateFiles,
-  pems: { readonly cert: string; readonly private: string },
-): CertificateFiles {
+function write(directory: string, files: CertificateFiles, pems: Signing.Pems): CertificateFiles {
   try {
     mkdirSync(directory, { recursive: true });
     for (const [path, pem, mode] of [
-      [files.key, pems.private, 0o600],
+      [files.key, pems.key, 0o600],
       [files.cert, pems.cert, 0o644],
     ] as const) {
       const temporary = `${path}.${randomBytes(4).toString("hex")}`;

@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 import { whole } from "../../runtime/cli/numbers.ts";
 import {
+  authorityHasKeyIdentifier,
   type CertificateFiles,
   createAuthority,
   expiryOf,
@@ -57,6 +58,10 @@ export function addCert(program: Command): void {
 async function make(name: string, commonName: string, flags: Flags): Promise<void> {
   const { dir, days, host: hosts = [], replace = false } = flags;
   report(`"${commonName}"`, await issue(dir, { name, commonName, hosts, days, replace }));
+  if (await authorityHasKeyIdentifier(dir)) return;
+  process.stderr.write(
+    `warning: the authority in ${dir} has no key identifier, so strict verifiers such as Python 3.13 reject its certificates; they need a new authority in another directory\n`,
+  );
 }
 
 function report(whose: string, files: CertificateFiles): void {

@@ -2,6 +2,7 @@
 import { request as requestPlain } from "node:http";
 import type { IncomingMessage } from "node:http";
 import { request as requestSecure } from "node:https";
+import { describeExpiry, expiryOf, hasExpired } from "../../runtime/network/certificate-expiry.ts";
 import type { Connection } from "./connection.ts";
 import { CommandError, EXIT } from "./failure.ts";
 
@@ -117,6 +118,10 @@ function explain({ code = "", message }: NodeJS.ErrnoException, { options }: Con
   const { tls } = options;
   if (code === "ECONNREFUSED") return "connection refused (is the cluster running? see --pd)";
   if (code === "ENOTFOUND" || code === "EAI_AGAIN") return "the host name does not resolve";
+  const own = tls && expiryOf(tls);
+  const expired = hasExpired(own, Date.now()) ? describeExpiry(own, Date.now()) : undefined;
+  if (code === "CERT_HAS_EXPIRED")
+    return `its certificate or authority has expired${expired === undefined ? "" : `, and this client's too: ${expired}`}`;
   const isClosed = /^(ECONNRESET|EPIPE|EPROTO|HPE_|ERR_SSL_)/.test(code);
   if (!isClosed) {
     if (!/CERT|SIGNATURE/.test(code)) return message || code;
@@ -129,6 +134,7 @@ function explain({ code = "", message }: NodeJS.ErrnoException, { options }: Con
   if (/before secure TLS|wrong version|packet length/.test(message)) {
     return "the TLS handshake failed: the port may not use TLS";
   }
+  if (expired !== undefined) return `connection closed: ${expired} (check --cert)`;
   return tls.cert === undefined
     ? "it requires a client certificate (--cert, --key)"
     : "connection closed: it rejects the client certificate or is not a placement member";

@@ -1,4 +1,5 @@
 /** What all our command lines have in common: one line for an error, and status 2 after it. */
+import { constants } from "node:os";
 import { Command, CommanderError } from "commander";
 import { printable } from "./printable.ts";
 import { USAGE_STATUS } from "./serve.ts";
@@ -8,7 +9,7 @@ export interface Output {
   readonly writeError: (text: string) => void;
 }
 
-const STANDARD: Output = {
+export const STANDARD: Output = {
   write: (text) => void process.stdout.write(text),
   writeError: (text) => void process.stderr.write(text),
 };
@@ -37,6 +38,19 @@ export function endWithReader(): void {
     if (error.code !== "EPIPE") throw error;
     process.exit();
   });
+}
+
+/**
+ * Linux discards a signal for process 1 of a container unless it has a handler. This ends it as the
+ * signal would end any other process, while the command has no handler of its own.
+ */
+export function endOnSignalAsProcessOne(): void {
+  if (process.pid !== 1) return;
+  for (const signal of ["SIGTERM", "SIGINT"] as const) {
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);
+    });
+  }
 }
 
 /** The exit status after `parsing`: 2 where the command line was wrong, else 0. */

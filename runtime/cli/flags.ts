@@ -6,6 +6,10 @@ import type { Loaded, Schema, Values } from "../config/file.ts";
 import { READERS } from "../config/kinds.ts";
 import type { Kind, Kinds } from "../config/kinds.ts";
 import type { Upstream } from "../config/upstream.ts";
+import { describeExpiry, expiryOf } from "../network/certificate-expiry.ts";
+import type { NodeTls } from "../network/tls.ts";
+import { type Output, STANDARD } from "./command-line.ts";
+import { printable } from "./printable.ts";
 import { describeIgnored, refuseUsage } from "./serve.ts";
 
 /** Reads a flag's text as `kind`, for commander's `argParser`. See `withoutEmpty`. */
@@ -59,7 +63,14 @@ export function loadConfig<const S extends Schema, T extends { readonly ok: true
 }
 
 /** The output of a successful `--config-check`. */
-export function reportCheck(ignored: readonly string[]): void {
-  if (ignored.length > 0) process.stderr.write(`warning: ${describeIgnored(ignored)}\n`);
-  process.stdout.write("config check successful\n");
+export function reportCheck(
+  ignored: readonly string[],
+  { warnings, tls }: { readonly warnings: readonly string[]; readonly tls: NodeTls | undefined },
+  { write, writeError }: Output = STANDARD,
+): void {
+  const expiry = describeExpiry(tls && expiryOf(tls), Date.now());
+  const unused = ignored.length > 0 ? describeIgnored(ignored) : undefined;
+  for (const line of [unused, ...warnings, expiry])
+    if (line !== undefined) writeError(`warning: ${printable(line)}\n`);
+  write("config check successful\n");
 }

@@ -55,8 +55,8 @@ async function run(options: Options): Promise<void> {
   const { made, ignored } = loadConfig(options, PD_SCHEMA, PD_UPSTREAM, (file) =>
     pdSettings(options, file, seeds),
   );
-  if (options.configCheck === true) return reportCheck(ignored);
   const settings = made.value;
+  if (options.configCheck === true) return reportCheck(ignored, settings);
   return serve("the placement member", settings, ignored, (logger, failed) =>
     startPdServer(settings, logger, failed),
   );

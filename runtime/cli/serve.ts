@@ -6,6 +6,7 @@ import { openLog } from "../log.ts";
 import type { Logger, NodeLogger } from "../log.ts";
 import type { Failed, PageReply, PageRequest, Started } from "../node/node.ts";
 import { RUTILE_VERSION } from "../version.ts";
+import { printable } from "./printable.ts";
 import { limitInlining } from "./v8-flags.ts";
 
 /** What the shell is told of a node that could not start or could not go on. */
@@ -42,6 +43,7 @@ export const describeIgnored = (keys: readonly string[]): string =>
 export interface ServeSettings extends LogSettings {
   /** Set for a store that has a supervisor. */
   readonly storeIndex?: number | undefined;
+  readonly warnings: readonly string[];
 }
 
 export async function serve(
@@ -73,6 +75,11 @@ export async function serve(
   if (ignored.length > 0) {
     if (settings.logLevel === "error") printError(`warning: ${describeIgnored(ignored)}\n`);
     else logger.log("warn", IGNORED, { keys: ignored.join(", ") });
+  }
+  // A supervisor has logged them for its stores.
+  for (const warning of settings.storeIndex === undefined ? settings.warnings : []) {
+    if (settings.logLevel === "error") printError(`warning: ${printable(warning)}\n`);
+    else logger.log("warn", warning);
   }
   process.on("SIGHUP", () => {
     logger.reopen();

@@ -111,12 +111,12 @@ async function run(options: Options): Promise<void> {
   if (options.stores === undefined) {
     const problem = missingStoresProblem(settings.dataDir, 1);
     if (problem !== undefined) refuseUsage(problem);
-    if (options.configCheck === true) return reportCheck(ignored);
+    if (options.configCheck === true) return reportCheck(ignored, settings);
     return launchStore({ flags: options, file: settings.file, ignored });
   }
   const layout = layoutOf(options.stores, options, settings);
   if (!layout.ok) return refuseUsage(layout.detail);
-  if (options.configCheck === true) return reportCheck(ignored);
+  if (options.configCheck === true) return reportCheck(ignored, settings);
   const { startSupervisor } = await import("../supervisor/supervisor.ts");
   return serve("the node", settings, ignored, (logger, failed) =>
     startSupervisor(settings, layout.stores, logger, failed),

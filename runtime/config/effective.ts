@@ -92,6 +92,7 @@ const nodeValues = (settings: TikvSettings, config: StoreConfig): KeyValues => (
   "security.redact-info-log": settings.logRedaction,
   "security.permissions.mode": settings.file["security.permissions.mode"] ?? "off",
   "security.cert-allowed-cn": settings.file["security.cert-allowed-cn"] ?? [],
+  "security.cert-allowed-san": settings.file["security.cert-allowed-san"] ?? [],
 });
 
 const pluginValues = (plugins: PluginSettings): KeyValues => ({

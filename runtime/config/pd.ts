@@ -24,6 +24,7 @@ import { preAllocProblem } from "./keyspaces.ts";
 import { PERMISSIONS_SCHEMA, type PermissionSettings, permissionSettings } from "./permissions.ts";
 import { ENCRYPTION_SCHEMA, encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
+import { protectionWarnings } from "./warnings.ts";
 
 export const DEFAULT_NAME = "pd";
 
@@ -51,6 +52,7 @@ const MEMBER_SCHEMA = {
   "security.cert-path": "text",
   "security.key-path": "text",
   "security.cert-allowed-cn": "texts",
+  "security.cert-allowed-san": "texts",
 } as const;
 
 /** The keys that a member implements. A topic with a file of its own adds its schema here. */
@@ -108,6 +110,8 @@ export interface PdSettings extends LogSettings {
   /** Undefined if they are off. */
   readonly permissions: PermissionSettings | undefined;
   readonly encryption: EncryptionConfig;
+  /** Protections that the settings ask for and do not get. */
+  readonly warnings: readonly string[];
   /** Client URLs of the cluster to join; empty for a founding member. */
   readonly join: readonly string[];
   readonly placement: PlacementConfig;
@@ -187,6 +191,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       tls: security.tls,
       permissions,
       encryption,
+      warnings: protectionWarnings(file, security.tls),
       ...logSettings(flags, file),
       placement: {
         ...DEFAULT_CONFIG,
@@ -229,6 +234,7 @@ const securityOf = (flags: PdFlags, file: PdFile): Security =>
       cert: flags.cert ?? file["security.cert-path"],
       key: flags.key ?? file["security.key-path"],
       allowedNames: file["security.cert-allowed-cn"],
+      allowedAltNames: file["security.cert-allowed-san"],
     },
     "cacert-path",
   );

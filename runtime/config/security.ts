@@ -9,6 +9,7 @@ export interface SecurityFile {
   readonly cert: string | undefined;
   readonly key: string | undefined;
   readonly allowedNames: readonly string[] | undefined;
+  readonly allowedAltNames?: readonly string[] | undefined;
 }
 
 /** `tls` is undefined where nothing is encrypted. */
@@ -19,7 +20,7 @@ export type Security =
 
 /** Reads the files. `caKey` is how the key of the authority is called. */
 export function readSecurity(
-  { ca, cert, key, allowedNames = [] }: SecurityFile,
+  { ca, cert, key, allowedNames = [], allowedAltNames = [] }: SecurityFile,
   caKey: string,
 ): Security {
   const given = [ca, cert, key].filter((path) => path !== undefined && path !== "");
@@ -40,7 +41,9 @@ export function readSecurity(
       cert: readFileSync(cert),
       key: readFileSync(key),
     });
-    const tls = { ...read(), allowedNames, read };
+    // An empty text is part of every name, and would admit them all.
+    const altNames = allowedAltNames.filter((name) => name !== "");
+    const tls = { ...read(), allowedNames, allowedAltNames: altNames, read };
     const certificate = new X509Certificate(tls.cert);
     if (!certificate.checkPrivateKey(createPrivateKey(tls.key))) {
       return { ok: false, detail: `${key} is not the key of the certificate in ${cert}` };

@@ -62,6 +62,7 @@ const STORE_SCHEMA = {
   "security.cert-path": "text",
   "security.key-path": "text",
   "security.cert-allowed-cn": "texts",
+  "security.cert-allowed-san": "texts",
 } as const;
 
 export const TIKV_SCHEMA: typeof STORE_SCHEMA &

@@ -24,6 +24,7 @@ export { TIKV_SCHEMA } from "./tikv-schema.ts";
 export type { TikvFile } from "./tikv-schema.ts";
 import { encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
+import { protectionWarnings } from "./warnings.ts";
 
 /** What the flags say; they win over the file. */
 export interface TikvFlags extends LogFlags {
@@ -50,6 +51,8 @@ export interface TikvSettings extends LogSettings {
   /** Undefined if they are off. */
   readonly permissions: PermissionSettings | undefined;
   readonly encryption: EncryptionConfig;
+  /** Protections that the settings ask for and do not get. */
+  readonly warnings: readonly string[];
   /** What the configuration file set, for `/config`. */
   readonly file: TikvFile;
   /** Without the addresses, which are known only once the ports are taken. */
@@ -118,6 +121,7 @@ export function tikvSettings(
       tls: security.tls,
       permissions,
       encryption,
+      warnings: protectionWarnings(file, security.tls),
       ...logSettings(flags, file),
       file,
       store,
@@ -143,6 +147,7 @@ const securityOf = (file: TikvFile): Security =>
       cert: file["security.cert-path"],
       key: file["security.key-path"],
       allowedNames: file["security.cert-allowed-cn"],
+      allowedAltNames: file["security.cert-allowed-san"],
     },
     "ca-path",
   );

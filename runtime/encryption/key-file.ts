@@ -1,17 +1,28 @@
-/** TiKV's key file: 256 bits as 64 hexadecimal digits, and a newline. */
+/** TiKV's key file: 256 bits as 64 hexadecimal digits. White space around them is ignored. */
 import { readFileSync, statSync } from "node:fs";
 import { problemOf } from "../problem.ts";
 
-const MAX_BYTES = 66;
+const DIGITS = 64;
+const MAX_BYTES = 4096;
 
-/** A string says what is wrong. It never quotes the file's content. */
+/**
+ * A string says what is wrong. It never quotes the file's content, and never suggests a new key:
+ * the file may be the only copy of one that is in use.
+ */
 export function readKeyFile(path: string): Uint8Array | string {
-  const malformed = `the key file ${path} must hold 64 hexadecimal digits and a newline; make one with: openssl rand -hex 32`;
+  const malformed = (cause: string): string =>
+    `the key file ${path} must hold ${DIGITS} hexadecimal digits, but ${cause}`;
   try {
     const stat = statSync(path);
-    if (!stat.isFile() || stat.size > MAX_BYTES) return malformed;
-    const digits = /^([0-9a-f]{64})(?:\r?\n)?$/i.exec(readFileSync(path, "latin1"))?.[1];
-    return digits === undefined ? malformed : new Uint8Array(Buffer.from(digits, "hex"));
+    if (!stat.isFile()) return malformed("it is not a regular file");
+    if (stat.size > MAX_BYTES) return malformed(`it has ${stat.size} bytes`);
+    const bytes = readFileSync(path);
+    // Windows PowerShell writes UTF-16. `trim` also removes a byte order mark.
+    const text = bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").trim();
+    const other = text.search(/[^0-9a-f]/i);
+    if (other >= 0) return malformed(`its character ${other + 1} is not one`);
+    if (text.length !== DIGITS) return malformed(`it has ${text.length}`);
+    return new Uint8Array(Buffer.from(text, "hex"));
   } catch (error) {
     return `cannot read the key file ${path}: ${problemOf(error)}`;
   }

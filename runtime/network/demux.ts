@@ -153,7 +153,13 @@ function serverOf(
     server.setSecureContext(context);
   });
   server.on("tlsClientError", (error, socket) => {
-    reject(socket, `TLS handshake failed: ${error.message}`, protocols);
+    // For a certificate that fails verification, the error only says that the socket was closed.
+    const code: unknown = socket.authorizationError;
+    const cause =
+      typeof code === "string"
+        ? `the client's certificate is not accepted: ${code}`
+        : error.message;
+    reject(socket, `TLS handshake failed: ${cause}`, protocols);
   });
   return server;
 }

@@ -2,7 +2,7 @@
  * TLS between nodes and with clients, as TiKV and PD have it: one certificate that a node shows to
  * everybody, and one authority that has to vouch for everybody else, clients too.
  */
-import { connect as connectTcp, isIP } from "node:net";
+import { connect as connectTcp, isIP, SocketAddress } from "node:net";
 import type { Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { PeerCertificate, TLSSocket } from "node:tls";
@@ -20,6 +20,8 @@ export interface Certificates {
 export interface NodeTls extends Certificates {
   /** Common names of the certificates that are accepted; empty accepts all that the CA signed. */
   readonly allowedNames: readonly string[];
+  /** If there are any, a subject alternative name must also contain one of them, as in TiKV. */
+  readonly allowedAltNames?: readonly string[];
   /** Reads the files again. Throws if it cannot. */
   readonly read?: () => Certificates;
 }
@@ -80,10 +82,29 @@ export function identify(socket: TLSSocket): void {
 export const clientOf = (socket: Socket): Client | undefined => CLIENTS.get(socket);
 
 /** Why the certificate that the other side has shown does not let it in, if so. */
-export function unwelcome(socket: TLSSocket, { allowedNames }: NodeTls): string | undefined {
-  if (allowedNames.length === 0) return undefined;
-  const { subject } = socket.getPeerCertificate();
+export function unwelcome(socket: TLSSocket, tls: NodeTls): string | undefined {
+  const { allowedNames, allowedAltNames = [] } = tls;
+  if (allowedNames.length === 0 && allowedAltNames.length === 0) return undefined;
+  const { subject, subjectaltname = "" } = socket.getPeerCertificate();
   const name: unknown = subject?.CN;
-  if (typeof name === "string" && allowedNames.includes(name)) return undefined;
-  return `the name of the client's certificate, ${String(name)}, is not allowed`;
+  if (allowedNames.length > 0 && !(typeof name === "string" && allowedNames.includes(name)))
+    return `the name of the client's certificate, ${String(name)}, is not allowed`;
+  const isAllowed = (altName: string): boolean =>
+    allowedAltNames.some((allowed) => altName.includes(allowed));
+  if (allowedAltNames.length === 0 || altNamesOf(subjectaltname).some(isAllowed)) return undefined;
+  return `the client's certificate, ${String(name)}, has no name that cert-allowed-san allows`;
+}
+
+/**
+ * The host names, URIs and IP addresses in Node's list. Node writes a name with special characters
+ * as a JSON string, in which a comma is escaped.
+ */
+function altNamesOf(list: string): readonly string[] {
+  return list.split(", ").flatMap((entry) => {
+    const [, kind, name] = /^(DNS|URI|IP Address):(.*)$/s.exec(entry) ?? [];
+    if (name === undefined) return [];
+    if (kind === "IP Address" && isIP(name) === 6)
+      return [new SocketAddress({ address: name, family: "ipv6" }).address];
+    return [name.startsWith('"') ? (JSON.parse(name) as string) : name];
+  });
 }

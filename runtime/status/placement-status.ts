@@ -12,6 +12,7 @@ import type { Logger } from "../log.ts";
 import type { LatencyTable } from "../metrics/latency.ts";
 import { createMetrics } from "../metrics/registry.ts";
 import type { Metrics, Sample } from "../metrics/registry.ts";
+import { expiryFamily } from "../network/certificate-expiry.ts";
 import type { Transport } from "../network/network.ts";
 import { registryOf } from "../pd-api/context.ts";
 import type { ApiContext } from "../pd-api/context.ts";
@@ -31,6 +32,7 @@ export interface Observed extends ApiContext {
 
 export function placementRoutes(observed: Observed): Routes {
   const metrics = placementMetrics(observed);
+  metrics.add(expiryFamily(observed.tls));
   const api = new Map(pdApiRoutes(observed));
   return new Map([
     ...api,

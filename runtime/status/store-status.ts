@@ -16,6 +16,7 @@ import type { Answer, HttpRequest, Page, Routes } from "../http/server.ts";
 import type { LatencyTable } from "../metrics/latency.ts";
 import { createMetrics } from "../metrics/registry.ts";
 import type { Metrics } from "../metrics/registry.ts";
+import { expiryFamily } from "../network/certificate-expiry.ts";
 import type { Transport } from "../network/network.ts";
 import type { Requests } from "../service/requests.ts";
 import { RUTILE_VERSION } from "../version.ts";
@@ -47,6 +48,7 @@ export function statusRoutes(observed: Observed): Routes {
   };
   const readiness = new Readiness(state, observed.requests);
   const metrics = storeMetrics(observed);
+  metrics.add(expiryFamily(observed.settings.tls));
   for (const family of engineFamilies(storage)) metrics.add(family);
   return new Map<string, Answer>([
     ["/status", () => json({ ...statusOf(state()), ...engineStatus(storage) })],

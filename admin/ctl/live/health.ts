@@ -13,12 +13,15 @@ import type { Connection } from "../../cli/connection.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
 import { createGrpcClient } from "../../../runtime/grpc/client.ts";
+import { certificateWarnings } from "./certificates.ts";
 import { print } from "./output.ts";
 import { withSession } from "./session.ts";
 import type { Session, SessionFlags } from "./session.ts";
 import { fetchStores } from "./topology.ts";
 
 interface Report extends Health {
+  /** Certificates that have expired or will soon. Absent if there are none. */
+  readonly warnings?: readonly string[];
   /** Absent without a reply from a leader. */
   readonly cluster?: Pick<Overview, "members" | "regions"> & {
     readonly id: string;
@@ -59,7 +62,13 @@ async function check(session: Session): Promise<Report> {
   if (stores.serving === 0) status = "unavailable";
   const { clusterId: id, members, regions } = overview;
   const problems = [...failures, ...overview.health.problems];
-  return { status, problems, cluster: { id, timestamp, members, stores, regions } };
+  const nodes = [
+    ...members.map(({ name, url }) => ({ name: `member ${name}`, address: url })),
+    ...expected.map((store) => ({ name: `store ${store.id}`, address: store.address })),
+  ];
+  const warnings = await certificateWarnings(nodes, connection, Date.now());
+  const summary = { id, timestamp, members, stores, regions };
+  return { status, problems, ...(warnings.length > 0 && { warnings }), cluster: summary };
 }
 
 /** The problem, if the store does not serve. */
@@ -77,8 +86,9 @@ async function probe(
   return `store ${id} at ${address}: ${cause}`;
 }
 
-function linesOf({ status, problems, cluster }: Report): readonly string[] {
-  const verdict = [status, ...problems.map((problem) => `  ${problem}`)];
+function linesOf({ status, problems, warnings = [], cluster }: Report): readonly string[] {
+  const notes = [...problems, ...warnings.map((warning) => `warning: ${warning}`)];
+  const verdict = [status, ...notes.map((note) => `  ${note}`)];
   if (cluster === undefined) return verdict;
   const { id, members, stores, regions } = cluster;
   const reachable = members.filter((member) => member.reachable).length;
