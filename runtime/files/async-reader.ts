@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { describeError, type Logger } from "../log.ts";
 import { inMicrotask } from "../microtask.ts";
+import type { PinnedDirectory } from "./directory.ts";
 import type { FilePool } from "./pool.ts";
 import { type ReadDone, readOnPool, type ReadRange } from "./pooled-read.ts";
 import { CHANNEL_FD, MAX_ID, READY_ID, ReaderChannel, type ReadOutcome } from "./reader-channel.ts";
@@ -30,7 +31,7 @@ interface Read {
 
 export class AsyncReader {
   mayFork = true;
-  readonly #directory: string;
+  readonly #directory: PinnedDirectory;
   readonly #pool: FilePool;
   readonly #logger: Logger | undefined;
   readonly #localLimit: number;
@@ -47,7 +48,12 @@ export class AsyncReader {
   #idleTimer: NodeJS.Timeout | undefined;
   #onIdle: (() => void) | undefined;
 
-  constructor(directory: string, pool: FilePool, logger?: Logger, threads: number = POOL_THREADS) {
+  constructor(
+    directory: PinnedDirectory,
+    pool: FilePool,
+    logger?: Logger,
+    threads: number = POOL_THREADS,
+  ) {
     this.#directory = directory;
     this.#pool = pool;
     this.#logger = logger;
@@ -110,9 +116,10 @@ export class AsyncReader {
     let child: ChildProcess;
     try {
       const entry = fileURLToPath(new URL("reader-child.js", import.meta.url));
-      child = spawn(process.execPath, ["--max-semi-space-size=1", entry, this.#directory], {
+      const inChild = JSON.stringify({ ...this.#directory, fd: CHANNEL_FD + 1 });
+      child = spawn(process.execPath, ["--max-semi-space-size=1", entry, inChild], {
         env: { ...process.env, UV_THREADPOOL_SIZE: String(MAX_READS) },
-        stdio: ["ignore", "ignore", "inherit", "pipe"],
+        stdio: ["ignore", "ignore", "inherit", "pipe", this.#directory.fd],
       });
     } catch (error) {
       return this.#onChildFailed(describeError(error));
@@ -147,7 +154,7 @@ export class AsyncReader {
     const { range, done } = this.#remote.get(id)!;
     this.#remote.delete(id);
     if (typeof outcome !== "string") return done(outcome, waitedUs);
-    const error = new Error(`${outcome}: cannot read ${this.#pool.path(range.file)}`);
+    const error = new Error(`${outcome}: cannot read ${this.#directory.path}/${range.file}`);
     return done(Object.assign(error, { code: outcome }), waitedUs);
   }
 

@@ -22,6 +22,7 @@ import type {
 } from "../../engine/storage/disk.ts";
 import { inMicrotask } from "../microtask.ts";
 import { AsyncReader } from "./async-reader.ts";
+import type { PinnedDirectory } from "./directory.ts";
 import { performOperations } from "./operations.ts";
 import type { OperationFailure, OperationsDone } from "./operations.ts";
 import { FilePool, MAX_OPEN } from "./pool.ts";
@@ -70,8 +71,7 @@ export function openDisk(
     makeDirectory(directory);
     const locked = lockDirectory(directory, probes);
     if (!locked.ok) return locked;
-    const fd = openSync(directory, constants.O_RDONLY);
-    return { ok: true, disk: new FileDisk(directory, fd, locked.lock, logger, maxOpen) };
+    return { ok: true, disk: new FileDisk(locked.pinned, locked.lock, logger, maxOpen) };
   } catch (error) {
     const { message } = error as Error;
     return { ok: false, detail: `the data directory ${directory} cannot be used: ${message}` };
@@ -79,20 +79,22 @@ export function openDisk(
 }
 
 export class FileDisk implements DiskReader {
+  /** For messages: the path may lead elsewhere by now. */
   readonly directory: string;
+  /** Valid until the disk is closed. */
+  readonly pinned: PinnedDirectory;
   /** The duration of the last blocking read, in microseconds. */
   lastReadUs = 0;
   /** The files as they are stored, without decryption. */
   readonly stored: DiskReader = {
-    list: () => listFiles(this.directory),
+    list: () => listFiles(this.pinned),
     size: (file) => sizeOf(this.#pool, file),
     read: (file, offset, length) => readFrom(this.#pool, file, offset, length),
     readInto: (file, offset, length, into) => fillFrom(this.#pool, file, offset, length, into),
-    free: () => roomIn(this.directory),
+    free: () => roomIn(this.pinned),
   };
   #layer: EncryptionLayer | undefined;
   #files: DiskReader = this.stored;
-  readonly #directoryFd: number;
   readonly #lock: Lock;
   readonly #logger: Logger | undefined;
   #placeholder: Placeholder | undefined;
@@ -107,19 +109,13 @@ export class FileDisk implements DiskReader {
   #closed: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
 
-  constructor(
-    directory: string,
-    directoryFd: number,
-    lock: Lock,
-    logger?: Logger,
-    maxOpen: number = MAX_OPEN,
-  ) {
+  constructor(pinned: PinnedDirectory, lock: Lock, logger?: Logger, maxOpen: number = MAX_OPEN) {
     this.#logger = logger;
-    this.directory = directory;
-    this.#directoryFd = directoryFd;
+    this.pinned = pinned;
+    this.directory = pinned.path;
     this.#lock = lock;
-    this.#pool = new FilePool(directory, maxOpen);
-    this.#reader = new AsyncReader(directory, this.#pool, logger);
+    this.#pool = new FilePool(this.pinned, maxOpen);
+    this.#reader = new AsyncReader(this.pinned, this.#pool, logger);
   }
 
   /** From now on all reads and writes pass through the returned layer. */
@@ -205,7 +201,7 @@ export class FileDisk implements DiskReader {
     assert(this.#closed === undefined, "a closed disk is not written to");
     this.#active += 1;
     queueMicrotask(() =>
-      performOperations(this.#pool, this.#directoryFd, operations, (failure) => {
+      performOperations(this.#pool, this.pinned.fd, operations, (failure) => {
         this.#active -= 1;
         this.#logFailure(failure);
         done(failure);
@@ -225,7 +221,7 @@ export class FileDisk implements DiskReader {
   /** Keeps a placeholder file until the disk is closed; see `Placeholder`. */
   reserveSpace(reserveBytes: number, neededBytes: () => number): void {
     assert(this.#placeholder === undefined, "a directory has one placeholder");
-    this.#placeholder = new Placeholder(this.directory, reserveBytes, neededBytes);
+    this.#placeholder = new Placeholder(this.pinned, reserveBytes, neededBytes);
   }
 
   /** The engine logs a full disk and missing files, but does not know other errors' codes. */
@@ -269,7 +265,7 @@ export class FileDisk implements DiskReader {
 
   /** Bytes of the file system that this process may still fill. */
   free(): number {
-    return roomIn(this.directory);
+    return roomIn(this.pinned);
   }
 
   #nextTask(lane: LaneQueue): void {
@@ -283,7 +279,7 @@ export class FileDisk implements DiskReader {
     }
     const { ticket, operations } = task.effect;
     const stored = this.#layer?.translate(operations) ?? operations;
-    performOperations(this.#pool, this.#directoryFd, stored, (failure) => {
+    performOperations(this.#pool, this.pinned.fd, stored, (failure) => {
       this.#logFailure(failure);
       if (failure === undefined) lane.written = ticket;
       task.done(
@@ -300,7 +296,6 @@ export class FileDisk implements DiskReader {
     await this.#reader.close();
     if (this.#placeholder !== undefined) await this.#placeholder.close();
     this.#pool.closeAll();
-    closeSync(this.#directoryFd);
     this.#lock.release();
   }
 

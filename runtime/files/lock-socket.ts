@@ -1,10 +1,10 @@
 /**
  * The part of the directory lock that the kernel holds: a listening Unix socket in the directory.
- * Connections to it are refused exactly when its process has ended, whatever the PID namespace.
+ * Connections to it are refused exactly when its thread has ended, whatever the PID namespace.
  */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { closeSync, existsSync, openSync, rmSync, symlinkSync } from "node:fs";
+import { closeSync, existsSync, openSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join, resolve } from "node:path";
 
@@ -13,19 +13,29 @@ const ENDED = ["ECONNREFUSED", "ENOENT", "ENOTSOCK"];
 const PROBE = `require("node:net").connect(process.argv[1], () => process.exit())
   .on("error", (error) => console.log(error.code));`;
 
-/** Returns the function that removes the socket; undefined if the file system has no sockets. */
-export function listenIn(directory: string, name: string): (() => void) | undefined {
+/**
+ * Returns the function that stops listening; undefined if the file system has no sockets. The
+ * socket is bound as `draft` and then renamed. Node removes the bound name when a thread ends, and
+ * only a socket that stays behind shows that the thread's claim is stale.
+ */
+export function listenIn(directory: string, draft: string, name: string): (() => void) | undefined {
   const server = createServer((connection) => connection.destroy()).unref();
   // A failed bind shows in `listening`; a failed accept does not affect the lock.
   server.on("error", () => undefined);
   withShortPath(directory, (short) =>
-    server.listen({ path: join(short, name), exclusive: true, writableAll: true }),
+    server.listen({ path: join(short, draft), exclusive: true, writableAll: true }),
   );
   if (!server.listening) return undefined;
-  return () => {
-    rmSync(join(directory, name), { force: true });
-    server.close();
-  };
+  try {
+    renameSync(join(directory, draft), join(directory, name));
+  } catch (error) {
+    // The caller notices a socket that another process has removed.
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") {
+      server.close();
+      throw error;
+    }
+  }
+  return () => void server.close();
 }
 
 /**

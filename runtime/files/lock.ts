@@ -25,13 +25,18 @@ import {
   unlinkSync,
 } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isReachable, pathOf, type PinnedDirectory, pinDirectory } from "./directory.ts";
 import { isListening, listenIn, probeSocket } from "./lock-socket.ts";
 
 /** Names of claims start so; no other file of a store does. */
 export const CLAIM_PREFIX = "lock.";
 
+const ENDING_THREAD_MS = 10_000;
+
 export type LockResult =
-  | { readonly ok: true; readonly lock: Lock }
+  /** `pinned` is valid until the lock is released. */
+  | { readonly ok: true; readonly lock: Lock; readonly pinned: PinnedDirectory }
   /** `detail` is a sentence naming the directory and its holder. */
   | { readonly ok: false; readonly detail: string };
 
@@ -56,41 +61,73 @@ export async function probeLocks(directory: string): Promise<Probes> {
     const names = readdirSync(directory);
     for (const name of names) {
       // Without its claim, a socket may be between bind and listen.
-      if (claimOf(claimNameOf(name)) !== undefined && names.includes(claimNameOf(name)))
-        probes.set(name, await probeSocket(directory, name));
+      const claim = claimOf(claimNameOf(name));
+      if (claim === undefined || !names.includes(claimNameOf(name))) continue;
+      const listens = await probeSocket(directory, name);
+      probes.set(name, listens);
+      if (!listens) await awaitWrites(join(directory, claimNameOf(name)), claim);
     }
   } catch {
-    // The directory may not exist yet.
+    // The directory may not exist yet, and not every system shows open files.
   }
   return probes;
 }
 
-/** Claims `directory`, which must exist, for this process. */
-export function lockDirectory(directory: string, probes?: Probes): LockResult {
-  const own = ownClaim();
-  const socket = `${own}.${randomBytes(4).toString("hex")}`;
-  const closeSocket = listenIn(directory, socket);
-  let hasClaim = false;
-  const release = (): void => {
-    if (hasClaim) removeStale(join(directory, own));
-    closeSocket?.();
+/**
+ * A thread that is ended closes its socket first, then waits for its writes in the thread pool,
+ * and closes its claim last. Without `trackUnmanagedFds` it never does, so the wait has a limit.
+ */
+async function awaitWrites(claimFile: string, claim: Claim): Promise<void> {
+  if (!isAlive(claim)) return;
+  const { dev, ino } = statSync(claimFile);
+  const descriptors = `/proc/${claim.pid}/fd`;
+  const isClaim = (fd: string): boolean => {
+    const file = statSync(join(descriptors, fd), { throwIfNoEntry: false });
+    return file?.dev === dev && file.ino === ino;
   };
-  const findHolder = (): string | undefined => {
+  const deadline = performance.now() + ENDING_THREAD_MS;
+  while (readdirSync(descriptors).some(isClaim) && performance.now() < deadline) await sleep(10);
+}
+
+/** Claims the directory at `path`, which must exist, for this thread. */
+export function lockDirectory(path: string, probes?: Probes): LockResult {
+  const pinned = pinDirectory(path);
+  const own = ownClaim();
+  const socketName = (): string => `${own}.${randomBytes(4).toString("hex")}`;
+  const socket = socketName();
+  let closeSocket: (() => void) | undefined;
+  let claimFd: number | undefined;
+  let isReleased = false;
+  const release = (): void => {
+    if (isReleased) return;
+    isReleased = true;
+    // Otherwise the entries stay, as after a crash.
+    if (isReachable(pinned)) {
+      if (claimFd !== undefined) removeStale(join(pathOf(pinned), own));
+      if (closeSocket !== undefined) removeStale(join(pathOf(pinned), socket));
+    }
+    closeSocket?.();
+    if (claimFd !== undefined) closeSync(claimFd);
+    closeSync(pinned.fd);
+  };
+  const findHolder = (directory: string): string | undefined => {
+    closeSocket = listenIn(directory, socketName(), socket);
     const listener = socketHolder(directory, socket, probes);
     if (listener !== undefined) return listener;
     // Another process took the socket for stale between bind and listen.
     if (closeSocket !== undefined && !existsSync(join(directory, socket))) return "another process";
     if (existsSync(join(directory, own))) return describeHolder(process.pid, own);
-    closeSync(openSync(join(directory, own), "wx", 0o644));
-    hasClaim = true;
+    claimFd = openSync(join(directory, own), "wx", 0o644);
     return claimHolder(directory, own);
   };
   try {
-    const holder = findHolder();
-    if (holder === undefined) return { ok: true, lock: { release } };
+    const holder = findHolder(pathOf(pinned));
+    if (holder === undefined) return { ok: true, lock: { release }, pinned };
     release();
-    return { ok: false, detail: `the data directory ${directory} is in use by ${holder}` };
+    return { ok: false, detail: `the data directory ${path} is in use by ${holder}` };
   } catch (error) {
+    if (error instanceof Error && pinned.follows)
+      error.message = error.message.replaceAll(pathOf(pinned), () => path);
     release();
     throw error;
   }

@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { open, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
+import { type Directory, pathOf } from "./directory.ts";
 import { roomIn } from "./reader.ts";
 
 /** TiKV's name. Names with underscores are not listed as files of a store. */
@@ -18,7 +19,7 @@ const CHUNK_BYTES = 1 << 20;
 const SHRINK_CHECKS = 40;
 
 export class Placeholder {
-  readonly #directory: string;
+  readonly #directory: Directory;
   readonly #reserveBytes: number;
   readonly #neededBytes: () => number;
   readonly #timer: NodeJS.Timeout;
@@ -26,7 +27,7 @@ export class Placeholder {
   #oversizedChecks = 0;
 
   /** Holds `neededBytes()`, at most `reserveBytes`, until less than `reserveBytes` are free. */
-  constructor(directory: string, reserveBytes: number, neededBytes: () => number) {
+  constructor(directory: Directory, reserveBytes: number, neededBytes: () => number) {
     this.#directory = directory;
     this.#reserveBytes = reserveBytes;
     this.#neededBytes = neededBytes;
@@ -48,7 +49,7 @@ export class Placeholder {
   }
 
   async #resize(): Promise<void> {
-    const path = join(this.#directory, PLACEHOLDER_FILE);
+    const path = join(pathOf(this.#directory), PLACEHOLDER_FILE);
     const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
     const spare = roomIn(this.#directory) - this.#reserveBytes;
     const wanted = Math.min(this.#reserveBytes, this.#neededBytes());

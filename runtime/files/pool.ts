@@ -7,6 +7,7 @@ import { close, closeSync, constants, fstatSync, openSync, readFileSync } from "
 import { join } from "node:path";
 import { assert } from "../../engine/base/assert.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
+import { type Directory, pathOf } from "./directory.ts";
 
 export interface OpenFile {
   readonly fd: number;
@@ -43,13 +44,13 @@ function descriptorLimit(): number {
 }
 
 export class FilePool {
-  readonly #directory: string;
+  readonly #directory: Directory;
   readonly #limit: number;
   readonly #files = new Map<FileName, OpenFile>();
   #questions = 0;
 
   /** Keeps about `limit` files open. */
-  constructor(directory: string, limit: number) {
+  constructor(directory: Directory, limit: number) {
     this.#directory = directory;
     this.#limit = limit;
   }
@@ -128,7 +129,7 @@ export class FilePool {
 
   path(file: FileName): string {
     assert(/^[a-z0-9.-]+$/.test(file) && !file.startsWith("."), "a file name is plain");
-    return join(this.#directory, file);
+    return join(pathOf(this.#directory), file);
   }
 
   #opened(file: FileName, access: Access): OpenFile {

@@ -1,5 +1,6 @@
 /** The child process of `async-reader.ts`. It reads one directory, and ends with its parent. */
 import { Socket } from "node:net";
+import type { PinnedDirectory } from "./directory.ts";
 import { FilePool, MAX_OPEN } from "./pool.ts";
 import { readOnPool } from "./pooled-read.ts";
 import { CHANNEL_FD, READY_ID, ReaderChannel } from "./reader-channel.ts";
@@ -10,7 +11,7 @@ const REOPEN_MS = 2000;
 // Nothing keeps the bytes of a read here, so many can share an allocation.
 Buffer.poolSize = 256 << 10;
 
-const pool = new FilePool(process.argv[2]!, MAX_OPEN);
+const pool = new FilePool(JSON.parse(process.argv[2]!) as PinnedDirectory, MAX_OPEN);
 const socket = new Socket({ fd: CHANNEL_FD });
 const channel = new ReaderChannel(socket, setImmediate);
 

@@ -7,6 +7,7 @@ import type {
   DiskReader,
   FileName,
 } from "../../engine/storage/disk.ts";
+import { type Directory, pathOf } from "./directory.ts";
 import { CLAIM_PREFIX } from "./lock.ts";
 import { FilePool } from "./pool.ts";
 
@@ -18,10 +19,10 @@ const MAX_OPEN = 64;
  * the worker's thread and for inspection. A file must not grow while it is read here.
  */
 export class DirectoryReader implements DiskReader {
-  readonly #directory: string;
+  readonly #directory: Directory;
   readonly #pool: FilePool;
 
-  constructor(directory: string) {
+  constructor(directory: Directory) {
     this.#directory = directory;
     this.#pool = new FilePool(directory, MAX_OPEN);
   }
@@ -53,14 +54,14 @@ export class DirectoryReader implements DiskReader {
 }
 
 /** Bytes of the file system of `directory` that this process may still fill. */
-export function roomIn(directory: string): number {
-  const { bavail, bsize } = statfsSync(directory);
+export function roomIn(directory: Directory): number {
+  const { bavail, bsize } = statfsSync(pathOf(directory));
   return bavail * bsize;
 }
 
 /** The files of a store in `directory`, in ascending order of name. */
-export function listFiles(directory: string): readonly FileName[] {
-  return readdirSync(directory)
+export function listFiles(directory: Directory): readonly FileName[] {
+  return readdirSync(pathOf(directory))
     .filter((file) => /^[a-z0-9.-]+$/.test(file) && !file.startsWith(CLAIM_PREFIX))
     .sort((a, b) => (a < b ? -1 : 1));
 }

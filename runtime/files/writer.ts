@@ -3,7 +3,6 @@
  * do. It writes only files that nobody else knows yet.
  */
 import {
-  constants,
   fdatasyncSync,
   fsyncSync,
   ftruncateSync,
@@ -13,6 +12,7 @@ import {
   writevSync,
 } from "node:fs";
 import type { DiskOperation } from "../../engine/storage/disk.ts";
+import type { PinnedDirectory } from "./directory.ts";
 import { performOperations } from "./operations.ts";
 import type { FileCalls, OperationFailure } from "./operations.ts";
 import { FilePool } from "./pool.ts";
@@ -35,9 +35,8 @@ export class DirectoryWriter {
   readonly #directoryFd: number;
   readonly #pool: FilePool;
 
-  /** Throws where the directory cannot be opened. */
-  constructor(directory: string) {
-    this.#directoryFd = openSync(directory, constants.O_RDONLY);
+  constructor(directory: PinnedDirectory) {
+    this.#directoryFd = directory.fd;
     this.#pool = new FilePool(directory, MAX_OPEN);
   }
 

@@ -147,7 +147,7 @@ export class JobRunner {
     const worker = new Worker(this.#options.worker, {
       name: "rutile-jobs",
       execArgv: this.#options.workerArguments,
-      workerData: this.#options.disk.directory,
+      workerData: this.#options.disk.pinned,
       resourceLimits: {
         maxOldGenerationSizeMb: WORKER_HEAP_MB,
         maxYoungGenerationSizeMb: WORKER_YOUNG_MB,

@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+import type { PinnedDirectory } from "../files/directory.ts";
 import { DirectoryReader } from "../files/reader.ts";
 import { DirectoryWriter } from "../files/writer.ts";
 import { bufferCollector } from "./buffer-gc.ts";
@@ -21,7 +22,7 @@ const BUFFER_SLACK_BYTES = 4 << 20;
  */
 export function serveJobs(
   port: MessagePort,
-  directory: string,
+  directory: PinnedDirectory,
   code: JobCode,
   collectBuffers: () => void = bufferCollector(BUFFER_SLACK_BYTES),
 ): void {

@@ -48,8 +48,8 @@ export interface StoreHostOptions extends Pick<JobRunnerOptions, "worker" | "wor
 /** A string says why the directory cannot be used. */
 export function openStore(disk: FileDisk, config: StoreConfig): OpenedStore | string {
   const problem =
-    apiVersionProblem(disk.directory, config.region.raw.apiV2 === true) ??
-    ttlProblem(disk.directory, config.region.raw.ttlEnabled);
+    apiVersionProblem(disk.pinned, config.region.raw.apiV2 === true) ??
+    ttlProblem(disk.pinned, config.region.raw.ttlEnabled);
   if (problem !== undefined) return problem;
   const tables = new TableCache(disk, config.cacheBytes, () => disk.lastReadUs);
   const machine = engine.open(tables, config, readClocks());

@@ -1,8 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { AsyncReader } from "../../runtime/files/async-reader.ts";
+import { pinDirectory } from "../../runtime/files/directory.ts";
 import { FilePool } from "../../runtime/files/pool.ts";
 import { suite } from "../harness.ts";
 
@@ -13,8 +14,16 @@ const CONTENT = Uint8Array.from({ length: 1_000_000 }, (_, i) => i % 251);
 test("reads give the same outcomes here and in the child process, and survive its death", async () => {
   const directory = mkdtempSync(join(tmpdir(), "rutile-reads-"));
   writeFileSync(join(directory, "table-1"), CONTENT);
-  const pool = new FilePool(directory, 8);
-  const reader = new AsyncReader(directory, pool, undefined, 4);
+  const pinned = pinDirectory(directory);
+  const moved = `${directory}-moved`;
+  if (pinned.follows) {
+    // Neither process may read the directory that has taken over the path.
+    renameSync(directory, moved);
+    mkdirSync(directory);
+    for (const file of ["table-1", "absent"]) writeFileSync(join(directory, file), "other");
+  }
+  const pool = new FilePool(pinned, 8);
+  const reader = new AsyncReader(pinned, pool, undefined, 4);
   const check = async (i: number): Promise<void> => {
     // Some reads span several chunks of the socket, and some pass the end of the file.
     const [offset, length] = [3700 * i, i % 10 === 3 ? 400_000 : 500];
@@ -44,7 +53,8 @@ test("reads give the same outcomes here and in the child process, and survive it
   } finally {
     await reader.close();
     pool.closeAll();
-    rmSync(directory, { recursive: true });
+    closeSync(pinned.fd);
+    for (const path of [directory, moved]) rmSync(path, { recursive: true, force: true });
   }
 });
 
