@@ -48,6 +48,7 @@ const FEATURES = {
   whole_table_snapshots: 3,
   feed_end_ts: 4,
   feed_notices: 4,
+  removed_stores: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,10 +1,11 @@
 /** Dispatches PD's responses by the purpose of their calls. */
 import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
+import { ErrorType } from "../protocol/gen/pdpb.ts";
 import { onSafePoints, onAllSafePoints } from "./gc/safe-points.ts";
 import { onRecoveryNotice, onRecoveryPlan } from "./recovery/rounds.ts";
 import { onRegistrationAnswer } from "./pd/registration.ts";
-import { onMembership } from "./replicas/membership.ts";
+import { askMembership, onMembership } from "./replicas/membership.ts";
 import { onRegionOrders } from "./heartbeats/operators.ts";
 import { reportRequested } from "./heartbeats/send.ts";
 import { onSplitIds } from "./split/propose.ts";
@@ -68,6 +69,9 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
         reportSoon(turn, purpose.region);
       }
       if (reply?.method === "RegionHeartbeat") {
+        // The leader of a region that unsafe recovery has replaced may still have its quorum.
+        if (reply.response.header?.error?.type === ErrorType.REGION_NOT_FOUND)
+          askMembership(turn, purpose.region);
         onRegionOrders(turn, purpose.region, reply.response);
       }
       return;

@@ -3,6 +3,8 @@
  * the ranges that PD reports, and only if no survivor had them. The audit demands all others.
  */
 import { type Key, inRange } from "../../engine/base/bytes.ts";
+import { allows } from "../../engine/base/features.ts";
+import { storeById } from "../../engine/placement/catalog/stores.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Replica } from "../../engine/region/replica.ts";
@@ -45,6 +47,7 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
   const returning = failed.filter(() => chance(random, 400_000));
   const affected = yield* runRecovery(world, random, stores, returning);
   yield* waitMs(returning.length * 500);
+  if (allows(world.knobs.featureLevel, "removed_stores")) yield* returnUnlisted(world, failed);
   for (const machine of failed) {
     if (machine.state?.pd.registration.type === "joined")
       violated(world, "disaster recovery", `${machine.name} has joined again after its removal`, {
@@ -63,6 +66,27 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
     inserts.unknown.set(key, value);
   }
   passed(world, "disaster recovery");
+}
+
+/** The operator removes the tombstones, and then starts the failed stores. */
+function* returnUnlisted(world: World, failed: readonly StoreMachine[]): Script {
+  const listed = (): readonly StoreMachine[] | undefined => {
+    const stores = leaderCatalog(world)?.stores;
+    return stores && failed.filter(({ id }) => storeById(stores, id) !== undefined);
+  };
+  while (listed()?.length !== 0) {
+    orderLeader(world, { type: "change_policy", changes: [{ type: "remove_tombstones" }] });
+    yield "the tombstones to be removed";
+  }
+  for (const machine of failed.filter(({ status }) => status === "broken")) {
+    machine.status = "down";
+    startLater(world, machine, 1);
+  }
+  yield* waitMs(1000);
+  for (const { name } of listed() ?? [])
+    violated(world, "disaster recovery", `${name} has registered after its removal`, {
+      nodes: [name],
+    });
 }
 
 /** Asks the stores, because PD splits only at encoded keys. */

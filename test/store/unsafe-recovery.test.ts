@@ -2,6 +2,11 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
+import {
+  ErrorType,
+  RegionHeartbeatResponse,
+  ScanRegionsResponse,
+} from "../../engine/protocol/gen/pdpb.ts";
 import { RecoveryPlan, type ReplicaReport } from "../../engine/protocol/gen/recoverypb.ts";
 import { replicas } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
@@ -121,6 +126,28 @@ test("an unapplied split creates no region, and data that no new region takes is
       ["", "before", "", "after"],
     );
   });
+});
+
+test("a group that still has its quorum is destroyed once PD says that it was replaced", () => {
+  const cluster = new MergeCluster();
+  const { placement, nodes } = cluster;
+  const answer = placement.answer.bind(placement);
+  const { id } = cluster.replicaAt(nodes[0]!, "z").region;
+  const successor = {
+    ...regionOn(nodes[0]!, 900, "m", ""),
+    peers: [Peer.make({ id: 901, storeId: 99 })],
+  };
+  const error = { type: ErrorType.REGION_NOT_FOUND, message: "region is stale" };
+  placement.regions.delete(id);
+  placement.answer = (call) => {
+    const { method } = call;
+    if (method === "ScanRegions")
+      return { method, response: ScanRegionsResponse.make({ regionMetas: [successor] }) };
+    if (method !== "RegionHeartbeat" || call.request.region?.id !== id) return answer(call);
+    return { method, response: RegionHeartbeatResponse.make({ header: { clusterId: 0n, error } }) };
+  };
+  cluster.run(20_000);
+  assert.equal(nodes.map(rangesOn), ["-m", "-m", "-m"]);
 });
 
 test.run();

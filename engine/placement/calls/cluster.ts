@@ -38,6 +38,7 @@ import {
 import type { Answer, CallContext } from "./answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { presentMembers } from "../catalog/peers.ts";
+import { isRemoved, removalMessage } from "../catalog/removed-stores.ts";
 import type { PlacementConfig } from "../config.ts";
 import { takeIds } from "../leadership.ts";
 import { checkLevel, checkStore, storeById } from "../catalog/stores.ts";
@@ -146,6 +147,11 @@ export function isBootstrapped(context: CallContext): Answer {
 export function putStore(context: CallContext, request: PutStoreRequest): Answer {
   const { store } = request;
   if (store === undefined) return refuse(INVALID_ARGUMENT, "a store is to be put");
+  if (isRemoved(context.catalog, store.id)) {
+    const [subject, cause] = [`store ${store.id}`, removalMessage(store.id)];
+    noteProblem(context, { message: "a store cannot register", subject, cause, graceMs: 0 });
+    return failure(context.catalog, "PutStore", "store_tombstone", cause);
+  }
   const problem = checkDirectory(context, store);
   if (problem === undefined) return propose({ type: "put_store", store });
   noteProblem(context, inconsistency(`store ${store.id}`, problem));
@@ -195,7 +201,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
   if (floor !== undefined && allows(catalog.level, "directory_marks"))
     return propose({ type: "recovery", command: { type: "raise", floor } });
   const forRecovery =
-    recoveryResponse(context, store, request.recovery) ??
+    recoveryResponse(context, stats.storeId, request.recovery) ??
     // A restored catalog may lack the store, or the feature level that it supports.
     (evidence &&
       (store === undefined || (floor !== undefined && store.startTimestamp < stats.startTime)

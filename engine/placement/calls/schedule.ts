@@ -14,7 +14,8 @@ import type {
 } from "../../protocol/gen/pdpb.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
-import { isRemovedAsFailed } from "../recovery/rounds.ts";
+import { removalMessage } from "../catalog/removed-stores.ts";
+import { isReplaced, mustStop } from "../recovery/rounds.ts";
 import { isRecovering } from "../recovery/state.ts";
 import { failure, header, LATER, refuse, reply } from "./answer.ts";
 import type { Answer, CallContext } from "./answer.ts";
@@ -34,12 +35,12 @@ export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRe
   if (region === undefined || region.id === 0 || leader === undefined) {
     return refuse(INVALID_ARGUMENT, "a region heartbeat names a region and its leader");
   }
-  if (isRemovedAsFailed(context.catalog, leader.storeId))
+  if (mustStop(context.catalog, leader.storeId))
     return failure(
       context.catalog,
       "RegionHeartbeat",
       "store_tombstone",
-      `store ${leader.storeId} was removed as failed`,
+      removalMessage(leader.storeId),
     );
   // A new leader reports no size until it has measured the region. An empty region has one byte.
   const known =
@@ -57,7 +58,8 @@ export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRe
   };
   if (!learn(context, info)) {
     const message = `region is stale: region ${region.id} at version ${versionOf(region)}`;
-    return failure(context.catalog, "RegionHeartbeat", "unknown", message);
+    const reason = isReplaced(context.leadership.registry, region) ? "region_not_found" : "unknown";
+    return failure(context.catalog, "RegionHeartbeat", reason, message);
   }
   const ordered = isRecovering(context.catalog)
     ? undefined

@@ -11,6 +11,7 @@ import { NO_RECOVERY, type RecoveryRecord } from "../recovery/state.ts";
 import type { MemberPeer } from "./peers.ts";
 import { emptyRegistry, put, unreported } from "./registry.ts";
 import type { Registry } from "./registry.ts";
+import { removalMessage } from "./removed-stores.ts";
 import { applySafePoint, NO_SAFE_POINTS } from "./safe-point.ts";
 import type { SafePointCommand, SafePoints } from "./safe-point.ts";
 import type { Command, Outcome, Refusal } from "./command.ts";
@@ -61,6 +62,8 @@ export interface Catalog {
   readonly clusterVersion: string;
   /** In ascending order of id, tombstones included. */
   readonly stores: readonly Store[];
+  /** The oldest first (`removed-stores.ts`). */
+  readonly removedStores: readonly number[];
   /** What is durably known of the regions; the leader's own registry is at least as new. */
   readonly regions: Registry;
   readonly policy: Policy;
@@ -96,6 +99,7 @@ export const emptyCatalog = (peers: readonly MemberPeer[]): Catalog => ({
   maxPeerCount: 0,
   clusterVersion: "0.0.0",
   stores: [],
+  removedStores: [],
   regions: emptyRegistry(),
   policy: DEFAULT_POLICY,
   etcd: undefined,
@@ -125,6 +129,7 @@ const shaped = (catalog: Catalog): Catalog => ({
   maxPeerCount: catalog.maxPeerCount,
   clusterVersion: catalog.clusterVersion,
   stores: catalog.stores,
+  removedStores: catalog.removedStores,
   regions: catalog.regions,
   policy: catalog.policy,
   etcd: catalog.etcd,
@@ -236,6 +241,9 @@ function putStore(catalog: Catalog, store: Store): Applied {
   if (!catalog.bootstrapped) {
     return refused(catalog, "not_bootstrapped", "cluster is not bootstrapped");
   }
+  // The tombstone may have been removed since the leader's check.
+  if (catalog.removedStores.includes(store.id))
+    return refused(catalog, "store_tombstone", removalMessage(store.id));
   const problem =
     checkNewStore(catalog.stores, catalog.clusterVersion, store) ??
     checkLevel(catalog.level, store);

@@ -7,7 +7,7 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
-import { expectList, malformed } from "../../base/wire.ts";
+import { expectCount, expectList, malformed } from "../../base/wire.ts";
 import { Region } from "../../protocol/gen/metapb.ts";
 import { RECOVERY_SECTION } from "../recovery/codec.ts";
 import type { Catalog } from "./catalog.ts";
@@ -97,6 +97,15 @@ const ACCESS: Section = {
   load: (catalog, data) => ({ ...catalog, access: message(AccessPolicy, data) }),
 };
 
+const REMOVED_STORES: Section = {
+  name: "removed_stores",
+  page: ({ removedStores }) => (removedStores.length === 0 ? undefined : { data: removedStores }),
+  load: (catalog, data) => ({
+    ...catalog,
+    removedStores: expectList(data, (id) => expectCount(id, "store id"), "removed stores"),
+  }),
+};
+
 export const SECTIONS: readonly Section[] = [
   POLICY,
   REGIONS,
@@ -105,4 +114,5 @@ export const SECTIONS: readonly Section[] = [
   KEYSPACES,
   ACCESS,
   TEMPORARY_SETTINGS,
+  REMOVED_STORES,
 ];

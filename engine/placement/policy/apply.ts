@@ -6,6 +6,7 @@ import { unreachable } from "../../base/assert.ts";
 import { type Draft, produce } from "../../base/immer.ts";
 import { type Store, type StoreLabel, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Catalog } from "../catalog/catalog.ts";
+import { withRemovedStores } from "../catalog/removed-stores.ts";
 import { storeById } from "../catalog/stores.ts";
 import {
   type Policy,
@@ -61,7 +62,9 @@ function applyChange(catalog: Catalog, change: PolicyChange): Catalog | string {
     case "remove_tombstones": {
       const stores = catalog.stores.filter(({ state }) => state !== StoreState.Tombstone);
       const kept = [...policy.stores].filter(([id]) => storeById(stores, id) !== undefined);
-      return withPolicy({ ...catalog, stores }, { stores: new Map(kept) });
+      const removed = catalog.stores.flatMap(({ id }) => (storeById(stores, id) ? [] : id));
+      const next = withRemovedStores({ ...catalog, stores }, removed);
+      return withPolicy(next, { stores: new Map(kept) });
     }
     case "set_scheduler": {
       const isEviction = change.name === "evict-leader-scheduler";

@@ -10,6 +10,7 @@ import type {
 } from "../../protocol/gen/recoverypb.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { unreported, put } from "../catalog/registry.ts";
+import { withRemovedStores } from "../catalog/removed-stores.ts";
 import { clusterVersionAfter, storeById, withStore, withStoreState } from "../catalog/stores.ts";
 import { etcdOf, publishSafePoint } from "../etcd/gc-keys.ts";
 import { type RecoveryCommand, isRecovering } from "./state.ts";
@@ -76,7 +77,8 @@ function startRun(catalog: Catalog, run: RecoveryRun): Catalog | string {
       stores = withStoreState(stores, id, StoreState.Tombstone, true);
   }
   const affected = recovery.run?.failure === "" ? [] : recovery.affected;
-  return { ...catalog, stores, recovery: { ...recovery, run, affected } };
+  const next = withRemovedStores(catalog, recovery.run?.failedStores ?? []);
+  return { ...next, stores, recovery: { ...recovery, run, affected } };
 }
 
 function rebuild(catalog: Catalog, rebuilt: RebuiltCatalog, nowSeconds: number): Catalog {

@@ -9,6 +9,7 @@ import { RebuiltCatalog, RecoveryRun } from "../../protocol/gen/recoverypb.ts";
 import type { CallContext } from "../calls/answer.ts";
 import { maxReplicas } from "../calls/cluster.ts";
 import type { Catalog } from "../catalog/catalog.ts";
+import { MAX_REMOVED_STORES } from "../catalog/limits.ts";
 import { checkLevel, storeById } from "../catalog/stores.ts";
 import { parseVersion } from "../catalog/version.ts";
 import type { Leadership } from "../leadership.ts";
@@ -70,9 +71,11 @@ function commandOf(context: CallContext, order: RecoveryOrder): RecoveryCommand 
     (store) => store.physicallyDestroyed && store.state === StoreState.Offline,
   );
   const failedStores = [...new Set([...(order.stores ?? detected), ...forced.map(({ id }) => id)])];
+  // Without the list of removed stores, nothing else keeps their ids once the tombstones are gone.
+  const earlier = allows(catalog.level, "removed_stores") ? [] : (run?.failedStores ?? []);
   const next = RecoveryRun.make({
     number: (run?.number ?? 0) + 1,
-    failedStores,
+    failedStores: [...new Set([...failedStores, ...earlier])].slice(0, MAX_REMOVED_STORES),
     timeoutMs: order.timeoutMs,
     startedMs: wholeMs(now),
   });

@@ -1,5 +1,5 @@
 /** Runs unsafe recovery on the leader: collects the stores' reports and hands out their plans. */
-import { Peer, Region, type Store, StoreState } from "../../protocol/gen/metapb.ts";
+import { Peer, Region, StoreState } from "../../protocol/gen/metapb.ts";
 import type { StoreHeartbeatResponse } from "../../protocol/gen/pdpb.ts";
 import {
   type AffectedRange,
@@ -10,6 +10,7 @@ import {
 import type { CallContext } from "../calls/answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { type Registry, scan, versionOf } from "../catalog/registry.ts";
+import { isRemoved } from "../catalog/removed-stores.ts";
 import { storeById } from "../catalog/stores.ts";
 import { takeIds } from "../leadership.ts";
 import { type Turn, amend } from "../turn.ts";
@@ -65,20 +66,33 @@ export function tickUnsafeRecovery(turn: Turn): void {
 /** The response to a store heartbeat that concerns recovery alone; undefined for a regular one. */
 export function recoveryResponse(
   context: CallContext,
-  store: Store | undefined,
+  id: number,
   page: RecoveryReport | undefined,
 ): Partial<StoreHeartbeatResponse> | undefined {
   const { catalog } = context;
-  if (isRemovedAsFailed(catalog, store?.id ?? 0)) return { removedAsFailed: true };
+  if (mustStop(catalog, id)) return { removedAsFailed: true };
+  const store = storeById(catalog.stores, id);
   if (store === undefined || isUnregistered(store))
     return catalog.recovery.groupId === undefined ? undefined : { mustRegister: true };
   return page && { recovery: onRecoveryReport(context, store.id, page) };
 }
 
-export function isRemovedAsFailed({ recovery, stores }: Catalog, id: number): boolean {
-  const store = recovery.run && storeById(stores, id);
-  return store?.state === StoreState.Tombstone && store.physicallyDestroyed;
+/** True for a store that was given up, or whose tombstone was removed. */
+export function mustStop(catalog: Catalog, id: number): boolean {
+  const store = storeById(catalog.stores, id);
+  if (store === undefined) return isRemoved(catalog, id);
+  const isLost = store.state === StoreState.Tombstone && store.physicallyDestroyed;
+  return isLost && catalog.recovery.run !== undefined;
 }
+
+/**
+ * Whether unsafe recovery seems to have given the range to a new region. This also shows in a
+ * catalog that was restored or rebuilt, and so has forgotten the failed stores.
+ */
+export const isReplaced = (registry: Registry, region: Region): boolean =>
+  scan(registry, region.startKey, region.endKey, 1).some(
+    (info) => versionOf(info.region) - versionOf(region) >= VERSION_MARGIN / 2,
+  );
 
 /** Takes a page of a store's report. Returns its plan, or undefined if no recovery is running. */
 function onRecoveryReport(

@@ -38,7 +38,7 @@ export function onRecoveryNotice(turn: RecoveryTurn, response: StoreHeartbeatRes
     turn.effects.push({
       type: "stop",
       reason:
-        "this store was removed as failed: its data is obsolete, start it with an empty directory",
+        "this store was removed from the cluster: its data is obsolete, start it with an empty directory",
     });
   } else if (response.supersededBy !== "") {
     const reason = `a copy of this store's directory has registered at ${response.supersededBy}. Only one may run: give a new store an empty directory`;
