@@ -14,6 +14,7 @@ import { connect as connectTcp, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls } from "node:tls";
 import type { SecureContextOptions } from "node:tls";
+import { afterLookup, lookup, withLookupDelay } from "../network/lookup.ts";
 import { MessageReader } from "./frame.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
@@ -147,13 +148,18 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
 }
 
 function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2Session {
+  let connecting: NodeJS.Timeout | undefined;
   const session = connect(`${tls === undefined ? "http" : "https"}://${address}`, {
     settings: { enablePush: false, initialWindowSize: WINDOW_BYTES },
     maxSessionMemory: 1024,
-    createConnection: (url) => openSocket(url, tls),
+    createConnection(url) {
+      const socket = openSocket(url, tls);
+      afterLookup(socket, targetOf(url).host, () => {
+        connecting = setTimeout(() => session.destroy(), CONNECT_WITHIN_MS).unref();
+      });
+      return socket;
+    },
   });
-  const connecting = setTimeout(() => session.destroy(), CONNECT_WITHIN_MS);
-  connecting.unref();
   session.once("connect", () => {
     clearTimeout(connecting);
     // Told a moment later: the other side may have broken the connection by then.
@@ -178,7 +184,7 @@ export function targetOf(url: URL): { readonly host: string; readonly port: numb
 }
 
 function openSocket(url: URL, tls: TlsOptions | undefined): Socket {
-  const to = { ...targetOf(url), noDelay: true };
+  const to = { ...targetOf(url), noDelay: true, lookup };
   if (tls === undefined) return connectTcp(to);
   const { serverName, ...given } = tls;
   const name = serverName ?? to.host;
@@ -235,10 +241,10 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     };
     if (options.timeoutMs !== undefined) {
       headers["grpc-timeout"] = formatTimeout(options.timeoutMs);
-      this.#timer = setTimeout(
-        () => this.#abort({ code: status.DEADLINE_EXCEEDED, message: "deadline exceeded" }),
-        options.timeoutMs,
-      );
+      this.#timer = setTimeout(() => {
+        const message = withLookupDelay("deadline exceeded", authority);
+        this.#abort({ code: status.DEADLINE_EXCEEDED, message });
+      }, options.timeoutMs);
     }
     const stream = session.request(headers);
     this.#stream = stream;

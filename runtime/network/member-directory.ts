@@ -6,6 +6,7 @@ import { request as requestPlain } from "node:http";
 import { request as requestSecure } from "node:https";
 import { json } from "../http/server.ts";
 import type { Answer } from "../http/server.ts";
+import { lookup, withLookupDelay } from "./lookup.ts";
 import { clientTls } from "./tls.ts";
 import type { NodeTls } from "./tls.ts";
 
@@ -102,13 +103,15 @@ async function askMember(
 
 /** What is answered there, whatever its status. */
 export function pageAt(url: string, tls: NodeTls | undefined): Promise<string> {
-  const options = { signal: AbortSignal.timeout(ASK_WITHIN_MS), agent: false } as const;
+  const options = { signal: AbortSignal.timeout(ASK_WITHIN_MS), agent: false, lookup } as const;
   return new Promise((resolve, reject) => {
     const asked =
       tls === undefined
         ? requestPlain(url, options)
         : requestSecure(url, { ...options, ...clientTls(tls) });
-    asked.once("error", reject);
+    asked.once("error", ({ message }) => {
+      reject(new Error(withLookupDelay(message, new URL(url).host)));
+    });
     asked.once("response", (response) => {
       let body = "";
       response.setEncoding("utf8");

@@ -25,6 +25,7 @@ import { formatAddress } from "./address.ts";
 import type { Address } from "./address.ts";
 import { PEER_MAGIC } from "./demux.ts";
 import { FrameSplitter } from "./frame.ts";
+import { afterLookup, lookup } from "./lookup.ts";
 import { connectTo } from "./tls.ts";
 import type { NodeTls } from "./tls.ts";
 import type { Logger } from "../log.ts";
@@ -76,6 +77,7 @@ export const MAX_FRAME_BYTES: number = 64 << 20;
 export const MAX_QUEUED_BYTES: number = 64 << 20;
 const SLAB_BYTES = 64 << 10;
 const CONNECT_WITHIN_MS = 3000;
+const SLOW_LOOKUP_MS = 1000;
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 2000;
 const LASTING_MS = 5000;
@@ -267,9 +269,17 @@ class Peer {
     const self = this.#options.self();
     if (this.#closed) return;
     if (address === undefined || self.id === 0) return this.#lost("its address is not known");
-    const { socket, ready } = connectTo(address, this.#options.tls);
+    const target = { ...address, lookup };
+    const { socket, ready } = connectTo(target, this.#options.tls);
     this.#socket = socket;
-    const timer = setTimeout(() => socket.destroy(new Error("timed out")), CONNECT_WITHIN_MS);
+    const begunMs = performance.now();
+    let timer: NodeJS.Timeout | undefined;
+    afterLookup(socket, address.host, () => {
+      timer = setTimeout(() => socket.destroy(new Error("timed out")), CONNECT_WITHIN_MS);
+      const fields = { host: address.host, ms: Math.round(performance.now() - begunMs) };
+      if (fields.ms > SLOW_LOOKUP_MS)
+        this.#options.logger.log("warn", "the DNS lookup of a peer was slow", fields);
+    });
     let reason = "the connection was closed";
     socket.once(ready, () => {
       clearTimeout(timer);

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as engine from "../../engine/placement/index.ts";
 import { json, JSON_TYPE } from "../http/server.ts";
 import type { Answer, HttpRequest, Page } from "../http/server.ts";
+import { lookup } from "../network/lookup.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import type { ApiContext } from "./context.ts";
@@ -52,7 +53,7 @@ function forward(url: string, request: HttpRequest, tls: NodeTls | undefined): P
     [CALLER]: request.headers[CALLER] ?? "",
     "content-length": Buffer.byteLength(body),
   };
-  const options = { method, path, headers, agent: false, timeout: TIMEOUT_MS };
+  const options = { method, path, headers, agent: false, lookup, timeout: TIMEOUT_MS };
   return new Promise((resolve) => {
     const outgoing =
       tls === undefined
