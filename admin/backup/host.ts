@@ -4,6 +4,7 @@ import { isCancellation } from "../../engine/client/backup/phase.ts";
 import { BackupError, DEFAULT_SIZES, type Run } from "../../engine/client/backup/ports.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
+import { LeaderFinder } from "../../engine/client/leader-finder.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import type { Connection } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
@@ -30,6 +31,7 @@ export async function withRun<T>(
   const [stop, closed] = [new Ending(), new Ending()];
   const [transport, clock] = [new GrpcTransport(options.tls), new MonotonicClock()];
   const ports = { transport, clock, random: chance, log: undefined, closed };
+  const finder = new LeaderFinder(ports, endpoints);
   const printer = quiet ? undefined : new ProgressPrinter();
   let received: NodeJS.Signals | undefined;
   let advice = "";
@@ -44,7 +46,7 @@ export async function withRun<T>(
   for (const signal of SIGNALS) process.once(signal, interrupt);
   try {
     return await work({
-      connect: (mode, keyspace) => new Cluster(ports, endpoints, mode, keyspace),
+      connect: (mode, keyspace) => new Cluster(ports, finder, mode, keyspace),
       digest: sha256,
       stop,
       timeoutMs,

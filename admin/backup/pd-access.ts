@@ -15,7 +15,7 @@ import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import type { Method } from "../../runtime/grpc/method.ts";
 import { CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE } from "../../runtime/grpc/status.ts";
 
-/** After this long, the next member is asked. */
+/** After this long, the leader is looked up again. */
 const ATTEMPT_MS = 15_000;
 const TRANSIENT: readonly number[] = [CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE];
 
@@ -24,7 +24,6 @@ export class PdAccess {
   readonly #run: Run;
   readonly #cluster: Cluster;
   readonly #connection: Connection;
-  #member = 0;
 
   constructor(run: Run, connection: Connection) {
     this.#run = run;
@@ -62,16 +61,16 @@ export class PdAccess {
   }
 
   async #retry<T>(attempt: (endpoint: string, signal: AbortSignal) => Promise<T>): Promise<T> {
-    const { endpoints } = this.#connection;
     const { stop } = this.#run;
     const backoff = backoffOf(this.#run, this.#cluster);
-    for (; ; this.#member += 1) {
-      backoff.check();
+    for (;;) {
+      // These requests carry no cluster id.
+      const leader = await this.#cluster.placement.findLeader(backoff);
       const aborter = new AbortController();
       const abort = (): void => aborter.abort();
       stop.addEventListener("abort", abort);
       try {
-        return await attempt(endpoints[this.#member % endpoints.length]!, aborter.signal);
+        return await attempt(leader, aborter.signal);
       } catch (error) {
         if (!(error instanceof CommandError) || error.status !== EXIT.unavailable) throw error;
         await backoff.wait("placement_rpc", error.message);

@@ -12,7 +12,7 @@ import type { Backoff } from "./backoff.ts";
 import { finalFailure, isFinal, tooLargeFailure } from "./call-errors.ts";
 import { ClientError } from "./errors.ts";
 import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "./options.ts";
-import { Placement } from "./placement.ts";
+import { type Endpoints, Placement } from "./placement.ts";
 import type { CallFailure, Ports } from "./ports.ts";
 import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { RegionCache, type Route } from "./regions.ts";
@@ -80,7 +80,7 @@ export class Cluster {
   readonly stores: StoreCache;
 
   /** With the name of a `keyspace`, requests use API version 2. */
-  constructor(ports: Ports, endpoints: readonly string[], space: KeySpace, keyspace?: string) {
+  constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
     this.ports = ports;
     this.placement = new Placement(ports, endpoints, keyspace);
     this.options = new OptionChecker(

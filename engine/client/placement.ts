@@ -9,10 +9,8 @@ import {
   AdvanceTxnSafePointRequest,
   GetGCSafePointRequest,
   GetGCStateRequest,
-  GetMembersRequest,
   GetRegionRequest,
   GetStoreRequest,
-  IsBootstrappedRequest,
   RequestHeader,
   type ResponseHeader,
   TsoRequest,
@@ -24,10 +22,10 @@ import { PERMISSION_DENIED, UNIMPLEMENTED } from "../protocol/status.ts";
 import { composeTimestamp, physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
+import { LeaderFinder } from "./leader-finder.ts";
 import type { Ports } from "./ports.ts";
 import { KeyspaceState, KeyspaceStateName } from "../protocol/gen/keyspacepb.ts";
 
-const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
 const CALL_WITHIN_MS = 3000;
 /** TiDB keeps versions for ten minutes at least; stores that keep them for less say so. */
 const YOUNG_MS = 300_000;
@@ -37,6 +35,12 @@ export type ReplyTo<M extends PdCall["method"]> = Extract<
 >["response"];
 
 type Method = PdCall["method"];
+
+/** A placement driver answers these also before it has a store. */
+const BEFORE_BOOTSTRAP: ReadonlySet<Method> = new Set<Method>(["Tso", "LoadKeyspace"]);
+
+/** Addresses of members, or the finder of another client on the same ports. */
+export type Endpoints = readonly string[] | LeaderFinder;
 
 /** How far versions are collected. */
 export interface SafePoints {
@@ -66,28 +70,26 @@ export class Placement {
   readonly keyspaceName: string | undefined;
   #keyspace: number | undefined;
   readonly #ports: Ports;
-  /** Where members may be found; those that are learned of are added. */
-  readonly #endpoints: Set<string>;
-  #leader: string | undefined;
-  /** Why each endpoint last failed to name a leader. */
-  readonly #failures = new Map<string, string>();
-  #cluster = 0n;
+  readonly #finder: LeaderFinder;
   /** The oracle's time as last heard, and when that was here. */
   #oracle: { readonly ms: number; readonly heardMs: number } | undefined;
 
-  constructor(ports: Ports, endpoints: readonly string[], keyspace?: string) {
+  constructor(ports: Ports, endpoints: Endpoints, keyspace?: string) {
     this.keyspaceName = keyspace;
     this.#ports = ports;
-    this.#endpoints = new Set(endpoints);
+    this.#finder =
+      endpoints instanceof LeaderFinder ? endpoints : new LeaderFinder(ports, endpoints);
   }
 
   /** The id that all requests carry. */
   async clusterId(backoff: Backoff): Promise<bigint> {
-    while (this.#cluster === 0n) {
-      if ((await this.#findLeader(backoff)) === undefined)
-        await backoff.wait("placement_rpc", this.#noLeader());
-    }
-    return this.#cluster;
+    if (this.#finder.cluster === 0n) await this.#finder.find(backoff);
+    return this.#finder.cluster;
+  }
+
+  /** Asks the members where the leader is now, for calls that carry no cluster id. */
+  findLeader(backoff: Backoff): Promise<string> {
+    return this.#finder.find(backoff);
   }
 
   /** The id of the client's keyspace, which must be enabled when it is first looked up. */
@@ -249,13 +251,11 @@ export class Placement {
     method: M,
     make: (header: RequestHeader) => PdCall,
   ): Promise<Attempt<ReplyTo<M>>> {
-    const clusterId = await this.clusterId(backoff);
-    let leader = this.#leader ?? (await this.#findLeader(backoff));
-    for (; leader === undefined; leader = await this.#findLeader(backoff)) {
-      await backoff.wait("placement_rpc", this.#noLeader());
-    }
+    const finder = this.#finder;
+    await this.clusterId(backoff);
+    const leader = finder.leader ?? (await finder.find(backoff));
     const options = { timeoutMs: backoff.timeoutMs(CALL_WITHIN_MS), signal: backoff.signal };
-    const call = make(RequestHeader.make({ clusterId }));
+    const call = make(RequestHeader.make({ clusterId: finder.cluster }));
     const answer = await this.#ports.transport.pd(leader, call, options);
     let problem: string;
     let code = 0;
@@ -263,8 +263,13 @@ export class Placement {
     if (answer.ok) {
       const response = answer.reply.response as ReplyTo<M>;
       const { header } = response as { readonly header?: ResponseHeader };
-      if (header?.error === undefined || header.error.type === 0) return { ok: true, response };
-      ({ message: problem, type } = header.error);
+      const mismatch = finder.mismatch(header?.clusterId ?? 0n);
+      if (mismatch !== undefined) problem = mismatch;
+      else if (header?.error === undefined || header.error.type === 0) {
+        if (!BEFORE_BOOTSTRAP.has(method)) finder.noteBootstrapped(true);
+        return { ok: true, response };
+      } else ({ message: problem, type } = header.error);
+      if (type === ErrorType.NOT_BOOTSTRAPPED) finder.noteBootstrapped(false);
     } else {
       ({ message: problem, code } = answer);
       if (code === PERMISSION_DENIED) throw new ClientError("refused", problem);
@@ -272,71 +277,10 @@ export class Placement {
     // Who answers that it does not know the call, and whom nobody waited for, may lead all the
     // same.
     const isTold = code === UNIMPLEMENTED || (!answer.ok && answer.reason === "cancelled");
-    if (!isTold) this.#leader = undefined;
+    if (!isTold) finder.forgetLeader();
     return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code, type };
   }
-
-  /** Asks every member it knows, one after another, until one names the leader. */
-  async #findLeader(backoff: Backoff): Promise<string | undefined> {
-    if (this.#endpoints.size === 0)
-      throw new ClientError("misuse", "the list of PD endpoints is empty");
-    for (const endpoint of this.#endpoints) {
-      const failed = (cause: string): void => {
-        this.#failures.set(endpoint, cause);
-        backoff.noteFailure(this.#noLeader());
-      };
-      const options = { timeoutMs: backoff.timeoutMs(1000), signal: backoff.signal };
-      const call: PdCall = { method: "GetMembers", request: GetMembersRequest.make() };
-      const answer = await this.#ports.transport.pd(endpoint, call, options);
-      if (!answer.ok) failed(answer.code === UNIMPLEMENTED ? NOT_PD : answer.message);
-      if (!answer.ok || answer.reply.method !== "GetMembers") continue;
-      const { header, leader, members } = answer.reply.response;
-      for (const { clientUrls } of members) {
-        for (const url of clientUrls) this.#endpoints.add(endpointOf(url));
-      }
-      const [url] = leader?.clientUrls ?? [];
-      if (url === undefined || (header?.clusterId ?? 0n) === 0n) {
-        failed(header?.error?.message ?? "no leader is elected");
-        continue;
-      }
-      const clusterId = header?.clusterId ?? 0n;
-      if (!(await this.#mayAdopt(backoff, endpointOf(url), clusterId))) {
-        failed(
-          `cluster ${clusterId} has replaced ${this.#cluster}, and is empty or does not answer`,
-        );
-        continue;
-      }
-      this.#failures.clear();
-      this.#cluster = clusterId;
-      this.#leader = endpointOf(url);
-      return this.#leader;
-    }
-    return undefined;
-  }
-
-  /** A PD that has lost its data has another cluster id, and may issue old timestamps again. */
-  async #mayAdopt(backoff: Backoff, leader: string, clusterId: bigint): Promise<boolean> {
-    if (this.#cluster === 0n || this.#cluster === clusterId) return true;
-    const request = IsBootstrappedRequest.make({ header: RequestHeader.make({ clusterId }) });
-    const options = { timeoutMs: backoff.timeoutMs(1000), signal: backoff.signal };
-    const answer = await this.#ports.transport.pd(
-      leader,
-      { method: "IsBootstrapped", request },
-      options,
-    );
-    return (
-      answer.ok && answer.reply.method === "IsBootstrapped" && answer.reply.response.bootstrapped
-    );
-  }
-
-  #noLeader(): string {
-    const causes = [...this.#failures].map(([endpoint, cause]) => `${endpoint}: ${cause}`);
-    return `cannot find the PD leader (${causes.join("; ")})`;
-  }
 }
-
-/** `host:port` of a URL or of an address. */
-const endpointOf = (url: string): string => url.replace(/^https?:\/\//, "").replace(/\/$/, "");
 
 const scopeField = (id: number | undefined): KeyspaceScope | undefined =>
   id === undefined ? undefined : { keyspace: { case: "keyspaceId", value: id } };

@@ -29,6 +29,11 @@ export interface Transport {
   pd(endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>>;
   /** Opens an `EventFeedV2` stream to the store at `address`. */
   readonly feed?: ((address: string) => FeedStream) | undefined;
+  /**
+   * Calls `run` every `ms` until the transport is closed, without keeping the process alive. Absent
+   * where the members of the placement driver cannot change.
+   */
+  readonly repeat?: ((ms: number, run: () => void) => void) | undefined;
 }
 
 export interface FeedStream {

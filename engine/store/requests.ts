@@ -9,7 +9,7 @@ import type { TikvCall } from "../protocol/services.ts";
 import { UNIMPLEMENTED } from "../protocol/status.ts";
 import { isMvccRead, isMvccWrite, refuseCall } from "../mvcc/calls.ts";
 import { reply } from "../region/turn.ts";
-import { admit, deadlineOf } from "./admission/checks.ts";
+import { admit, deadlineOf, refusesOtherCluster } from "./admission/checks.ts";
 import { refuse } from "./admission/errors.ts";
 import { submitWrite } from "./scheduler/intake.ts";
 import { onSplitCall } from "./split/propose.ts";
@@ -102,6 +102,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
       return;
     }
     case "UnsafeDestroyRange": {
+      if (refusesOtherCluster(turn, ticket, call.request.context)) return;
       const version = call.request.context?.apiVersion ?? 0;
       if (version !== 0 && version !== apiVersionOf(turn))
         refuseVersion(turn, ticket, method, version);

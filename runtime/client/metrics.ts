@@ -70,6 +70,7 @@ export class ClientMetrics {
       pd: (endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> =>
         measure(call.method, transport.pd(endpoint, call, options)),
       feed: transport.feed,
+      repeat: transport.repeat,
     };
   }
 }

@@ -10,6 +10,7 @@ import { createGrpcClient } from "../grpc/client.ts";
 import type { GrpcClient, TlsOptions } from "../grpc/client.ts";
 import type { Method } from "../grpc/method.ts";
 import * as status from "../grpc/status.ts";
+import { withLookupDelay } from "../network/lookup.ts";
 import { MonotonicClock } from "./clock.ts";
 import { CommandStream } from "./commands.ts";
 import { TimestampStream } from "./timestamps.ts";
@@ -25,6 +26,7 @@ export class GrpcTransport implements Transport {
   readonly #timestamps = new Map<string, TimestampStream>();
   readonly #commands = new Map<string, CommandStream>();
   readonly #feeds = new Set<FeedStream>();
+  readonly #timers: NodeJS.Timeout[] = [];
   #closed = false;
 
   /** Everything is encrypted where `tls` is given, and nothing where it is not. */
@@ -57,9 +59,14 @@ export class GrpcTransport implements Transport {
     return stream;
   };
 
+  readonly repeat: (ms: number, run: () => void) => void = (ms, run) => {
+    if (!this.#closed) this.#timers.push(setInterval(run, ms).unref());
+  };
+
   /** Ends what is under way. Every later call is answered as cancelled. */
   close(): void {
     this.#closed = true;
+    for (const timer of this.#timers) clearInterval(timer);
     for (const stream of this.#timestamps.values()) stream.close();
     for (const stream of this.#commands.values()) stream.close();
     for (const stream of this.#feeds) stream.cancel();
@@ -84,7 +91,8 @@ export class GrpcTransport implements Transport {
     if (!result.ok) {
       const next = afterStreamFailure(method, result.code);
       if (next === "resend_alone") return undefined;
-      return next === "undetermined" ? { ...result, reason: "lost" } : failed(result, signal);
+      if (next === "undetermined") return { ...result, reason: "lost" };
+      return failed({ ...result, message: withLookupDelay(result.message, address) }, signal);
     }
     const reply = replyOfBatchResponse(result.response);
     return reply === undefined ? undefined : { ok: true, reply };
@@ -125,7 +133,7 @@ export class GrpcTransport implements Transport {
     }
     const result = await stream.ask(request, { timeoutMs, signal });
     if (result.ok) return { ok: true, reply: { method: "Tso", response: result.reply } };
-    return result;
+    return { ...result, message: withLookupDelay(result.message, endpoint) };
   }
 
   #client(address: string): GrpcClient {

@@ -9,6 +9,7 @@ import type { Answer, CallOptions, Ports, Signal } from "../../engine/client/por
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { noteCall, noteEvent, rawKeysOf } from "../checkers/authors.ts";
+import { watchIdentity } from "../checkers/cluster-identity.ts";
 import { noteAnswered, noteAsked, noteFailedBeat } from "../checkers/heartbeats.ts";
 import { violated } from "../checkers/verdict.ts";
 import { readClock, trueDelay } from "../clock/clock.ts";
@@ -88,6 +89,7 @@ export function asyncClient(
     return isAborted(signal) ? CANCELLED : answerOf<Reply>(outcome);
   };
 
+  const identity = watchIdentity(world, name);
   const ports: Ports = {
     transport: {
       tikv: (address, request, options) => {
@@ -100,8 +102,10 @@ export function asyncClient(
         };
         return call<TikvReply>(storeAt(world, address), request, options, heard);
       },
-      pd: (endpoint, request, options) =>
-        call<PdReply>(memberAt(world, endpoint), request, options),
+      pd: (endpoint, request, options) => {
+        identity.asked(request);
+        return call<PdReply>(memberAt(world, endpoint), request, options, identity.heard);
+      },
       feed: (address) =>
         simulatedFeed(world, node, storeAt(world, address), () => sleep(0, undefined)),
     },

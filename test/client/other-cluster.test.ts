@@ -1,33 +1,215 @@
-import * as assert from "uvu/assert";
+/** Clients and stores stay with their cluster when addresses are reused, and follow its members. */
+import { equal, is, match, ok } from "uvu/assert";
+import { Backoff } from "../../engine/client/backoff.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { LeaderClient } from "../../engine/client/leader-client.ts";
+import { LeaderFinder } from "../../engine/client/leader-finder.ts";
+import { Placement } from "../../engine/client/placement.ts";
+import type { Answer, Ports } from "../../engine/client/ports.ts";
+import { RawClient } from "../../engine/client/raw-client.ts";
+import { ErrorType, Member, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
+import { PD_METHODS, type PdCall, type PdReply } from "../../engine/protocol/services.ts";
+import { FAILED_PRECONDITION, UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { suite } from "../harness.ts";
 import { ScriptedCluster } from "./scripted.ts";
 
-const test = suite("client: another cluster at PD's address");
+const test = suite("client: another cluster at a member's address");
 
-test("a client takes timestamps from it only once it has stores", async () => {
-  const script = new ScriptedCluster();
-  const state = { clusterId: 1n, bootstrapped: false };
-  const pd = async (...args: Parameters<Ports["transport"]["pd"]>): Promise<unknown> => {
-    const [, { method, request }] = args;
-    const header = { clusterId: state.clusterId };
-    if (method === "IsBootstrapped")
-      return { ok: true, reply: { method, response: { header, ...state } } };
-    if (method === "Tso" && request.header?.clusterId !== state.clusterId)
-      return { ok: false, reason: "status", code: 9, message: "mismatch cluster id" };
-    const answer = await script.ports.transport.pd(...args);
-    assert.ok(answer.ok);
-    return { ok: true, reply: { method, response: { ...answer.reply.response, header } } };
+/** What runs at an address. The first member leads. */
+interface Host {
+  readonly id: bigint;
+  readonly members: readonly string[];
+  readonly isEmpty?: boolean;
+  readonly hasLeader?: boolean;
+}
+
+class Network {
+  readonly hosts = new Map<string, Host>();
+  /** As `endpoint method`. */
+  readonly calls: string[] = [];
+  readonly timers: (() => void)[] = [];
+  readonly logs: string[] = [];
+  readonly script = new ScriptedCluster();
+  readonly ports: Ports = {
+    ...this.script.ports,
+    transport: {
+      ...this.script.ports.transport,
+      pd: (endpoint, call) => Promise.resolve(this.answer(endpoint, call)),
+      repeat: (_, run) => void this.timers.push(run),
+    },
   };
-  const ports = { ...script.ports, transport: { ...script.ports.transport, pd } } as Ports;
-  const client = new TxnClient(new Cluster(ports, ["pd1:1"], "transactional"));
-  const first = await client.timestamp();
-  state.clusterId = 2n;
-  assert.match(String(await client.timestamp().catch(String)), "is empty");
-  state.bootstrapped = true;
-  assert.ok((await client.timestamp()) > first);
+
+  run(id: bigint, members: readonly string[], more: Partial<Host> = {}): void {
+    for (const endpoint of members) this.hosts.set(endpoint, { id, members, ...more });
+  }
+
+  answer(endpoint: string, { method, request }: PdCall): Answer<PdReply> {
+    this.calls.push(`${endpoint} ${method}`);
+    const host = this.hosts.get(endpoint);
+    if (host === undefined)
+      return { ok: false, reason: "lost", code: UNAVAILABLE, message: "down" };
+    const named = (request as { header?: RequestHeader }).header?.clusterId;
+    if (method !== "GetMembers" && named !== host.id) {
+      const message = "mismatch cluster id";
+      return { ok: false, reason: "refused", code: FAILED_PRECONDITION, message };
+    }
+    const members = host.members.map((name) => Member.make({ name, clientUrls: [name] }));
+    const isRefused = host.isEmpty === true && method === "GetRegion";
+    const error = isRefused ? { type: ErrorType.NOT_BOOTSTRAPPED, message: "empty" } : undefined;
+    const response = {
+      header: { clusterId: host.id, error },
+      members,
+      leader: host.hasLeader === false ? undefined : members[0],
+      timestamp: { physical: 0, logical: Number(host.id) },
+    };
+    return { ok: true, reply: { method, response } as unknown as PdReply };
+  }
+
+  backoff(): Backoff {
+    return new Backoff(this.ports, 5000, undefined);
+  }
+
+  /** The id of the cluster that gives the timestamp, or the error. */
+  reached(placement: Placement): Promise<bigint | string> {
+    return placement.timestamp(this.backoff()).catch(String);
+  }
+
+  async refresh(): Promise<void> {
+    this.script.nowMs += 10_000;
+    for (const run of this.timers) run();
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  /** Returns the function with which a store of cluster 1 calls PD, and learns who answered. */
+  store(endpoints: readonly string[]): (method: PdCall["method"]) => bigint | undefined {
+    const { script, logs } = this;
+    const client = new LeaderClient(
+      {
+        nowMs: () => script.nowMs,
+        after(ms, run) {
+          script.nowMs += ms;
+          run();
+        },
+        call: (endpoint, call, _, done) => done(this.answer(endpoint, call)),
+        log: (_, message, fields) => logs.push([message, ...Object.values(fields)].join(" ")),
+      },
+      endpoints,
+    );
+    return (method) => {
+      const header = RequestHeader.make({ clusterId: 1n });
+      const call = { method, request: { ...PD_METHODS[method].request.make(), header } } as PdCall;
+      let answered: PdReply | undefined;
+      client.call(call, (reply) => (answered = reply));
+      return (answered?.response as { header: RequestHeader } | undefined)?.header.clusterId;
+    };
+  }
+}
+
+test("a client ignores another cluster, names it, and continues after recover-pd", async () => {
+  const network = new Network();
+  network.run(1n, ["a"]);
+  const placement = new Placement(network.ports, ["a"]);
+  is(await network.reached(placement), 1n);
+  for (const isEmpty of [true, false]) {
+    network.run(2n, ["a", "theirs"], { isEmpty });
+    await network.refresh();
+    match(String(await network.reached(placement)), "a: it belongs to cluster 2, not 1");
+  }
+  ok(network.calls.every((call) => !call.startsWith("theirs")));
+  network.run(1n, ["a"]);
+  is(await network.reached(placement), 1n);
+});
+
+test("a client that has only seen an empty PD takes the id that recover-pd gives it", async () => {
+  const network = new Network();
+  network.run(2n, ["a"], { isEmpty: true });
+  const placement = new Placement(network.ports, ["a"]);
+  const region = (): Promise<unknown> => placement.region(network.backoff(), "" as never);
+  match(String(await region().catch(String)), "empty");
+  network.run(1n, ["a"]);
+  await region();
+  network.run(1n, ["a"], { isEmpty: true });
+  match(String(await region().catch(String)), "empty");
+  network.run(3n, ["a"]);
+  match(String(await network.reached(placement)), "cluster 3, not 1");
+});
+
+test("an idle client follows the replacement of all members, and drops the old ones", async () => {
+  const network = new Network();
+  network.run(1n, ["a"]);
+  const placement = new Placement(network.ports, ["a"]);
+  await network.reached(placement);
+  for (const [old, next] of [
+    ["a", "b"],
+    ["b", "c"],
+  ] as const) {
+    network.run(1n, [old, next]);
+    await network.refresh();
+    network.run(2n, [old]);
+    network.run(1n, [next]);
+    await network.refresh();
+  }
+  is(await network.reached(placement), 1n);
+  network.hosts.delete("c");
+  network.calls.length = 0;
+  await network.reached(placement);
+  equal(new Set(network.calls), new Set(["c Tso", "a GetMembers", "c GetMembers"]));
+  is(network.timers.length, 1);
+});
+
+test("the old list of a member without a leader removes nobody", async () => {
+  const network = new Network();
+  network.run(1n, ["a", "b"]);
+  const placement = new Placement(network.ports, ["a"]);
+  await network.reached(placement);
+  network.run(1n, ["a"], { hasLeader: false });
+  network.run(1n, ["b"]);
+  is(await placement.findLeader(network.backoff()), "b");
+});
+
+test("clients that share a finder share its cluster", async () => {
+  const network = new Network();
+  network.run(1n, ["a"]);
+  const finder = new LeaderFinder(network.ports, ["a"]);
+  await network.reached(new Placement(network.ports, finder));
+  network.run(2n, ["a"]);
+  match(String(await network.reached(new Placement(network.ports, finder))), "cluster 2, not 1");
+});
+
+test("a client turns from another cluster's store to the region's other replicas", async () => {
+  const script = new ScriptedCluster();
+  script.leaders.set(1, 2);
+  script.troubles.push({ type: "refused", code: 3, message: "the request is for cluster 7" });
+  await new RawClient(new Cluster(script.ports, ["pd1:1"], "raw")).put("k", "v");
+  equal([script.calls[0], script.calls[1]], ["s2:1 RawPut 1", "s3:1 RawPut 1"]);
+  is(script.data.size, 1);
+});
+
+test("a store follows its members, and leaves a leader's address to another cluster", () => {
+  const network = new Network();
+  network.run(1n, ["a"]);
+  const call = network.store(["a"]);
+  is(call("StoreHeartbeat"), 1n);
+  network.run(1n, ["a", "b"]);
+  network.script.nowMs += 10_000;
+  call("StoreHeartbeat");
+  network.run(2n, ["a", "theirs"]);
+  network.hosts.delete("b");
+  equal([call("StoreHeartbeat"), call("StoreHeartbeat")], [undefined, undefined]);
+  match(network.logs.at(-1)!, /a: it belongs to cluster 2, not 1; b: down.*recover-pd/);
+  network.run(1n, ["b"]);
+  is(call("StoreHeartbeat"), 1n);
+  ok(network.calls.every((one) => !one.startsWith("theirs")));
+});
+
+test("a starting store hears of another cluster only if all its endpoints are there", () => {
+  const network = new Network();
+  network.run(2n, ["a"]);
+  is(network.store(["a"])("GetMembers"), 2n);
+  const call = network.store(["a", "b"]);
+  is(call("GetMembers"), undefined);
+  network.run(1n, ["b"]);
+  is(call("GetMembers"), 1n);
 });
 
 test.run();

@@ -44,4 +44,37 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["swarm", "old-copies"],
   },
+  {
+    id: "U04",
+    name: "a store that was given up is forgotten with its tombstone",
+    source: "TiKV #8685",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/catalog/removed-stores.ts",
+        find: "removedStores.includes(id) || recovery.run?.failedStores.includes(id) === true",
+        replace: "removedStores.includes(0) || recovery.run?.number === -id",
+      },
+      {
+        file: "engine/placement/catalog/catalog.ts",
+        find: "catalog.removedStores.includes(store.id)",
+        replace: "catalog.removedStores.includes(0)",
+      },
+    ],
+    scenarios: ["unsafe-recovery"],
+  },
+  {
+    id: "U05",
+    name: "a client changes to the cluster that answers at its members' addresses",
+    source: "PD #8051",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/leader-finder.ts",
+        find: "this.#isBootstrapped === false && cluster !== 0n",
+        replace: "cluster !== 0n",
+      },
+    ],
+    scenarios: ["lost-placement"],
+  },
 ];

@@ -1,7 +1,7 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
-import { UnsafeDestroyRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { Context, UnsafeDestroyRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { commitCall, getCall, LATE, prewriteCall, said } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
@@ -24,8 +24,12 @@ class Destroyer extends RunningCluster {
     this.followers = this.nodes.filter((node) => node !== this.leader) as [Node, Node];
   }
 
-  begin(node: Node): Ticket {
-    const request = UnsafeDestroyRangeRequest.make({ startKey: "b" as Key, endKey: "f" as Key });
+  begin(node: Node, context?: Context): Ticket {
+    const request = UnsafeDestroyRangeRequest.make({
+      context,
+      startKey: "b" as Key,
+      endKey: "f" as Key,
+    });
     return this.ask(node, { method: "UnsafeDestroyRange", request });
   }
 
@@ -97,6 +101,14 @@ test("nothing is forwarded below feature level 3", () => {
   const cluster = new Destroyer(2);
   assert.is(cluster.errorOf(cluster.begin(cluster.followers[0])), "");
   assert.equal(cluster.values(), ["v", "v", "v"]);
+});
+
+test("a call for another cluster destroys nothing", () => {
+  const cluster = new Destroyer();
+  const before = cluster.values();
+  cluster.begin(cluster.leader, Context.make({ clusterId: 5n }));
+  cluster.run(500);
+  assert.equal(cluster.values(), before);
 });
 
 test.run();

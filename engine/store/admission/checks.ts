@@ -47,11 +47,7 @@ export function admit(
     refuse(turn, ticket, INVALID_ARGUMENT, "the request has no context");
     return undefined;
   }
-  if (context.clusterId !== 0n && context.clusterId !== identity.cluster) {
-    const text = `the request is for cluster ${context.clusterId}, this is ${identity.cluster}`;
-    refuse(turn, ticket, INVALID_ARGUMENT, text);
-    return undefined;
-  }
+  if (refusesOtherCluster(turn, ticket, context)) return undefined;
   if (context.apiVersion !== 0 && context.apiVersion !== apiVersionOf(turn)) {
     refuseVersion(turn, ticket, call.method, context.apiVersion);
     return undefined;
@@ -64,6 +60,18 @@ export function admit(
   if (error === undefined) return replica;
   answerError(turn, ticket, call, error);
   return undefined;
+}
+
+/** Refuses a request that names another cluster, whose store once had this address. */
+export function refusesOtherCluster(
+  turn: AdmissionTurn,
+  ticket: Ticket,
+  context: Context | undefined,
+): boolean {
+  const [named, own] = [context?.clusterId ?? 0n, turn.identity?.cluster];
+  if (named === 0n || own === undefined || named === own) return false;
+  refuse(turn, ticket, INVALID_ARGUMENT, `the request is for cluster ${named}, this is ${own}`);
+  return true;
 }
 
 /** The region error for a context that does not match `replica`, if any. */

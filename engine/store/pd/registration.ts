@@ -59,7 +59,7 @@ export function continueRegistration(turn: PdTurn): void {
 function callOf(turn: PdTurn, stage: Registration): PdCall | undefined {
   switch (stage.type) {
     case "find_cluster":
-      return { method: "GetMembers", request: GetMembersRequest.make() };
+      return { method: "GetMembers", request: GetMembersRequest.make({ header: header(turn) }) };
     case "other_cluster":
       return {
         method: "IsBootstrapped",
