@@ -19,12 +19,15 @@ export interface Seaweed {
 
 const credentials = { accessKeyId: "rutile-test-id", secretAccessKey: "rutile-test-secret" };
 
+export function weedProgram(): string | undefined {
+  const onPath = (process.env["PATH"] ?? "").split(delimiter).map((path) => join(path, "weed"));
+  return process.env["SEAWEEDFS"] ?? onPath.find((path) => existsSync(path));
+}
+
 /** Skips the test without the program. The server ends with the run, if it is not stopped. */
 export async function startSeaweed(): Promise<Seaweed> {
-  const onPath = (process.env["PATH"] ?? "").split(delimiter).map((path) => join(path, "weed"));
   const file =
-    process.env["SEAWEEDFS"] ??
-    onPath.find((path) => existsSync(path)) ??
+    weedProgram() ??
     skip("SeaweedFS is not installed: put weed on the PATH, or its path into SEAWEEDFS");
   const directory = mkdtempSync(join(tmpdir(), "rutile-s3-"));
   const [config, log] = [join(directory, "s3.json"), join(directory, "log")];

@@ -10,17 +10,23 @@ import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { skip } from "../../harness.ts";
 
-const UNSHARE = ["-Urnmpf", "--mount-proc", "--kill-child"];
+export const UNSHARE: readonly string[] = ["-Urnmpf", "--mount-proc", "--kill-child"];
 const PROBE = "ip link add type bridge && ip link add type veth && nft add table ip a";
+
+export const ISOLATION_NEEDS = "needs user namespaces, iproute2 and nftables";
+
+/** The environment for `unshare`, or undefined if this machine cannot isolate a script. */
+export function isolatedEnv(): NodeJS.ProcessEnv | undefined {
+  const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin:/sbin` };
+  const { status } = spawnSync("unshare", [...UNSHARE, "sh", "-c", PROBE], { env });
+  return status === 0 ? env : undefined;
+}
 
 /**
  * The script's first argument is a new directory, which is kept if it fails. Returns its output.
  */
 export function runIsolated(script: URL, args: readonly string[], timeoutMs = 300_000): string {
-  const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin:/sbin` };
-  if (spawnSync("unshare", [...UNSHARE, "sh", "-c", PROBE], { env }).status !== 0) {
-    skip("needs user namespaces, iproute2 and nftables");
-  }
+  const env = isolatedEnv() ?? skip(ISOLATION_NEEDS);
   const directory = mkdtempSync(join(tmpdir(), "rutile-hosts-"));
   const { status, signal, stdout, stderr } = spawnSync(
     "unshare",

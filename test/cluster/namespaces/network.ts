@@ -59,15 +59,25 @@ export class Network {
   }
 
   /** Starts `rutile ...args` on the host. */
-  start(host: string, args: readonly string[]): ServerProcess {
+  start(
+    host: string,
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+  ): ServerProcess {
     this.add(host);
     const name = `${host}-${args[0]}`;
     return startProcess({
       name,
       file: "ip",
       args: ["netns", "exec", host, process.execPath, CLI, ...args],
+      env,
       log: join(this.#directory, `${name}.log`),
     });
+  }
+
+  /** The processes of the host: its node, and those that the node has started. */
+  pids(host: string): number[] {
+    return ip(`netns pids ${host}`).split("\n").filter(Boolean).map(Number);
   }
 
   /** Drops the packets from `sources` to `targets`, until `heal`. */

@@ -1,4 +1,4 @@
-/** Three placement members and three stores with TLS and default settings, each on its own host. */
+/** Three placement members and three stores with TLS, each on its own host. */
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
@@ -17,21 +17,40 @@ export const STORES: readonly string[] = ["store1", "store2", "store3"];
 export const HOSTS: readonly string[] = [...MEMBERS, ...STORES];
 export const ENDPOINTS: string = MEMBERS.map((host) => `${host}:2379`).join(",");
 
+/** What differs from the default settings. */
+export interface Additions {
+  /** TOML tables. */
+  readonly memberSettings?: string;
+  readonly storeSettings?: string;
+  readonly storeFlags?: (host: string) => Readonly<Record<string, string>>;
+  readonly env?: (host: string) => Readonly<Record<string, string>>;
+}
+
 export class TlsCluster {
   readonly network: Network;
   readonly processes: Map<string, ServerProcess> = new Map();
   readonly tls: { ca: string; cert: string; key: string };
   readonly #directory: string;
+  readonly #additions: Additions;
 
-  constructor(directory: string, certificates: Certificates) {
+  constructor(
+    directory: string,
+    certificates: Omit<Certificates, "remove">,
+    additions: Additions = {},
+  ) {
+    this.#additions = additions;
     this.network = new Network(directory);
     this.#directory = directory;
     const pem = (name: string): string => readFileSync(join(certificates.directory, name), "utf8");
     this.tls = { ca: pem("ca.pem"), cert: pem("client.pem"), key: pem("client-key.pem") };
     const { ca, cert, key } = certificates;
     const security = `[security]\ncert-path = "${cert}"\nkey-path = "${key}"\n`;
-    writeFileSync(join(directory, "pd.toml"), `${security}cacert-path = "${ca}"\n`);
-    writeFileSync(join(directory, "store.toml"), `${security}ca-path = "${ca}"\n`);
+    const { memberSettings = "", storeSettings = "" } = additions;
+    writeFileSync(
+      join(directory, "pd.toml"),
+      `${security}cacert-path = "${ca}"\n${memberSettings}`,
+    );
+    writeFileSync(join(directory, "store.toml"), `${security}ca-path = "${ca}"\n${storeSettings}`);
   }
 
   start(host: string): void {
@@ -43,23 +62,27 @@ export class TlsCluster {
           "peer-urls": `https://${host}:2380`,
           "initial-cluster": MEMBERS.map((name) => `${name}=https://${name}:2380`).join(","),
         }
-      : { "pd-endpoints": ENDPOINTS, addr: `${host}:20160` };
+      : { "pd-endpoints": ENDPOINTS, addr: `${host}:20160`, ...this.#additions.storeFlags?.(host) };
     const config = join(this.#directory, isMember ? "pd.toml" : "store.toml");
     const args = flags({ ...addresses, config, "data-dir": join(this.#directory, host) });
     this.processes.set(
       host,
-      this.network.start(host, [isMember ? "pd-server" : "tikv-server", ...args]),
+      this.network.start(
+        host,
+        [isMember ? "pd-server" : "tikv-server", ...args],
+        this.#additions.env?.(host),
+      ),
     );
   }
 
   async split(keys: readonly string[]): Promise<void> {
-    await this.#api("/regions/split", { split_keys: keys.map(hexOf) });
+    await this.api("/regions/split", { split_keys: keys.map(hexOf) });
   }
 
   /** Waits until every region has three voters, none of them behind. */
   replicated(): Promise<void> {
     return waitFor("every region has three current voters", 120_000, async () => {
-      const { regions } = await this.#api<{ regions: RegionJson[] }>("/regions");
+      const { regions } = await this.api<{ regions: RegionJson[] }>("/regions");
       const isWhole = ({ peers, pending_peers }: RegionJson): boolean =>
         pending_peers.length === 0 &&
         peers.filter((peer) => peer.role_name === "Voter").length === 3;
@@ -68,34 +91,35 @@ export class TlsCluster {
   }
 
   async placementLeader(): Promise<string> {
-    return (await this.#api<{ name: string }>("/leader")).name;
+    return (await this.api<{ name: string }>("/leader")).name;
   }
 
   /** The host that leads the region of `key`, as the placement driver last heard. */
   async regionLeader(key: string): Promise<string> {
     let id: number | undefined;
     await waitFor(`the leader of ${key} is known`, 120_000, async () => {
-      const { regions } = await this.#api<{ regions: RegionJson[] }>("/regions");
+      const { regions } = await this.api<{ regions: RegionJson[] }>("/regions");
       id = regions.findLast(({ start_key }) => start_key <= hexOf(key))?.leader?.store_id;
       return id !== undefined;
     });
-    const { store } = await this.#api<{ store: { address: string } }>(`/store/${id}`);
+    const { store } = await this.api<{ store: { address: string } }>(`/store/${id}`);
     return store.address.split(":")[0]!;
   }
 
   /** Tries the members in turn until one answers 200. */
-  async #api<T>(path: string, body?: object): Promise<T> {
+  async api<T>(path: string, body?: object, version: 1 | 2 = 1): Promise<T> {
     let reply = "";
     let attempt = 0;
     await waitFor(`${path} answers`, 120_000, async () => {
-      const sent = request(`https://${MEMBERS[attempt++ % 3]}:2379/pd/api/v1${path}`, {
+      const sent = request(`https://${MEMBERS[attempt++ % 3]}:2379/pd/api/v${version}${path}`, {
         ...this.tls,
         method: body === undefined ? "GET" : "POST",
         signal: AbortSignal.timeout(20_000),
       }).end(JSON.stringify(body));
       const [response] = (await once(sent, "response")) as [IncomingMessage];
       reply = await text(response);
-      return response.statusCode === 200;
+      // An earlier attempt may have created it.
+      return response.statusCode === 200 || (attempt > 1 && reply.includes("exists"));
     });
     return JSON.parse(reply) as T;
   }

@@ -1,7 +1,11 @@
 /** List-append transactions in every commit mode, judged by the simulator's isolation checkers. */
 import type { TxnClient } from "../../../runtime/client/index.ts";
-import type { Access, Transaction } from "../../../sim/checkers/transactions/history.ts";
+import type { Access, History, Transaction } from "../../../sim/checkers/transactions/history.ts";
 import { checkIsolation } from "../../../sim/checkers/transactions/isolation.ts";
+import {
+  checkSerializable,
+  checkValidatedReads,
+} from "../../../sim/checkers/transactions/serializable.ts";
 import { checkSnapshots } from "../../../sim/checkers/transactions/snapshots.ts";
 import { type Draw, FINAL_TIMEOUT, nowUs, outcomeOf, textOf, TIMEOUT } from "./workload.ts";
 
@@ -10,21 +14,51 @@ export const LIST_PREFIXES: readonly string[] = ["t0/", "t1/", "t2/"];
 const APPENDS_PER_GENERATION = 500;
 
 const listOf = (bytes: Uint8Array | undefined): number[] =>
-  JSON.parse(textOf(bytes) || "[]") as number[];
+  JSON.parse(textOf(bytes).split(" ")[0] || "[]") as number[];
+
+export interface ListOptions {
+  /** Follows the prefix in every key, to keep the keys of two histories apart. */
+  readonly tag?: string;
+  /** Follows the list in every value. */
+  readonly marker?: string;
+  /** Makes half of the transactions serializable. */
+  readonly mixesLevels?: boolean;
+}
+
+/** The anomalies of a history in which every commit has its timestamp. */
+export const anomaliesOf = (history: History): string[] =>
+  [
+    ...checkIsolation(history, { isolation: "snapshot", order: "real time" }),
+    ...checkSnapshots(history),
+    ...checkSerializable(history),
+    ...checkValidatedReads(history),
+  ].map(({ name, text }) => `${name}: ${text}`);
 
 export class Lists {
   /** By prefix: when the last successful write began. */
   readonly writtenUs: Map<string, number> = new Map();
   readonly #history: Transaction[] = [];
+  readonly #options: ListOptions;
   #lastValue = 0;
+
+  constructor(options: ListOptions = {}) {
+    this.#options = options;
+  }
+
+  get history(): History {
+    return this.#history;
+  }
 
   async transact(client: TxnClient, name: string, draw: Draw): Promise<void> {
     const coin = (): boolean => draw(2) === 0;
     const [begin, pessimistic] = [nowUs(), coin()];
+    const { tag = "", marker = "", mixesLevels = false } = this.#options;
+    const serializable = mixesLevels && coin();
     const transaction = await client
       .begin({
         ...TIMEOUT,
         pessimistic,
+        isolation: serializable ? "serializable" : "snapshot",
         onePC: coin(),
         asyncCommit: coin(),
         lockTtlMs: 3000,
@@ -39,7 +73,7 @@ export class Lists {
     let outcome: Transaction["outcome"] = "ok";
     try {
       for (const prefix of LIST_PREFIXES.filter(() => draw(3) > 0)) {
-        const key = `${prefix}${Math.floor(this.#lastValue / APPENDS_PER_GENERATION)}/${draw(3)}`;
+        const key = `${prefix}${tag}${Math.floor(this.#lastValue / APPENDS_PER_GENERATION)}/${draw(3)}`;
         const appends = coin();
         const locking = appends && pessimistic;
         const seen = listOf(await transaction[locking ? "getForUpdate" : "get"](key, TIMEOUT));
@@ -48,7 +82,7 @@ export class Lists {
         const value = ++this.#lastValue;
         accesses.push({ type: "append", key, value });
         written.push(prefix);
-        await transaction.put(key, JSON.stringify([...seen, value]), TIMEOUT);
+        await transaction.put(key, `${JSON.stringify([...seen, value])} ${marker}`, TIMEOUT);
       }
       asked = nowUs();
       commitTs = await transaction.commit(TIMEOUT);
@@ -57,7 +91,17 @@ export class Lists {
       outcome = outcomeOf(error);
     }
     const { startTs } = transaction;
-    this.#record({ client: name, begin, asked, outcome, startTs, commitTs, pessimistic, accesses });
+    this.#record({
+      client: name,
+      begin,
+      asked,
+      outcome,
+      startTs,
+      commitTs,
+      pessimistic,
+      serializable,
+      accesses,
+    });
     await transaction.rollback();
   }
 
@@ -98,10 +142,7 @@ export class Lists {
     const readOnly = { outcome: "ok", commitTs: undefined, pessimistic: false } as const;
     this.#record({ ...readOnly, client: "final", begin, asked: nowUs(), startTs, accesses });
     await this.findCommits(client);
-    return [
-      ...checkIsolation(this.#history, { isolation: "snapshot", order: "real time" }),
-      ...checkSnapshots(this.#history),
-    ].map(({ name, text }) => `${name}: ${text}`);
+    return anomaliesOf(this.#history);
   }
 
   summary(): string {

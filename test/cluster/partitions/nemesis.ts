@@ -1,5 +1,6 @@
 /** The faults of the partition test. Clients are never cut off, so they reach deposed leaders. */
 import assert from "node:assert/strict";
+import { waitFor } from "../../../bench/cluster/processes.ts";
 import { HOSTS, STORES, type TlsCluster } from "./cluster.ts";
 
 export interface Leaders {
@@ -28,10 +29,14 @@ export function faultsOf(cluster: TlsCluster): readonly Fault[] {
   };
   const kill = async (hosts: readonly string[]): Promise<() => void> => {
     await Promise.all(hosts.map((host) => processes.get(host)!.kill()));
+    await waitFor("the children of the killed nodes have ended", 120_000, () =>
+      Promise.resolve(hosts.every((host) => network.pids(host).length === 0)),
+    );
     return () => hosts.forEach((host) => cluster.start(host));
   };
   const signal = ({ store, member }: Leaders, name: NodeJS.Signals): void => {
-    for (const host of [store, member]) process.kill(processes.get(host)!.pid, name);
+    for (const pid of [store, member].flatMap((host) => network.pids(host)))
+      process.kill(pid, name);
   };
   return [
     {

@@ -1,0 +1,131 @@
+/** The paced workloads of one round. Its lists have keys of their own, and so a closed history. */
+import { waitFor } from "../../bench/cluster/processes.ts";
+import { ClientError, type TxnClient } from "../../runtime/client/index.ts";
+import { LIST_PREFIXES, Lists } from "../cluster/partitions/lists.ts";
+import { type Draw, nowUs, outcomeOf, TIMEOUT } from "../cluster/partitions/workload.ts";
+import type { Batch } from "./batches.ts";
+import { MARKER, missingKinds } from "./checks.ts";
+import { PATIENCE_MS, type SoakCluster, type Tenant, TENANTS } from "./cluster.ts";
+import { pause, type Recorder } from "./record.ts";
+
+const CLIENTS_PER_TENANT = 2;
+const LIST_EVERY_MS = 400;
+
+/** The lists of one tenant with one prefix. They share a region. */
+export interface Place {
+  readonly tenant: Tenant;
+  readonly prefix: string;
+}
+
+export const PLACES: readonly Place[] = TENANTS.flatMap((tenant) =>
+  LIST_PREFIXES.map((prefix) => ({ tenant, prefix })),
+);
+
+/** They are kept through all rounds, with their caches. */
+export interface Clients {
+  readonly lists: readonly { readonly tenant: Tenant; readonly client: TxnClient }[];
+  /** Each with a key for which it has no grant. */
+  readonly confined: readonly (readonly [TxnClient, string])[];
+}
+
+export const connectClients = (cluster: SoakCluster): Clients => ({
+  lists: TENANTS.flatMap((tenant) =>
+    Array.from({ length: CLIENTS_PER_TENANT }, () => ({
+      tenant,
+      client: cluster.connect(`${tenant}-app`, tenant),
+    })),
+  ),
+  confined: [
+    [cluster.connect("blog-app", "shop"), "t0/"],
+    [cluster.connect("shop-reader", "shop"), "t2/"],
+  ],
+});
+
+export class Load {
+  readonly lists: Readonly<Record<Tenant, Lists>>;
+  /** What neither faults nor contention explain. Each has ended its client. */
+  readonly errors: string[] = [];
+  readonly #recorder: Recorder;
+  readonly #round: number;
+  readonly #stop = new AbortController();
+  readonly #running: Promise<void>[] = [];
+  #refusals = 0;
+
+  constructor(round: number, clients: Clients, batches: readonly Batch[], recorder: Recorder) {
+    this.#recorder = recorder;
+    this.#round = round;
+    const options = { tag: `r${round}/`, marker: MARKER, mixesLevels: true };
+    this.lists = { shop: new Lists(options), blog: new Lists(options) };
+    for (const [i, { tenant, client }] of clients.lists.entries()) {
+      const [name, lists] = [`${tenant}${i}`, this.lists[tenant]];
+      const isDone = (): boolean => missingKinds(lists.history).length === 0;
+      this.#repeat(name, LIST_EVERY_MS, isDone, (draw) => lists.transact(client, name, draw));
+    }
+    for (const batch of batches) {
+      const { acknowledged, plan } = batch;
+      const isDone = (): boolean => batch.acknowledged > acknowledged;
+      this.#repeat(plan.name, plan.everyMs, isDone, (draw) => batch.write(draw));
+    }
+    const { confined } = clients;
+    this.#repeat(
+      "reads without a grant",
+      2000,
+      () => this.#refusals > 0,
+      (draw) => this.#readWithoutGrant(...confined[draw(confined.length)]!),
+    );
+  }
+
+  /** Waits until each place has taken a write that began after this call. */
+  async progress(when: string, places: readonly Place[] = PLACES): Promise<void> {
+    const sinceUs = nowUs();
+    for (const { tenant, prefix } of places) {
+      await waitFor(`a write to ${prefix} in ${tenant} succeeds ${when}`, PATIENCE_MS, () =>
+        Promise.resolve((this.lists[tenant].writtenUs.get(prefix) ?? 0) > sinceUs),
+      );
+    }
+  }
+
+  /** Each workload goes on until it has made progress in this round. */
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await Promise.all(this.#running);
+  }
+
+  #repeat(
+    name: string,
+    everyMs: number,
+    hasProgress: () => boolean,
+    operation: (draw: Draw) => Promise<void>,
+  ): void {
+    const [draw, { signal }] = [this.#recorder.stream(`${this.#round}/${name}`), this.#stop];
+    const run = async (): Promise<void> => {
+      await pause(draw(everyMs), signal);
+      while (!signal.aborted) {
+        await operation(draw);
+        await pause(everyMs / 2 + draw(everyMs), signal);
+      }
+      for (const deadlineMs = performance.now() + PATIENCE_MS; !hasProgress();) {
+        if (performance.now() > deadlineMs) throw new Error("it has made no progress");
+        await operation(draw);
+      }
+    };
+    const report = (error: unknown): void => {
+      this.#recorder.note(`${name} has failed: ${String(error)}`);
+      this.errors.push(`${name}: ${error instanceof Error ? error.stack : String(error)}`);
+    };
+    this.#running.push(run().catch(report));
+  }
+
+  async #readWithoutGrant(client: TxnClient, key: string): Promise<void> {
+    try {
+      await client.get(key, TIMEOUT);
+    } catch (error) {
+      if (!(error instanceof ClientError && error.message.includes("permission denied"))) {
+        return void outcomeOf(error);
+      }
+      this.#refusals += 1;
+      return this.#recorder.count("reads without a grant: refused");
+    }
+    throw new Error(`the read of ${key} was served`);
+  }
+}

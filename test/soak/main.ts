@@ -1,0 +1,55 @@
+/**
+ * `npm run soak`: starts `run.ts` in namespaces of its own, and keeps its directory if it fails.
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { Option } from "commander";
+import { commandLine, statusOf } from "../../runtime/cli/command-line.ts";
+import { whole } from "../../runtime/cli/numbers.ts";
+import { createTally } from "../clients/tally.ts";
+import { ISOLATION_NEEDS, isolatedEnv, UNSHARE } from "../cluster/namespaces/isolate.ts";
+
+const RUN = fileURLToPath(new URL("run.js", import.meta.url));
+
+const program = commandLine("npm run soak --")
+  .description("Runs all features together on real processes under faults, and checks the results.")
+  .option(
+    "--minutes <n>",
+    "length of the run, in rounds of about two minutes",
+    whole(1, 10_080),
+    60,
+  )
+  .addOption(
+    new Option("--seed <text>", "draws faults and operations (times stay real)").default(
+      String(Date.now()),
+      "the time",
+    ),
+  )
+  .action(soak);
+const wrong = await statusOf(program.parseAsync());
+if (wrong > 0) process.exitCode = wrong;
+
+async function soak({ minutes, seed }: { minutes: number; seed: string }): Promise<void> {
+  const tally = createTally();
+  const env = isolatedEnv();
+  if (env === undefined) {
+    tally.skipped("soak", ISOLATION_NEEDS);
+    return tally.end();
+  }
+  const directory = mkdtempSync(join(tmpdir(), "rutile-soak-"));
+  console.log(`# seed ${seed}, ${minutes} min, in ${directory}`);
+  const args = [...UNSHARE, process.execPath, RUN, directory, seed, String(minutes)];
+  const child = spawn("unshare", args, { env, stdio: "inherit" });
+  for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => child.kill("SIGKILL"));
+  const [status, signal] = (await once(child, "exit")) as [number | null, string | null];
+  if (status === 0) return rmSync(directory, { recursive: true });
+  process.exitCode = 1;
+  // With status 1, the run has printed its counts.
+  if (status === 1) return;
+  tally.failed("the run ends", `${signal ?? status}; logs and data are kept in ${directory}`);
+  tally.end();
+}
