@@ -25,10 +25,11 @@ const answer = (n: number, address = "127.0.0.1"): void =>
 
 const withResolver = (body: () => Promise<void>) => async (): Promise<void> => {
   lookups = [];
-  mock.method(dns, "lookup", (host: string, _: unknown, done: Done) => {
-    // `listen` looks its address up too.
-    if (isIP(host) === 0) lookups.push(done);
-    else process.nextTick(done, null, [{ address: host, family: 4 }]);
+  const original = dns.lookup;
+  mock.method(dns, "lookup", (host: string, ...rest: unknown[]) => {
+    // `listen` passes its IP address, for which no resolver is asked.
+    if (isIP(host) === 0) lookups.push(rest.at(-1) as Done);
+    else Reflect.apply(original, dns, [host, ...rest]);
   });
   mock.timers.enable({ apis: ["setTimeout"] });
   try {
