@@ -19,7 +19,12 @@ import { plural } from "./progress.ts";
 
 const GROUP_PREFIX = Key("resource_group/settings/");
 /** In order: the etcd keys that PD and TiDB recreate, and those that are saved. */
-const KNOWN_PREFIXES: readonly Key[] = [Key("/keyspaces/tidb/"), Key("/tidb/"), GROUP_PREFIX];
+const KNOWN_PREFIXES: readonly Key[] = [
+  Key("/keyspaces/tidb/"),
+  Key("/tidb/"),
+  Key("/topology/"),
+  GROUP_PREFIX,
+];
 const GROUP_PAGE = 256;
 const NAMED_KEYSPACES = 5;
 const BUNDLES = "v1/config/placement-rule";

@@ -13,6 +13,8 @@ import type { Method } from "../../runtime/grpc/method.ts";
 
 const { AddResourceGroup, ListResourceGroups } = RESOURCE_MANAGER_SERVICE.methods;
 const ETCD_KEY = Key("/app/setting");
+/** TiDB writes it at each start, so a backup does not warn of it. */
+const TIDB_KEY = Key("/topology/tidb/127.0.0.1:4000/info");
 /** The encoded keys `t` and `u`. */
 const RANGE = { start_key: "7400000000000000f8", end_key: "7500000000000000f8" };
 
@@ -44,7 +46,8 @@ export async function addPlacement(pd: string): Promise<void> {
   const group = ResourceGroup.make({ name: "shop", mode: GroupMode.RUMode, ruSettings });
   await call(pd, AddResourceGroup, { group });
   const value = keyToBytes(Key("on"));
-  await call(pd, ETCD_KV_SERVICE.methods.Put, PutRequest.make({ key: ETCD_KEY, value }));
+  for (const key of [ETCD_KEY, TIDB_KEY])
+    await call(pd, ETCD_KV_SERVICE.methods.Put, PutRequest.make({ key, value }));
   const rules = [{ id: "five", role: "voter", count: 5, ...RANGE }];
   await api(pd, "config/placement-rule/orders", { group_index: 40, group_override: true, rules });
   await api(pd, "config/rule", {
