@@ -22,6 +22,7 @@ import { type Connection, type ConnectionFlags, connectionOf } from "../cli/conn
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { reachCluster } from "../cli/pd-http.ts";
 import { printable, printableJson } from "../../runtime/cli/printable.ts";
+import type { Address } from "../../runtime/network/address.ts";
 import {
   CLUSTER_FILE,
   type ClusterFile,
@@ -81,6 +82,7 @@ export interface BackupFlags extends CommonFlags {
   readonly follow?: true;
   /** Milliseconds. */
   readonly flushInterval?: number;
+  readonly statusAddr?: Address;
 }
 
 export interface RestoreFlags extends CommonFlags {
@@ -98,6 +100,9 @@ const FLUSH_INTERVAL_MS = 10_000;
 export async function backup(path: string, flags: BackupFlags): Promise<void> {
   if (flags.flushInterval !== undefined && flags.follow !== true) {
     throw new CommandError(EXIT.usage, "--flush-interval needs --follow");
+  }
+  if (flags.statusAddr !== undefined && flags.follow !== true) {
+    throw new CommandError(EXIT.usage, "--status-addr needs --follow");
   }
   const options = hostOptions(flags, flags.gcTtl);
   const [directory, ...bases] = directoriesOf(path, flags, options);

@@ -17,13 +17,16 @@ import {
 } from "../../engine/client/backup/point-in-time.ts";
 import { BackupError, refuse, type Run } from "../../engine/client/backup/ports.ts";
 import { printableJson } from "../../runtime/cli/printable.ts";
+import type { Address } from "../../runtime/network/address.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { BackupDirectory } from "./directory.ts";
+import { type LogReport, serveLogMetrics } from "./log-metrics.ts";
 import { formatSize, plural, warn } from "./progress.ts";
 
 export interface FollowFlags {
   /** Milliseconds. */
   readonly flushInterval: number;
+  readonly statusAddr?: Address;
   readonly json?: true;
   readonly quiet?: true;
 }
@@ -42,6 +45,7 @@ export interface Point {
 
 const MIN_REPORT_INTERVAL_MS = 1000;
 const MAX_REPORT_INTERVAL_MS = 10_000;
+const CLOCK_SKEW_MS = 5000;
 
 const CAUSES: Readonly<Record<Gap["cause"], string>> = {
   ingestion: "an import",
@@ -55,20 +59,30 @@ export const timeOf = (timestamp: Timestamp): string =>
 export const describeTimestamp = (timestamp: Timestamp): string =>
   `${timeOf(timestamp)} (${timestamp})`;
 
+const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+
 const describeGap = ({ start, end, cause, after }: Omit<Gap, "files">): string =>
   `the keys from ${quoted(start)} to ${end === "" ? "the last" : quoted(end)} are inexact after ${describeTimestamp(after)}, because of ${CAUSES[cause]}`;
 
 /** Follows until the run is stopped. The lag is reported by a timer, so also during a stall. */
 export async function follow(run: Run, request: BackupRequest, flags: FollowFlags): Promise<void> {
   let latest: { readonly status: LogStatus; readonly atMs: number } | undefined;
+  const current = (): LogReport | undefined =>
+    latest && {
+      ...latest.status,
+      lagMs: Math.round(latest.status.lagMs + performance.now() - latest.atMs),
+      wallLagMs: Date.now() - physicalOf(latest.status.timestamp),
+    };
   const report = (isLast: boolean): void => {
-    if (latest === undefined || (flags.quiet && !isLast)) return;
-    const { timestamp, changes, bytes, gaps } = latest.status;
-    const lagMs = Math.round(latest.status.lagMs + performance.now() - latest.atMs);
+    const status = current();
+    if (status === undefined || (flags.quiet && !isLast)) return;
+    const { timestamp, lagMs, wallLagMs, changes, bytes, gaps } = status;
     const time = timeOf(timestamp);
-    if (flags.json) return console.log(printableJson({ ...latest.status, time, lagMs }));
+    if (flags.json) return console.log(printableJson({ ...status, time }));
     const inexact = gaps === 0 ? "" : `, ${plural(gaps, "inexact range")}`;
-    const line = `the log reaches ${describeTimestamp(timestamp)}, lag ${(lagMs / 1000).toFixed(1)} s; stored ${plural(changes, "change")}, ${formatSize(bytes)}${inexact}`;
+    const differs = Math.abs(wallLagMs - lagMs) > CLOCK_SKEW_MS;
+    const lag = seconds(lagMs) + (differs ? ` (${seconds(wallLagMs)} by the local clock)` : "");
+    const line = `the log reaches ${describeTimestamp(timestamp)}, lag ${lag}; stored ${plural(changes, "change")}, ${formatSize(bytes)}${inexact}`;
     (isLast ? console.log : console.error)(line);
   };
   const { flushInterval: flushIntervalMs } = flags;
@@ -76,6 +90,8 @@ export async function follow(run: Run, request: BackupRequest, flags: FollowFlag
     Math.max(flushIntervalMs, MIN_REPORT_INTERVAL_MS),
     MAX_REPORT_INTERVAL_MS,
   );
+  const stopMetrics =
+    flags.statusAddr && (await serveLogMetrics(flags.statusAddr, flushIntervalMs, current));
   const timer = setInterval(() => report(false), everyMs);
   try {
     await followBackup(run, {
@@ -91,6 +107,7 @@ export async function follow(run: Run, request: BackupRequest, flags: FollowFlag
     });
   } finally {
     clearInterval(timer);
+    stopMetrics?.();
   }
   report(true);
 }

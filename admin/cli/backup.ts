@@ -7,6 +7,7 @@ import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
 import { as } from "../../runtime/cli/flags.ts";
 import { refuse, whole } from "../../runtime/cli/numbers.ts";
+import { type Address, parseAddress } from "../../runtime/network/address.ts";
 
 const TIMEOUT_SECONDS = 120;
 const MAX_GC_TTL_SECONDS = 7 * 24 * 3600;
@@ -41,6 +42,7 @@ export function addBackup(program: Command): void {
       "how often --follow stores the changes (default: 10s)",
       flushIntervalOf,
     )
+    .option("--status-addr <host:port>", "where --follow serves /metrics", statusAddressOf)
     .addOption(gcTtl.argParser(gcTtlOf).default(3600, "1h"))
     .option("--verify", "read the files back and compare them with the snapshot")
     .addOption(verifyOnly.conflicts(selecting));
@@ -104,6 +106,9 @@ function parseTime(text: string): Timestamp | undefined {
   const isValid = ms > 0 && new Date(date).toISOString().startsWith(date);
   return isValid ? composeTimestamp(ms, 0) : undefined;
 }
+
+const statusAddressOf = (text: string): Address =>
+  parseAddress(text) ?? refuse("a host and a port, such as 127.0.0.1:20190");
 
 function flushIntervalOf(text: string): number {
   const ms = Number(as("duration")(text));

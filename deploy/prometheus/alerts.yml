@@ -110,3 +110,38 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} restarts repeatedly.
           description: Read its log, and check its memory limit.
+
+  # For `rutile backup --follow --status-addr`. RutileNodeDown fires when that command has ended.
+  - name: rutile-log-backup
+    rules:
+      - alert: RutileLogBackupLagging
+        expr: rutile_log_backup_lag_seconds > ignoring (clock) group_left () (rutile_log_backup_flush_interval_seconds + 300)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The log backup {{ $labels.instance }} is {{ $value | humanizeDuration }} behind the {{ $labels.clock }} clock.
+          description: Read its warnings, and look for a long transaction. If only the wall clock shows it, check the clocks of the placement driver.
+
+      - alert: RutileLogBackupAheadOfClock
+        expr: rutile_log_backup_lag_seconds{clock="wall"} < -60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The times in the log backup {{ $labels.instance }} lie in the future.
+          description: A restore to a time would lack commits. Check the clocks of this machine and of the placement driver.
+
+      - alert: RutileLogBackupInexact
+        expr: rutile_log_backup_inexact_ranges > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The log backup {{ $labels.instance }} cannot restore {{ $value }} key ranges to the present.
+          description: They are read again when their import or range deletion has ended.
+
+      - alert: RutileLogBackupNotStarted
+        expr: rutile_log_backup_following == 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: The log backup {{ $labels.instance }} has not finished its snapshot.
+          description: Nothing can be restored from it yet. Read its progress and its warnings.

@@ -10,3 +10,7 @@ scrape_configs:
   - job_name: rutile-store
     static_configs:
       - targets: ["store1:20180", "store2:20180", "store3:20180"]
+  # For `rutile backup DIRECTORY --follow --status-addr 0.0.0.0:20190`:
+  # - job_name: rutile-log-backup
+  #   static_configs:
+  #     - targets: ["backup:20190"]

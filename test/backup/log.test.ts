@@ -74,7 +74,8 @@ class Log {
     const [from, writer] = [this.now, new DataFileWriter()];
     for (const pairs of commits)
       add(writer, pairs, timestampKey((this.now = Timestamp(this.now + 1n))));
-    const segment = { number: (this.#number += 1), from, to: this.now, gaps };
+    const [lastWithFiles, number] = [this.#number, (this.#number += 1)];
+    const segment = { number, from, to: this.now, gaps, parts: [], lastWithFiles };
     await writeSegment(this.backup, segment, writer, sha256);
   }
 

@@ -26,6 +26,7 @@ const SIZES = {
   batchBytes: 256 << 10,
   uploadBytes: 100,
   regionBytes: 300,
+  feedBytes: 2000,
 };
 
 export const prefixed = (prefix: string): KeyRange => ({

@@ -17,7 +17,6 @@ import { QUICK } from "../sim/running.ts";
 
 const EMPTY: Scenario = {
   ...calm,
-  cluster: { stores: [3], members: [1], replicas: [3] },
   workload: { ...calm.workload, registers: 0, inserts: 0, timestamps: 0, splits: 0 },
   settings: "usual",
 };
@@ -29,8 +28,9 @@ const PATIENCE_US = 60_000_000;
 export class SimulatedCluster {
   readonly #world: World;
 
-  constructor(seed: string) {
-    const { world } = build(EMPTY, seed, drain, QUICK);
+  constructor(seed: string, stores: 1 | 3 = 3) {
+    const cluster = { stores: [stores], members: [1], replicas: [stores] };
+    const { world } = build({ ...EMPTY, cluster }, seed, drain, QUICK);
     for (const machine of world.servers) startLater(world, machine, 1000);
     this.#world = world;
   }

@@ -33,7 +33,7 @@ function counting(ports: Ports, received: { values: number }): Ports {
 }
 
 test("a backlog of many buffers is received at most twice", async () => {
-  const simulated = new SimulatedCluster("backlog");
+  const simulated = new SimulatedCluster("backlog", 1);
   await simulated.run(async (txn, ports) => {
     const from = await txn.timestamp();
     // Key order differs from commit order.
@@ -51,7 +51,7 @@ test("a backlog of many buffers is received at most twice", async () => {
 });
 
 test("open transactions may exceed the buffer together, but not alone", async () => {
-  await new SimulatedCluster("prewrites").run(async (txn, ports) => {
+  await new SimulatedCluster("prewrites", 1).run(async (txn, ports) => {
     const cluster = new Cluster(ports, ["pd1:2379"], "transactional");
     const backoff = new Backoff(ports, Infinity, undefined);
     const events = txn.watch({ from: await txn.timestamp(), bufferBytes: 3000 });

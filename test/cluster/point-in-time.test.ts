@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { freePort } from "../../bench/cluster/ports.ts";
 import { type Cluster, startCluster } from "../../bench/cluster/rutile.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
@@ -15,6 +16,7 @@ import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
 import { prefixed } from "../backup/site.ts";
 import { afterRun, suite } from "../harness.ts";
 import { type Running, startCommand, until } from "./backup-command.ts";
+import { alertExpressions } from "./deploy/metrics.ts";
 
 const test = suite("point-in-time restore");
 
@@ -164,6 +166,24 @@ test("times outside the log and bad flags are refused, and no temporary files re
     rutile("backup db --follow --prefix other").ends(4, "has a different key range"),
   ]);
   assert.not.match(fs.readdirSync(root).join(), "rutile-restore");
+});
+
+test("the command serves what the alerts select, and ends when its directory is removed", async () => {
+  const address = `127.0.0.1:${await freePort()}`;
+  follower = rutile(`${FOLLOW} --status-addr ${address}`);
+  await caughtUp();
+  const page = await (await fetch(`http://${address}/metrics`)).text();
+  for (const expression of alertExpressions("rutile-log-backup"))
+    for (const name of expression.match(/rutile_\w+/g)!) assert.match(page, `\n${name}`);
+  assert.match(page, "rutile_log_backup_following 1\n");
+  for (const clock of ["oracle", "wall"]) assert.match(page, `lag_seconds{clock="${clock}"} `);
+  await Promise.all([
+    rutile(`backup other --follow --status-addr ${address}`).ends(4, "the port is in use"),
+    rutile(`backup other --status-addr ${address}`).ends(2, "needs --follow"),
+    rutile("backup other --follow --status-addr 20190").ends(2, "a host and a port"),
+  ]);
+  fs.renameSync(join(root, "db"), join(root, "removed"));
+  await follower.ends(1, "is missing");
 });
 
 test.run();

@@ -72,4 +72,26 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["br"],
   },
+  {
+    id: "B10",
+    name: "a commit that exceeds the buffer of the feed ends the log backup",
+    source: "release 0.3.0",
+    tier: 1,
+    edits: [{ file: "engine/client/backup/follow.ts", find: "isLog: true,", replace: "" }],
+    scenarios: ["log-backups"],
+  },
+  {
+    id: "B11",
+    name: "a restore leaves out the first files of a large commit",
+    source: "design note 033",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/backup/log-segment.ts",
+        find: "yield* readBackup(partsOf(backup, parts),",
+        replace: "void readBackup(partsOf(backup, parts),",
+      },
+    ],
+    scenarios: ["log-backups"],
+  },
 ];

@@ -6,32 +6,31 @@
  * no other ingestion or range deletion overlapped it. So it waits until the feed has passed the
  * report, and the gap stays listed until the feed has also passed the end of the capture.
  */
-import type { Key } from "../../base/bytes.ts";
 import { hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { ClientError } from "../errors.ts";
-import { type FeedEvent, followChanges } from "../feed/consumer.ts";
-import { cutIntoFiles, takeBackup } from "./backup.ts";
+import { type FeedCommit, followChanges, isTemporary } from "../feed/consumer.ts";
+import { takeBackup } from "./backup.ts";
 import type { Stored } from "./chain.ts";
+import { ChainCheck } from "./chain-check.ts";
 import type { ClusterData } from "./cluster-data.ts";
-import { dataFileName, DataFileWriter, type FileInfo } from "./data-file.ts";
-import {
-  type Gap,
-  lastSegmentNumber,
-  logOf,
-  readSegment,
-  type Segment,
-  timestampKey,
-  writeSegment,
-} from "./log-segment.ts";
+import { LogHold } from "./log-hold.ts";
+import { commitTsOf, type Gap, lastSegment, type Segment, timestampKeyOf } from "./log-segment.ts";
+import { LogWriter } from "./log-writer.ts";
 import { byStart } from "./manifest.ts";
-import { clusterInfo, GcBarrier } from "./pd-calls.ts";
-import { isCancellation } from "./phase.ts";
+import { Overflow } from "./overflow.ts";
+import { clusterInfo } from "./pd-calls.ts";
+import { checkRunning, isCancellation } from "./phase.ts";
 import { type BackupRequest, planBackup } from "./plan.ts";
 import { BackupError, refuse, type Run } from "./ports.ts";
 
 /** More are joined into one. */
 const MAX_GAPS = 1024;
+const RETRY_MS = 1000;
+/** The chain is checked once in a flush interval or in this time, and less often as it grows. */
+const CHECK_MS = 10_000;
+const CHECK_MS_PER_FILE = 10;
+const MAX_CHECK_MS = 3_600_000;
 
 export interface FollowRequest extends Omit<BackupRequest, "resume"> {
   readonly flushIntervalMs: number;
@@ -39,7 +38,7 @@ export interface FollowRequest extends Omit<BackupRequest, "resume"> {
   readonly onStatus: (status: LogStatus) => void;
   /** Called when a range becomes inexact. */
   readonly onGap: (gap: Gap) => void;
-  /** Called when the cluster did not answer in time. The run goes on. */
+  /** Called when the cluster did not answer in time, or is in a flashback. The run goes on. */
   readonly onRetry: (problem: string) => void;
 }
 
@@ -63,43 +62,44 @@ interface OpenGap extends Gap {
 
 /** Takes or finishes the snapshot if needed, and then follows until the run is stopped. */
 export async function followBackup(run: Run, request: FollowRequest): Promise<void> {
-  const { state, plan, data } = await planBackup(run, { ...request, resume: true });
+  const { state, plan, data, now } = await planBackup(run, { ...request, resume: true });
   if (data.isRaw) refuse("--follow does not apply to raw data, which has no versions");
+  const hold = new LogHold(data, plan, now);
   if (!(await clusterInfo(run, data.cluster)).hasChangeFeed) {
     refuse("--follow needs feature level 3: upgrade all nodes");
   }
   let backup = plan;
   if (state !== "complete") {
-    const onCopied = (copied: Stored): Promise<void> =>
-      barrierOf(data, copied, copied.timestamp).holdDuring(() => Promise.resolve());
+    const onCopied = (): Promise<void> => {
+      hold.advance(plan.timestamp);
+      return hold.during(() => Promise.resolve());
+    };
     [backup] = await takeBackup(run, { ...request, resume: true, onCopied });
   }
-  const number = await lastSegmentNumber(backup);
-  const { to, gaps } =
-    number === 0
-      ? { to: backup.timestamp, gaps: [] }
-      : await readSegment(backup, number, run.digest);
+  const last = await lastSegment(backup, run.digest);
+  hold.resumeAt(last.to);
   run.onPhase({ phase: "following", parts: 0, partsDone: 0, keys: 0, bytes: 0 });
-  await new Follower(data, backup, request, { number, to, gaps }).run();
+  await new Follower(data, backup, request, hold, last, now).run();
 }
-
-const barrierOf = ({ run, cluster }: ClusterData, { id }: Stored, at: Timestamp): GcBarrier =>
-  new GcBarrier(run, cluster, `rutile-log-${id}`, at);
 
 class Follower {
   readonly #data: ClusterData;
   readonly #backup: Stored;
   readonly #request: FollowRequest;
-  readonly #barrier: GcBarrier;
-  readonly #totals = { changes: 0, bytes: 0 };
-  #stored: Pick<Segment, "number" | "to">;
+  readonly #hold: LogHold;
+  readonly #log: LogWriter;
+  readonly #overflow: Overflow;
+  readonly #chain: ChainCheck;
   #storedAtMs = -Infinity;
+  #checkAtMs = Infinity;
+  /** Of a check that ran in the background. */
+  #failure: { readonly error: unknown } | undefined;
   /** How far the oracle is ahead of the local clock. */
   #oracleOffsetMs = 0;
-  /** All commits up to it are stored or in `#changes`. */
+  /** All commits up to it have been added to the log. */
   #position: Timestamp;
-  #changes = new DataFileWriter();
-  #changeCount = 0;
+  /** The commit of which some changes have been added. No segment can end meanwhile. */
+  #adding: Timestamp | undefined;
   /** Disjoint, in key order. */
   #gaps: readonly OpenGap[];
 
@@ -107,32 +107,45 @@ class Follower {
     data: ClusterData,
     backup: Stored,
     request: FollowRequest,
-    last: Omit<Segment, "from">,
+    hold: LogHold,
+    last: Segment,
+    startedAt: Timestamp,
   ) {
     this.#data = data;
     this.#backup = backup;
     this.#request = request;
-    this.#barrier = barrierOf(data, backup, last.to);
-    this.#stored = last;
+    this.#hold = hold;
+    this.#log = new LogWriter(data.run, backup, last, startedAt);
+    this.#overflow = new Overflow(data.run, backup, startedAt);
+    this.#chain = new ChainCheck(data.run, backup, request.bases, last);
     this.#position = last.to;
     this.#gaps = last.gaps.map(reported);
   }
 
   async run(): Promise<void> {
+    await this.#checkChain();
+    await this.#overflow.clear();
     for (let hasExpired = false; ;) {
       try {
         if (hasExpired) await this.#skipToNow();
         hasExpired = false;
-        await this.#barrier.holdDuring(() => this.#follow());
+        await this.#hold.during(() => this.#follow());
       } catch (error) {
         if (isCancellation(error)) break;
         if (!(error instanceof ClientError || error instanceof BackupError)) throw error;
         if (error.reason === "expired") hasExpired = true;
-        else if (error.reason === "timeout") this.#request.onRetry(error.message);
+        else if (error instanceof ClientError && isTemporary(error)) await this.#retry(error);
         else throw error;
       }
     }
-    if (this.#position > this.#stored.to) await this.#flush();
+    if (this.#failure !== undefined) throw this.#failure.error;
+    if (this.#position > this.#log.last.to && this.#adding === undefined) await this.#flush();
+  }
+
+  async #retry({ reason, message }: ClientError): Promise<void> {
+    this.#request.onRetry(message);
+    const { cluster, run } = this.#data;
+    if (reason !== "timeout") await cluster.ports.clock.sleep(RETRY_MS, run.stop);
   }
 
   /** The commits in between are lost, so the whole range is a gap. */
@@ -140,7 +153,7 @@ class Follower {
     const now = await this.#data.now();
     this.#addGap(this.#backup, "expired");
     this.#position = now;
-    this.#barrier.moveTo(now);
+    this.#hold.resumeAt(now);
   }
 
   async #follow(): Promise<void> {
@@ -148,26 +161,67 @@ class Follower {
     const { start, end } = this.#backup;
     await this.#now();
     this.#report();
-    const options = { start, end, from: this.#position, previous: false, signal: run.stop };
-    for await (const event of followChanges(cluster, options)) {
+    const feed = followChanges(cluster, {
+      start,
+      end,
+      from: this.#position,
+      previous: false,
+      signal: run.stop,
+      bufferBytes: run.sizes.feedBytes,
+      isLog: true,
+    });
+    for await (const event of feed) {
+      this.#watchChain();
       if (event.type === "gap") this.#addGap(event, event.cause);
-      else if (event.type === "resolved") await this.#onResolved(event);
+      else if (event.type === "overflow") await this.#overflow.add(event.commits);
+      else {
+        await this.#addCommits(event.commits, event.resolvedTs);
+        await this.#onResolved(event.resolvedTs);
+      }
     }
   }
 
-  async #onResolved(event: Extract<FeedEvent, { type: "resolved" }>): Promise<void> {
-    const { commits, resolvedTs } = event;
-    for (const { commitTs, changes } of commits) {
-      const prefix = timestampKey(commitTs);
-      for (const { key, value } of changes) {
-        this.#changes.add({ key: (prefix + key) as Key, value, expiresAt: 0 });
+  async #checkChain(): Promise<void> {
+    this.#checkAtMs = Infinity;
+    const files = await this.#chain.run();
+    const pauseMs = Math.min(this.#request.flushIntervalMs, CHECK_MS) + files * CHECK_MS_PER_FILE;
+    this.#checkAtMs = this.#nowMs() + Math.min(pauseMs, MAX_CHECK_MS);
+  }
+
+  /** Does not wait for the check: stores end the subscriptions of a feed that is not read. */
+  #watchChain(): void {
+    if (this.#failure !== undefined) throw this.#failure.error;
+    if (this.#nowMs() < this.#checkAtMs) return;
+    this.#checkChain().catch((error: unknown) => {
+      if (!isCancellation(error)) this.#failure = { error };
+    });
+  }
+
+  async #addCommits(commits: readonly FeedCommit[], resolvedTs: Timestamp): Promise<void> {
+    const log = this.#log;
+    let prefix: string | undefined;
+    for await (const chunk of this.#overflow.with(commits, this.#position, resolvedTs)) {
+      for (const change of chunk) {
+        if (prefix === undefined || !change.key.startsWith(prefix)) {
+          this.#endCommit();
+          if (log.isFull) await this.#flush();
+          checkRunning(this.#data.run);
+          [prefix, this.#adding] = [timestampKeyOf(change), commitTsOf(change)];
+        } else if (log.needsPart) await log.writePart(change.key);
+        log.add(change);
       }
-      this.#changeCount += changes.length;
-      this.#position = commitTs;
-      if (this.#changes.bytes >= this.#data.run.sizes.fileBytes) await this.#flush();
     }
+    this.#endCommit();
+    if (log.isFull) await this.#flush();
+  }
+
+  #endCommit(): void {
+    [this.#position, this.#adding] = [this.#adding ?? this.#position, undefined];
+  }
+
+  async #onResolved(resolvedTs: Timestamp): Promise<void> {
     this.#position = resolvedTs;
-    if (resolvedTs === this.#stored.to) return;
+    if (resolvedTs === this.#log.last.to) return;
     const isDue = ({ waitsFor }: OpenGap): boolean =>
       waitsFor !== undefined && waitsFor <= resolvedTs;
     this.#gaps = this.#gaps.filter((gap) => !(gap.isCaptured && isDue(gap)));
@@ -196,40 +250,25 @@ class Follower {
 
   /** Stores all keys of the range at the current position. */
   async #capture(gap: OpenGap): Promise<OpenGap> {
-    const { digest, sizes } = this.#data.run;
-    const files: FileInfo[] = [];
-    // A new timestamp keeps the names apart from those that a killed run has left.
-    const prefix = await this.#now();
-    let number = 0;
-    const entries = this.#data.scan(gap, this.#position);
-    await cutIntoFiles(entries, gap, sizes.fileBytes, async (writer, range) => {
-      const name = `${prefix}-${dataFileName((number += 1))}`;
-      const { info, bytes } = writer.finish(name, this.#backup.id, range, digest);
-      await logOf(this.#backup).write(name, bytes);
-      this.#totals.bytes += bytes.length;
-      files.push(info);
-    });
+    const files = await this.#log.writeCapture(this.#data.scan(gap, this.#position), gap);
     return { ...gap, files, isCaptured: true, waitsFor: undefined };
   }
 
   async #flush(): Promise<void> {
-    const [{ number, to: from }, to] = [this.#stored, this.#position];
-    const segment = { number: number + 1, from, to, gaps: this.#gaps };
-    const { digest } = this.#data.run;
-    this.#totals.bytes += await writeSegment(this.#backup, segment, this.#changes, digest);
-    this.#totals.changes += this.#changeCount;
-    [this.#changes, this.#changeCount] = [new DataFileWriter(), 0];
-    [this.#stored, this.#storedAtMs] = [segment, this.#nowMs()];
+    await this.#log.writeSegment(this.#position, this.#gaps);
+    this.#storedAtMs = this.#nowMs();
     this.#gaps = this.#gaps.map((gap) => ({ ...gap, files: [] }));
-    this.#barrier.moveTo(to);
+    this.#chain.add(this.#log.last);
+    this.#watchChain();
+    this.#hold.advance(this.#position);
     this.#report();
   }
 
   #report(): void {
-    const { to: timestamp } = this.#stored;
+    const { to: timestamp } = this.#log.last;
     const oracleMs = this.#nowMs() + this.#oracleOffsetMs;
     const lagMs = Math.max(0, Math.round(oracleMs - physicalOf(timestamp)));
-    this.#request.onStatus({ timestamp, lagMs, ...this.#totals, gaps: this.#gaps.length });
+    this.#request.onStatus({ timestamp, lagMs, ...this.#log.totals, gaps: this.#gaps.length });
   }
 
   async #now(): Promise<Timestamp> {

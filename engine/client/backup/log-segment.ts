@@ -1,22 +1,24 @@
 /**
  * The log of a backup (docs/reference/formats.md): numbered segments in the folder `log`, each with
  * all commits of one interval of time. A segment is a data file. Its keys are a commit timestamp
- * followed by the user's key, and its last entry is its description in JSON.
+ * followed by the user's key, and its last entry is its description in JSON. The first changes of a
+ * segment with a large commit lie in other data files, its parts.
  */
 import { readU64, writeU64 } from "../../base/big-endian.ts";
-import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
 import { Timestamp } from "../../base/timestamp.ts";
-import type { Stored } from "./chain.ts";
+import { readBackup, type Stored } from "./chain.ts";
 import { DataFileReader, DataFileWriter, type FileInfo, MAX_FILE_BYTES } from "./data-file.ts";
-import type { Entry } from "./entries.ts";
+import type { Entries, Entry } from "./entries.ts";
 import { Fields, fileOf, gapsOf, hexRange, parseJson, utf8 } from "./manifest.ts";
 import { damaged, type Digest, type Directory, refuse } from "./ports.ts";
 
 export const LOG_FOLDER = "log";
-const VERSION = 1;
+/** Release 0.3.0 reads only the first, and would miss parts. */
+const [VERSION, VERSION_WITH_PARTS] = [1, 2];
 const SEGMENT = /^\d{10}\.log$/;
-const CAPTURE_FILE = /^\d{1,20}-\d{6,12}\.data$/;
+const LISTED_FILE = /^\d{1,20}-\d{6,12}\.data$/;
 const TIMESTAMP_BYTES = 8;
 const DESCRIPTION_KEY = "\xff".repeat(TIMESTAMP_BYTES) as Key;
 
@@ -38,6 +40,10 @@ export interface Segment {
   readonly to: Timestamp;
   /** Disjoint, in key order. */
   readonly gaps: readonly Gap[];
+  /** The changes before its own, in order. */
+  readonly parts: readonly FileInfo[];
+  /** No segment between this number and its own lists files. 0 if no earlier one does. */
+  readonly lastWithFiles: number;
 }
 
 export interface ReadSegment extends Segment {
@@ -48,7 +54,7 @@ export interface ReadSegment extends Segment {
 
 export const logOf = ({ directory }: Stored): Directory => directory.folder(LOG_FOLDER);
 
-const segmentName = (number: number): string => `${String(number).padStart(10, "0")}.log`;
+export const segmentName = (number: number): string => `${String(number).padStart(10, "0")}.log`;
 
 export function timestampKey(timestamp: bigint): Key {
   const bytes = new Uint8Array(TIMESTAMP_BYTES);
@@ -56,29 +62,39 @@ export function timestampKey(timestamp: bigint): Key {
   return keyFromBytes(bytes);
 }
 
+/** The keys of the changes above `from` up to `to`. */
+export const keysOfTimes = (from: bigint, to: bigint): KeyRange => ({
+  start: timestampKey(from + 1n),
+  end: timestampKey(to + 1n),
+});
+
+export const timestampKeyOf = ({ key }: Entry): Key => key.slice(0, TIMESTAMP_BYTES) as Key;
+
 export const userKeyOf = ({ key }: Entry): Key => key.slice(TIMESTAMP_BYTES) as Key;
 
 /** `changes` has got its entries in ascending order. Returns the size of the file. */
 export async function writeSegment(
   backup: Stored,
-  { number, from, to, gaps }: Segment,
+  { number, from, to, gaps, parts, lastWithFiles }: Segment,
   changes: DataFileWriter,
   digest: Digest,
 ): Promise<number> {
   const description = {
-    version: VERSION,
+    version: parts.length > 0 ? VERSION_WITH_PARTS : VERSION,
     from: String(from),
     to: String(to),
     gaps: gaps.map((gap) => ({
       ...hexRange(gap),
       cause: gap.cause,
       after: String(gap.after),
-      files: gap.files.map((file) => ({ ...file, ...hexRange(file) })),
+      files: gap.files.map(describeFile),
     })),
+    parts: parts.length > 0 ? parts.map(describeFile) : undefined,
+    lastWithFiles: lastWithFiles === number - 1 ? undefined : lastWithFiles,
   };
   changes.add({ key: DESCRIPTION_KEY, value: utf8(JSON.stringify(description)), expiresAt: 0 });
   const { info, bytes } = changes.finish(segmentName(number), backup.id, EVERYWHERE, digest);
-  if (bytes.length > MAX_FILE_BYTES) refuse(`the commit at ${to} exceeds ${MAX_FILE_BYTES} bytes`);
+  if (bytes.length > MAX_FILE_BYTES) refuse(`the segment at ${to} lists too many files`);
   await logOf(backup).write(info.name, bytes);
   return bytes.length;
 }
@@ -87,6 +103,15 @@ export async function writeSegment(
 export async function lastSegmentNumber(backup: Stored): Promise<number> {
   const names = (await logOf(backup).list()).filter((name) => SEGMENT.test(name));
   return names.reduce((last, name) => Math.max(last, Number.parseInt(name, 10)), 0);
+}
+
+/** Without its changes. For an empty log it has number 0, and ends at the snapshot. */
+export async function lastSegment(backup: Stored, digest: Digest): Promise<Segment> {
+  const [number, at] = [await lastSegmentNumber(backup), backup.timestamp];
+  const empty = { from: at, to: at, gaps: [], parts: [], lastWithFiles: 0 };
+  const { from, to, gaps, parts, lastWithFiles } =
+    number === 0 ? empty : await readSegment(backup, number, digest);
+  return { number, from, to, gaps, parts, lastWithFiles };
 }
 
 export async function readSegment(
@@ -104,8 +129,8 @@ export async function readSegment(
   if (last?.key !== DESCRIPTION_KEY || last.value === undefined) return fail("has no description");
   const fields = new Fields(parseJson(last.value), fail);
   const version = fields.number("version");
-  if (version !== VERSION) {
-    refuse(`${log.path} has log format ${version}; this release reads format ${VERSION}`);
+  if (version !== VERSION && version !== VERSION_WITH_PARTS) {
+    refuse(`${log.path} has log format ${version}; this release reads formats 1 and 2`);
   }
   const [from, to] = [Timestamp(fields.u64("from")), Timestamp(fields.u64("to"))];
   const isInside = (change: Entry | undefined): boolean =>
@@ -116,8 +141,32 @@ export async function readSegment(
   const isCovered = (gap: Gap): boolean =>
     gap.files.length === 0 || gapsOf(gap, gap.files)?.length === 0;
   if (gapsOf(backup, gaps) === undefined || !gaps.every(isCovered)) fail("has invalid key ranges");
-  return { number, from, to, gaps, changes, bytes: bytes.length };
+  const parts = version === VERSION ? [] : fields.list("parts").map(listedFileOf);
+  const [rest, ...holes] = gapsOf(keysOfTimes(from, to), parts) ?? [];
+  const followsParts = rest !== undefined && holes.length === 0 && changes[0]?.key === rest.start;
+  if (parts.length > 0 && !followsParts) fail("has invalid parts");
+  const lastWithFiles = fields.has("lastWithFiles")
+    ? fields.number("lastWithFiles", number - 1)
+    : number - 1;
+  return { number, from, to, gaps, parts, lastWithFiles, changes, bytes: bytes.length };
 }
+
+/** The changes of a segment and of its parts whose keys lie below `end`. */
+export async function* changesOf(
+  backup: Stored,
+  { parts, changes }: ReadSegment,
+  end: Key,
+  digest: Digest,
+): Entries {
+  if (parts.length > 0)
+    yield* readBackup(partsOf(backup, parts), { start: EMPTY_KEY, end }, digest);
+  const own = changes.filter(({ key }) => key < end);
+  if (own.length > 0) yield own;
+}
+
+/** The data files that a segment lists. */
+export const filesOf = ({ parts, gaps }: Segment): FileInfo[] =>
+  parts.concat(gaps.flatMap(({ files }) => files));
 
 /** Segments 1 to `last`, each of which must begin where the one before it ends. */
 export async function* readLog(
@@ -152,13 +201,26 @@ export const captureOf = (backup: Stored, { start, end, files }: Gap): Stored =>
   files,
 });
 
-const commitTsOf = ({ key }: Entry): bigint =>
-  readU64(keyToBytes(key.slice(0, TIMESTAMP_BYTES).padEnd(TIMESTAMP_BYTES, "\0") as Key), 0);
+/** The parts of a segment, as an incremental backup. */
+export const partsOf = (backup: Stored, files: readonly FileInfo[]): Stored => ({
+  ...backup,
+  ...EVERYWHERE,
+  directory: logOf(backup),
+  base: { path: "", sha256: "" },
+  files,
+});
+
+export const commitTsOf = (change: Entry): Timestamp =>
+  readU64(keyToBytes(timestampKeyOf(change).padEnd(TIMESTAMP_BYTES, "\0") as Key), 0) as Timestamp;
+
+const describeFile = (file: FileInfo): object => ({ ...file, ...hexRange(file) });
+
+const listedFileOf = (fields: Fields): FileInfo => fileOf(fields, LISTED_FILE);
 
 const gapOf = (fields: Fields): Gap => ({
   start: fields.key("start"),
   end: fields.key("end"),
   cause: fields.text("cause", /^(ingestion|range_deletion|expired)$/) as Gap["cause"],
   after: Timestamp(fields.u64("after")),
-  files: fields.list("files").map((file) => fileOf(file, CAPTURE_FILE)),
+  files: fields.list("files").map(listedFileOf),
 });

@@ -83,11 +83,14 @@ export class GcBarrier {
     this.#timestamp = timestamp;
   }
 
-  /** Sets the barrier and renews it while `work` runs. It stays until released or expired. */
-  async holdDuring<T>(work: () => Promise<T>): Promise<T> {
-    await this.#set(backoffOf(this.#run, this.#cluster));
+  /**
+   * Sets the barrier and renews it while `work` runs, each time if `isWanted`. It stays until
+   * released or expired.
+   */
+  async holdDuring<T>(work: () => Promise<T>, isWanted: () => boolean = () => true): Promise<T> {
+    if (isWanted()) await this.#set(backoffOf(this.#run, this.#cluster));
     const done = new Ending();
-    const renewing = this.#renew(done);
+    const renewing = this.#renew(done, isWanted);
     try {
       return await work();
     } finally {
@@ -114,13 +117,13 @@ export class GcBarrier {
   }
 
   /** Failures are harmless: stores refuse reads and ingestions below their safe point. */
-  async #renew(done: Ending): Promise<void> {
+  async #renew(done: Ending, isWanted: () => boolean): Promise<void> {
     const { ports } = this.#cluster;
     const { gcTtlSeconds, timeoutMs, stop } = this.#run;
     const signal = eitherOf(done, stop);
     while (!signal.aborted) {
       await ports.clock.sleep(Math.min((gcTtlSeconds * 1000) / 4, MAX_RENEWAL_MS), signal);
-      await bestEffort(() => this.#set(new Backoff(ports, timeoutMs, signal)));
+      if (isWanted()) await bestEffort(() => this.#set(new Backoff(ports, timeoutMs, signal)));
     }
   }
 

@@ -19,7 +19,7 @@ export async function runPhase<Part>(
 
 /** A failure stops the run. It is thrown once all workers have ended. */
 export async function forEachConcurrently<Item>(
-  { stop }: Run,
+  run: Run,
   workers: number,
   items: Iterator<Item> | AsyncIterator<Item>,
   work: (item: Item) => Promise<void>,
@@ -28,16 +28,20 @@ export async function forEachConcurrently<Item>(
   const worker = async (): Promise<void> => {
     try {
       for (let next = await items.next(); next.done !== true; next = await items.next()) {
-        if (stop.aborted) throw new ClientError("cancelled", "cancelled");
+        checkRunning(run);
         await work(next.value);
       }
     } catch (error) {
       errors.push(error);
-      stop.abort();
+      run.stop.abort();
     }
   };
   await Promise.all(Array.from({ length: workers }, worker));
   if (errors.length > 0) throw errors.find((error) => !isCancellation(error)) ?? errors[0];
+}
+
+export function checkRunning({ stop }: Run): void {
+  if (stop.aborted) throw new ClientError("cancelled", "cancelled");
 }
 
 export const isCancellation = (error: unknown): boolean =>

@@ -32,6 +32,8 @@ export interface BackupJob {
   readonly plan: Stored;
   readonly bases: readonly Backup[];
   readonly data: ClusterData;
+  /** Drawn for this run. */
+  readonly now: Timestamp;
 }
 
 export async function planBackup(run: Run, request: BackupRequest): Promise<BackupJob> {
@@ -69,7 +71,7 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
     directory,
   };
   const state = existing === undefined ? "new" : plan.files.length > 0 ? "complete" : "interrupted";
-  return { state, plan, bases: await basesOf(plan, request.bases, run.digest), data };
+  return { state, plan, bases: await basesOf(plan, request.bases, run.digest), data, now };
 }
 
 async function existingBackup(run: Run, request: BackupRequest): Promise<Backup | undefined> {

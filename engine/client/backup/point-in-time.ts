@@ -3,23 +3,25 @@
  * order, so the changes are sorted into temporary incremental backups on top of the snapshot.
  */
 import { inRange, type Key } from "../../base/bytes.ts";
-import { hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { ClientError } from "../errors.ts";
 import { cutIntoFiles } from "./backup.ts";
 import { type Chain, checkFiles, readBackup, readChain, type Stored } from "./chain.ts";
 import { dataFileName, type FileInfo } from "./data-file.ts";
 import { changesBetween, type Entries, type Entry, join, sizeOf } from "./entries.ts";
 import {
   captureOf,
+  changesOf,
   type Gap,
   lastSegmentNumber,
+  partsOf,
   type ReadSegment,
   readLog,
   readSegment,
   timestampKey,
   userKeyOf,
 } from "./log-segment.ts";
+import { checkRunning } from "./phase.ts";
 import { BackupError, type Directory, type Progress, type Run } from "./ports.ts";
 
 /** Changes are sorted in memory in runs of this many data files' size. */
@@ -86,11 +88,13 @@ export async function chainAt(run: Run, request: PointRequest): Promise<PointInT
   const beyond = timestampKey(timestamp + 1n);
   let gaps: readonly Gap[] = [];
   for await (const segment of segmentsOf(run, chain[0], log)) {
-    for (const change of segment.changes) {
-      if (change.key >= beyond) break;
-      const key = userKeyOf(change);
-      if (inRange(key, range.start, range.end) && sorter.add(key, change.value))
-        await sorter.spill();
+    for await (const chunk of changesOf(chain[0], segment, beyond, run.digest)) {
+      checkRunning(run);
+      for (const change of chunk) {
+        const key = userKeyOf(change);
+        if (inRange(key, range.start, range.end) && sorter.add(key, change.value))
+          await sorter.spill();
+      }
     }
     gaps = segment.gaps.filter((gap) => !isEmptyRange(within(gap, range)));
     if (segment.to <= timestamp) await sorter.replace(gaps.filter(({ files }) => files.length > 0));
@@ -107,13 +111,18 @@ export async function chainAt(run: Run, request: PointRequest): Promise<PointInT
 /** Reads every file of the log. */
 export async function checkLog(run: Run, backup: Stored, log: LogExtent): Promise<CheckedLog> {
   const totals = { changes: 0, bytes: 0 };
-  const captures: Stored[] = [];
+  const listed: Stored[] = [];
   const inexact: InexactPeriod[] = [];
-  for await (const { changes, bytes, gaps, to } of segmentsOf(run, backup, log)) {
+  for await (const { changes, bytes, parts, gaps, to } of segmentsOf(run, backup, log)) {
     totals.changes += changes.length;
     totals.bytes += bytes;
+    for (const part of parts) {
+      totals.changes += part.puts + part.deletes;
+      totals.bytes += part.bytes;
+    }
+    if (parts.length > 0) listed.push(partsOf(backup, parts));
     for (const gap of gaps) {
-      captures.push(captureOf(backup, gap));
+      if (gap.files.length > 0) listed.push(captureOf(backup, gap));
       for (const file of gap.files) totals.bytes += file.bytes;
       let period: InexactPeriod = { ...hullOf([gap]), cause: gap.cause, after: gap.after, to };
       while (inexact.length > 0 && inexact.at(-1)!.to >= period.after) {
@@ -124,8 +133,8 @@ export async function checkLog(run: Run, backup: Stored, log: LogExtent): Promis
       if (period.after < to) inexact.push(period);
     }
   }
-  const [first, ...rest] = captures.filter(({ files }) => files.length > 0);
-  if (first !== undefined) await checkFiles(run, [first, ...rest], backup);
+  const [first, ...rest] = listed;
+  if (first !== undefined) await checkFiles(run, [first, ...rest], EVERYWHERE);
   return { ...log, ...totals, inexact };
 }
 
@@ -144,10 +153,6 @@ async function* segmentsOf(
     progress.bytes += segment.bytes;
     yield segment;
   }
-}
-
-function checkRunning({ stop }: Run): void {
-  if (stop.aborted) throw new ClientError("cancelled", "cancelled");
 }
 
 /** An external merge sort that keeps the last change of each key. */

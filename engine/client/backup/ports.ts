@@ -68,6 +68,8 @@ export interface Sizes {
   readonly uploadBytes: number;
   /** Restore splits the target into regions of this size. */
   readonly regionBytes: number;
+  /** Memory for the changes that a log has received and cannot store yet. */
+  readonly feedBytes: number;
 }
 
 export const DEFAULT_SIZES: Sizes = {
@@ -76,6 +78,7 @@ export const DEFAULT_SIZES: Sizes = {
   batchBytes: 256 << 10,
   uploadBytes: 24 << 20,
   regionBytes: 64 << 20,
+  feedBytes: 256 << 20,
 };
 
 export class BackupError extends Error {

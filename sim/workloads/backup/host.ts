@@ -1,5 +1,5 @@
 /** Runs a backup or restore in the simulator, with small files and sometimes an interruption. */
-import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
+import { BackupError, DEFAULT_SIZES, type Run } from "../../../engine/client/backup/ports.ts";
 import { Cluster } from "../../../engine/client/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
@@ -11,6 +11,12 @@ import { PATIENCE } from "../library.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 
 const INTERRUPTIONS = ["none", "none", "none", "signal", "kill", "full disk"] as const;
+
+/** Holds two changes. */
+const SMALL_FEED_BYTES = 1000;
+
+/** Schedules of lower levels were kept without them. */
+export const meetsLargeCommits = ({ knobs }: World): boolean => knobs.featureLevel >= 4;
 
 export function simulatedRun(
   world: World,
@@ -44,19 +50,23 @@ export function simulatedRun(
     return answer;
   };
   const own: Ports = { ...ports, transport: { ...ports.transport, tikv }, closed: killed };
+  const concurrency = pick(random, [1, 3]);
+  const fileBytes = pick(random, [200, 2000]);
+  const overflows = fileBytes === 200 && meetsLargeCommits(world);
   return {
     connect: (mode, keyspace) => new Cluster(own, endpointsOf(world), mode, keyspace),
     digest: crcDigest,
     stop,
     timeoutMs: PATIENCE.timeoutMs,
-    concurrency: pick(random, [1, 3]),
+    concurrency,
     gcTtlSeconds,
     sizes: {
-      fileBytes: pick(random, [200, 2000]),
+      fileBytes,
       pageKeys: pick(random, [4, 16, 256]),
       batchBytes: pick(random, [200, 4000]),
       regionBytes: pick(random, [200, 1000, 1 << 20, 1 << 20]),
       uploadBytes: world.knobs.wholeTables ? 1000 : 0,
+      feedBytes: overflows ? SMALL_FEED_BYTES : DEFAULT_SIZES.feedBytes,
     },
     onPhase: () => undefined,
   };

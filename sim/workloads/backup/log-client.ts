@@ -12,6 +12,7 @@ import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
 import { chainAt, checkLog, logExtent } from "../../../engine/client/backup/point-in-time.ts";
 import type { Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
@@ -102,15 +103,18 @@ class FollowedBackup {
     const world = this.#world;
     const [beganUs, protectedUntilUs] = [world.timeUs, this.#protectedUntilUs];
     const stopsInGap = below(random, 3) === 0;
-    return followBackup(run, {
+    /** Set when the log begins. A start does not renew the barrier of a log older than its TTL. */
+    let isHeld: boolean | undefined;
+    const following = followBackup(run, {
       directory: this.#volume.directory("backup"),
       range: { start: this.#prefix, end: prefixEnd(this.#prefix) },
       bases: [],
       verify: false,
       flushIntervalMs: pick(random, [0, 0, 1500]),
-      onStatus: ({ bytes, gaps }) => {
+      onStatus: ({ bytes, gaps, lagMs }) => {
+        isHeld ??= lagMs < this.#ttlSeconds * 1000;
         if (stopsInGap && bytes > 0 && gaps > 0) run.stop.abort();
-        if (this.#ttlSeconds === SHORT_TTL_SECONDS || this.#hasClockFaults) return;
+        if (this.#ttlSeconds === SHORT_TTL_SECONDS || this.#hasClockFaults || !isHeld) return;
         this.#protectedUntilUs = beganUs + (this.#ttlSeconds / 2) * 1e6;
       },
       onGap: ({ cause }) => {
@@ -120,6 +124,11 @@ class FollowedBackup {
         }
       },
       onRetry: () => undefined,
+    });
+    return following.catch((error: unknown) => {
+      if (isHeld !== undefined && error instanceof ClientError)
+        this.#fail(`the log has ended by itself: ${error.message}`);
+      throw error;
     });
   }
 

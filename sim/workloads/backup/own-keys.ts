@@ -14,8 +14,11 @@ import type { World } from "../../model.ts";
 import { pick, type Random } from "../../random.ts";
 import { endpointsOf } from "../async-client.ts";
 import { failureOf, type Library, PATIENCE } from "../library.ts";
+import { meetsLargeCommits } from "./host.ts";
 
 const STEP_MS = 250;
+/** Such a commit exceeds a small buffer of the log, and two of its files. */
+const LARGE_COMMIT_KEYS = 8;
 const KINDS = ["import", "import", "delete", "delete", "commit", "wait"] as const;
 
 export class OwnKeys {
@@ -27,6 +30,7 @@ export class OwnKeys {
   readonly #deletable: Key[] = [];
   /** The keys at times when no change was in progress. */
   readonly #history = new Map<Timestamp, readonly Key[]>();
+  readonly #hasLargeCommits: boolean;
   #unanswered = 0;
   #written = 0;
   /** False once the outcome of a change is unknown. */
@@ -41,6 +45,7 @@ export class OwnKeys {
     const counting = { ...ports, transport: { ...ports.transport, tikv } };
     this.#prefix = prefix;
     this.#txn = txn;
+    this.#hasLargeCommits = meetsLargeCommits(world);
     this.#cluster = new Cluster(counting, endpointsOf(world), "transactional");
   }
 
@@ -65,10 +70,13 @@ export class OwnKeys {
   async #step(kind: (typeof KINDS)[number]): Promise<void> {
     const cluster = this.#cluster;
     const backoff = new Backoff(cluster.ports, PATIENCE.timeoutMs, undefined);
-    const key = Key(`${this.#prefix}${1000 + this.#written++}`);
+    const nextKey = (): Key => Key(`${this.#prefix}${1000 + this.#written++}`);
+    const key = nextKey();
     if (kind === "commit") {
-      await this.#txn.transaction((t) => t.put(key, key), PATIENCE);
-      this.#keys.add(key);
+      const isLarge = this.#hasLargeCommits && this.#written % 3 === 0;
+      const keys = [key, ...Array.from({ length: isLarge ? LARGE_COMMIT_KEYS - 1 : 0 }, nextKey)];
+      await this.#txn.transaction((t) => Promise.all(keys.map((one) => t.put(one, one))), PATIENCE);
+      for (const one of keys) this.#keys.add(one);
     } else if (kind === "import") {
       const mutations = [Mutation.make({ key, value: keyToBytes(key) })];
       const commitVersion = await cluster.placement.timestamp(backoff);

@@ -35,3 +35,46 @@ tests:
       - expr: count(ALERTS{alertname="RutileGcStalled",alertstate="firing"})
         eval_time: 26h
         exp_samples: [{ labels: "{}", value: 1 }]
+  # Log backups that are healthy for an hour. Then each has one problem.
+  - interval: 1m
+    input_series:
+      - { series: 'rutile_log_backup_flush_interval_seconds{instance="stalled"}', values: 10x480 }
+      - series: rutile_log_backup_lag_seconds{instance="stalled",clock="oracle"}
+        values: 12x60 72+60x420
+      - { series: 'rutile_log_backup_flush_interval_seconds{instance="behind"}', values: 3600x480 }
+      - {
+          series: 'rutile_log_backup_lag_seconds{instance="behind",clock="oracle"}',
+          values: 3602x480,
+        }
+      - series: rutile_log_backup_lag_seconds{instance="behind",clock="wall"}
+        values: 3602x60 7200x420
+      - {
+          series: 'rutile_log_backup_lag_seconds{instance="ahead",clock="wall"}',
+          values: -1x60 -600x420,
+        }
+      - { series: 'rutile_log_backup_inexact_ranges{instance="import"}', values: 1x10 0x49 1x420 }
+      - { series: 'rutile_log_backup_following{instance="new"}', values: 0x480 }
+      - { series: 'rutile_log_backup_following{instance="stalled"}', values: 1x480 }
+      - { series: 'up{job="rutile-log-backup",instance="ended"}', values: 1x60 0x420 }
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing",alertname=~"Rutile(LogBackup.*|NodeDown)"}
+        eval_time: 1h
+        exp_samples: []
+      - expr: count by (alertname, instance, clock) (ALERTS{alertstate="firing",instance!=""})
+        eval_time: 7h
+        exp_samples:
+          - {
+              labels: '{alertname="RutileLogBackupLagging",instance="stalled",clock="oracle"}',
+              value: 1,
+            }
+          - {
+              labels: '{alertname="RutileLogBackupLagging",instance="behind",clock="wall"}',
+              value: 1,
+            }
+          - {
+              labels: '{alertname="RutileLogBackupAheadOfClock",instance="ahead",clock="wall"}',
+              value: 1,
+            }
+          - { labels: '{alertname="RutileLogBackupInexact",instance="import"}', value: 1 }
+          - { labels: '{alertname="RutileLogBackupNotStarted",instance="new"}', value: 1 }
+          - { labels: '{alertname="RutileNodeDown",instance="ended"}', value: 1 }

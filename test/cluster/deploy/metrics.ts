@@ -11,11 +11,11 @@ interface ScrapeConfig {
 
 type Labels = ReadonlyMap<string, string>;
 
-export function alertExpressions(): string[] {
+export function alertExpressions(group: "rutile" | "rutile-log-backup"): string[] {
   const { groups } = parse(readDeployFile("prometheus/alerts.yml")) as {
-    groups: { rules: { expr: string }[] }[];
+    groups: { name: string; rules: { expr: string }[] }[];
   };
-  return groups.flatMap(({ rules }) => rules.map(({ expr }) => expr));
+  return groups.find(({ name }) => name === group)!.rules.map(({ expr }) => expr);
 }
 
 export function boardExpressions(): string[] {

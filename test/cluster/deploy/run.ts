@@ -85,7 +85,7 @@ async function reschedule(): Promise<void> {
 
 async function checkMetrics(): Promise<void> {
   const series = await scrape();
-  const expressions = [...alertExpressions(), ...boardExpressions()];
+  const expressions = [...alertExpressions("rutile"), ...boardExpressions()];
   assert.deepEqual(
     expressions.flatMap((expression) => missingFrom(series, expression)),
     [],
