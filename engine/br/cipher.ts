@@ -11,6 +11,17 @@ const KEY_BYTES: ReadonlyMap<number, number> = new Map([
   [EncryptionMethod.AES256_CTR, 32],
 ]);
 
+/** The counter of the block at `offset`: the initialization vector is a big-endian number. */
+export function counterAt(iv: Uint8Array, offset: number): Uint8Array {
+  const counter = Uint8Array.from(iv);
+  for (let i = IV_BYTES - 1, carry = offset / IV_BYTES; i >= 0; i--) {
+    carry += counter[i]!;
+    counter[i] = carry % 256;
+    carry = Math.floor(carry / 256);
+  }
+  return counter;
+}
+
 /** Undefined if files are not encrypted. */
 export function cipherOf(info: CipherInfo | undefined): CipherInfo | undefined {
   if (info === undefined || info.cipherType <= EncryptionMethod.PLAINTEXT) return undefined;

@@ -14,17 +14,17 @@ import {
   type SetDownloadSpeedLimitRequest,
   type SSTMeta,
 } from "../protocol/gen/import_sstpb.ts";
-import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../protocol/status.ts";
+import { INVALID_ARGUMENT } from "../protocol/status.ts";
 import { cipherOf, IV_BYTES } from "./cipher.ts";
 import { RateLimiter } from "./limiters.ts";
 import { BrError, type BrPorts, checkSignal } from "./ports.ts";
 import { storedKeyOf } from "./records.ts";
 import { SstReader } from "./sst/reader.ts";
+import { StoredFile } from "./stored-file.ts";
 
 const MAX_DOWNLOADS = 16_384;
 const KEEP_MS = 3_600_000;
 const MAX_REQUEST_BYTES = 16 << 10;
-const MAX_FILE_BYTES = 1 << 30;
 const UUID_BYTES = 16;
 /** Checksums of so many bytes are computed in one turn of the thread. */
 const VERIFY_BYTES = 2 << 20;
@@ -33,13 +33,15 @@ export type Download = DownloadRequest & { readonly sst: SSTMeta };
 
 export class Downloads {
   readonly #ports: BrPorts;
+  readonly #partBytes: number;
   readonly #limiter: RateLimiter;
   /** By uuid, oldest first. */
   readonly #known = new Map<Key, { readonly download: Download; readonly untilMs: number }>();
   #limit = { bytesPerSecond: 0n, untilMs: 0 };
 
-  constructor(ports: BrPorts) {
+  constructor(ports: BrPorts, partBytes: number) {
     this.#ports = ports;
+    this.#partBytes = partBytes;
     this.#limiter = new RateLimiter(ports.clock);
   }
 
@@ -72,42 +74,41 @@ export class Downloads {
     )?.download;
   }
 
-  /** Reads and decrypts the file, and verifies all of its blocks. */
+  /** Reads the index and the first block. The reader verifies each block that it comes to. */
   async open(download: Download, signal: Signal): Promise<SstReader> {
     const { storage, crypto, clock, decompressors } = this.#ports;
     const { name, sst } = download;
-    let bytes = await storage(download.storageBackend, signal).read(name, MAX_FILE_BYTES + 1);
-    if (bytes === undefined) {
-      throw new BrError(NOT_FOUND, `${name} is missing: every store must reach all of the backup`);
-    }
-    if (bytes.length > MAX_FILE_BYTES) {
-      throw new BrError(INVALID_ARGUMENT, `${name} is not supported: it is larger than 1 GiB`);
-    }
-    if (sst.length !== 0 && sst.length !== bytes.length) {
-      const cause = `it has ${bytes.length} bytes instead of ${sst.length}`;
-      throw new BrError(DATA_LOSS, `${name} is damaged: ${cause}`);
-    }
-    const { bytesPerSecond, untilMs } = this.#limit;
-    await this.#limiter.consume(
-      bytes.length,
-      clock.nowMs() < untilMs ? bytesPerSecond : 0n,
-      signal,
-    );
-    // As in TiKV, a file without an initialization vector is not encrypted.
-    const cipher = sst.cipherIv.length === 0 ? undefined : cipherOf(download.cipherInfo);
-    if (cipher !== undefined) bytes = await crypto.aesCtr(cipher, sst.cipherIv, bytes);
-    const reader = new SstReader(name, bytes, decompressors);
-    let unpaused = 0;
-    for (const block of reader.blocks) {
-      reader.verify(block);
-      if ((unpaused += block.size) < VERIFY_BYTES) continue;
-      unpaused = 0;
-      await clock.sleep(0, signal);
-      checkSignal(signal);
-    }
-    const [first] = reader.entries();
+    const file = await StoredFile.open({
+      storage: storage(download.storageBackend, signal),
+      crypto,
+      name,
+      expectedBytes: sst.length,
+      // As in TiKV, a file without an initialization vector is not encrypted.
+      cipher: sst.cipherIv.length === 0 ? undefined : cipherOf(download.cipherInfo),
+      iv: sst.cipherIv,
+      partBytes: this.#partBytes,
+      throttle: (bytes) => {
+        const { bytesPerSecond, untilMs } = this.#limit;
+        return this.#limiter.consume(bytes, clock.nowMs() < untilMs ? bytesPerSecond : 0n, signal);
+      },
+    });
+    const reader = await SstReader.open(name, file, decompressors);
+    const { value: first } = await reader.entries().next();
     if (first !== undefined) storedKeyOf(reader, first.key);
     return reader;
+  }
+
+  /** Reads the whole file, and verifies all of its blocks. */
+  async verify(download: Download, signal: Signal): Promise<void> {
+    const reader = await this.open(download, signal);
+    let unpaused = 0;
+    for (const block of reader.blocks) {
+      await reader.read(block);
+      if ((unpaused += block.size) < VERIFY_BYTES) continue;
+      unpaused = 0;
+      await this.#ports.clock.sleep(0, signal);
+      checkSignal(signal);
+    }
   }
 
   #remember(download: Download): void {

@@ -13,6 +13,7 @@ import { encodeValue } from "../raw/value.ts";
 import { cipherOf, IV_BYTES } from "./cipher.ts";
 import { fileKey } from "./keys.ts";
 import type { BrPorts, ExternalStorage } from "./ports.ts";
+import { Extremes, type Properties, versionCounts } from "./sst/properties.ts";
 import { SstWriter } from "./sst/writer.ts";
 
 class FamilyFile {
@@ -30,6 +31,9 @@ class FamilyFile {
 
 export class FileSet {
   readonly #files = { default: new FamilyFile(), write: new FamilyFile() };
+  readonly #commits = new Extremes();
+  readonly #expiries = new Extremes();
+  #deletes = 0;
 
   get bytes(): number {
     return this.#files.default.totals.totalBytes + this.#files.write.totals.totalBytes;
@@ -52,11 +56,14 @@ export class FileSet {
     });
     writes.writer.add(fileKey(versionKey(encoded, commitTs as Timestamp)), record);
     (isLong ? values : writes).count(key, value);
+    this.#commits.add(commitTs);
+    if (isDeleted) this.#deletes += 1;
   }
 
   addRaw({ key, value, expiresAt }: KvPair, hasTtl: boolean): void {
     this.#files.default.writer.add(fileKey(key), encodeValue(value, expiresAt, hasTtl));
     this.#files.default.count(key, value);
+    if (hasTtl && expiresAt !== 0) this.#expiries.add(BigInt(expiresAt));
   }
 
   /** Writes the files that are not empty. Their names begin with `prefix`. */
@@ -73,7 +80,7 @@ export class FileSet {
     for (const [cf, { writer, totals }] of Object.entries(this.#files)) {
       if (writer.count === 0) continue;
       const cipherIv = crypto.randomBytes(cipher === undefined ? 0 : IV_BYTES);
-      const plain = writer.finish();
+      const plain = writer.finish(this.#propertiesOf(cf));
       const bytes = cipher === undefined ? plain : await crypto.aesCtr(cipher, cipherIv, plain);
       const name = `${stem}_${cf}.sst`;
       await storage.write(name, bytes);
@@ -81,5 +88,11 @@ export class FileSet {
       saved.push(File.make({ ...stored, ...totals, startKey, endKey, startVersion, endVersion }));
     }
     return saved;
+  }
+
+  #propertiesOf(cf: string): Properties {
+    if (cf === "default") return this.#expiries.properties("expire_ts");
+    const counts = versionCounts(this.#files.write.writer.count, this.#deletes);
+    return { ...counts, ...this.#commits.properties("ts") };
   }
 }

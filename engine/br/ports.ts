@@ -49,8 +49,10 @@ export type StreamEvent =
 
 /** Failures are `BrError`s. */
 export interface ExternalStorage {
-  /** At most the first `maxBytes`; undefined if the file is absent. */
-  read(name: string, maxBytes: number): Promise<Uint8Array | undefined>;
+  /** At most `maxBytes`, by default from the start; undefined if the file is absent. */
+  read(name: string, maxBytes: number, offset?: number): Promise<Uint8Array | undefined>;
+  /** Undefined if the file is absent. */
+  size(name: string): Promise<number | undefined>;
   /** Atomic and durable. */
   write(name: string, bytes: Uint8Array): Promise<void>;
 }
@@ -77,6 +79,8 @@ export interface BrConfig {
   readonly fileBytes: number;
   /** Bytes of one scan or one message to the store. */
   readonly pageBytes: number;
+  /** Bytes of a file that a restore reads at once. */
+  readonly partBytes: number;
   /** A backup up to this size is verified as a whole before a file of it is ingested. */
   readonly verifyBytes: number;
 }
@@ -86,5 +90,6 @@ export const DEFAULT_BR: BrConfig = {
   importThreads: 2,
   fileBytes: 32 << 20,
   pageBytes: 256 << 10,
+  partBytes: 8 << 20,
   verifyBytes: 16 * 2 ** 30,
 };

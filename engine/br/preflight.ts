@@ -49,7 +49,7 @@ export class Preflight {
       for (; files.length > 0; files.pop()) {
         const { name, size: length, cipherIv } = files.at(-1)!;
         const file = { ...download, name, sst: { ...download.sst, length, cipherIv } };
-        await this.#downloads.open(file, signal).catch(withAdvice);
+        await this.#downloads.verify(file, signal).catch(withAdvice);
         progress.untilMs = this.#ports.clock.nowMs() + KEEP_MS;
         checkSignal(signal);
       }

@@ -33,12 +33,12 @@ const SHOWN_KEY_BYTES = 64;
 export type Version = Pair & { readonly commitTs: bigint };
 
 /** The versions of a `write` file that belong in `region`. `values` is its `default` file. */
-export function* versionsOf(
+export async function* versionsOf(
   download: DownloadRequest,
   region: Region,
   writes: SstReader,
   values: SstReader | undefined,
-): Generator<Version, void, undefined> {
+): AsyncGenerator<Version, void, undefined> {
   const rule = download.rewriteRule ?? RewriteRule.make();
   const isEncoded = download.requestType === DownloadRequestType.Legacy;
   const given = rangeOf(download);
@@ -48,7 +48,7 @@ export function* versionsOf(
   const from = fileKey(isEncoded ? oldStart : encodeKey(oldStart));
   const longValues = values?.entries(from);
   let previous: Key | undefined;
-  for (const entry of writes.entries(from)) {
+  for await (const entry of writes.entries(from)) {
     const stored = storedKeyOf(writes, entry.key);
     const encoded = keyOfVersion(stored);
     const original = stored.length > SUFFIX_BYTES ? decodeKey(encoded) : undefined;
@@ -73,8 +73,8 @@ export function* versionsOf(
     let value = isDelete ? EMPTY_BYTES : write.shortValue;
     if (value === undefined) {
       const wanted = fileKey(versionKey(encoded, write.startTs));
-      let found = longValues?.next().value;
-      while (found !== undefined && found.key < wanted) found = longValues!.next().value;
+      let found = (await longValues?.next())?.value;
+      while (found !== undefined && found.key < wanted) found = (await longValues!.next()).value;
       if (found?.key !== wanted) {
         writes.damaged(`its default file lacks the value of key ${shown(original)}`);
       }
@@ -86,15 +86,15 @@ export function* versionsOf(
 }
 
 /** The pairs of a raw backup of API V1 that belong in `region`. */
-export function* rawPairsOf(
+export async function* rawPairsOf(
   download: DownloadRequest,
   region: Region,
   file: SstReader,
   hasTtl: boolean,
-): Generator<KvPair, void, undefined> {
+): AsyncGenerator<KvPair, void, undefined> {
   const rule = download.rewriteRule ?? RewriteRule.make();
   const { start, end } = within(rangeOf(download), userRangeOf(region, true));
-  for (const entry of file.entries(fileKey(originalOf(rule, start)))) {
+  for await (const entry of file.entries(fileKey(originalOf(rule, start)))) {
     const key = rewritten(rule, storedKeyOf(file, entry.key));
     if (key === undefined || (end !== EMPTY_KEY && key >= end)) return;
     if (key < start) continue;

@@ -48,7 +48,7 @@ export class RestoreService {
     this.#ports = ports;
     this.#config = config;
     this.#slots = new Slots(config.importThreads);
-    this.downloads = new Downloads(ports);
+    this.downloads = new Downloads(ports, config.partBytes);
     this.#preflight = new Preflight(ports, this.downloads, config.verifyBytes);
   }
 
@@ -127,7 +127,7 @@ export class RestoreService {
       for (const file of files.filter(({ sst }) => sst.cfName === "write").sort(byNewPrefix)) {
         const writes = await this.downloads.open(file, signal);
         const values = await this.#valuesOf(file, files, signal);
-        for (const pairs of this.#batches(versionsOf(file, region, writes, values))) {
+        for await (const pairs of this.#batches(versionsOf(file, region, writes, values))) {
           if (upload === undefined || pairs[0]!.key <= lastKey) {
             await finish();
             const { id: regionId, regionEpoch } = region;
@@ -194,11 +194,11 @@ export class RestoreService {
       const version = rpc.APIVersionName(file.sst.apiVersion);
       reader.unsupported(`API version ${version}, which needs storage.enable-ttl = ${hasTtl}`);
     }
-    const batches = (): Iterable<rpc.KvPair[]> =>
+    const batches = (): AsyncIterable<rpc.KvPair[]> =>
       this.#batches(rawPairsOf(file, region, reader, hasTtl));
     // Raw pairs are not staged, so a first pass must find whatever is malformed.
-    for (const _ of batches()) await clock.sleep(0, signal);
-    for (const pairs of batches()) {
+    for await (const _ of batches()) await clock.sleep(0, signal);
+    for await (const pairs of batches()) {
       const request = rpc.RawBatchPutRequest.make({ context, pairs });
       const failure = await this.#untilAdmitted(signal, async () => {
         const response = await store.call({ method: "RawBatchPut", request });
@@ -224,12 +224,12 @@ export class RestoreService {
   }
 
   /** A batch has one commit timestamp, and at most `pageBytes` or a single pair. */
-  *#batches<T extends Pick<rpc.KvPair, "key" | "value" | "commitTs">>(
-    pairs: Iterable<T>,
-  ): Generator<T[], void, undefined> {
+  async *#batches<T extends Pick<rpc.KvPair, "key" | "value" | "commitTs">>(
+    pairs: AsyncIterable<T>,
+  ): AsyncGenerator<T[], void, undefined> {
     let batch: T[] = [];
     let bytes = 0;
-    for (const pair of pairs) {
+    for await (const pair of pairs) {
       const size = pair.key.length + pair.value.length;
       if (
         batch.length === BATCH_PAIRS ||

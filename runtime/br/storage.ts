@@ -28,7 +28,8 @@ export function openStorage(
         ? openLocal(allowed, backend.value.path)
         : openS3(allowed, backend.value, signal);
     return {
-      read: (name, maxBytes) => storage.read(name, maxBytes).catch(rethrow),
+      read: (name, maxBytes, offset) => storage.read(name, maxBytes, offset).catch(rethrow),
+      size: (name) => storage.size(name).catch(rethrow),
       write: (name, bytes) => storage.write(name, bytes).catch(rethrow),
     };
   } catch (error) {

@@ -4,8 +4,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { hex } from "../../engine/base/bytes.ts";
-import type { SstEntry } from "../../engine/br/sst/reader.ts";
+import { hex, type Key } from "../../engine/base/bytes.ts";
+import { sourceOf, type SstEntry, SstReader } from "../../engine/br/sst/reader.ts";
+import { DECOMPRESSORS } from "../../runtime/br/algorithms.ts";
 import { afterRun, skip } from "../harness.ts";
 
 export function temporaryDirectory(): string {
@@ -19,6 +20,15 @@ export function rocksdb(tool: "ldb" | "sst_dump", args: readonly string[], input
   if (run.error?.message.includes("ENOENT") === true) skip(`${tool} is not installed`);
   assert.is(run.status, 0, `${tool}: ${run.stdout}${run.stderr}`);
   return run.stdout + run.stderr;
+}
+
+export const opened = (bytes: Uint8Array): Promise<SstReader> =>
+  SstReader.open("a.sst", sourceOf(bytes), DECOMPRESSORS);
+
+export async function entriesIn(bytes: Uint8Array, start?: Key): Promise<SstEntry[]> {
+  const entries: SstEntry[] = [];
+  for await (const entry of (await opened(bytes)).entries(start)) entries.push(entry);
+  return entries;
 }
 
 /** As `ldb` prints and reads entries. */

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { hex, Key, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
-import { SstReader } from "../../engine/br/sst/reader.ts";
 import {
   BackupMeta,
   EncryptionMethod,
@@ -16,12 +15,11 @@ import {
 import { DownloadRequestType, RewriteRule } from "../../engine/protocol/gen/import_sstpb.ts";
 import { oldestOf } from "../../engine/mvcc/calls.ts";
 import { APIVersion, Context, ScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { DECOMPRESSORS } from "../../runtime/br/algorithms.ts";
 import { openStorage } from "../../runtime/br/storage.ts";
 import { connectRaw, connectTxn, type KeyValue } from "../../runtime/client/index.ts";
 import { brProblem, brSettings } from "../../runtime/config/br.ts";
 import { afterRun, suite } from "../harness.ts";
-import { dumpOf, RocksdbWriter, temporaryDirectory } from "./rocksdb.ts";
+import { dumpOf, entriesIn, RocksdbWriter, temporaryDirectory } from "./rocksdb.ts";
 import { local, startBrStore } from "./store.ts";
 
 const test = suite("br/services");
@@ -96,8 +94,8 @@ test("files have TiKV's names and records, cover the range, and restore under a 
     files.map(({ totalKvs }) => totalKvs),
     [4, 4, 4, 4, 2, 2],
   );
-  const writes = new SstReader("", readFileSync(join(directory, files[1]!.name)), DECOMPRESSORS);
-  assert.match(dumpOf(writes.entries()), /^0x7A612F313000000000FB\w{16} ==> 0x50\w{18}76023130\n/);
+  const writes = await entriesIn(readFileSync(join(directory, files[1]!.name)));
+  assert.match(dumpOf(writes), /^0x7A612F313000000000FB\w{16} ==> 0x50\w{18}76023130\n/);
   assert.is(await restore(files, into("b/", directory)), undefined);
   assert.equal(await read("b/"), original);
   const past = await client.snapshot(endVersion);
@@ -110,7 +108,7 @@ test("encrypted files restore with their key, also one by one and the write file
   const { directory, files } = await fullBackup("encrypted", { cipherInfo });
   const decipher = createDecipheriv("aes-192-ctr", cipherInfo.cipherKey, files[0]!.cipherIv);
   const plain = decipher.update(readFileSync(join(directory, files[0]!.name)));
-  assert.is([...new SstReader("", plain, DECOMPRESSORS).entries()].length, 4);
+  assert.is((await entriesIn(plain)).length, 4);
   const request = { ...into("c/", directory), cipherInfo, isRawKv: true };
   const wrong = { ...request, cipherInfo: { ...cipherInfo, cipherKey: randomBytes(24) } };
   assert.match((await restore([files[1]!], request)) ?? "", "has not been downloaded yet");
@@ -123,12 +121,13 @@ test("the same records in files that RocksDB wrote with zstd are restored", asyn
   const { restore, read, original } = await shared();
   const writer = new RocksdbWriter();
   const { directory, files } = await fullBackup("zstd");
-  const rewritten = files.map((file) => {
+  const rewritten: File[] = [];
+  for (const file of files) {
     const path = join(directory, file.name);
-    const bytes = writer.write(new SstReader("", readFileSync(path), DECOMPRESSORS).entries());
+    const bytes = writer.write(await entriesIn(readFileSync(path)));
     writeFileSync(path, bytes);
-    return { ...file, size: bytes.length };
-  });
+    rewritten.push({ ...file, size: bytes.length });
+  }
   assert.is(await restore(rewritten, into("d/", directory)), undefined);
   assert.equal(await read("d/"), original);
 });
@@ -271,11 +270,7 @@ test("raw pairs keep their expiry, and a store without TTL refuses them", async 
   const [response] = await store.backup({ isRawKv: true, storageBackend: local(directory) });
   const { files, apiVersion } = response!;
   assert.is(apiVersion, APIVersion.V1TTL);
-  const [first] = new SstReader(
-    "",
-    readFileSync(join(directory, files[0]!.name)),
-    DECOMPRESSORS,
-  ).entries();
+  const [first] = await entriesIn(readFileSync(join(directory, files[0]!.name)));
   assert.is(
     dumpOf([first!]),
     dumpOf([{ key: Key("za/1"), value: keyToBytes(Key("lasting".padEnd(15, "\0"))) }]),

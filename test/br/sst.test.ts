@@ -5,11 +5,17 @@ import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { crc32c } from "../../engine/base/checksum.ts";
 import { BrError } from "../../engine/br/ports.ts";
-import { type SstEntry, SstReader } from "../../engine/br/sst/reader.ts";
+import type { SstEntry } from "../../engine/br/sst/reader.ts";
 import { SstWriter } from "../../engine/br/sst/writer.ts";
-import { DECOMPRESSORS } from "../../runtime/br/algorithms.ts";
 import { suite } from "../harness.ts";
-import { dumpOf, rocksdb, RocksdbWriter, temporaryDirectory } from "./rocksdb.ts";
+import {
+  dumpOf,
+  entriesIn,
+  opened,
+  rocksdb,
+  RocksdbWriter,
+  temporaryDirectory,
+} from "./rocksdb.ts";
 
 const test = suite("br/SST files");
 
@@ -26,16 +32,10 @@ function written(entries: readonly SstEntry[], blockBytes?: number): Uint8Array 
   return writer.finish();
 }
 
-function opened(bytes: Uint8Array): SstReader {
-  const reader = new SstReader("a.sst", bytes, DECOMPRESSORS);
-  for (const block of reader.blocks) reader.verify(block);
-  return reader;
-}
-
 /** The entries, or the refusal. */
-function outcomeOf(bytes: Uint8Array): string {
+async function outcomeOf(bytes: Uint8Array, start?: Key): Promise<string> {
   try {
-    return dumpOf(opened(bytes).entries());
+    return dumpOf(await entriesIn(bytes, start));
   } catch (error) {
     if (error instanceof BrError) return error.message;
     throw error;
@@ -46,13 +46,13 @@ test("CRC-32C has its check value", () => {
   assert.is(crc32c(keyToBytes(Key("123456789")), 0, 9), 0xe306_9283);
 });
 
-test("a file reads back from any key on", () => {
-  const reader = opened(written(ENTRIES, 500));
-  assert.ok(reader.blocks.length > 100);
+test("a file reads back from any key on", async () => {
+  const bytes = written(ENTRIES, 500);
+  assert.ok((await opened(bytes)).blocks.length > 100);
   for (const from of [0, 1, 17, 300, 599]) {
     const { key } = ENTRIES[from]!;
-    assert.is(dumpOf(reader.entries(key)), dumpOf(ENTRIES.slice(from)));
-    assert.is(dumpOf(reader.entries(Key(`${key}\0`))), dumpOf(ENTRIES.slice(from + 1)));
+    assert.is(await outcomeOf(bytes, key), dumpOf(ENTRIES.slice(from)));
+    assert.is(await outcomeOf(bytes, Key(`${key}\0`)), dumpOf(ENTRIES.slice(from + 1)));
   }
 });
 
@@ -68,7 +68,7 @@ test("sst_dump verifies a file, and RocksDB ingests it with the same entries", (
   assert.is(dump, `${dumpOf(ENTRIES)}Keys in range: 600\n`);
 });
 
-test("RocksDB's files are read with each codec and format version, or refused by name", () => {
+test("RocksDB's files are read with each codec and format version, or refused by name", async () => {
   const writer = new RocksdbWriter();
   const codecs = {
     kNoCompression: 0,
@@ -79,15 +79,15 @@ test("RocksDB's files are read with each codec and format version, or refused by
   };
   for (const [compression, code] of Object.entries(codecs)) {
     const bytes = writer.write(ENTRIES, { compression });
-    assert.is(bytes[opened(bytes).blocks[0]!.size], code, compression);
-    assert.is(outcomeOf(bytes), dumpOf(ENTRIES), compression);
+    assert.is(bytes[(await opened(bytes)).blocks[0]!.size], code, compression);
+    assert.is(await outcomeOf(bytes), dumpOf(ENTRIES), compression);
   }
   for (const version of [3, 4, 5]) {
     const options = { format_version: String(version), index_block_restart_interval: "16" };
     const bytes = writer.write(ENTRIES, options);
     assert.is(bytes.at(-12), version);
-    assert.is(outcomeOf(bytes), dumpOf(ENTRIES));
-    assert.is(dumpOf(opened(bytes).entries(ENTRIES[333]!.key)), dumpOf(ENTRIES.slice(333)));
+    assert.is(await outcomeOf(bytes), dumpOf(ENTRIES));
+    assert.is(await outcomeOf(bytes, ENTRIES[333]!.key), dumpOf(ENTRIES.slice(333)));
   }
   for (const [options, feature] of [
     [{ compression: "kZlibCompression" }, "compression zlib"],
@@ -97,21 +97,23 @@ test("RocksDB's files are read with each codec and format version, or refused by
     [{ data_block_index_type: "kDataBlockBinaryAndHash" }, "a hash index in its data blocks"],
   ] as const) {
     assert.is(
-      outcomeOf(writer.write(ENTRIES, options)),
+      await outcomeOf(writer.write(ENTRIES, options)),
       `a.sst is not supported: it has ${feature}`,
     );
   }
 });
 
-test("a flipped bit or a missing end is refused by name, unless it changes nothing", () => {
+test("a flipped bit or a missing end is refused by name, unless it changes nothing", async () => {
   const entries = entriesOf(12);
   const [bytes, intact] = [written(entries, 200), dumpOf(entries)];
   let harmless = 0;
   for (let at = 0; at < bytes.length; at++) {
-    const outcome = outcomeOf(bytes.map((byte, i) => (i === at ? byte ^ (1 << (at % 8)) : byte)));
+    const outcome = await outcomeOf(
+      bytes.map((byte, i) => (i === at ? byte ^ (1 << (at % 8)) : byte)),
+    );
     if (outcome === intact) harmless += 1;
     else assert.match(outcome, /^a\.sst is (damaged|not supported): /, `byte ${at}`);
-    assert.match(outcomeOf(bytes.subarray(0, at)), "a.sst is damaged: ");
+    assert.match(await outcomeOf(bytes.subarray(0, at)), "a.sst is damaged: ");
   }
   // The padding of the footer.
   assert.ok(harmless <= 40, `${harmless} bytes are not checked`);

@@ -1,5 +1,5 @@
 /**
- * Reads an SST file that is in memory. Whatever is damaged, or uses a feature that TiKV's backups
+ * Reads an SST file block by block. Whatever is damaged, or uses a feature that TiKV's backups
  * do not, throws a `BrError` that names the file and the cause.
  */
 import { EMPTY_KEY, equalBytes, type Key, keyFromBytes, keyFromRange } from "../../base/bytes.ts";
@@ -35,6 +35,17 @@ const UNSUPPORTED_BLOCKS: ReadonlyMap<string, string> = new Map([
   ["rocksdb.compression_dict", "a compression dictionary"],
 ]);
 
+export interface SstSource {
+  readonly size: number;
+  /** The range lies within the file. Its bytes do not change afterwards. */
+  read(offset: number, length: number): Promise<Uint8Array>;
+}
+
+export const sourceOf = (bytes: Uint8Array): SstSource => ({
+  size: bytes.length,
+  read: (offset, length) => Promise.resolve(bytes.subarray(offset, offset + length)),
+});
+
 export interface SstEntry {
   readonly key: Key;
   /** A view of the file or of a block. */
@@ -48,41 +59,51 @@ interface DataBlock extends Handle {
 
 export class SstReader {
   readonly name: string;
-  readonly blocks: readonly DataBlock[];
-  readonly #bytes: Uint8Array;
+  blocks: readonly DataBlock[] = [];
+  readonly #source: SstSource;
   readonly #decompressors: Decompressors;
 
-  /** Checks all but the data blocks. Keeps `bytes`. */
-  constructor(name: string, bytes: Uint8Array, decompressors: Decompressors) {
+  private constructor(name: string, source: SstSource, decompressors: Decompressors) {
     this.name = name;
-    this.#bytes = bytes;
+    this.#source = source;
     this.#decompressors = decompressors;
-    const [metaindex, index] = this.#readFooter();
-    const properties = this.#readProperties(metaindex);
+  }
+
+  /** Checks all but the data blocks. */
+  static async open(
+    name: string,
+    source: SstSource,
+    decompressors: Decompressors,
+  ): Promise<SstReader> {
+    const reader = new SstReader(name, source, decompressors);
+    const [metaindex, index] = await reader.#readFooter();
+    const properties = await reader.#readProperties(metaindex);
     const isDelta = properties.get("rocksdb.index.value.is.delta.encoded")?.[0] === 1;
-    this.blocks = this.#readIndex(index, isDelta);
+    reader.blocks = await reader.#readIndex(index, isDelta);
+    return reader;
   }
 
-  /** Checks the checksum and the codec of a block. */
-  verify(handle: Handle): void {
-    const bytes = this.#bytes;
-    const end = handle.offset + handle.size;
-    if (handle.size < 0 || end + TRAILER_BYTES > bytes.length - FOOTER_BYTES) {
-      this.damaged(`the block at byte ${handle.offset} lies outside the file`);
+  /** A block as it is stored, with its trailer. Checks its checksum and its codec. */
+  async read({ offset, size }: Handle): Promise<Uint8Array> {
+    if (size < 0 || offset + size + TRAILER_BYTES > this.#source.size - FOOTER_BYTES) {
+      this.damaged(`the block at byte ${offset} lies outside the file`);
     }
-    if (blockChecksum(bytes, handle) !== readFixed32(bytes, end + 1)) {
-      this.damaged(`the block at byte ${handle.offset} has a wrong checksum`);
+    if (size > MAX_BLOCK_BYTES) this.unsupported(`a block of ${size} bytes`);
+    const bytes = await this.#source.read(offset, size + TRAILER_BYTES);
+    if (blockChecksum(bytes, { offset: 0, size }) !== readFixed32(bytes, size + 1)) {
+      this.damaged(`the block at byte ${offset} has a wrong checksum`);
     }
-    const codec = bytes[end]!;
+    const codec = bytes[size]!;
     if (!CODECS.includes(codec)) this.unsupported(`compression ${CODEC_NAMES[codec] ?? codec}`);
+    return bytes;
   }
 
-  /** The entries from `start` on. The caller has verified the data blocks. */
-  *entries(start: Key = EMPTY_KEY): Generator<SstEntry, void, undefined> {
+  /** The entries from `start` on. */
+  async *entries(start: Key = EMPTY_KEY): AsyncGenerator<SstEntry, void, undefined> {
     let previous: Key | undefined;
     for (const handle of this.blocks) {
       if (handle.limit < start) continue;
-      const block = this.#open(handle);
+      const block = await this.#open(handle);
       while (block.next()) {
         const length = block.keyLength - KEY_SUFFIX_BYTES;
         if (length < 0) block.fail();
@@ -105,8 +126,9 @@ export class SstReader {
     throw new BrError(INVALID_ARGUMENT, `${this.name} is not supported: it has ${feature}`);
   }
 
-  #readFooter(): readonly [metaindex: Handle, index: Handle] {
-    const footer = this.#bytes.subarray(-FOOTER_BYTES);
+  async #readFooter(): Promise<readonly [metaindex: Handle, index: Handle]> {
+    const length = Math.min(FOOTER_BYTES, this.#source.size);
+    const footer = await this.#source.read(this.#source.size - length, length);
     if (footer.length < FOOTER_BYTES || !equalBytes(footer.subarray(-MAGIC.length), MAGIC)) {
       this.damaged("it does not end like an SST file (or the encryption key is wrong)");
     }
@@ -122,12 +144,12 @@ export class SstReader {
     return [handles.handle(), handles.handle()];
   }
 
-  #readProperties(metaindex: Handle): ReadonlyMap<string, Uint8Array> {
-    const blocks = this.#readMap(metaindex);
+  async #readProperties(metaindex: Handle): Promise<ReadonlyMap<string, Uint8Array>> {
+    const blocks = await this.#readMap(metaindex);
     for (const [name, feature] of UNSUPPORTED_BLOCKS)
       if (blocks.has(name)) this.unsupported(feature);
     const handle = blocks.get(PROPERTIES) ?? this.damaged("it has no properties");
-    const properties = this.#readMap(this.#fields(handle, "the metaindex").handle());
+    const properties = await this.#readMap(this.#fields(handle, "the metaindex").handle());
     const comparator = properties.get("rocksdb.comparator");
     if (comparator !== undefined && keyFromBytes(comparator) !== BYTEWISE_COMPARATOR) {
       this.unsupported("a comparator other than the bytewise one");
@@ -137,17 +159,16 @@ export class SstReader {
     return properties;
   }
 
-  #readMap(handle: Handle): ReadonlyMap<string, Uint8Array> {
-    this.verify(handle);
+  async #readMap(handle: Handle): Promise<ReadonlyMap<string, Uint8Array>> {
     const map = new Map<string, Uint8Array>();
-    for (const block = this.#open(handle); block.next();) map.set(block.keyText(), block.value());
+    for (const block = await this.#open(handle); block.next();)
+      map.set(block.keyText(), block.value());
     return map;
   }
 
-  #readIndex(index: Handle, isDelta: boolean): readonly DataBlock[] {
-    this.verify(index);
+  async #readIndex(index: Handle, isDelta: boolean): Promise<readonly DataBlock[]> {
     const blocks: DataBlock[] = [];
-    for (const block = this.#open(index); block.next(!isDelta);) {
+    for (const block = await this.#open(index); block.next(!isDelta);) {
       const last = blocks.at(-1);
       const expected = last === undefined ? 0 : last.offset + last.size + TRAILER_BYTES;
       const { offset, size } =
@@ -160,9 +181,10 @@ export class SstReader {
     return blocks;
   }
 
-  #open(handle: Handle): BlockCursor {
+  async #open(handle: Handle): Promise<BlockCursor> {
     const where = `the block at byte ${handle.offset}`;
-    const plain = this.#decompress(handle) ?? this.damaged(`${where} cannot be decompressed`);
+    const plain =
+      this.#decompress(await this.read(handle)) ?? this.damaged(`${where} cannot be decompressed`);
     if (plain.length < 4) this.damaged(`${where} is malformed`);
     const restarts = readFixed32(plain, plain.length - 4);
     if (restarts >= 2 ** 31) this.unsupported("a hash index in its data blocks");
@@ -171,9 +193,9 @@ export class SstReader {
     return this.#fields(plain.subarray(0, end), where);
   }
 
-  #decompress({ offset, size }: Handle): Uint8Array | undefined {
-    const stored = this.#bytes.subarray(offset, offset + size);
-    const codec = this.#bytes[offset + size];
+  #decompress(block: Uint8Array): Uint8Array | undefined {
+    const size = block.length - TRAILER_BYTES;
+    const [stored, codec] = [block.subarray(0, size), block[size]];
     if (codec === Codec.none) return stored;
     // Snappy has this varint too, as a part of its own format.
     const length = readVarint(stored, 0);

@@ -16,6 +16,7 @@ import {
   VERSION_OFFSET,
   writeFixed32,
 } from "./format.ts";
+import { type Properties, RangeIndex } from "./properties.ts";
 
 const BLOCK_BYTES = 32 << 10;
 const RESTART_INTERVAL = 16;
@@ -31,6 +32,7 @@ export class SstWriter {
   readonly #data = new BlockBuilder(RESTART_INTERVAL);
   readonly #index = new BlockBuilder(1);
   readonly #compressor = new Lz4Compressor();
+  readonly #ranges = new RangeIndex();
   #lastKey = EMPTY_KEY;
   #size = 0;
   #keyBytes = 0;
@@ -45,19 +47,22 @@ export class SstWriter {
     assert(this.count === 0 || key > this.#lastKey, "the keys of an SST file ascend");
     this.#lastKey = key;
     this.#data.add(key + PUT_SUFFIX, value);
+    this.#ranges.add(key, value.length);
     this.count += 1;
     this.#keyBytes += key.length + PUT_SUFFIX.length;
     this.#valueBytes += value.length;
     if (this.#data.size >= this.#blockBytes) this.#endDataBlock();
   }
 
-  finish(): Uint8Array {
+  /** `more` describes the content in the terms of TiKV. */
+  finish(more: Properties = {}): Uint8Array {
     assert(this.count > 0, "RocksDB refuses an SST file without entries");
     if (this.#data.count > 0) this.#endDataBlock();
     const [dataBytes, blocks] = [this.#size, this.#index.count];
     const index = this.#append(this.#index.finish(), Codec.none);
     const metaindex = new BlockBuilder(1);
-    metaindex.add(PROPERTIES, this.#append(this.#properties(dataBytes, blocks), Codec.none));
+    const properties = this.#properties(dataBytes, blocks, { ...this.#ranges.finish(), ...more });
+    metaindex.add(PROPERTIES, this.#append(properties, Codec.none));
     const footer = new Uint8Array(FOOTER_BYTES);
     footer[0] = CRC32C_TYPE;
     footer.set(concatBytes([this.#append(metaindex.finish(), Codec.none), index]), 1);
@@ -91,7 +96,7 @@ export class SstWriter {
     return handle;
   }
 
-  #properties(dataBytes: number, blocks: number): Uint8Array {
+  #properties(dataBytes: number, blocks: number, ofTikv: Properties): Uint8Array {
     const sorted: readonly (readonly [string, Uint8Array])[] = [
       ["block.based.table.index.type", new Uint8Array(4)],
       ["column.family.id", varints(UNKNOWN_FAMILY)],
@@ -108,6 +113,7 @@ export class SstWriter {
     ];
     const block = new BlockBuilder(sorted.length);
     for (const [name, value] of sorted) block.add(`rocksdb.${name}`, value);
+    for (const name of Object.keys(ofTikv).sort()) block.add(name, ofTikv[name]!);
     return block.finish();
   }
 }

@@ -1,7 +1,7 @@
 /** A backup as BR drives it: all stores are asked for what is not covered, round after round. */
 import { BrError } from "../../../engine/br/ports.ts";
 import { versionsOf } from "../../../engine/br/records.ts";
-import { SstReader } from "../../../engine/br/sst/reader.ts";
+import { sourceOf, SstReader } from "../../../engine/br/sst/reader.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { isEmptyRange } from "../../../engine/base/range.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
@@ -72,28 +72,29 @@ function without(ranges: readonly KeyRange[], done: KeyRange): readonly KeyRange
 }
 
 /** Applies the files of one range to `values`. Returns how they differ from their description. */
-export function applyFiles(
+export async function applyFiles(
   { files: stored }: StoreServices,
   files: readonly File[],
   values: Map<Key, Uint8Array>,
-): string | undefined {
-  const open = (cf: string): SstReader | undefined => {
+): Promise<string | undefined> {
+  const open = async (cf: string): Promise<SstReader | undefined> => {
     const file = files.find((one) => one.cf === cf);
+    if (file === undefined) return undefined;
     const none = { snappy: () => undefined, zstd: () => undefined };
-    return (
-      file && new SstReader(file.name, withKeyStream(file.cipherIv, stored.get(file.name)!), none)
-    );
+    const plain = withKeyStream(file.cipherIv, stored.get(file.name)!);
+    return SstReader.open(file.name, sourceOf(plain), none);
   };
   const { name, startKey, endKey, startVersion, endVersion } = files[0]!;
-  const pairs = [
-    ...versionsOf(DownloadRequest.make(), Region.make(), open("write")!, open("default")),
-  ];
-  for (const { key, value, op, commitTs } of pairs) {
+  const [writes, longValues] = [await open("write"), await open("default")];
+  const pairs = versionsOf(DownloadRequest.make(), Region.make(), writes!, longValues);
+  let found = 0;
+  for await (const { key, value, op, commitTs } of pairs) {
+    found += 1;
     if (key < startKey || key >= endKey) return `${name} has a key outside its range`;
     if (commitTs <= startVersion || commitTs > endVersion) return `${name} has version ${commitTs}`;
     if (op === Pair_OP.Delete) values.delete(key);
     else values.set(key, value);
   }
   const counted = files.reduce((sum, { totalKvs }) => sum + totalKvs, 0);
-  return counted === pairs.length ? undefined : `${name} has ${pairs.length} of ${counted} pairs`;
+  return counted === found ? undefined : `${name} has ${found} of ${counted} pairs`;
 }

@@ -36,6 +36,7 @@ const KINDS = [
   [3, "restore"],
 ] as const;
 const MAX_CHAIN = 5;
+const PART_BYTES = 1024;
 const CIPHER = { cipherType: EncryptionMethod.AES128_CTR, cipherKey: new Uint8Array(16) };
 
 /** A full backup and the incremental ones after it. */
@@ -78,7 +79,17 @@ class Operator {
     const random = seededDraws(world.decisions, `client/${name}/br`);
     const sizes = { fileBytes: pick(random, [300, 3000]), pageBytes: pick(random, [200, 4000]) };
     const config = below(random, 4) === 0 ? DEFAULT_BR : { ...DEFAULT_BR, ...sizes };
-    this.services = new StoreServices(world, node, ports, config);
+    // Schedules of earlier levels read each file at once.
+    const parts =
+      world.knobs.featureLevel >= 4 &&
+      config !== DEFAULT_BR &&
+      below(seededDraws(world.decisions, `client/${name}/br parts`), 2) === 0;
+    this.services = new StoreServices(
+      world,
+      node,
+      ports,
+      parts ? { ...config, partBytes: PART_BYTES } : config,
+    );
     this.#world = world;
     this.#name = name;
     this.#library = libraryOf(world, ports);
@@ -117,7 +128,7 @@ class Operator {
     if (ranges === undefined) return false;
     const values = new Map(base.values);
     for (const files of ranges) {
-      const problem = applyFiles(this.services, files, values);
+      const problem = await applyFiles(this.services, files, values);
       if (problem !== undefined) this.#fail(problem);
     }
     this.#chain = { ...base, timestamp, values, backups: [...base.backups, ranges] };

@@ -76,11 +76,12 @@ export class StoreServices {
   #portsOf(machine: StoreMachine): BrPorts {
     const { clock } = this.#ports;
     const storage: BrPorts["storage"] = (given) => ({
-      read: async (name, maxBytes) => {
+      read: async (name, maxBytes, offset = 0) => {
         await this.#access();
         const path = given?.backend?.case === "local" ? given.backend.value.path : "";
-        return name === META_NAME ? this.metas.get(path) : this.#read(name, maxBytes);
+        return name === META_NAME ? this.metas.get(path) : this.#read(name, maxBytes, offset);
       },
+      size: (name) => this.#access().then(() => this.files.get(name)?.length),
       write: (name, bytes) => this.#access().then(() => void this.files.set(name, bytes)),
     });
     return {
@@ -102,9 +103,9 @@ export class StoreServices {
     if (below(this.random, 40) === 0) throw new BrError(FAILED_PRECONDITION, "the storage failed");
   }
 
-  #read(name: string, maxBytes: number): Uint8Array | undefined {
-    const bytes = this.files.get(name)?.slice(0, maxBytes);
-    const isBroken = name === this.broken;
+  #read(name: string, maxBytes: number, offset: number): Uint8Array | undefined {
+    const bytes = this.files.get(name)?.slice(offset, offset + maxBytes);
+    const isBroken = name === this.broken && offset === 0;
     if (bytes === undefined || (!isBroken && below(this.random, 20) !== 0)) return bytes;
     this.damaged.add(name);
     // The first byte is under a checksum, unlike the padding of the footer.
@@ -147,6 +148,8 @@ export class StoreServices {
   }
 }
 
-/** Stands in for AES-CTR. */
+/** Stands in for AES-CTR. The key stream is the last byte of each block's counter. */
 export const withKeyStream = (iv: Uint8Array, bytes: Uint8Array): Uint8Array =>
-  bytes.map((byte, i) => byte ^ (iv[i % iv.length] ?? 0));
+  bytes.map((byte, i) =>
+    iv.length === 0 ? byte : byte ^ (iv.at(-1)! + Math.floor(i / iv.length)),
+  );
