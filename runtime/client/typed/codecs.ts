@@ -1,6 +1,6 @@
 /** How the values of a subspace become bytes. */
-import { decode, encode, ExtensionCodec } from "@msgpack/msgpack";
 import { misuse } from "../../../engine/client/arguments.ts";
+import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
 export interface Codec<Value> {
@@ -31,42 +31,74 @@ export const isText = (value: unknown): value is string =>
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Both formats would store a map or a set as `{}`. */
-function refuseCollection(value: unknown): void {
-  if (
-    typeof value === "object" &&
-    /^\[object (Map|Set)]$/.test(Object.prototype.toString.call(value))
-  )
-    misuse("a value", "made of arrays and plain objects", value);
+/** Their own properties, if they have any, are not their content. */
+const OPAQUE = new Set(["Map", "Set", "Error", "RegExp", "Promise", "Date", "String"]);
+/** `JSON.stringify` unwraps these. */
+const BOXED = new Set(["Number", "String", "Boolean"]);
+
+/** Unlike `instanceof`, it also knows the classes of a test runner's context. */
+const tagOf = (value: unknown): string =>
+  Object.prototype.toString.call(value).slice("[object ".length, -1);
+
+/** Both formats store only an object's own properties, which for most built-in ones gives `{}`. */
+function refuseOpaque(value: object): void {
+  if (Array.isArray(value)) return;
+  const tag = tagOf(value);
+  const isHidden = Object.keys(value).length === 0 && (tag !== "Object" || hasGetters(value));
+  if (isHidden || OPAQUE.has(tag)) misuse("a value", "made of arrays and plain objects", value);
 }
 
-function jsonOf(value: unknown): string {
-  const text: string | undefined = JSON.stringify(value, (_, part: unknown) => {
-    refuseCollection(part);
+/** As a class with private fields has. */
+const hasGetters = (value: object): boolean =>
+  Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(value) ?? {})).some(
+    ([name, property]) => name !== "__proto__" && "get" in property,
+  );
+
+/** `changed` is told of each part that comes back as something else. */
+function jsonOf(value: unknown, changed: (how: string) => void): string {
+  function check(this: Readonly<Record<string, unknown>>, key: string, part: unknown): unknown {
+    if (typeof part === "number" && !Number.isFinite(part)) changed(`${part} as null`);
+    if (typeof part !== "object") return part;
+    if (part === null) {
+      if (tagOf(this[key]) === "Date") changed("an invalid Date as null");
+    } else if (ArrayBuffer.isView(part) && "length" in part) changed("a typed array as an object");
+    else if (!BOXED.has(tagOf(part))) refuseOpaque(part);
     return part;
-  });
+  }
+  const text: string | undefined = JSON.stringify(value, check);
   return text ?? misuse("a value", "something that JSON can hold", value);
 }
 
-const extensionCodec = new ExtensionCodec();
-extensionCodec.register({
-  type: 0,
-  encode(value) {
-    refuseCollection(value);
-    return null;
-  },
-  decode() {
-    throw new Error("unknown MessagePack extension 0");
-  },
-});
-const MSGPACK = { extensionCodec, useBigInt64: true, ignoreUndefined: true };
+function jsonCodec<Value>(): Codec<Value> {
+  const warned = new Set<string>();
+  const changed = (how: string): void => {
+    if (!warned.has(how)) process.emitWarning(`codecs.json stores ${how}`, "RutileWarning");
+    warned.add(how);
+  };
+  return {
+    encode: (value) => encoder.encode(jsonOf(value, changed)),
+    decode: (bytes) => JSON.parse(decoder.decode(bytes)) as Value,
+  };
+}
 
-/** MessagePack's encoder would keep only the low 64 bits. */
-function refuseLargeIntegers(value: unknown): void {
+/** Refuses what MessagePack would not give back. The encoder has limited the depth. */
+function checkMsgpack(value: unknown): void {
   if (typeof value === "bigint" && (value < -(2n ** 63n) || value >= 2n ** 64n))
     misuse("a bigint", "within 64 bits", value);
-  if (typeof value === "object" && !ArrayBuffer.isView(value))
-    Object.values(value ?? {}).forEach(refuseLargeIntegers);
+  // Half of a surrogate pair survives only in a short string.
+  if (typeof value === "string" && /\p{Surrogate}/u.test(value)) {
+    if (decodeMsgpack(encodeMsgpack(value)) !== value) misuse("a string", "well-formed", value);
+  }
+  if (typeof value !== "object" || value === null) return;
+  if (value instanceof Date) {
+    if (Number.isNaN(value.getTime())) misuse("a Date", "valid", NaN);
+  } else if (ArrayBuffer.isView(value)) {
+    if (tagOf(value) !== "Uint8Array") misuse("bytes", "a Uint8Array", tagOf(value));
+  } else {
+    refuseOpaque(value);
+    if (!Array.isArray(value)) Object.keys(value).forEach(checkMsgpack);
+    Object.values(value).forEach(checkMsgpack);
+  }
 }
 
 /** The codecs for `subspace`. */
@@ -86,17 +118,14 @@ export const codecs: Codecs = {
       value === undefined ? new Uint8Array(0) : misuse("a value", "undefined", value),
     decode: () => undefined,
   },
-  json: <Value>(): Codec<Value> => ({
-    encode: (value) => encoder.encode(jsonOf(value)),
-    decode: (bytes) => JSON.parse(decoder.decode(bytes)) as Value,
-  }),
+  json: jsonCodec,
   msgpack: <Value>(): Codec<Value> => ({
     encode(value) {
       if (value === undefined) misuse("a value", "something that MessagePack can hold", value);
-      const bytes = encode(value, MSGPACK);
-      refuseLargeIntegers(value);
+      const bytes = encodeMsgpack(value);
+      checkMsgpack(value);
       return bytes;
     },
-    decode: (bytes) => decode(bytes, MSGPACK) as Value,
+    decode: (bytes) => decodeMsgpack(bytes) as Value,
   }),
 };
