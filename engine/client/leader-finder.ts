@@ -4,7 +4,7 @@
  */
 import { GetMembersRequest } from "../protocol/gen/pdpb.ts";
 import type { PdCall } from "../protocol/services.ts";
-import { UNIMPLEMENTED } from "../protocol/status.ts";
+import { UNAUTHENTICATED, UNIMPLEMENTED } from "../protocol/status.ts";
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
@@ -85,6 +85,9 @@ export class LeaderFinder {
     const { transport } = this.#ports;
     const call: PdCall = { method: "GetMembers", request: GetMembersRequest.make() };
     const answer = await transport.pd(endpoint, call, options);
+    // The client's TLS options are wrong, which no retry changes.
+    if (!answer.ok && answer.code === UNAUTHENTICATED && this.cluster === 0n)
+      throw new ClientError("refused", answer.message);
     if (!answer.ok)
       return { type: "failed", problem: answer.code === UNIMPLEMENTED ? NOT_PD : answer.message };
     if (answer.reply.method !== "GetMembers") return { type: "failed", problem: NOT_PD };

@@ -13,6 +13,7 @@ import { formatAddress, parseAddress } from "../network/address.ts";
 import type { TlsOptions } from "../grpc/client.ts";
 import { ClientMetrics } from "./metrics.ts";
 import { overriddenClients } from "./override.ts";
+import { TlsTransport } from "./tls-checks.ts";
 import { chance, GrpcTransport, MonotonicClock } from "./transport.ts";
 import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.ts";
 
@@ -147,7 +148,9 @@ function connect(
     typeof given === "string" ? given.trim().split(/\s*,\s*/) : listOf("endpoints", given);
   const endpoints = texts.map((text) => endpointOf(text, tls !== undefined));
   const encrypted = endpoints.some(({ secure }) => secure);
-  const transport = new GrpcTransport(tls ?? (encrypted ? {} : undefined));
+  const used = tls ?? (encrypted ? {} : undefined);
+  const addresses = endpoints.map(({ address }) => address);
+  const transport = used ? new TlsTransport(used, addresses, warn) : new GrpcTransport();
   const tell = (event: ClientEvent): void => {
     metrics?.take(event);
     log?.(event);
@@ -162,12 +165,7 @@ function connect(
     warn,
     closed: ending.signal,
   };
-  const cluster = new Cluster(
-    ports,
-    endpoints.map(({ address }) => address),
-    space,
-    keyspaceOf(options),
-  );
+  const cluster = new Cluster(ports, addresses, space, keyspaceOf(options));
   const close = (): void => {
     ending.abort();
     transport.close();

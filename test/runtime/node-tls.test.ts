@@ -60,7 +60,7 @@ test("three members, a store and a client talk over TLS, and only so", async () 
   const cluster = await startSmallCluster({ ...planOf(certificates), members: 3 });
   try {
     assert.is(await writeAtLast(cluster.pd, tlsOf(certificates, "client")), "v");
-    assert.is(await write(cluster.pd, tlsOf(certificates, "nobody")), "timeout");
+    assert.is(await write(cluster.pd, tlsOf(certificates, "nobody")), "refused");
     assert.is(await write(cluster.pd, undefined), "timeout");
   } finally {
     await cluster.stop();
