@@ -3,6 +3,7 @@ import { request as requestPlain } from "node:http";
 import type { IncomingMessage } from "node:http";
 import { request as requestSecure } from "node:https";
 import { describeExpiry, expiryOf, hasExpired } from "../../runtime/network/certificate-expiry.ts";
+import { lookup, withLookupDelay } from "../../runtime/network/lookup.ts";
 import type { Connection } from "./connection.ts";
 import { CommandError, EXIT } from "./failure.ts";
 
@@ -74,7 +75,7 @@ function exchange(
   { method = "GET", body, signal }: PdRequest,
 ): Promise<{ readonly status: number; readonly text: string }> {
   return new Promise((resolve, reject) => {
-    const options = { method, path, signal, agent: false };
+    const options = { method, path, signal, agent: false, lookup };
     const outgoing =
       tls === undefined
         ? requestPlain(`http://${endpoint}`, options)
@@ -83,7 +84,10 @@ function exchange(
       reject(error);
       outgoing.destroy();
     };
-    const timer = setTimeout(() => fail(new Error(`no reply in ${timeoutMs} ms`)), timeoutMs);
+    const timer = setTimeout(
+      () => fail(new Error(withLookupDelay(`no reply in ${timeoutMs} ms`, endpoint))),
+      timeoutMs,
+    );
     outgoing.once("close", () => clearTimeout(timer)).on("error", fail);
     outgoing.once("response", (response: IncomingMessage) => {
       readText(response).then((text) => resolve({ status: response.statusCode ?? 0, text }), fail);

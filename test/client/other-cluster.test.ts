@@ -5,13 +5,15 @@ import { Cluster } from "../../engine/client/cluster.ts";
 import { LeaderClient } from "../../engine/client/leader-client.ts";
 import { LeaderFinder } from "../../engine/client/leader-finder.ts";
 import { Placement } from "../../engine/client/placement.ts";
-import type { Answer, Ports } from "../../engine/client/ports.ts";
+import type { Answer, FeedStream, Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
+import { TxnClient } from "../../engine/client/txn-client.ts";
 import { ErrorType, Member, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { PD_METHODS, type PdCall, type PdReply } from "../../engine/protocol/services.ts";
 import { FAILED_PRECONDITION, UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { suite } from "../harness.ts";
 import { ScriptedCluster } from "./scripted.ts";
+import { SimulatedCluster } from "./simulated.ts";
 
 const test = suite("client: another cluster at a member's address");
 
@@ -184,6 +186,30 @@ test("a client turns from another cluster's store to the region's other replicas
   equal([script.calls[0], script.calls[1]], ["s2:1 RawPut 1", "s3:1 RawPut 1"]);
   is(script.data.size, 1);
 });
+
+test("a watch leaves the connection to another cluster's store, and continues", () =>
+  new SimulatedCluster("other-cluster").run(async (txn, ports) => {
+    let opened = 0;
+    const feed = (address: string): FeedStream => {
+      const stream = ports.transport.feed!(address);
+      if (++opened > 1) return stream;
+      return {
+        send: (request) =>
+          stream.send({ ...request, header: { ...request.header!, clusterId: 1n } }),
+        receive: () => stream.receive(),
+        cancel: () => stream.cancel(),
+      };
+    };
+    const misled = { ...ports, transport: { ...ports.transport, feed } };
+    const from = await txn.timestamp();
+    await txn.put("k", "v");
+    const events = new TxnClient(new Cluster(misled, ["pd1:2379"], "transactional")).watch({
+      from,
+    });
+    is((await events.next()).value?.changes.length, 1);
+    await events.return();
+    ok(opened > 1);
+  }));
 
 test("a store follows its members, and leaves a leader's address to another cluster", () => {
   const network = new Network();

@@ -4,7 +4,12 @@ import { Timestamp } from "../../base/timestamp.ts";
 import type { ChangeDataEvent, Error as FeedError, Event_Row } from "../../protocol/gen/cdcpb.ts";
 import { Event_LogType, Event_Row_OpType } from "../../protocol/gen/cdcpb.ts";
 import { type FeedGap, FeedGap_Cause } from "../../protocol/gen/metapb.ts";
-import { PERMISSION_DENIED, UNAUTHENTICATED, UNIMPLEMENTED } from "../../protocol/status.ts";
+import {
+  PERMISSION_DENIED,
+  UNAUTHENTICATED,
+  UNAVAILABLE,
+  UNIMPLEMENTED,
+} from "../../protocol/status.ts";
 import { keyText } from "../bytes.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
@@ -138,8 +143,11 @@ export class Assembler {
     const { compatibility, clusterIdMismatch, serverIsBusy, congested, safePoint } = error;
     if (compatibility !== undefined)
       throw new ClientError(safePoint > 0n ? "expired" : "refused", compatibility.requiredVersion);
-    if (clusterIdMismatch !== undefined)
-      throw new ClientError("refused", `store ${route.peer.storeId} is in another cluster`);
+    if (clusterIdMismatch !== undefined) {
+      const message = `its address belongs to cluster ${clusterIdMismatch.current}`;
+      this.#onFailure(subscription.connection, { reason: "refused", code: UNAVAILABLE, message });
+      return;
+    }
     const cause = serverIsBusy?.reason ?? (congested && "the store's feed is congested");
     this.problem = `region ${route.region.id}: ${cause ?? "its leader or range has changed"}`;
     if (error.notLeader !== undefined) this.#cluster.regions.turnTo(route, error.notLeader.leader);
