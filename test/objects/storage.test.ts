@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { directoryAt } from "../../admin/backup/locations.ts";
 import { currentCredentials } from "../../runtime/objects/credentials.ts";
 import { LocalStorage } from "../../runtime/objects/local.ts";
 import { bucketUrl } from "../../runtime/objects/s3-bucket.ts";
@@ -62,6 +63,24 @@ test("with onOutage, retries outlast the timeout, use new credentials and can be
   const stop = new AbortController();
   const stopped = s3.open({ timeoutMs: 50, onOutage: () => stop.abort(), signal: stop.signal });
   assert.match(await outcomeOf(stopped.list()), "the request was cancelled");
+});
+
+test("the log of --follow outlasts --timeout, and the command warns", async () => {
+  const s3 = await FakeS3.start();
+  await s3.open().list();
+  const [{ env }, { error }, warnings] = [process, console, [] as string[]];
+  process.env = writeKeys("follow", "id");
+  console.error = (line: string) => warnings.push(line);
+  try {
+    const flags = { timeout: 100, s3Endpoint: s3.endpoint, follow: true } as const;
+    const directory = directoryAt("s3://db/live", flags, new AbortController().signal);
+    s3.answer(/^PUT .*1\.log/, "drop", failure(503, "SlowDown"));
+    await directory.folder("log").write("1.log", ONE);
+  } finally {
+    [process.env, console.error] = [env, error];
+  }
+  assert.equal(s3.objects.get("live/log/1.log"), ONE);
+  assert.match(warnings.join("\n"), /S3: no reply from .*; trying again/);
 });
 
 test("a reply with status 200 is not enough for a write", async () => {
