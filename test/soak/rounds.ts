@@ -53,9 +53,11 @@ export class Rounds {
 
   /** Returns whether all checks have passed. */
   async run(round: number, faultsMs: number, tally: Tally): Promise<boolean> {
-    if ((round - 1) % ROUNDS_PER_BACKUP === 0) await this.#backup.renew();
-    await this.#cluster.split();
-    await Promise.all(this.#watchers.map((watcher) => watcher.reach(1n)));
+    await Promise.all([
+      (round - 1) % ROUNDS_PER_BACKUP === 0 ? this.#backup.renew() : undefined,
+      this.#cluster.split(),
+      ...this.#watchers.map((watcher) => watcher.reach(1n)),
+    ]);
     this.#imports = [];
     const load = new Load(round, this.#clients, this.#batches, this.#recorder);
     await load.progress("before the faults");

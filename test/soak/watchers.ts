@@ -57,17 +57,17 @@ export class Watcher {
     });
   }
 
-  /** Waits until the watcher has passed `timestamp`. */
+  /** Waits until the watcher has passed `timestamp`, or has failed. */
   async reach(timestamp: bigint): Promise<void> {
     await waitFor(`${this.name} reaches ${timestamp}`, PATIENCE_MS, () =>
       Promise.resolve(this.#failure !== undefined || (this.#position ?? 0n) >= timestamp),
     );
-    if (this.#failure !== undefined) throw new Error("it has failed", { cause: this.#failure });
   }
 
   /** Checks and forgets the events up to `end`. Nothing may be written until it returns. */
   async check(end: bigint): Promise<string[]> {
     await this.reach(end);
+    if (this.#failure !== undefined) throw new Error("it has failed", { cause: this.#failure });
     const [feed, { prefix, resumes }, { resumptions, gaps }] = [this.#feed, this.#plan, this.#seen];
     const { commits } = feed;
     const last = [end, this.#position!].reduce((a, b) => (a > b ? a : b));
