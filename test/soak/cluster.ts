@@ -1,7 +1,8 @@
 /**
  * The cluster of the partition test with every feature on: permissions, encryption at rest,
  * keyspaces and two stores in each node. Small trees and short intervals cause flushes,
- * compactions, key rotation, merges and garbage collection.
+ * compactions, key rotation, merges and garbage collection. Fewer Raft heartbeats save processor
+ * time.
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -49,6 +50,8 @@ data-key-rotation-period = "20s"
 master-key = { type = "file", path = "${masterKey}" }
 `;
 const MEMBER_SETTINGS = `
+tick-interval = "400ms"
+election-interval = "2s"
 [gc]
 run-interval = "30s"
 [schedule]
@@ -59,6 +62,10 @@ default-add-peer-limit = 60
 default-remove-peer-limit = 60
 `;
 const STORE_SETTINGS = `
+memory-usage-limit = "1GiB"
+[raftstore]
+raft-heartbeat-ticks = 5
+raft-election-timeout-ticks = 20
 [storage]
 api-version = 2
 reserve-space = "1MiB"
@@ -88,8 +95,8 @@ export class SoakCluster {
       directory,
       { directory: certs, ca, ...filesOf(certs, "node") },
       {
-        memberSettings: secure + MEMBER_SETTINGS,
-        storeSettings: secure + STORE_SETTINGS,
+        memberSettings: MEMBER_SETTINGS + secure,
+        storeSettings: STORE_SETTINGS + secure,
         storeFlags: (host) => ({ stores: "2", "status-addr": `${host}:20180` }),
         env: (host) => ({
           NODE_OPTIONS: `${process.env["NODE_OPTIONS"] ?? ""} --import=${CLOCK_MODULE.href}`,

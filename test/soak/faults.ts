@@ -15,7 +15,7 @@ import type { Recorder } from "./record.ts";
 import { type Outage, OUTAGES } from "./s3-proxy.ts";
 
 /** Longer than an election and a lease. */
-const MIN_FAULT_MS = 3000;
+const MIN_FAULT_MS = 5000;
 const CLOCK_OFF_MS = 10_000;
 
 interface Step {

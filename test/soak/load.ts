@@ -9,7 +9,18 @@ import { PATIENCE_MS, type SoakCluster, type Tenant, TENANTS } from "./cluster.t
 import { pause, type Recorder } from "./record.ts";
 
 const CLIENTS_PER_TENANT = 2;
-const LIST_EVERY_MS = 400;
+const SESSIONS_PER_CLIENT = 2;
+const LIST_EVERY_MS = 1200;
+
+/** Draws the pause before an operation, in milliseconds. */
+type Pace = (draw: Draw) => number;
+
+/** All sessions begin at the same instants, so that transactions overlap although they are few. */
+const together: Pace = (draw) => LIST_EVERY_MS - (performance.now() % LIST_EVERY_MS) + draw(15);
+const about =
+  (meanMs: number): Pace =>
+  (draw) =>
+    draw(2 * meanMs);
 
 /** The lists of one tenant with one prefix. They share a region. */
 export interface Place {
@@ -57,19 +68,22 @@ export class Load {
     const options = { tag: `r${round}/`, marker: MARKER, mixesLevels: true };
     this.lists = { shop: new Lists(options), blog: new Lists(options) };
     for (const [i, { tenant, client }] of clients.lists.entries()) {
-      const [name, lists] = [`${tenant}${i}`, this.lists[tenant]];
+      const lists = this.lists[tenant];
       const isDone = (): boolean => missingKinds(lists.history).length === 0;
-      this.#repeat(name, LIST_EVERY_MS, isDone, (draw) => lists.transact(client, name, draw));
+      for (let session = 0; session < SESSIONS_PER_CLIENT; session++) {
+        const name = `${tenant}${i}.${session}`;
+        this.#repeat(name, together, isDone, (draw) => lists.transact(client, name, draw));
+      }
     }
     for (const batch of batches) {
       const { acknowledged, plan } = batch;
       const isDone = (): boolean => batch.acknowledged > acknowledged;
-      this.#repeat(plan.name, plan.everyMs, isDone, (draw) => batch.write(draw));
+      this.#repeat(plan.name, about(plan.everyMs), isDone, (draw) => batch.write(draw));
     }
     const { confined } = clients;
     this.#repeat(
       "reads without a grant",
-      2000,
+      about(3000),
       () => this.#refusals > 0,
       (draw) => this.#readWithoutGrant(...confined[draw(confined.length)]!),
     );
@@ -93,16 +107,16 @@ export class Load {
 
   #repeat(
     name: string,
-    everyMs: number,
+    pace: Pace,
     hasProgress: () => boolean,
     operation: (draw: Draw) => Promise<void>,
   ): void {
     const [draw, { signal }] = [this.#recorder.stream(`${this.#round}/${name}`), this.#stop];
     const run = async (): Promise<void> => {
-      await pause(draw(everyMs), signal);
+      await pause(pace(draw) / 2, signal);
       while (!signal.aborted) {
         await operation(draw);
-        await pause(everyMs / 2 + draw(everyMs), signal);
+        await pause(pace(draw), signal);
       }
       for (const deadlineMs = performance.now() + PATIENCE_MS; !hasProgress();) {
         if (performance.now() > deadlineMs) throw new Error("it has made no progress");

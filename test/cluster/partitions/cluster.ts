@@ -19,7 +19,7 @@ export const ENDPOINTS: string = MEMBERS.map((host) => `${host}:2379`).join(",")
 
 /** What differs from the default settings. */
 export interface Additions {
-  /** TOML tables. */
+  /** In TOML, with a final newline. */
   readonly memberSettings?: string;
   readonly storeSettings?: string;
   readonly storeFlags?: (host: string) => Readonly<Record<string, string>>;
@@ -48,9 +48,9 @@ export class TlsCluster {
     const { memberSettings = "", storeSettings = "" } = additions;
     writeFileSync(
       join(directory, "pd.toml"),
-      `${security}cacert-path = "${ca}"\n${memberSettings}`,
+      `${memberSettings}${security}cacert-path = "${ca}"\n`,
     );
-    writeFileSync(join(directory, "store.toml"), `${security}ca-path = "${ca}"\n${storeSettings}`);
+    writeFileSync(join(directory, "store.toml"), `${storeSettings}${security}ca-path = "${ca}"\n`);
   }
 
   start(host: string): void {
