@@ -1,15 +1,20 @@
 /** The paced workloads of one round. Its lists have keys of their own, and so a closed history. */
+import { setMaxListeners } from "node:events";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { ClientError, type TxnClient } from "../../runtime/client/index.ts";
 import { LIST_PREFIXES, Lists } from "../cluster/partitions/lists.ts";
-import { type Draw, nowUs, outcomeOf, TIMEOUT } from "../cluster/partitions/workload.ts";
+import { type Draw, nowUs, outcomeOf } from "../cluster/partitions/workload.ts";
 import type { Batch } from "./batches.ts";
 import { MARKER, missingKinds } from "./checks.ts";
 import { PATIENCE_MS, type SoakCluster, type Tenant, TENANTS } from "./cluster.ts";
 import { pause, type Recorder } from "./record.ts";
 
 const CLIENTS_PER_TENANT = 2;
-const SESSIONS_PER_CLIENT = 2;
+/**
+ * Each client has two sessions. One waits this long, and so makes progress on a slow machine. The
+ * other has a short timeout, which causes unknown outcomes.
+ */
+const LONG_TIMEOUT = { timeoutMs: 15_000 };
 const LIST_EVERY_MS = 1200;
 
 /** Draws the pause before an operation, in milliseconds. */
@@ -17,6 +22,16 @@ type Pace = (draw: Draw) => number;
 
 /** All sessions begin at the same instants, so that transactions overlap although they are few. */
 const together: Pace = (draw) => LIST_EVERY_MS - (performance.now() % LIST_EVERY_MS) + draw(15);
+/** Leaves out ten turns if this process has been busy, or has lacked a processor, half the time. */
+function togetherUnlessBusy(): Pace {
+  let last = performance.eventLoopUtilization();
+  return (draw) => {
+    const { utilization } = performance.eventLoopUtilization(last);
+    last = performance.eventLoopUtilization();
+    return together(draw) + (utilization > 0.5 ? 10 * LIST_EVERY_MS : 0);
+  };
+}
+
 const about =
   (meanMs: number): Pace =>
   (draw) =>
@@ -65,15 +80,22 @@ export class Load {
   constructor(round: number, clients: Clients, batches: readonly Batch[], recorder: Recorder) {
     this.#recorder = recorder;
     this.#round = round;
+    setMaxListeners(0, this.#stop.signal);
     const options = { tag: `r${round}/`, marker: MARKER, mixesLevels: true };
     this.lists = { shop: new Lists(options), blog: new Lists(options) };
     for (const [i, { tenant, client }] of clients.lists.entries()) {
       const lists = this.lists[tenant];
       const isDone = (): boolean => missingKinds(lists.history).length === 0;
-      for (let session = 0; session < SESSIONS_PER_CLIENT; session++) {
-        const name = `${tenant}${i}.${session}`;
-        this.#repeat(name, together, isDone, (draw) => lists.transact(client, name, draw));
-      }
+      const [patient, hasty] = [`${tenant}${i}.patient`, `${tenant}${i}.hasty`];
+      this.#repeat(patient, together, isDone, (draw) =>
+        lists.transact(client, patient, draw, LONG_TIMEOUT),
+      );
+      this.#repeat(
+        hasty,
+        togetherUnlessBusy(),
+        () => true,
+        (draw) => lists.transact(client, hasty, draw),
+      );
     }
     for (const batch of batches) {
       const { acknowledged, plan } = batch;
@@ -132,7 +154,7 @@ export class Load {
 
   async #readWithoutGrant(client: TxnClient, key: string): Promise<void> {
     try {
-      await client.get(key, TIMEOUT);
+      await client.get(key, LONG_TIMEOUT);
     } catch (error) {
       if (!(error instanceof ClientError && error.message.includes("permission denied"))) {
         return void outcomeOf(error);

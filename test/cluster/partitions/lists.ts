@@ -49,14 +49,19 @@ export class Lists {
     return this.#history;
   }
 
-  async transact(client: TxnClient, name: string, draw: Draw): Promise<void> {
+  async transact(
+    client: TxnClient,
+    name: string,
+    draw: Draw,
+    limit: { readonly timeoutMs: number } = TIMEOUT,
+  ): Promise<void> {
     const coin = (): boolean => draw(2) === 0;
     const [begin, pessimistic] = [nowUs(), coin()];
     const { tag = "", marker = "", mixesLevels = false } = this.#options;
     const serializable = mixesLevels && coin();
     const transaction = await client
       .begin({
-        ...TIMEOUT,
+        ...limit,
         pessimistic,
         isolation: serializable ? "serializable" : "snapshot",
         onePC: coin(),
@@ -76,16 +81,16 @@ export class Lists {
         const key = `${prefix}${tag}${Math.floor(this.#lastValue / APPENDS_PER_GENERATION)}/${draw(3)}`;
         const appends = coin();
         const locking = appends && pessimistic;
-        const seen = listOf(await transaction[locking ? "getForUpdate" : "get"](key, TIMEOUT));
+        const seen = listOf(await transaction[locking ? "getForUpdate" : "get"](key, limit));
         accesses.push({ type: "read", key, seen, locking });
         if (!appends) continue;
         const value = ++this.#lastValue;
         accesses.push({ type: "append", key, value });
         written.push(prefix);
-        await transaction.put(key, `${JSON.stringify([...seen, value])} ${marker}`, TIMEOUT);
+        await transaction.put(key, `${JSON.stringify([...seen, value])} ${marker}`, limit);
       }
       asked = nowUs();
-      commitTs = await transaction.commit(TIMEOUT);
+      commitTs = await transaction.commit(limit);
       for (const prefix of written) this.writtenUs.set(prefix, begin);
     } catch (error) {
       outcome = outcomeOf(error);
