@@ -1,7 +1,7 @@
 /**
  * The report of one campaign or several: what pages and other programs read.
- * `docs/simulate/campaigns.md` has its schema; a field may be added, none changes its meaning
- * without another version.
+ * `docs/reference/campaign-reports.md` has its schema; a field may be added, none changes its
+ * meaning without another version.
  */
 import { commandsOf } from "../cli/summary.ts";
 import { type CoveragePoint, COVERAGE_POINTS, neverReached } from "../search/coverage.ts";

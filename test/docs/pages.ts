@@ -21,7 +21,10 @@ export function filesIn(folder: string, extension: string): readonly string[] {
     .map((name) => `${folder}/${name}`);
 }
 
+/** Pages that lie beside the code that they describe. */
+const BESIDE_CODE = ["bench/README.md", "test/tidb/README.md"];
+
 export function allPages(): readonly string[] {
   const top = readdirSync(ROOT).filter((name) => name.endsWith(".md"));
-  return [...top, ...filesIn("docs", ".md")];
+  return [...top, ...BESIDE_CODE, ...filesIn("docs", ".md")];
 }

@@ -1,5 +1,5 @@
 /**
- * Runs TiDB's `tests/integrationtest` on one store; see docs/build/tidb.md.
+ * Runs TiDB's `tests/integrationtest` on one store; see test/tidb/README.md.
  *
  * Usage: TIDB_SERVER=PATH TIDB_SCRIPTS=DIRECTORY node main.js [--unistore] [SCRIPT...]
  */
