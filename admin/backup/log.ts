@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
-import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import type { Chain, Stored } from "../../engine/client/backup/chain.ts";
 import { quoted } from "../../engine/client/backup/entries.ts";
 import { followBackup, type LogStatus } from "../../engine/client/backup/follow.ts";
@@ -123,7 +123,7 @@ export async function withPoint<T>(
   const range = within(flags.range ?? EVERYWHERE, backup);
   if (isEmptyRange(range)) refuse("the key range lies outside that of the backup");
   const log = await logExtent(run, backup, flags.at === "latest" ? undefined : flags.at);
-  const timestamp = flags.at === "latest" ? log.to : flags.at;
+  const timestamp = flags.at === "latest" || isTimeOf(flags.at, log.to) ? log.to : flags.at;
   checkCovered(backup, log, timestamp);
   const path = temporaryDirectory();
   try {
@@ -142,6 +142,10 @@ export async function withPoint<T>(
     rmSync(path, { recursive: true, force: true });
   }
 }
+
+/** True if `at` is the time that is printed for `timestamp`: the end of its millisecond. */
+const isTimeOf = (at: Timestamp, timestamp: Timestamp): boolean =>
+  at === composeTimestamp(physicalOf(timestamp) + 1, 0) - 1n;
 
 function checkCovered(backup: Stored, { segments, to }: LogExtent, timestamp: Timestamp): void {
   if (timestamp >= backup.timestamp && timestamp <= to) return;

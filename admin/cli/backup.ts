@@ -1,10 +1,10 @@
 /** The flags of `rutile backup` and `rutile restore`. Nodes do not load the actions. */
 import { type Command, Option } from "commander";
-import { composeTimestamp, MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";
 import type { BackupFlags, RestoreFlags } from "../backup/commands.ts";
 import { encodingOption } from "./bytes.ts";
 import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
+import { parseTimestamp, parseTimestampOrLatest } from "./time.ts";
 import { as } from "../../runtime/cli/flags.ts";
 import { refuse, whole } from "../../runtime/cli/numbers.ts";
 import { type Address, parseAddress } from "../../runtime/network/address.ts";
@@ -12,9 +12,6 @@ import { type Address, parseAddress } from "../../runtime/network/address.ts";
 const TIMEOUT_SECONDS = 120;
 const MAX_GC_TTL_SECONDS = 7 * 24 * 3600;
 const MAX_FLUSH_INTERVAL_MS = 3_600_000;
-const TIMESTAMP = /^[1-9]\d{16,19}$/;
-/** RFC 3339. */
-const TIME = /^([2-3]\d{3}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d(?:\.\d{1,9})?) ?(Z|[+-]\d\d:?\d\d)$/;
 
 export function addBackup(program: Command): void {
   const cf = new Option("--cf <name>", "column family of raw data");
@@ -33,7 +30,7 @@ export function addBackup(program: Command): void {
     .option(
       "--timestamp <time>",
       "of the snapshot: RFC 3339 or a timestamp (default: now)",
-      timestampOf,
+      parseTimestamp,
     )
     .option("--resume", "continue an interrupted backup")
     .addOption(follow.conflicts(["raw", "cf", "verifyOnly"]))
@@ -56,7 +53,11 @@ export function addRestore(program: Command): void {
     .command("restore")
     .description("load a backup into an empty key range of a running cluster")
     .argument("<directory>", "a full or incremental backup; a path or s3://BUCKET/PREFIX")
-    .option("--at <time>", "a time in the backup's log: RFC 3339, a timestamp, or latest", pointOf)
+    .option(
+      "--at <time>",
+      "a time in the backup's log: RFC 3339, a timestamp, or latest",
+      parseTimestampOrLatest,
+    )
     .option("--allow-inexact", "accept a time at which an import or range deletion left a gap")
     .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
     .option("--add-prefix <key>", "put this before every restored key")
@@ -88,24 +89,6 @@ function addCommonFlags(command: Command): Command {
 }
 
 const append = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
-
-const TIMES = "a time with its zone, such as 2026-03-01T12:30:00Z";
-
-const timestampOf = (text: string): Timestamp =>
-  parseTime(text) ??
-  refuse(`${TIMES}, or a timestamp of the cluster's oracle, such as 445644800199491586`);
-
-const pointOf = (text: string): Timestamp | "latest" =>
-  text === "latest" ? text : (parseTime(text) ?? refuse(`${TIMES}, a timestamp, or latest`));
-
-function parseTime(text: string): Timestamp | undefined {
-  if (TIMESTAMP.test(text) && BigInt(text) < MAX_TIMESTAMP) return Timestamp(BigInt(text));
-  const [, date = "", time, zone] = TIME.exec(text) ?? [];
-  const ms = Date.parse(`${date}T${time}${zone}`);
-  // `Date.parse` takes the 31st of a shorter month for a day of the next.
-  const isValid = ms > 0 && new Date(date).toISOString().startsWith(date);
-  return isValid ? composeTimestamp(ms, 0) : undefined;
-}
 
 const statusAddressOf = (text: string): Address =>
   parseAddress(text) ?? refuse("a host and a port, such as 127.0.0.1:20190");

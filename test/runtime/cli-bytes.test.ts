@@ -3,7 +3,8 @@ import * as assert from "uvu/assert";
 import { formatBytes, parseBytes } from "../../admin/cli/bytes.ts";
 import { connectionOf } from "../../admin/cli/connection.ts";
 import { printableJson } from "../../runtime/cli/printable.ts";
-import { parseTimestamp, parseTtl } from "../../admin/ctl/live/input.ts";
+import { parseTimestamp, parseTimestampOrLatest } from "../../admin/cli/time.ts";
+import { parseTtl } from "../../admin/ctl/live/input.ts";
 import { parseCursor } from "../../admin/ctl/live/paging.ts";
 import { suite } from "../harness.ts";
 
@@ -54,6 +55,19 @@ test("malformed bytes are refused by name", () => {
   }
   for (const text of ["abc", "0x61", "6g"]) assert.throws(() => parseBytes(text, "hex", ""), /hex/);
   assert.throws(() => parseBytes("YQ=!", "base64", ""), /base64/);
+});
+
+test("every syntax of a time means the end of its millisecond, and a date must exist", () => {
+  const end = (BigInt(Date.UTC(2026, 2, 1, 12, 30) + 1) << 18n) - 1n;
+  const texts = ["T12:30:00Z", "T12:30Z", " 13:30:00 +0100", "T11:30:00.000999999-01:00"];
+  for (const parse of [parseTimestamp, parseTimestampOrLatest]) {
+    for (const text of texts) assert.is(parse(`2026-03-01${text}`), end, text);
+    assert.is(parse(String(end - 5n)), end - 5n);
+    for (const date of ["2026-11-31", "2026-02-29", "2026-13-01", "2026-01-00", "2026-01-32"])
+      assert.throws(() => parse(`${date}T00:00:00Z`), /must be/, date);
+  }
+  assert.is(parseTimestampOrLatest("latest"), "latest");
+  assert.throws(() => parseTimestamp("latest"), /must be/);
 });
 
 test("times, cursors and connection flags are checked", () => {

@@ -1,11 +1,9 @@
-/** Reads the keys, ranges, values and timestamps that a command is given. */
+/** Reads the keys, ranges, values and durations that a command is given. */
 import { createReadStream } from "node:fs";
 import { keyAfter, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { isEmptyRange, within } from "../../../engine/base/range.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { composeTimestamp, MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
-import { PHYSICAL_COUNT } from "../../../engine/base/timestamp.ts";
 import { parseBytes } from "../../cli/bytes.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
@@ -23,8 +21,6 @@ export interface RangeFlags extends EncodingFlags, PageFlags {
 
 const MAX_VALUE_BYTES = 64 << 20;
 const MAX_TTL_SECONDS = 2 ** 32;
-/** Below this, a number is a Unix time given by mistake. */
-const MIN_TIMESTAMP = 10n ** 16n;
 
 export function usage(message: string): never {
   throw new CommandError(EXIT.usage, message);
@@ -69,13 +65,4 @@ export function parseTtl(text: string): number {
   const seconds = wholeNumber(text) ?? (duration.ok ? duration.value / 1000 : 0);
   if (Number.isInteger(seconds) && seconds >= 1 && seconds < MAX_TTL_SECONDS) return seconds;
   return refuse('whole seconds from 1 s to 136 years, such as "90" or "1h30m"');
-}
-
-export function parseTimestamp(text: string): bigint {
-  const number = /^\d{1,20}$/.test(text) ? BigInt(text) : 0n;
-  if (number >= MIN_TIMESTAMP && number <= MAX_TIMESTAMP) return number;
-  const ms = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : 0;
-  // The end of that millisecond, so that the time printed for a version finds the version.
-  if (ms > 0 && ms + 1 < PHYSICAL_COUNT) return composeTimestamp(ms + 1, 0) - 1n;
-  return refuse('a timestamp of the cluster, or a time such as "2026-01-31T12:00:00Z"');
 }
