@@ -64,7 +64,9 @@ export function withProblem(
   let loggedMs = before?.loggedMs;
   if (nowMs - firstMs >= graceMs && nowMs - (loggedMs ?? -Infinity) >= LOG_EVERY_MS) {
     loggedMs = nowMs;
-    const fields = { subject, cause, seconds: Math.floor((nowMs - firstMs) / 1000) };
+    // At the first observation it is not known how long the problem has lasted.
+    const seconds = Math.floor((nowMs - firstMs) / 1000);
+    const fields = seconds === 0 ? { subject, cause } : { subject, cause, seconds };
     effects.push({
       type: "log",
       level: message === INCONSISTENT ? "error" : "warn",

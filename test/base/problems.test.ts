@@ -30,4 +30,11 @@ test("a problem is logged after its grace period, once a minute, for four subjec
   equal(describeProblems(known, at(160)), []);
 });
 
+test("a problem that is logged at its first observation has no duration", () => {
+  const effects: LogEffect[] = [];
+  const problem = { message: "timed out", subject: "region 1", cause: "why", graceMs: 0 };
+  withProblem(NO_PROBLEMS, problem, { now: at(18), effects });
+  equal(effects[0]?.fields, { subject: "region 1", cause: "why" });
+});
+
 test.run();
