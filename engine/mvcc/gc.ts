@@ -31,10 +31,17 @@ export type Judged = Pick<Write, "type" | "gcFence">;
  */
 export class GcJudge {
   private readonly safePoint: Timestamp;
-  private phase: "newer" | "newest" | "older" = "newer";
+  private phase: "newer" | "newest" | "older";
 
-  constructor(safePoint: Timestamp) {
+  /** `isOlder` of an earlier judge of the same key continues its work. */
+  constructor(safePoint: Timestamp, isOlder: boolean = false) {
     this.safePoint = safePoint;
+    this.phase = isOlder ? "older" : "newer";
+  }
+
+  /** True behind the newest put or delete at or below the safe point. */
+  get isOlder(): boolean {
+    return this.phase === "older";
   }
 
   judge(commitTs: Timestamp, write: Judged): GcVerdict {
@@ -94,7 +101,7 @@ export function collectGarbage(
   return { operations: draft.operations, found, dropped, complete, damage };
 }
 
-function drop(draft: Draft, key: Key, { commitTs, write }: Version): void {
+export function drop(draft: Draft, key: Key, { commitTs, write }: Version): void {
   draft.deleteWrite(key, commitTs);
   if (hasLongValue(write)) draft.deleteValue(key, write.startTs);
 }

@@ -7,7 +7,9 @@ import type { KeyRange } from "../base/range.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { KvCursor, KvView } from "../storage/view.ts";
-import { collectGarbage, GcJudge } from "./gc.ts";
+import type { ReadBudget } from "../storage/read-budget.ts";
+import { Draft } from "./draft.ts";
+import { collectGarbage, drop, GcJudge } from "./gc.ts";
 import { afterVersions, decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "./keys.ts";
 import { decodeWrite } from "./record/write.ts";
 import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from "../base/keyspace.ts";
@@ -15,33 +17,53 @@ import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from ".
 /** So many versions newer than the safe point are stepped over before the rest is leapt over. */
 const NEAR_STEPS = 8;
 
+export interface WithinKey {
+  /** The first record that was not seen. */
+  readonly from: Key;
+  readonly isOlder: boolean;
+}
+
 export interface Swept {
   /** Deletes of what is garbage. */
   readonly operations: readonly KvOperation[];
   /** Where to go on, once the operations are applied; undefined: the range has been seen. */
   readonly next: Key | undefined;
+  /** Present if the next batch continues among the versions of the key `next`. */
+  readonly within?: WithinKey;
   /** Records that were looked at. */
   readonly looked: number;
   /** Whether there are versions above the safe point, which may become garbage without a write. */
   readonly newer: boolean;
 }
 
-/**
- * Of [start, end), where an empty end is no bound; ends when about `limit` records are seen.
- * `scanView` is `view` with a read budget, which also counts tombstones.
- */
+export interface SweepOptions {
+  readonly keyspaces?: KeyspaceSafePoints;
+  /** The budget of the view, which also counts tombstones. */
+  readonly budget?: ReadBudget;
+  /** `within` of the previous batch, whose `next` is the start of the range. */
+  readonly within?: WithinKey | undefined;
+}
+
+/** Of [start, end), where an empty end is no bound; ends when about `limit` records are seen. */
 export function sweep(
   view: KvView,
   { start, end }: KeyRange,
   unified: Timestamp,
   limit: number,
-  scanView: KvView = view,
-  keyspaces: KeyspaceSafePoints = NO_KEYSPACE_SAFE_POINTS,
+  { keyspaces = NO_KEYSPACE_SAFE_POINTS, budget, within }: SweepOptions = {},
 ): Swept {
-  const cursor = scanView.cursor("write", { lower: start, upper: end });
+  if (within !== undefined)
+    return sweepKey(view, start, safePointOf(start, unified, keyspaces), limit, within);
+  const cursor = view.cursor("write", { lower: start, upper: end });
   const operations: KvOperation[] = [];
   let looked = 0;
   let newer = false;
+  const outOfBudgetAt = (key: Key): Swept => {
+    if (key > start) return { operations, next: key, looked, newer };
+    // Starting at this key again would never end.
+    const from = versionKey(key, safePointOf(key, unified, keyspaces));
+    return { operations, next: key, within: { from, isOlder: false }, looked, newer };
+  };
   for (cursor.seek(start); cursor.valid;) {
     const stored = cursor.key;
     const key = keyOfVersion(stored);
@@ -57,6 +79,7 @@ export function sweep(
     newer ||= seen.newer;
     if (!seen.garbage) continue;
     const collected = collectGarbage(view, key, safePoint, Math.max(limit - looked, 1));
+    if (budget?.interrupted === true) return outOfBudgetAt(key);
     for (const operation of collected.operations) operations.push(operation);
     looked += collected.found;
     // The next look begins with the same key, of which this much is gone by then.
@@ -66,11 +89,40 @@ export function sweep(
   if (cursor.stoppedAt === undefined) return { operations, next: undefined, looked, newer };
   const key = keyOfVersion(cursor.stoppedAt);
   if (decodeKey(key) === undefined) return { operations, next: cursor.stoppedAt, looked, newer };
-  if (key > start) return { operations, next: key, looked, newer };
-  // One key has more tombstones than the budget allows: starting at it again would never end.
-  const rest = collectGarbage(view, key, safePointOf(key, unified, keyspaces), limit);
-  const next = rest.complete ? afterVersions(key) : key;
-  return { operations: rest.operations, next, looked, newer: true };
+  return outOfBudgetAt(key);
+}
+
+/**
+ * One batch of a key that has more tombstones than the budget allows. A delete stays, because a
+ * snapshot may bring older versions back between two batches. A later round removes it, when
+ * compactions have dropped the tombstones.
+ */
+function sweepKey(
+  view: KvView,
+  key: Key,
+  safePoint: Timestamp,
+  limit: number,
+  { from, isOlder }: WithinKey,
+): Swept {
+  const after = afterVersions(key);
+  const cursor = view.cursor("write", { lower: from, upper: after });
+  const judge = new GcJudge(safePoint, isOlder);
+  const draft = new Draft();
+  let looked = 0;
+  for (cursor.seek(from); cursor.valid && looked < limit; cursor.next()) {
+    looked += 1;
+    const commitTs = timestampOfVersion(cursor.key);
+    const decoded = decodeWrite(cursor.value);
+    if (commitTs === undefined || !decoded.ok)
+      return { operations: [], next: after, looked, newer: true };
+    const { write } = decoded;
+    if (judge.judge(commitTs, write) === "drop") drop(draft, key, { commitTs, write });
+  }
+  const { operations } = draft;
+  const rest = cursor.valid ? cursor.key : cursor.stoppedAt;
+  if (rest === undefined) return { operations, next: after, looked, newer: true };
+  const within = { from: rest, isOlder: judge.isOlder };
+  return { operations, next: key, within, looked, newer: true };
 }
 
 /**

@@ -1,9 +1,12 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
+import { Timestamp } from "../../engine/base/timestamp.ts";
+import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { allTables } from "../../engine/storage/lsm/version.ts";
 import { suite } from "../harness.ts";
-import { contextOf } from "./calls.ts";
+import { contextOf, getCall, said } from "./calls.ts";
+import { testConfig } from "./harness.ts";
 import { fileBytes, keys, KIB, leaveFree, LOG_BYTES, RESERVE, SpaceCluster } from "./space-kit.ts";
 
 const test = suite("space reclamation");
@@ -103,6 +106,40 @@ test("GC continues past more tombstones than one batch may skip", () => {
   cluster.placement.safePoints = { transaction: 40n, gc: 40n };
   cluster.run(3000);
   assert.is(node.state!.gc.removed, 3 * 99);
+});
+
+test("GC passes over the versions of one key once, and keeps the delete that hides them", () => {
+  const cluster = new SpaceCluster(1, false, {
+    space: { checkMs: 0, logBytes: LOG_BYTES, gcSpeedup: 1 },
+    memtableBytes: 1 << 24,
+    freezeLogBytes: 1 << 24,
+    collection: { ...testConfig(1).collection, sweepRecords: 1024, inCompactions: false },
+  });
+  const node = cluster.nodes[0]!;
+  const [key, count] = [Key("hot"), 20_000];
+  // A put without a value that began at timestamp 1.
+  const value = Uint8Array.of(0x50, 1, 0x76, 0);
+  const pairs = Array.from({ length: count }, (_, i) =>
+    kv.KvPair.make({ key: versionKey(encodeKey(key), Timestamp(BigInt(i + 2))), value }),
+  );
+  cluster.send("", (context) => ({
+    method: "RawBatchPut",
+    request: kv.RawBatchPutRequest.make({ context, cf: "write", pairs }),
+  }));
+  cluster.commit([key], 30_000n, undefined);
+  cluster.placement.safePoints = { transaction: 40_000n, gc: 40_000n };
+  const positions: Key[] = [];
+  for (let tick = 0; tick < 100; tick++) {
+    cluster.run(50);
+    const from = node.state!.gc.round?.current?.within?.from;
+    if (from !== undefined) positions.push(from);
+  }
+  assert.ok(positions.length > 2);
+  assert.equal(positions, positions.toSorted());
+  assert.is(node.state!.gc.round, undefined);
+  assert.is(node.state!.gc.removed, count);
+  const read = getCall(contextOf(cluster.leaderAt(key).replica), key, 50_000n);
+  assert.is(said(cluster.call(node, read)), "none");
 });
 
 /** Puts values until one is rejected; returns the keys of the others. */

@@ -2,6 +2,7 @@
 import type { Key } from "../../base/bytes.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import type { WithinKey } from "../../mvcc/sweep.ts";
 import * as tree from "../../base/tree.ts";
 import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS } from "../../base/keyspace.ts";
 
@@ -26,7 +27,13 @@ export interface GcRound {
   /** Regions up to this id are done. */
   readonly done: number;
   /** The region that is partly scanned, and the key at which its scan continues. */
-  readonly current: (RegionScan & { readonly region: RegionId; readonly from: Key }) | undefined;
+  readonly current: PartialScan | undefined;
+}
+
+export interface PartialScan extends RegionScan {
+  readonly region: RegionId;
+  readonly from: Key;
+  readonly within: WithinKey | undefined;
 }
 
 export interface RegionScan {

@@ -6,6 +6,7 @@
  */
 import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
+import { inRange } from "../../base/bytes.ts";
 import { sweep, type Swept } from "../../mvcc/sweep.ts";
 import { isSound } from "../../region/damage.ts";
 import { isInitialized } from "../../region/descriptor.ts";
@@ -13,7 +14,7 @@ import { type Replica, regionId } from "../../region/replica.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { admitsDeletes, throttlingOf } from "../flow/control.ts";
-import type { GcRound } from "./state.ts";
+import type { GcRound, PartialScan } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 
@@ -55,7 +56,7 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
   const region = regionId(replica);
   const { startKey, endKey } = replica.region;
   const { safePoint, keyspaces, current } = round;
-  const resumed = current?.region === region && current.from > startKey ? current : undefined;
+  const resumed = current?.region === region && continuesIn(current, replica) ? current : undefined;
   const before = turn.gc;
   turn.gc = { ...turn.gc, round: { safePoint, keyspaces, done: region, current: undefined } };
   if (!isInitialized(replica.region) || replica.damaged !== undefined) return 0;
@@ -63,9 +64,9 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
 
   const range = { start: resumed?.from ?? startKey, end: endKey };
   const budget = new ReadBudget((4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK, "write");
-  const scanView = stackView(turn.data.current(), turn.tables, budget);
-  const read = (): Swept =>
-    sweep(turn.data.snapshot(), range, safePoint, limit, scanView, keyspaces);
+  const view = stackView(turn.data.current(), turn.tables, budget);
+  const options = { keyspaces, budget, within: resumed?.within };
+  const read = (): Swept => sweep(view, range, safePoint, limit, options);
   const batch = turn.tables.reads.attempt("gc", 0, read, true);
   if (!isSound(turn)) return batch?.looked ?? limit;
   if (batch === undefined) {
@@ -85,11 +86,17 @@ function scanRegion(turn: GcTurn, round: GcRound, replica: Replica, limit: numbe
     safePoint,
     keyspaces,
     done: region - 1,
-    current: { ...scan, region, from: batch.next },
+    current: { ...scan, region, from: batch.next, within: batch.within },
   };
   turn.gc = { ...turn.gc, removed, round: next };
   return limit;
 }
+
+/** False if a split has moved the position out of the region. */
+const continuesIn = ({ from, within }: PartialScan, { region }: Replica): boolean =>
+  within === undefined
+    ? from > region.startKey
+    : region.startKey.startsWith(from) || inRange(from, region.startKey, region.endKey);
 
 /** True if nothing was applied since the last scan, and nothing can have become garbage. */
 function hasNoGarbage({ gc }: GcTurn, replica: Replica): boolean {
