@@ -12,7 +12,12 @@ import type { StorageConfig } from "../engine/storage/types.ts";
 import { DEFAULT_STORE, splitLimit, type StoreSettings } from "../engine/store/defaults.ts";
 import type { StoreConfig } from "../engine/store/types.ts";
 import type { Knobs } from "./knobs.ts";
-import { oldPlacementConfig, oldStoreConfig, replaysOldSchedule } from "./old-schedules.ts";
+import {
+  oldPlacementConfig,
+  oldStoreConfig,
+  replaysLevel3,
+  replaysOldSchedule,
+} from "./old-schedules.ts";
 
 /** Where everything is frozen eagerly: what an entry or two take. */
 const EAGER_BYTES = 300;
@@ -54,7 +59,7 @@ export function storeConfig(knobs: Knobs, i: number, seed: number): StoreConfig 
 }
 
 function storeSettings(knobs: Knobs): StoreSettings {
-  const { collection, space, load, pessimistic, reads, hibernation, region } = DEFAULT_STORE;
+  const { collection, space, load, pessimistic, reads, hibernation, region, maxTs } = DEFAULT_STORE;
   return {
     ...DEFAULT_STORE,
     tickMs: knobs.tickMs,
@@ -71,6 +76,7 @@ function storeSettings(knobs: Knobs): StoreSettings {
     space: { ...space, checkMs: knobs.spaceCheckMs, logBytes: 1 << 15 },
     split: splitConfig(knobs),
     load: knobs.balances ? { ...load, splitQps: 60 } : load,
+    maxTs: replaysLevel3(knobs) ? { ...maxTs, trustsRequests: true } : maxTs,
     maxTombstones: knobs.maxTombstones,
     ingestBytes: knobs.ingestBytes,
     memtableBytes: knobs.freezesEagerly ? EAGER_BYTES : knobs.memtableBytes,
@@ -84,6 +90,7 @@ function storeSettings(knobs: Knobs): StoreSettings {
       storeBytes: 4096,
       pipelined: knobs.pipelinedLocks,
       waitMs: knobs.lockWaitMs,
+      ...(replaysLevel3(knobs) && { dropsLatchedLocks: true }),
     },
     reads: {
       ...reads,
@@ -166,6 +173,7 @@ export function placementConfig(
     locationLabels: knobs.spreadsReplicas ? [RACK] : [],
     // A window is made once a tick: shorter ones would let the oracle run slower than time.
     windowMs: Math.max(knobs.windowMs, 2 * knobs.tickMs),
+    ...(replaysLevel3(knobs) && { driftsFromClock: true }),
     idBatch: knobs.idBatch,
     ...(knobs.schedulers ? {} : { schedulers: [] }),
     schedule: {

@@ -20,6 +20,10 @@ export const isOldSchedule = ({ settings }: Schedule): boolean =>
 export const replaysOldSchedule = ({ featureLevel }: Knobs): boolean =>
   featureLevel <= LAST_OLD_LEVEL;
 
+/** True for a schedule of release 0.3.0 or earlier. */
+export const replaysLevel3 = ({ featureLevel }: Pick<Knobs, "featureLevel">): boolean =>
+  featureLevel <= 3;
+
 /** Usual values that have changed since. */
 export const OLD_USUAL: Partial<Knobs> = { spaceCheckMs: 0 };
 

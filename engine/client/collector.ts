@@ -79,17 +79,23 @@ export function targetOf(
     : undefined;
 }
 
-/** Runs a round if it is time for one. `cluster` must be one of transactional keys. */
+/**
+ * Runs a round if it is time for one. `cluster` must be one of transactional keys. The life time
+ * counts from `wallMs` if the oracle is ahead of that.
+ */
 export async function collect(
   cluster: Cluster,
   plan: CollectionPlan,
   signal: Signal | undefined,
   { keyspace, excluded }: GcScope = {},
+  wallMs: number = Number.POSITIVE_INFINITY,
 ): Promise<Round | undefined> {
   const step = (): Backoff => new Backoff(cluster.ports, STEP_MS, signal);
   const points = await cluster.placement.safePoints(step(), keyspace);
   const now = await cluster.placement.timestamp(step());
-  const target = targetOf(now, points, plan);
+  const clock =
+    wallMs < physicalOf(now) ? composeTimestamp(Math.max(0, Math.floor(wallMs)), 0) : now;
+  const target = targetOf(clock, points, plan);
   if (target === undefined) return undefined;
   const range = keyspace === undefined ? undefined : rangeOf(keyspace);
   const selects = ({ key }: LockInfo): boolean => {

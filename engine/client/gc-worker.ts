@@ -17,6 +17,8 @@ export interface GcWorker {
   readonly leads: () => boolean;
   /** `collectorScopes` of the member's current state. */
   readonly scopes: () => readonly GcScope[];
+  /** The member's wall clock, which GC must not outrun. */
+  readonly wallMs: () => number;
   readonly report: (result: Round | ClientError, scope: GcScope) => void;
 }
 
@@ -37,7 +39,7 @@ export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void>
 }
 
 async function runRound(
-  { cluster, plan, leads, report }: GcWorker,
+  { cluster, plan, leads, wallMs, report }: GcWorker,
   scope: GcScope,
   stop: Signal,
 ): Promise<void> {
@@ -50,7 +52,7 @@ async function runRound(
   };
   const watching = watchLeadership();
   try {
-    const result = await collect(cluster, plan, eitherOf(round, stop), scope);
+    const result = await collect(cluster, plan, eitherOf(round, stop), scope, wallMs());
     if (result !== undefined) report(result, scope);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

@@ -69,6 +69,8 @@ export interface RegionRoute {
 export class Placement {
   readonly keyspaceName: string | undefined;
   #keyspace: number | undefined;
+  /** The greatest timestamp that this client has received; 0 before the first. */
+  latest: bigint = 0n;
   readonly #ports: Ports;
   readonly #finder: LeaderFinder;
   /** The oracle's time as last heard, and when that was here. */
@@ -157,7 +159,9 @@ export class Placement {
     }));
     if (timestamp === undefined) throw new ClientError("refused", "PD's reply has no timestamp");
     this.#oracle = { ms: timestamp.physical, heardMs: this.#ports.clock.nowMs() };
-    return composeTimestamp(timestamp.physical, timestamp.logical);
+    const issued = composeTimestamp(timestamp.physical, timestamp.logical);
+    if (issued > this.latest) this.latest = issued;
+    return issued;
   }
 
   /** Whether `timestamp` is so young that nobody has collected what was there then. */

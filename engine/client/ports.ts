@@ -13,6 +13,8 @@ export interface Ports {
   readonly random: Random;
   /** Told what the client does; undefined for nobody. */
   readonly log: ((event: ClientEvent) => void) | undefined;
+  /** Leaves the check of a snapshot's timestamp to the stores, to replay earlier releases. */
+  readonly trustsTimestamps?: boolean;
   /** Reports a harmless mistake of the caller. */
   readonly warn?: (message: string) => void;
   /**

@@ -14,7 +14,7 @@ import {
   type LockInfo,
   ScanRequest,
 } from "../protocol/gen/kvrpcpb.ts";
-import { listOf } from "./arguments.ts";
+import { listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { type BytesLike, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import { type Cluster, type SendOptions, REPEATABLE } from "./cluster.ts";
@@ -66,13 +66,16 @@ export class Snapshot {
    */
   readonly #resolved = new Set<bigint>();
   readonly #committed = new Set<bigint>();
+  #mayBeFuture: boolean;
 
   constructor(
     cluster: Cluster,
     resolver: LockResolver,
     timestamp: Timestamp,
     options: SnapshotOptions,
+    mayBeFuture: boolean = false,
   ) {
+    this.#mayBeFuture = mayBeFuture;
     this.timestamp = timestamp;
     this.#cluster = cluster;
     this.#resolver = resolver;
@@ -124,6 +127,7 @@ export class Snapshot {
   /** The store's response to a get, once no lock is in the way. */
   async getVersion(backoff: Backoff, key: Key, needCommitTs: boolean): Promise<GetResponse> {
     const version = this.timestamp;
+    if (this.#mayBeFuture) await this.#checkPast(backoff);
     for (let options = this.#first; ; options = REPEATABLE) {
       const response = await this.#cluster.send(backoff, key, options, (context) => ({
         method: "KvGet",
@@ -139,6 +143,7 @@ export class Snapshot {
 
   /** As `batchGet`, in the engine's keys. */
   async getKeys(backoff: Backoff, keys: readonly Key[]): Promise<Map<Key, Uint8Array>> {
+    if (this.#mayBeFuture) await this.#checkPast(backoff);
     const found = new Map<Key, Uint8Array>();
     let options = this.#first;
     for (let rest = keys; rest.length > 0;) {
@@ -187,6 +192,7 @@ export class Snapshot {
     const { reverse, keysOnly: keyOnly } = request;
     let options = this.#first;
     return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey, limit) => {
+      if (this.#mayBeFuture) await this.#checkPast(backoff);
       const fields = { startKey, endKey, limit, reverse, keyOnly, version: this.timestamp };
       const sent = await this.#cluster.sendTo(backoff, located, options, (context) => ({
         method: "KvScan",
@@ -207,6 +213,14 @@ export class Snapshot {
       options = REPEATABLE;
       return undefined;
     });
+  }
+
+  /** Commits may still arrive below a timestamp that the oracle has not reached. */
+  async #checkPast(backoff: Backoff): Promise<void> {
+    const now = await this.#cluster.placement.timestamp(backoff);
+    if (this.timestamp > now)
+      misuse("the timestamp of a snapshot", `at most the current timestamp ${now}`, this.timestamp);
+    this.#mayBeFuture = false;
   }
 
   get #isYoung(): boolean {

@@ -61,7 +61,8 @@ export class TxnClient {
 
   /**
    * The data as of `timestamp`, or as of now. `replicaRead` and `staleRead` spare the leaders of
-   * regions the work, and change nothing of what is read.
+   * regions the work, and change nothing of what is read. Reads fail while `timestamp` is in the
+   * future.
    */
   async snapshot(
     timestamp?: bigint,
@@ -72,7 +73,10 @@ export class TxnClient {
       misuse("the timestamp", "a positive 64-bit bigint, as client.timestamp() returns", timestamp);
     }
     const at = timestamp === undefined ? await this.timestamp(options) : Timestamp(timestamp);
-    return new Snapshot(this.#cluster, this.#resolver, at, options);
+    // A stale read needs no PD: a replica serves it only up to its safe timestamp.
+    const isChecked = options.staleRead !== true && this.#cluster.ports.trustsTimestamps !== true;
+    const mayBeFuture = isChecked && at > this.#cluster.placement.latest && at !== MAX_TIMESTAMP;
+    return new Snapshot(this.#cluster, this.#resolver, at, options, mayBeFuture);
   }
 
   /** The newest committed value, or undefined if there is none. */

@@ -1,6 +1,6 @@
 /**
- * Lock checks for follower reads. The leader raises `max_ts` and checks its in-memory locks for
- * each read. The checks and their results travel as the note of the read index messages:
+ * Lock checks for follower reads. The leader records each read and checks its in-memory locks
+ * for it. The checks and their results travel as the note of the read index messages:
  *
  *   checks  [check, …], one for each read of the follower; nil where a read has none
  *   check   [timestamp, 0, [key, …]]  or  [timestamp, 1, start, end]
@@ -10,7 +10,7 @@
  * nothing but nil.
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
-import { MAX_TIMESTAMP, type Timestamp } from "../base/timestamp.ts";
+import type { Timestamp } from "../base/timestamp.ts";
 import {
   expectBytes,
   expectKeyText,
@@ -24,7 +24,7 @@ import type { Footprint } from "../mvcc/calls.ts";
 import type { Snapshot } from "../mvcc/read/snapshot.ts";
 import { IsolationLevel, LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import { MAX_REQUEST_FIELDS } from "../protocol/reader.ts";
-import { type Concurrency, conflictWith, raise } from "./concurrency.ts";
+import { type Concurrency, conflictWith } from "./concurrency.ts";
 
 /** A read that a follower is about to answer. */
 export interface LockCheck {
@@ -38,26 +38,20 @@ export type FoundLocks = readonly (LockInfo | undefined)[];
 
 const NO_LOCKS: ReadonlySet<bigint> = new Set();
 
-/** Runs on the leader: raises `max_ts` for each read and checks it against the in-memory locks. */
-export function checkLocks(
-  concurrency: Concurrency,
-  checks: LockChecks,
-): { readonly concurrency: Concurrency; readonly locks: FoundLocks } {
-  let raised = concurrency;
-  const locks = checks.map((check) => {
+/** Runs on the leader: checks each read against the in-memory locks. */
+export function checkLocks(concurrency: Concurrency, checks: LockChecks): FoundLocks {
+  return checks.map((check) => {
     if (check === undefined) return undefined;
     const { readTs, footprint } = check;
-    if (readTs !== MAX_TIMESTAMP) raised = raise(raised, readTs);
     const snapshot: Snapshot = {
       readTs,
       isolation: IsolationLevel.SI,
       resolved: NO_LOCKS,
       committed: NO_LOCKS,
     };
-    const refusal = conflictWith(raised, snapshot, footprint, true);
+    const refusal = conflictWith(concurrency, snapshot, footprint, true);
     return refusal?.type === "locked" ? refusal.info : undefined;
   });
-  return { concurrency: raised, locks };
 }
 
 export function encodeLockChecks(checks: LockChecks, wire: Wire): Uint8Array {

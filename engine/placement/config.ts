@@ -36,6 +36,8 @@ export interface PlacementConfig {
   readonly locationLabels: readonly string[];
   /** How far ahead of the last timestamp the stored window reaches. */
   readonly windowMs: number;
+  /** Keeps windows at full length and never jumps, to replay schedules of earlier releases. */
+  readonly driftsFromClock?: boolean;
   /** How many ids are reserved at a time. */
   readonly idBatch: number;
   /** How long a call waits for the leader to become able to answer. */

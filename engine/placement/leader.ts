@@ -20,7 +20,8 @@ import { encodeCommand } from "./catalog/command-codec.ts";
 import type { Outcome } from "./catalog/command.ts";
 import { isUnrecorded, makeReady, win, withIds, withOracle } from "./leadership.ts";
 import type { Held, Leadership, Purpose } from "./leadership.ts";
-import { follow, nextWindow, withLimit, withoutProposal } from "./oracle.ts";
+import { follow, nextWindow, windowLength, withLimit, withoutProposal } from "./oracle.ts";
+import { followClock } from "./clock.ts";
 import { byId, allReported, loadOf, size } from "./catalog/registry.ts";
 import { afterRaise, afterRebuild } from "./recovery/orders.ts";
 import { amend, withContext, deliver, keepHeld } from "./turn.ts";
@@ -316,8 +317,14 @@ function drawCluster(turn: Turn, leadership: Leadership): void {
 function extendWindow(turn: Turn): void {
   const { leadership, config } = turn.draft;
   assert(leadership !== undefined, "only a leader extends its window");
-  const oracle = follow(leadership.oracle, turn.now);
-  const window = nextWindow(oracle, config.windowMs);
+  const { now } = turn;
+  let oracle = follow(leadership.oracle, now);
+  let { windowMs } = config;
+  if (config.driftsFromClock !== true) {
+    oracle = followClock(turn, oracle);
+    windowMs = windowLength(oracle, now, windowMs, now.monotonicMs - leadership.sinceMs);
+  }
+  const window = nextWindow(oracle, windowMs);
   turn.draft.leadership = withOracle(leadership, window?.oracle ?? oracle);
   if (window === undefined) return;
   const end = window.limit;

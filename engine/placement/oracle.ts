@@ -22,6 +22,13 @@ const LAST_BELIEVED_MS = 2 ** 45;
 /** An oracle that is ahead of the wall clock by less waits for it. */
 const AHEAD_MS = 1000;
 
+/** A wall clock that is further ahead has been stepped, or the oracle has been held up. */
+const BEHIND_MS = 1000;
+/** A step is followed when it has lasted for this part of its size, and at least `BEHIND_MS`. */
+const STEP_WAIT_RATIO = 100;
+/** The shortest window. It is less than a start of the process takes. */
+const MIN_WINDOW_MS = 10;
+
 export interface Oracle {
   /** Milliseconds of the last grant, or from where the first one may begin. */
   readonly physical: number;
@@ -35,6 +42,8 @@ export interface Oracle {
   readonly wanted: number;
   /** The monotonic clock when `physical` last followed the wall clock. */
   readonly followedMs: number;
+  /** The monotonic clock since when the oracle is more than `BEHIND_MS` behind the wall clock. */
+  readonly behindSinceMs: number | undefined;
 }
 
 export interface Granted {
@@ -50,18 +59,26 @@ const oracleOf = (
   limit: number,
   wanted: number,
   followedMs: number,
-): Oracle => ({ physical, logical, limit, wanted, followedMs });
+  behindSinceMs: number | undefined,
+): Oracle => ({ physical, logical, limit, wanted, followedMs, behindSinceMs });
+
+const withTime = (
+  { limit, wanted, behindSinceMs }: Oracle,
+  physical: number,
+  logical: number,
+  followedMs: number,
+): Oracle => oracleOf(physical, logical, limit, wanted, followedMs, behindSinceMs);
 
 const withWindow = (
-  { physical, logical, followedMs }: Oracle,
+  { physical, logical, followedMs, behindSinceMs }: Oracle,
   limit: number,
   wanted: number,
-): Oracle => oracleOf(physical, logical, limit, wanted, followedMs);
+): Oracle => oracleOf(physical, logical, limit, wanted, followedMs, behindSinceMs);
 
 /** The oracle of a new leader, where every grant of its predecessors lies below `storedLimit`. */
 export function begin(storedLimit: number, now: Now): Oracle {
   const physical = Math.max(storedLimit, believed(now.wallMs));
-  return oracleOf(physical, 0, 0, 0, now.monotonicMs);
+  return oracleOf(physical, 0, 0, 0, now.monotonicMs, undefined);
 }
 
 /**
@@ -76,6 +93,38 @@ export function nextWindow(
   const limit = oracle.physical + windowMs;
   if (oracle.wanted !== oracle.limit || limit - oracle.limit <= windowMs / 2) return undefined;
   return { oracle: withWindow(oracle, oracle.limit, limit), limit };
+}
+
+/**
+ * The length of the next window. The next leader begins at its end. An oracle that is ahead of the
+ * wall clock therefore reserves no more than half of the `ledMs` that it has led, so that repeated
+ * starts do not add up. One that follows a step reserves the step as well.
+ */
+export function windowLength(oracle: Oracle, now: Now, windowMs: number, ledMs: number): number {
+  const fromClock = windowMs - leadMs(oracle, now);
+  if (isStepDue(oracle, now)) return fromClock;
+  return Math.min(windowMs, Math.max(fromClock, Math.floor(ledMs / 2), MIN_WINDOW_MS));
+}
+
+/** How far the oracle is ahead of the wall clock; negative if it is behind. */
+export const leadMs = (oracle: Oracle, now: Now): number => oracle.physical - believed(now.wallMs);
+
+/**
+ * Jumps to a wall clock that has stayed far ahead, as far as the stored window allows. The oracle
+ * cannot go back, so a larger step must last longer: a wrong clock may be put right meanwhile.
+ */
+export function followStep(oracle: Oracle, now: Now): Oracle {
+  if (isStepDue(oracle, now))
+    return advanceTo(oracle, Math.min(believed(now.wallMs), oracle.limit - 1));
+  const isBehind = -leadMs(oracle, now) > BEHIND_MS;
+  if (isBehind === (oracle.behindSinceMs !== undefined)) return oracle;
+  return { ...oracle, behindSinceMs: isBehind ? now.monotonicMs : undefined };
+}
+
+function isStepDue(oracle: Oracle, now: Now): boolean {
+  const stepMs = -leadMs(oracle, now);
+  if (oracle.behindSinceMs === undefined || stepMs <= BEHIND_MS) return false;
+  return now.monotonicMs - oracle.behindSinceMs >= Math.max(BEHIND_MS, stepMs / STEP_WAIT_RATIO);
 }
 
 /** A window of this leadership is stored. */
@@ -108,15 +157,15 @@ export function follow(oracle: Oracle, now: Now): Oracle {
     // A millisecond of credit: the two clocks do not turn over at the same instant.
     const followedMs = Math.max(oracle.followedMs, now.monotonicMs - 1);
     if (followedMs === oracle.followedMs) return oracle;
-    return oracleOf(oracle.physical, oracle.logical, oracle.limit, oracle.wanted, followedMs);
+    return withTime(oracle, oracle.physical, oracle.logical, followedMs);
   }
-  return oracleOf(oracle.physical + advance, 0, oracle.limit, oracle.wanted, now.monotonicMs);
+  return withTime(oracle, oracle.physical + advance, 0, now.monotonicMs);
 }
 
 /** Moves forward to `physical`. Grants wait until a window beyond it is stored. */
 export function advanceTo(oracle: Oracle, physical: number): Oracle {
   if (physical <= oracle.physical) return oracle;
-  return oracleOf(physical, 0, oracle.limit, oracle.wanted, oracle.followedMs);
+  return withTime(oracle, physical, 0, oracle.followedMs);
 }
 
 /** Grants `count` timestamps, or undefined where the stored window has no room for them yet. */
@@ -129,7 +178,7 @@ export function grant(
   const physical = fits ? oracle.physical : oracle.physical + 1;
   const logical = fits ? oracle.logical + count : count;
   if (physical >= oracle.limit) return undefined;
-  const next = oracleOf(physical, logical, oracle.limit, oracle.wanted, oracle.followedMs);
+  const next = withTime(oracle, physical, logical, oracle.followedMs);
   return { oracle: next, granted: { physical, logical } };
 }
 

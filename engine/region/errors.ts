@@ -129,6 +129,10 @@ export const maxTimestampNotSynced = (): RegionError =>
     maxTimestampNotSynced: MaxTimestampNotSynced.make(),
   });
 
+/** PD has not answered in time, or has not issued the write's timestamp yet. */
+export const unverifiedTimestamp = (region: number): RegionError =>
+  readIndexNotReady(region, "PD has not confirmed a timestamp that the write depends on");
+
 /** The timestamp lies further ahead than the oracle can have come. Clients know the first words. */
 export const invalidMaxTs = (attempted: bigint, limitMs: number): RegionError =>
   RegionError.make({

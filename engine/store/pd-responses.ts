@@ -36,7 +36,7 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
   const { purpose } = pending;
   const answer = checkedAnswer(turn, given);
   const reply = answer.ok ? answer.reply : undefined;
-  if (reply?.method === "Tso") recordTso(turn, pending.at, reply.response);
+  if (reply?.method === "Tso") recordTso(turn, pending, reply.response);
   if (reply?.method === "PutStore" || reply?.method === "StoreHeartbeat") {
     adoptLevel(turn, reply.response.featureLevel);
   }

@@ -192,12 +192,18 @@ export interface MaxTsConfig {
   readonly action: "error" | "panic" | "log";
   /** Milliseconds after which the oracle's time is asked for again. */
   readonly syncMs: number;
-  /** How far a timestamp may lie ahead of it, in milliseconds. */
+  /** A timestamp further ahead than this is logged, and with `panic` stops the store. */
   readonly driftMs: number;
+  /**
+   * Lets any timestamp within the drift raise `max_ts`, to replay schedules of earlier releases.
+   */
+  readonly trustsRequests?: boolean;
 }
 
 /** How pessimistic locks are taken and waited for. */
 export interface PessimisticConfig {
+  /** A leader transfer leaves out latched keys, to replay schedules of earlier releases. */
+  readonly dropsLatchedLocks?: boolean;
   /** Whether the leader keeps them in memory, as long as there is room. */
   readonly inMemory: boolean;
   /** Bytes of such locks of one region and of the store; further ones are written. */

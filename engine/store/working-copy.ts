@@ -83,6 +83,8 @@ export function openTurn(
       concurrency: timestamps.concurrency,
       synced: timestamps.synced,
       oracle: timestamps.oracle,
+      reads: timestamps.reads,
+      waiters: timestamps.waiters,
     },
     resolver: state.resolver,
     locks: { latches: locks.latches, held: locks.held },

@@ -38,6 +38,7 @@ export function startCollector(host: CollectorHost): Collector {
       firstWaitMs,
       leads,
       scopes,
+      wallMs: () => Date.now(),
       report: (result, scope) => report(logger, result, scope),
     },
     stopping.signal,

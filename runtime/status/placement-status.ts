@@ -3,6 +3,7 @@ import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { inspect, operatorTotals, storeStatuses } from "../../engine/placement/admin/queries.ts";
 import { size } from "../../engine/placement/catalog/registry.ts";
+import { leadMs } from "../../engine/placement/oracle.ts";
 import { readClocks } from "../clock.ts";
 import type { HeatRecorder } from "../dashboard/heat-recorder.ts";
 import { dashboardRoutes } from "../dashboard/routes.ts";
@@ -93,6 +94,16 @@ function placementMetrics({ driver, grpc, transport, calls }: Observed): Metrics
     help: "No timestamp at or beyond this has been granted",
     type: "gauge",
     read: () => [{ value: engine.catalogOf(state()).windowEnd / 1000 }],
+  });
+  metrics.add({
+    name: "pd_tso_clock_offset_seconds",
+    help: "How far timestamps are ahead of the leader's clock; negative if they are behind",
+    type: "gauge",
+    read: () => {
+      const { leadership } = state();
+      if (leadership?.ready !== true) return [];
+      return [{ value: leadMs(leadership.oracle, readClocks()) / 1000 }];
+    },
   });
   metrics.add({
     name: "pd_server_is_leader",

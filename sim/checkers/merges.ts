@@ -110,7 +110,10 @@ export function checkRemoval(world: World, machine: StoreMachine, replica: Repli
   }
 }
 
-export function noteRead(world: World, call: TikvCall, outcome: Outcome): void {
+/**
+ * `issuedTs` is the oracle's last timestamp when the call was sent. Later ones are not protected.
+ */
+export function noteRead(world: World, call: TikvCall, outcome: Outcome, issuedTs: bigint): void {
   if (call.method !== "KvGet" && call.method !== "KvBatchGet" && call.method !== "KvScan") return;
   const { context } = call.request;
   if (outcome.type !== "reply" || context === undefined || context.staleRead || context.replicaRead)
@@ -125,7 +128,7 @@ export function noteRead(world: World, call: TikvCall, outcome: Outcome): void {
     const text = `region ${context.regionId} answers ${call.method} while it is prepared for a merge`;
     violated(world, "merges", text, { group: context.regionId });
   }
-  if (ts > (reads.get(context.regionId) ?? 0n)) reads.set(context.regionId, ts);
+  if (ts <= issuedTs && ts > (reads.get(context.regionId) ?? 0n)) reads.set(context.regionId, ts);
 }
 
 function checkSource(world: World, replica: Replica): void {

@@ -13,6 +13,7 @@ import { watchIdentity } from "../checkers/cluster-identity.ts";
 import { noteAnswered, noteAsked, noteFailedBeat } from "../checkers/heartbeats.ts";
 import { violated } from "../checkers/verdict.ts";
 import { readClock, trueDelay } from "../clock/clock.ts";
+import { replaysLevel3 } from "../old-schedules.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { schedule } from "../event-queue.ts";
 import type { Client, Machine, Outcome, World } from "../model.ts";
@@ -96,9 +97,10 @@ export function asyncClient(
         noteCall(world.checks.authors, name, request);
         for (const key of rawKeysOf(request)) world.checks.rawKeys.add(key);
         noteAsked(world, name, request);
+        const { issuedTs } = world.checks.published;
         const heard = (outcome: Outcome): void => {
           noteAnswered(world, name, request, outcome);
-          noteRead(world, request, outcome);
+          noteRead(world, request, outcome, issuedTs);
         };
         return call<TikvReply>(storeAt(world, address), request, options, heard);
       },
@@ -117,6 +119,7 @@ export function asyncClient(
       sleep,
     },
     random: { next: () => way() },
+    trustsTimestamps: replaysLevel3(world.knobs),
     log: (event) => {
       noteEvent(world.checks.authors, name, event, world.timeUs);
       if (event.message === "heartbeat failed") noteFailedBeat(world, name);

@@ -6,6 +6,8 @@ import { collect, type CollectionPlan } from "../../engine/client/collector.ts";
 import type { Client, World } from "../model.ts";
 import { seededDraws } from "../decisions/decisions.ts";
 import { pick } from "../random.ts";
+import { readClock } from "../clock/clock.ts";
+import { replaysLevel3 } from "../old-schedules.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "./history.ts";
 import { failureOf, libraryOf } from "./library.ts";
@@ -59,7 +61,9 @@ export async function runWorkers(
   const workers = world.members.map((member) => {
     const leads = (): boolean => member.state !== undefined && runsCollector(member.state);
     const scopes: GcWorker["scopes"] = () => collectorScopes(member.state!, plan);
-    return runGcWorker({ cluster, plan, leads, scopes, report }, stop);
+    const wallMs = (): number =>
+      replaysLevel3(world.knobs) ? Infinity : readClock(member.clock, world.timeUs).wallMs;
+    return runGcWorker({ cluster, plan, leads, scopes, wallMs, report }, stop);
   });
   const timeout = cluster.ports.clock.sleep(WORKERS_MS, stop).then(() => stop.abort());
   await Promise.all([...workers, timeout]);

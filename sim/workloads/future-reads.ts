@@ -5,14 +5,17 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
 import type { Client, World } from "../model.ts";
+import { replaysLevel3 } from "../old-schedules.ts";
 import { pick, type Random } from "../random.ts";
 import { asyncClient } from "./async-client.ts";
 import { countOutcome } from "./history.ts";
 import { failureOf, libraryOf, PATIENCE, readerOf } from "./library.ts";
 
 const MINUTE_MS = 60_000;
-/** Beyond the stores' max_ts allowance and any injected clock step. */
+/** Beyond `max-drift` and any injected clock step. */
 const AHEAD_MS: readonly number[] = [60 * MINUTE_MS, 24 * 60 * MINUTE_MS, 2 ** 42];
+/** Within the stores' tolerance, and within `max-drift`. */
+const NEAR_MS: readonly number[] = [1, 20, 90, 500, 50_000];
 /** As an unsigned number that was negative, and one that was small. */
 const ABSURD: readonly bigint[] = [1n << 63n, MAX_TIMESTAMP - 1n];
 const THINK_US = 700_000;
@@ -25,10 +28,11 @@ export function strayClient(
   draw: (random: Random) => Key,
 ): Client {
   return asyncClient(world, node, name, async (ports, operate) => {
-    const { txn } = libraryOf(world, ports);
+    const { txn } = libraryOf(world, { ...ports, trustsTimestamps: true });
+    const distances = replaysLevel3(world.knobs) ? AHEAD_MS : [...AHEAD_MS, ...NEAR_MS];
     await operate(THINK_US, async (random) => {
       const read = async (): Promise<void> => {
-        const ahead = physicalOf(await txn.timestamp(PATIENCE)) + pick(random, AHEAD_MS);
+        const ahead = physicalOf(await txn.timestamp(PATIENCE)) + pick(random, distances);
         const stray = pick(random, [composeTimestamp(ahead, 0), pick(random, ABSURD)]);
         const from = readerOf(random);
         const snapshot = await txn.snapshot(stray, { ...PATIENCE, ...from });

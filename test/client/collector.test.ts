@@ -69,7 +69,7 @@ class World {
     this.fates.set(lockVersion, fate);
   }
 
-  async collect(plan: CollectionPlan = PLAN): Promise<Round | undefined> {
+  async collect(plan: CollectionPlan = PLAN, wallMs?: number): Promise<Round | undefined> {
     const ports: Ports = {
       transport: {
         tikv: (_, call) => Promise.resolve(this.#tikv(call)),
@@ -85,7 +85,7 @@ class World {
       random: { next: () => 0.5 },
       log: undefined,
     };
-    return collect(new Cluster(ports, ["pd:1"], "transactional"), plan, undefined);
+    return collect(new Cluster(ports, ["pd:1"], "transactional"), plan, undefined, {}, wallMs);
   }
 
   #regions(): readonly Region[] {
@@ -224,6 +224,12 @@ test("a round clears what is over in every region, and both safe points come to 
   assert.is(round?.cleared, 2);
   assert.equal([...world.locks.keys()], ["y"]);
   assert.equal([world.points.transaction, world.points.gc], [at(900), at(900)]);
+});
+
+test("the life time counts from the wall clock or the oracle, whichever is earlier", async () => {
+  assert.is((await new World().collect(PLAN, 400 * SECOND))?.target, at(300));
+  assert.is((await new World().collect(PLAN, 2000 * SECOND))?.target, at(900));
+  assert.is(await new World().collect(PLAN, 0), undefined);
 });
 
 test("a lock that is on its way into a region's log is waited for", async () => {

@@ -85,6 +85,17 @@ test("reads of what is young ask nobody", async () => {
   assert.equal(asked, ["GetRegion", "GetStore"]);
 });
 
+test("a snapshot of the future refuses every read, until the oracle has reached it", async () => {
+  const { cluster, client, asked } = new Story(false);
+  const snapshot = await client.snapshot((await client.timestamp()) + 100n);
+  for (const read of READS) await fails(read(snapshot), "misuse");
+  assert.not.ok(asked.includes("GetStore"));
+  cluster.timestamp += 100n;
+  asked.length = 0;
+  for (const read of READS) await read(snapshot);
+  assert.is(asked.filter((method) => method === "Tso").length, 1);
+});
+
 test("what a store refuses for its age may be done again from the start", async () => {
   const { cluster, client } = new Story(false);
   const abort =

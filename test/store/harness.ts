@@ -78,7 +78,13 @@ export const testConfig = (n: number): StoreConfig => ({
     waitMs: 1000,
     wakeDelayMs: 20,
   },
-  maxTs: { action: "error", syncMs: 15_000, driftMs: Number.MAX_SAFE_INTEGER },
+  // Most tests invent their timestamps.
+  maxTs: {
+    action: "error",
+    syncMs: 15_000,
+    driftMs: Number.MAX_SAFE_INTEGER,
+    trustsRequests: true,
+  },
   region: {
     raft: {
       heartbeatMs: 100,

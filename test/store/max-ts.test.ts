@@ -1,9 +1,16 @@
 import * as assert from "uvu/assert";
 import { composeTimestamp, MAX_TIMESTAMP, physicalOf } from "../../engine/base/timestamp.ts";
-import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { Key } from "../../engine/base/bytes.ts";
+import {
+  CheckTxnStatusRequest,
+  type Context,
+  ScanRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
+import { MAX_READ_BYTES } from "../../engine/store/timestamps/recent-reads.ts";
 import type { MaxTsConfig } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
-import { contextOf, getCall, lockCall, prewriteCall, said } from "./calls.ts";
+import { commitCall, contextOf, getCall, lockCall, prewriteCall, said } from "./calls.ts";
 import { Cluster, type Node } from "./harness.ts";
 
 const test = suite("store: timestamps that the oracle never gave");
@@ -31,6 +38,16 @@ class Story {
   read(version: bigint, node: Node = this.leader): string {
     const context = { ...this.context(node), replicaRead: node !== this.leader };
     return said(this.cluster.call(node, getCall(context, "k", version)));
+  }
+
+  /** A timestamp from the oracle that no store has seen. */
+  issue(): bigint {
+    this.cluster.placement.oracleMs! += 1;
+    return composeTimestamp(this.cluster.placement.oracleMs!, 0);
+  }
+
+  get maxTs(): bigint {
+    return this.leader.state!.timestamps.concurrency.maxTs;
   }
 
   /** Milliseconds of the commit timestamp that an asynchronous commit calculates now. */
@@ -70,9 +87,89 @@ test("a read that means the newest there is goes on, and moves nothing", () => {
   assert.ok(story.calculated("k", at(1100)) < 1e6);
 });
 
-test("a timestamp within the drift is believed at once", () => {
+test("a read within the drift is refused too, but stops no store", () => {
+  const story = new Story({ action: "panic" });
+  assert.match(story.read(at(51_000)), ASKED);
+  assert.match(story.read(at(51_000)), INVALID);
+  assert.equal(story.cluster.stopped, []);
+  assert.is(story.calculated("k", story.issue()), 1001);
+});
+
+test("a read that is a little ahead is served, and moves no commit, also of its own key", () => {
+  for (const node of ["leader", "follower"] as const) {
+    const story = new Story();
+    assert.is(story.read(at(1090), story[node]), "none");
+    assert.is(story.calculated("other", story.issue()), 1001);
+    assert.is(story.calculated("k", story.issue()), 1002);
+    assert.ok(story.maxTs < at(1003));
+  }
+});
+
+test("a commit lies above an issued read of its key, and only such a commit asks PD", () => {
   const story = new Story();
-  assert.is(story.read(at(1000 + DRIFT_MS)), "none");
+  story.read(story.issue());
+  const [startTs, readTs, { maxTs }] = [story.issue(), story.issue(), story];
+  assert.is(story.read(readTs), "none");
+  assert.is(story.calculated("other", startTs), 1002);
+  assert.is(story.maxTs, maxTs);
+  assert.is(story.calculated("k", startTs), 1003);
+  const [early, version] = [story.issue(), story.issue()];
+  const range = { startKey: "x" as Key, endKey: "z" as Key, limit: 1 };
+  const request = ScanRequest.make({ context: story.context(), version, ...range });
+  story.cluster.call(story.leader, { method: "KvScan", request });
+  assert.is(story.calculated("z", early), 1004);
+  assert.is(story.calculated("y", early), 1005);
+});
+
+test("a prewrite that waits for PD stops reads of its key, and gives up after a second", () => {
+  const story = new Story();
+  const { cluster, leader } = story;
+  const [startTs, readTs] = [story.issue(), story.issue()];
+  cluster.placement.oracleMs = undefined;
+  story.read(readTs);
+  const call = prewriteCall(story.context(), "k", "v", startTs, { tryOnePc: true });
+  const ticket = cluster.ask(leader, call);
+  assert.is(story.read(readTs), `locked by ${startTs}`);
+  cluster.run(1100);
+  assert.match(said(cluster.replies.get(ticket)), "PD has not confirmed");
+  assert.is(story.read(readTs), "none");
+});
+
+test("the record of reads is bounded while PD is silent, and forgets none", () => {
+  const story = new Story();
+  const [startTs, readTs] = [story.issue(), story.issue()];
+  story.cluster.placement.oracleMs = undefined;
+  story.read(readTs);
+  for (let i = 0; i < 300; i++)
+    story.cluster.call(story.leader, getCall(story.context(), `${i}`.padEnd(2000), startTs));
+  assert.ok(story.leader.state!.timestamps.reads!.bytes <= MAX_READ_BYTES);
+  story.cluster.placement.oracleMs = 1002;
+  assert.is(story.calculated("k", startTs), 1002);
+});
+
+test("a reader pushes a lock only to a timestamp that was issued", () => {
+  const story = new Story();
+  const { cluster, leader } = story;
+  const lockTs = story.issue();
+  cluster.call(
+    leader,
+    prewriteCall(story.context(), "k", "v", lockTs, { minCommitTs: lockTs + 1n }),
+  );
+  const push = (callerStartTs: bigint): TikvCall => ({
+    method: "KvCheckTxnStatus",
+    request: CheckTxnStatusRequest.make({
+      context: story.context(),
+      primaryKey: "k" as Key,
+      lockTs,
+      callerStartTs,
+    }),
+  });
+  assert.match(said(cluster.call(leader, push(at(1090)))), "PD has not confirmed");
+  assert.is(said(cluster.call(leader, push(story.issue()))), "done");
+  assert.is(
+    said(cluster.call(leader, commitCall(story.context(), "k", lockTs, story.issue()))),
+    "done",
+  );
 });
 
 test("an oracle that has leapt ahead is believed when it has been asked", () => {
@@ -85,9 +182,9 @@ test("an oracle that has leapt ahead is believed when it has been asked", () => 
 test("while the oracle is silent, time that passes here counts for its own", () => {
   const story = new Story();
   story.cluster.placement.oracleMs = undefined;
-  assert.match(story.read(at(1000 + DRIFT_MS + 40_000)), ASKED);
+  assert.match(story.read(at(35_000)), ASKED);
   story.cluster.run(35_000);
-  assert.is(story.read(at(1000 + DRIFT_MS + 40_000)), "none");
+  assert.is(story.read(at(35_000)), "none");
   // Nothing is refused for good on such grounds.
   for (let i = 0; i < 3; i++) assert.match(story.read(at(1e9)), ASKED);
 });
@@ -119,7 +216,7 @@ test("with `log` such calls are carried out, but for timestamps that no oracle g
   assert.match(story.read(at(1e9)), ASKED);
   assert.is(story.read(at(1e9)), "none");
   assert.match(story.read(MAX_TIMESTAMP - 1n), INVALID);
-  assert.is(story.calculated("k", at(1100)), 1e9);
+  assert.is(story.calculated("k", at(1100)), 1100);
 });
 
 test("with `panic` the store stops", () => {

@@ -2,6 +2,8 @@ import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import {
+  Mutation,
+  Op,
   PessimisticRollbackRequest,
   type PrewriteRequest,
   ScanLockRequest,
@@ -147,6 +149,27 @@ test("the next leader has the locks of one that has handed over", () => {
   assert.is(story.prewrite("k", A), "done");
   assert.is(story.commit("k", A, A + 1n), "done");
   assert.is(story.lock("k", B), "done");
+});
+
+test("a lock is handed over while another request holds the latch of its key", () => {
+  const story = new Story();
+  const { cluster } = story;
+  story.lock("k", A);
+  story.cut(true);
+  // The prewrite keeps its latch, so the request behind it keeps that of the locked key.
+  const { node, replica } = cluster.leaderAt("k");
+  cluster.ask(node, prewriteCall(contextOf(replica), "z", "v", B));
+  const mutations = ["k", "z"].map((key) =>
+    Mutation.make({ op: Op.PessimisticLock, key: key as Key }),
+  );
+  story.askLock("k", B, { mutations, waitTimeout: -1n });
+  const to = story.other();
+  cluster.placement.leaders.set(replica.region.id, storeOf(to));
+  cluster.run(400);
+  story.cut(false);
+  cluster.run(800);
+  assert.is(story.leader(), to);
+  assert.is(story.lock("k", B), `locked by ${A}`);
 });
 
 test("an entry under way is not undone by the handing over of the lock that it replaces", () => {

@@ -51,7 +51,9 @@ export function floorFor(
   if (!hasLostMark && !hasLostId) return undefined;
   const cause = `store ${store} knows a later state, so PD runs on an older copy of its data. It continues above the ids, timestamps and safe points in use. Repeat later changes to rules, settings, keyspaces and GC barriers, and restart TiDB`;
   noteProblem(context, inconsistency("PD", cause));
-  const isClockBehind = origin.sinceMs < windowEnd - config.windowMs;
+  // A window may be short, so timestamps may have come close to its end.
+  const isClockBehind =
+    origin.sinceMs < windowEnd - (config.driftsFromClock === true ? config.windowMs : 0);
   const lostUntilMs = isClockBehind ? windowEnd + TIMESTAMP_MARGIN_MS : origin.sinceMs;
   return {
     nextId: maxId < firstId ? 0 : maxId + ID_MARGIN,

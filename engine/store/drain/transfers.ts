@@ -45,8 +45,7 @@ export function tickDrain(turn: DrainTurn): void {
       busy += 1;
     } else if (attempt < (targets.length === 0 ? 1 : MAX_ATTEMPTS)) {
       busy += 1;
-      // `proposeMemoryLocks` leaves out latched keys.
-      const mustWait = hasLatchedLock(turn, replica) || mayVoidMemoryLocks(turn, replica);
+      const mustWait = dropsLatchedLock(turn, replica) || mayVoidMemoryLocks(turn, replica);
       if (mustWait && now - stoppingSince < turn.config.raft.electionMs) continue;
       attempts.set(idKey(id), attempt + 1);
       const current = proposeMemoryLocks(turn, replica);
@@ -77,7 +76,8 @@ function targetsOf({ now, config }: DrainTurn, { raft }: Replica): readonly Peer
   return (current.length > 0 ? current : live).map(({ peer }) => peer);
 }
 
-function hasLatchedLock(turn: DrainTurn, replica: Replica): boolean {
+function dropsLatchedLock(turn: DrainTurn, replica: Replica): boolean {
+  if (turn.settings.pessimistic.dropsLatchedLocks !== true) return false;
   const { queues } = turn.locks.latches;
   const held = heldBy(turn, replica);
   return held !== undefined && [...tree.entries(held.locks)].some(([key]) => tree.has(queues, key));

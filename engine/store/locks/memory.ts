@@ -92,17 +92,29 @@ export const mayVoidMemoryLocks = (turn: LocksTurn, replica: Replica): boolean =
 
 /**
  * Proposes the locks, so that the target of a transfer has them. They also stay in memory in case
- * the transfer fails. Latched keys are left out, because an earlier entry may replace their locks.
+ * the transfer fails. Undefined if the transfer must not begin.
  */
 export function proposeMemoryLocks(turn: LocksTurn, replica: Replica): Replica | undefined {
-  const held = heldBy(turn, replica);
-  if (held === undefined) return replica;
-  const { queues } = turn.locks.latches;
-  const operations = recordsOf(held).filter(({ key }) => !tree.has(queues, key));
+  const operations = locksToPropose(turn, replica);
   if (operations.length === 0) return replica;
   const { version } = epochOf(replica.region);
   const data = encodeEntry({ type: "write", version, operations }, turn.wire);
-  return propose(turn, replica, [{ data, parts: [] }]);
+  const next = propose(turn, replica, [{ data, parts: [] }]);
+  const isDropped = next?.raft.log.last === replica.raft.log.last && !isTransferring(replica.raft);
+  return isDropped && turn.settings.pessimistic.dropsLatchedLocks !== true ? undefined : next;
+}
+
+/** Leaves out the locks that an earlier entry replaces: a copy behind it would bring them back. */
+function locksToPropose(turn: LocksTurn, replica: Replica): readonly KvOperation[] {
+  const isByLatch = turn.settings.pessimistic.dropsLatchedLocks === true;
+  if (!isByLatch) dropReplacedLocks(turn);
+  let held = heldBy(turn, replica);
+  if (held === undefined) return [];
+  if (isByLatch)
+    return recordsOf(held).filter(({ key }) => !tree.has(turn.locks.latches.queues, key));
+  for (const { source } of replica.pending)
+    if (source?.type === "write") held = supersede(held, source.operations);
+  return recordsOf(held);
 }
 
 /**

@@ -18,15 +18,15 @@ import {
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { canReadLocally, isLeader } from "../../raft/query.ts";
+import { isLeader } from "../../raft/query.ts";
 import { isSound } from "../../region/damage.ts";
 import {
   maxTimestampNotSynced,
   raftEntryTooLarge,
   type RegionError,
-  regionErrorReply,
   regionNotFound,
   deadlineExceeded,
+  unverifiedTimestamp,
 } from "../../region/errors.ts";
 import { sizeOf } from "../../region/propose.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
@@ -34,7 +34,7 @@ import { tooOld } from "../../region/safe-point.ts";
 import { reply, type ApplyResult } from "../../region/turn.ts";
 import { admit, checkContext } from "../admission/checks.ts";
 import { answerError } from "../admission/errors.ts";
-import { raiseMaxTs, isSynced, showLocks, forgetLocks } from "../timestamps/max-ts.ts";
+import { isSynced, showLocks, forgetLocks } from "../timestamps/max-ts.ts";
 import { addToBatch } from "./batch.ts";
 import { expireDestructions, onDestroyed } from "./destroying.ts";
 import {
@@ -49,14 +49,22 @@ import {
 import { onIngestSettled, rejectionByIngestion } from "./ingesting.ts";
 import { isInside, refuseInvalid } from "../admission/keys.ts";
 import { takeInMemory, dropReplacedLocks } from "../locks/memory.ts";
-import { checkTimestamp } from "../timestamps/oracle.ts";
+import {
+  awaitOracle,
+  checkTimestamp,
+  isUnverified,
+  protectRead,
+  takeOracleWaiters,
+} from "../timestamps/oracle.ts";
+import { bulkTimestampOf, followsRecentRead, resolutionTimestampOf } from "./oracle-waits.ts";
+import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf, withProgress } from "./state.ts";
 import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
 import { findPart, readForWrite } from "./budget.ts";
+import { confirm, end, endWith, free } from "./running.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
-import { acquireLatches, hasLatches, releaseLatches } from "../locks/latches.ts";
-import { stageRead } from "../reads/requests.ts";
+import { acquireLatches, hasLatches } from "../locks/latches.ts";
 import { takeSuspendedWrites, suspendWrite } from "../reads/work.ts";
 
 export function onMvccWrite(
@@ -79,7 +87,7 @@ export function onMvccWrite(
     answerError(turn, ticket, call, error);
     return;
   }
-  raiseMaxTs(turn, maxTsOf(call));
+  protectRead(turn, maxTsOf(call), footprint);
   const running: Running = {
     ticket,
     region: regionId(replica),
@@ -109,18 +117,9 @@ function latch(turn: SchedulerTurn, running: Running, part: Part): void {
   if (acquireLatches(turn, running.ticket, part.keys)) confirm(turn, running);
 }
 
-/** Schedules the evaluation: at once under the lease, otherwise after a read index. */
-function confirm(turn: SchedulerTurn, { ticket, region, call }: Running): void {
-  const replica = turn.replicas.get(region);
-  if (replica !== undefined && canReadLocally(replica.raft, turn.now.monotonicMs)) {
-    turn.readyWrites.push(ticket);
-    return;
-  }
-  stageRead(turn, region, { ticket, call });
-}
-
 /** Evaluates, proposes and completes writes until none can proceed. */
 export function runScheduler(turn: SchedulerTurn): void {
+  takeOracleWaiters(turn, onOracleAnswer);
   for (;;) {
     if (turn.stagedReads !== undefined) submitStaged(turn);
     for (const ticket of turn.readyWrites.splice(0)) evaluateCall(turn, ticket);
@@ -131,6 +130,20 @@ export function runScheduler(turn: SchedulerTurn): void {
     dropReplacedLocks(turn);
     for (const one of results) onApplyResult(turn, one);
   }
+}
+
+/** Waits without latches until the oracle has reached `ts`. */
+function verify(turn: SchedulerTurn, running: Running, ts: Timestamp): void {
+  free(turn, running);
+  awaitOracle(turn, running.ticket, ts);
+}
+
+function onOracleAnswer(turn: SchedulerTurn, ticket: Ticket, isVerified: boolean): void {
+  const running = runningOf(turn.scheduler, ticket);
+  if (running === undefined) return;
+  if (!isVerified) endWith(turn, running, unverifiedTimestamp(running.region));
+  else if (running.part === undefined || hasLatches(turn, ticket)) confirm(turn, running);
+  else retry(turn, running);
 }
 
 /** Makes suspended writes ready, with a budget of their own. False if there are none. */
@@ -161,6 +174,8 @@ function evaluateCall(turn: SchedulerTurn, ticket: Ticket): void {
     endWith(turn, running, deadlineExceeded());
   } else if (work.writes >= work.writeLimit) {
     suspendWrite(turn, ticket);
+  } else if (isUnverified(turn, bulkTimestampOf(call))) {
+    verify(turn, running, bulkTimestampOf(call));
   } else if (running.part === undefined) {
     if (isFlashback(call) && running.from === undefined)
       beginFlashback(turn, running, replica, call);
@@ -243,8 +258,20 @@ function evaluatePart(turn: SchedulerTurn, running: Running, part: Part, replica
     evaluateWrite(view, running.call, part, { bounds, maxTs, isAwaited }),
   );
   if (evaluation === undefined) return;
+  const { memoryLocks } = evaluation;
+  const resolutionTs = resolutionTimestampOf(running.call, evaluation);
+  // A prewrite has locks at this point only if it has waited for the oracle.
+  const hasWaited = running.memoryLocks.length > 0;
+  forgetLocks(turn, running.memoryLocks);
   if (!isSound(turn)) {
     endWith(turn, running, regionNotFound(replica.region.id));
+  } else if (isUnverified(turn, resolutionTs)) {
+    verify(turn, running, resolutionTs);
+  } else if (!hasWaited && followsRecentRead(turn, memoryLocks, part.keys)) {
+    // The locks stop further reads, so one response covers all that the commit must lie above.
+    showLocks(turn, memoryLocks);
+    setRunning(turn, { ...running, memoryLocks });
+    awaitOracle(turn, running.ticket, ZERO_TIMESTAMP);
   } else if (park(turn, running, evaluation, (next) => free(turn, next))) {
     // The lock manager continues it.
   } else if (evaluation.isRefused === true) {
@@ -348,29 +375,9 @@ export function retry(turn: SchedulerTurn, running: Running): void {
   latch(turn, { ...running, response: undefined }, running.part);
 }
 
-function endWith(turn: SchedulerTurn, running: Running, error: RegionError): void {
-  end(turn, running, regionErrorReply(running.call.method, error));
-}
-
-/** Answers the command and releases its latches. */
-function end(turn: SchedulerTurn, running: Running, answer: TikvReply): void {
-  if (!running.answered) reply(turn, running.ticket, answer);
-  turn.scheduler.running = idMap.remove(turn.scheduler.running, running.ticket);
-  free(turn, running);
-}
-
 /** Completes the commands that have an apply result, and fails the others with `error`. */
 export function abandonWrites(turn: SchedulerTurn, error: RegionError): void {
   for (const result of turn.applyResults.splice(0)) onApplyResult(turn, result);
   for (const running of idMap.values(turn.scheduler.running)) endWith(turn, running, error);
   expireDestructions(turn, Number.POSITIVE_INFINITY);
-}
-
-/** Releases the command's latches, if it holds any. */
-function free(turn: SchedulerTurn, { ticket }: Running): void {
-  if (!hasLatches(turn, ticket)) return;
-  for (const next of releaseLatches(turn, ticket)) {
-    const waiting = runningOf(turn.scheduler, next);
-    if (waiting !== undefined) confirm(turn, waiting);
-  }
 }

@@ -1,5 +1,5 @@
 /**
- * A read raises `max_ts`, so that later async commits fall above it, and checks the locks of
+ * A read records its timestamp, so that later async commits fall above it, and checks the locks of
  * earlier ones.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -28,22 +28,22 @@ import {
   encodeFoundLocks,
   type LockCheck,
 } from "../../concurrency/lock-checks.ts";
-import { verifyLater, isPlausible } from "./oracle.ts";
+import { verifyLater, isPlausible, protectRead } from "./oracle.ts";
 import type { TimestampsTurn } from "./turn.ts";
-import { raiseMaxTs } from "./max-ts.ts";
 
 /**
- * On the leader: raises `max_ts` and checks in-memory locks. Answers a blocked read and returns
+ * On the leader: protects the read and checks in-memory locks. Answers a blocked read and returns
  * false.
  */
 export function passesLocks(
   turn: TimestampsTurn,
   { ticket, call }: ReadCall,
-  footprint?: Footprint,
+  known?: Footprint,
 ): boolean {
   if (!isMvccRead(call.method)) return true;
   const read = call as MvccRead;
-  raiseMaxTs(turn, maxTsOf(read));
+  const footprint = known ?? footprintOf(read);
+  protectRead(turn, maxTsOf(read), footprint);
   const refusal = memoryConflict(turn, read, footprint);
   if (refusal === undefined) return true;
   reply(turn, ticket, refuseCall(read.method, refusal));
@@ -82,9 +82,9 @@ export function runLockChecks(turn: TimestampsTurn, note: Uint8Array): Uint8Arra
     verifyLater(turn, check.readTs);
     return undefined;
   }
-  const { concurrency, locks } = checkLocks(turn.timestamps.concurrency, checks);
-  turn.timestamps.concurrency = concurrency;
-  return encodeFoundLocks(locks, turn.wire);
+  for (const check of checks)
+    if (check !== undefined) protectRead(turn, check.readTs, check.footprint);
+  return encodeFoundLocks(checkLocks(turn.timestamps.concurrency, checks), turn.wire);
 }
 
 export type VersionedRead = Extract<
@@ -105,7 +105,7 @@ export const isVersioned = (call: MvccRead): call is VersionedRead =>
 function memoryConflict(
   turn: TimestampsTurn,
   call: MvccRead,
-  footprint?: Footprint,
+  footprint: Footprint,
 ): Refusal | undefined {
   const { concurrency } = turn.timestamps;
   if (concurrency.locks.size === 0) return undefined;
@@ -121,7 +121,7 @@ function memoryConflict(
   }
   if (isVersioned(call)) {
     const { context, version } = call.request;
-    return conflictWith(concurrency, snapshotOf(context, version), footprint ?? footprintOf(call));
+    return conflictWith(concurrency, snapshotOf(context, version), footprint);
   }
   if (call.method !== "KvScanLock") return undefined;
   // Later async commits fall above the timestamp. Earlier ones have a stored or an in-memory lock,

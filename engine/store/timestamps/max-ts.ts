@@ -57,6 +57,7 @@ export function onMaxTs(
   turn.timestamps.synced = tree.set(turn.timestamps.synced, idKey(region), requested);
 }
 
+/** `ts` must come from a TSO response. */
 export function raiseMaxTs({ timestamps }: TimestampsTurn, ts: Timestamp): void {
   timestamps.concurrency = raise(timestamps.concurrency, ts);
 }

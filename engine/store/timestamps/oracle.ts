@@ -1,35 +1,50 @@
 /**
- * Rejects timestamps ahead of the oracle. One such request could otherwise move `max_ts`, a lock or
- * a commit into the future. A timestamp beyond the last TSO response, the time since and the
- * allowed drift gets a retryable error while the store asks PD. It is rejected if a response to a
- * later request has still not reached it.
+ * What the store learns from the oracle. Only TSO responses raise `max_ts`. A timestamp beyond the
+ * last response, the time since and a tolerance gets a retryable error while the store asks PD. It
+ * is rejected if a response to a later request has still not reached it.
  */
-import { MAX_TIMESTAMP, physicalOf, type Timestamp } from "../../base/timestamp.ts";
-import { type MvccCall, maxTsOf } from "../../mvcc/calls.ts";
+import type { Ticket } from "../../base/ids.ts";
+import { enqueue, itemsOf, queueOf } from "../../base/queue.ts";
+import {
+  composeTimestamp,
+  MAX_TIMESTAMP,
+  physicalOf,
+  type Timestamp,
+} from "../../base/timestamp.ts";
+import { raise } from "../../concurrency/concurrency.ts";
+import { type Footprint, type MvccCall, maxTsOf } from "../../mvcc/calls.ts";
 import { TsoRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { invalidMaxTs, readIndexNotReady, type RegionError } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
 import { header } from "../pd/header.ts";
-import type { Purpose } from "../pd/state.ts";
+import type { PendingPdCall, Purpose } from "../pd/state.ts";
 import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
 import { newestTimestampOf } from "../../mvcc/timestamps.ts";
 import type { TimestampsTurn } from "./turn.ts";
-import type { Oracle } from "./state.ts";
+import { MAX_READ_BYTES, readsAfter, withRead } from "./recent-reads.ts";
+import type { Oracle, OracleWaiter } from "./state.ts";
 
 /** Bounds on the number and age of unverified timestamps. */
 const MAX_UNVERIFIED = 64;
 const UNVERIFIED_MS = 10_000;
+/** Covers a difference in the rates of two clocks, and an oracle that lagged when it was asked. */
+const TOLERANCE_MS = 100;
+/** While requests bring new timestamps, the oracle is sampled this often. */
+const BUSY_SYNC_MS = 500;
+/** How long a write waits for the oracle. */
+const WAIT_MS = 1000;
 /** Corresponds to the year 3084. */
 const IMPOSSIBLE_TS = (1n << 63n) as Timestamp;
 
 /** Samples the oracle every `syncMs`, and at every tick until the first response. */
 export function tickOracle(turn: TimestampsTurn): void {
-  const { oracle } = turn.timestamps;
-  const now = turn.now.monotonicMs;
-  const { syncMs } = turn.settings.maxTs;
-  const latest = Math.max(oracle.askedAt, oracle.sample?.askedAt ?? Number.NEGATIVE_INFINITY);
-  if (oracle.sample === undefined || now - latest >= syncMs) requestSample(turn);
+  const { oracle, waiters } = turn.timestamps;
+  const isNeeded = oracle.sample === undefined || waiters.length > 0;
+  if (isNeeded || sinceSampleMs(turn) >= turn.settings.maxTs.syncMs) requestSample(turn);
 }
+
+const sinceSampleMs = ({ timestamps: { oracle }, now }: TimestampsTurn): number =>
+  now.monotonicMs - Math.max(oracle.askedAt, oracle.sample?.askedAt ?? Number.NEGATIVE_INFINITY);
 
 function requestSample(turn: TimestampsTurn): void {
   if (turn.pd.registration.type !== "joined") return;
@@ -44,11 +59,68 @@ export function requestTimestamp(turn: TimestampsTurn, purpose: Purpose): void {
   callPdOnce(turn, purpose, { method: "Tso", request });
 }
 
-/** Records any TSO response, whose request was sent at `askedAt`. */
-export function recordTso(turn: TimestampsTurn, askedAt: number, { timestamp }: TsoResponse): void {
-  const { sample } = turn.timestamps.oracle;
-  if (timestamp === undefined || (sample !== undefined && sample.askedAt > askedAt)) return;
-  setOracle(turn, { sample: { ms: timestamp.physical, askedAt } });
+/** Records any TSO response. */
+export function recordTso(
+  turn: TimestampsTurn,
+  { at: askedAt, ticket }: PendingPdCall,
+  { timestamp }: TsoResponse,
+): void {
+  if (timestamp === undefined) return;
+  const { timestamps } = turn;
+  if (!trustsRequests(turn)) {
+    const issued = composeTimestamp(timestamp.physical, timestamp.logical);
+    timestamps.concurrency = raise(timestamps.concurrency, issued);
+    timestamps.reads = readsAfter(timestamps.reads, ticket);
+  }
+  const { sample } = timestamps.oracle;
+  if (sample !== undefined && sample.ticket > ticket) return;
+  setOracle(turn, { sample: { ms: timestamp.physical, askedAt, ticket } });
+}
+
+const trustsRequests = ({ settings }: TimestampsTurn): boolean =>
+  settings.maxTs.trustsRequests === true;
+
+/** Keeps later commits of `footprint` above `ts`, if the oracle has issued it. */
+export function protectRead(turn: TimestampsTurn, ts: Timestamp, footprint: Footprint): void {
+  const { timestamps } = turn;
+  if (ts <= timestamps.concurrency.maxTs || ts === MAX_TIMESTAMP) return;
+  if (trustsRequests(turn)) {
+    timestamps.concurrency = raise(timestamps.concurrency, ts);
+    return;
+  }
+  timestamps.reads = withRead(timestamps.reads, ts, footprint, turn.lastTicket);
+  if (timestamps.reads.bytes > MAX_READ_BYTES / 4) requestSample(turn);
+}
+
+/** True if a write must not use `ts` before a TSO response has reached it. */
+export const isUnverified = (turn: TimestampsTurn, ts: Timestamp): boolean =>
+  ts > turn.timestamps.concurrency.maxTs &&
+  !trustsRequests(turn) &&
+  turn.settings.maxTs.action !== "log";
+
+/** Lets a write wait for the response to a new TSO request. All waiting writes share one. */
+export function awaitOracle(turn: TimestampsTurn, ticket: Ticket, ts: Timestamp): void {
+  const waiter = { ticket, ts, from: turn.lastTicket, since: turn.now.monotonicMs };
+  turn.timestamps.waiters = enqueue(turn.timestamps.waiters, waiter);
+  requestSample(turn);
+}
+
+/** Removes the waiters that have their response or have timed out, and calls `resume` for each. */
+export function takeOracleWaiters<T extends TimestampsTurn>(
+  turn: T,
+  resume: (turn: T, ticket: Ticket, isVerified: boolean) => void,
+): void {
+  const { timestamps } = turn;
+  if (timestamps.waiters.length === 0) return;
+  const answered = timestamps.oracle.sample?.ticket ?? -1;
+  const isOver = ({ from, since }: OracleWaiter): boolean =>
+    from <= answered || turn.now.monotonicMs - since >= WAIT_MS;
+  const waiters = itemsOf(timestamps.waiters);
+  if (!isOver(waiters[0]!)) return;
+  timestamps.waiters = queueOf(waiters.filter((waiter) => !isOver(waiter)));
+  if (timestamps.waiters.length > 0) requestSample(turn);
+  for (const { ticket, ts, from } of waiters.filter(isOver))
+    resume(turn, ticket, from <= answered && ts <= timestamps.concurrency.maxTs);
 }
 
 /** The error for a request with a timestamp ahead of the oracle, if it has one. */
@@ -58,8 +130,12 @@ export function checkTimestamp(
   call: MvccCall,
 ): RegionError | undefined {
   const ts = newestTimestampOf(call);
-  if (isPlausible(turn, ts)) return undefined;
-  const { action } = turn.settings.maxTs;
+  if (isPlausible(turn, ts)) {
+    const isNew = ts > turn.timestamps.concurrency.maxTs && !trustsRequests(turn);
+    if (isNew && sinceSampleMs(turn) >= BUSY_SYNC_MS) requestSample(turn);
+    return undefined;
+  }
+  const { action, driftMs } = turn.settings.maxTs;
   const limit = limitMs(turn);
   if (ts < IMPOSSIBLE_TS && !isConfirmed(turn, ts)) {
     verifyLater(turn, ts);
@@ -69,6 +145,8 @@ export function checkTimestamp(
     );
   }
   const error = invalidMaxTs(ts, limit);
+  const answer = action === "log" && ts < IMPOSSIBLE_TS ? undefined : error;
+  if (physicalOf(ts) <= estimateMs(turn) + driftMs) return answer;
   turn.effects.push({
     type: "log",
     level: "error",
@@ -77,7 +155,7 @@ export function checkTimestamp(
   });
   if (action === "panic" && ts === maxTsOf(call))
     turn.effects.push({ type: "stop", reason: error.message });
-  return action === "log" && ts < IMPOSSIBLE_TS ? undefined : error;
+  return answer;
 }
 
 /** True if the oracle may have issued `ts`. */
@@ -97,11 +175,16 @@ export function verifyLater(turn: TimestampsTurn, ts: Timestamp): void {
   requestSample(turn);
 }
 
-/** The oracle's estimated physical time plus the allowed drift; -1 before the first sample. */
-function limitMs({ timestamps, now, settings }: TimestampsTurn): number {
+/** The oracle's estimated physical time plus the tolerance; -1 before the first sample. */
+function limitMs(turn: TimestampsTurn): number {
+  const toleranceMs = trustsRequests(turn) ? turn.settings.maxTs.driftMs : TOLERANCE_MS;
+  return Math.max(-1, estimateMs(turn) + toleranceMs);
+}
+
+function estimateMs({ timestamps, now }: TimestampsTurn): number {
   const { sample } = timestamps.oracle;
-  if (sample === undefined) return -1;
-  return sample.ms + Math.ceil(now.monotonicMs - sample.askedAt) + settings.maxTs.driftMs;
+  if (sample === undefined) return Number.NEGATIVE_INFINITY;
+  return sample.ms + Math.ceil(now.monotonicMs - sample.askedAt);
 }
 
 /** True if the latest sample was requested after `ts` was first seen. */

@@ -2,15 +2,30 @@
  * What a store knows of timestamps: `max_ts`, the locks of async commits, and the oracle's time.
  */
 import type { Timestamp } from "../../base/timestamp.ts";
-import type { LogIndex, Term } from "../../base/ids.ts";
+import type { LogIndex, Term, Ticket } from "../../base/ids.ts";
 import { type Concurrency, noConcurrency } from "../../concurrency/concurrency.ts";
 import * as tree from "../../base/tree.ts";
+import { type Queue, queueOf } from "../../base/queue.ts";
+import type { RecentReads } from "./recent-reads.ts";
 
 export interface Timestamps {
   readonly concurrency: Concurrency;
   /** By `idKey` of the region: when its leader last synced `max_ts`. */
   readonly synced: tree.Tree<SyncPoint>;
   readonly oracle: Oracle;
+  readonly reads: RecentReads;
+  /** The writes that wait for a TSO response, oldest first. */
+  readonly waiters: Queue<OracleWaiter>;
+}
+
+export interface OracleWaiter {
+  readonly ticket: Ticket;
+  /** The timestamp that the response must reach. */
+  readonly ts: Timestamp;
+  /** The response must be to a PD call with this ticket or a later one. */
+  readonly from: Ticket;
+  /** Monotonic time. */
+  readonly since: number;
 }
 
 export interface Oracle {
@@ -25,8 +40,9 @@ export interface Oracle {
 interface TsoSample {
   /** The physical part of the timestamp. */
   readonly ms: number;
-  /** Monotonic time at which it was asked for. */
+  /** Monotonic time at which it was asked for, and the ticket of that call. */
   readonly askedAt: number;
+  readonly ticket: Ticket;
 }
 
 interface Unverified {
@@ -51,4 +67,6 @@ export const noTimestamps = (): Timestamps => ({
   concurrency: noConcurrency(),
   synced: tree.empty(),
   oracle: newOracle(),
+  reads: undefined,
+  waiters: queueOf(),
 });

@@ -12,14 +12,8 @@ import { decodeKey } from "../../../engine/mvcc/keys.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import type { OpenRequest } from "./state.ts";
+import type { OpenRequest, TimestampedRead } from "./state.ts";
 import { replicaIn, type StoreStep, verify } from "./step.ts";
-
-/** The reads that must see every commit at or below their timestamp. */
-export type TimestampedRead = Extract<
-  TikvCall,
-  { method: "KvGet" | "KvBatchGet" | "KvScan" | "Coprocessor" | "KvScanLock" }
->;
 
 export const isTimestamped = (call: TikvCall): call is TimestampedRead =>
   call.method === "KvGet" ||
@@ -48,8 +42,11 @@ export function checkPendingCommits(
   const isLatest = ts === MAX_TIMESTAMP;
   if (isLatest ? leader !== step.after || !hasArrivedIn(step, call) : ts > request.issuedTs) return;
   const { id } = replica.region;
-  for (const { ticket, region, memoryLocks } of idMap.values(leader.scheduler.running)) {
-    if (region !== id || memoryLocks.length === 0) continue;
+  for (const { ticket, region, memoryLocks, operations } of idMap.values(
+    leader.scheduler.running,
+  )) {
+    // A prewrite that waits for the oracle has no operations, and calculates its commit again.
+    if (region !== id || memoryLocks.length === 0 || operations.length === 0) continue;
     if (isLatest && idMap.get(step.before.scheduler.running, ticket)?.memoryLocks !== memoryLocks)
       continue;
     const passed = memoryLocks.find((lock) => blocks(lock, call, step.after))?.lock;
@@ -72,7 +69,11 @@ function leaderOf({ world, after }: StoreStep, { region, raft }: Replica): Store
 const hasArrivedIn = ({ inputs }: StoreStep, call: TikvCall): boolean =>
   inputs.some((input) => input.type === "request" && input.call === call);
 
-function blocks({ key, lock }: MemoryLock, call: TimestampedRead, state: StoreState): boolean {
+export function blocks(
+  { key, lock }: MemoryLock,
+  call: TimestampedRead,
+  state: StoreState,
+): boolean {
   if (lock.type !== "put" && lock.type !== "delete") return false;
   if (lock.minCommitTs > timestampOf(call)) return false;
   if (call.request.context?.resolvedLocks.includes(lock.startTs) === true) return false;

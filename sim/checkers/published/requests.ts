@@ -9,19 +9,16 @@ import { epochOf } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { checkLeaseRead } from "./lease-reads.ts";
-import {
-  checkPendingCommits,
-  isTimestamped,
-  type TimestampedRead,
-  timestampOf,
-} from "./pending-commits.ts";
+import { checkPendingCommits, isTimestamped, timestampOf } from "./pending-commits.ts";
 import { checkFloor } from "./read-floors.ts";
 import { checkRegionError } from "./region-errors.ts";
 import { safeTsIn } from "./resolved-ts.ts";
-import { checkMaxTsOfWrite } from "./scheduler.ts";
-import { type OpenRequest, groupRecord } from "./state.ts";
+import { checkMaxTsOfWrite, protectedTs } from "./scheduler.ts";
+import { type OpenRequest, groupRecord, type TimestampedRead } from "./state.ts";
 import { type StoreStep, verify, replicaIn } from "./step.ts";
 import { checkPageSize } from "../resources/sizes.ts";
+
+const RECENT_READS = 32;
 
 /** Call before the step's commit indexes are recorded. */
 export function recordRequests({ world, record, nowMs, before, after, inputs }: StoreStep): void {
@@ -117,10 +114,14 @@ function checkReadTs(
   if (context?.staleRead !== true || isSingleRequest(step))
     checkPendingCommits(step, replica, call, request);
   if (ts > issuedTs) return;
-  const { readTs } = groupRecord(step.world, id);
-  if (ts > (readTs.get(replica.raft.term) ?? 0n)) readTs.set(replica.raft.term, ts);
+  const { readTs, recentReads } = groupRecord(step.world, id);
+  const { config, timestamps } = step.after;
+  const isBelowMaxTs = context?.replicaRead !== true && ts <= timestamps.concurrency.maxTs;
+  if (!isBelowMaxTs && config.maxTs.trustsRequests !== true) {
+    if (recentReads.push(call) > RECENT_READS) recentReads.shift();
+  } else if (ts > (readTs.get(replica.raft.term) ?? 0n)) readTs.set(replica.raft.term, ts);
   if (context?.replicaRead === true) return;
-  const { maxTs } = step.after.timestamps.concurrency;
+  const maxTs = protectedTs(step.after);
   verify(
     step,
     "max_ts",

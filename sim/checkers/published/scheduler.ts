@@ -2,19 +2,24 @@
 import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { keyOfVersion } from "../../../engine/mvcc/keys.ts";
-import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { Action, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import type { StoreState } from "../../../engine/store/state.ts";
+import { blocks, timestampOf } from "./pending-commits.ts";
 import { groupRecord, type OpenRequest } from "./state.ts";
 import { type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
 import type { Running } from "../../../engine/store/scheduler/state.ts";
 
 const LOCKS_PER_ENTRY = 256;
+const { MinCommitTSPushed } = Action;
 
 /** Call before the step's reads are recorded: they may have come after its writes. */
 export function checkScheduler(step: StoreStep): void {
   const [before, after] = [step.before.scheduler, step.after.scheduler];
   if (step.after.timestamps.concurrency.maxTs < step.before.timestamps.concurrency.maxTs)
     verify(step, "max_ts", "lowers max_ts");
+  if (step.after.timestamps.concurrency.maxTs !== step.before.timestamps.concurrency.maxTs)
+    checkIssued(step, "raises max_ts to", step.after.timestamps.concurrency.maxTs);
   if (before.running === after.running) return;
   for (const write of idMap.values(after.running)) {
     if (
@@ -24,10 +29,33 @@ export function checkScheduler(step: StoreStep): void {
       continue;
     verify(step, "latches", latchProblem(step, write), write.region);
     verify(step, "memory bounds", batchProblem(write), write.region);
+    checkCommitTs(step, write);
     if (write.memoryLocks.length > 0)
       verify(step, "max_ts", minCommitTsProblem(step, write), write.region);
   }
   if (before.waitQueues.size > 0) checkWakeUps(step);
+}
+
+/** No read above this is protected from later commits. */
+export const protectedTs = ({ timestamps: { concurrency, reads } }: StoreState): bigint =>
+  reads !== undefined && reads.maxTs > concurrency.maxTs ? reads.maxTs : concurrency.maxTs;
+
+function checkIssued(step: StoreStep, action: string, ts: bigint): void {
+  if (step.after.config.maxTs.trustsRequests === true) return;
+  const { issuedTs } = step.world.checks.published;
+  const problem = `${action} ${ts}, but the oracle has issued only ${issuedTs}`;
+  verify(step, "max_ts", ts > issuedTs ? problem : undefined);
+}
+
+/** Only a transaction's own client can move its commit above the oracle's next timestamp. */
+function checkCommitTs(step: StoreStep, { call, response: reply }: Running): void {
+  const { method, request } = call;
+  if (method === "KvImport" || method === "KvResolveLock") {
+    checkIssued(step, `commits by ${method} at`, request.commitVersion);
+  } else if (reply?.method === "KvCheckTxnStatus" && reply.response.action === MinCommitTSPushed) {
+    const minCommitTs = reply.response.lockInfo?.minCommitTs ?? 0n;
+    checkIssued(step, "pushes a commit above", minCommitTs - 1n);
+  }
 }
 
 /** A write that has also read a key protects that read like any other. */
@@ -40,7 +68,7 @@ export function checkMaxTsOfWrite(
   const { regionError, errors } = reply.response;
   const ts = readTsOf(call);
   if (regionError !== undefined || errors.length > 0 || ts === undefined || ts > issuedTs) return;
-  const { maxTs } = step.after.timestamps.concurrency;
+  const maxTs = protectedTs(step.after);
   const problem = `answers ${call.method}, which has read at ${ts}, with max_ts ${maxTs}`;
   verify(step, "max_ts", maxTs < ts ? problem : undefined);
 }
@@ -82,7 +110,13 @@ function minCommitTsProblem(
 ): Problem {
   const term = replicaIn(after, region)?.raft.term ?? 0;
   const readTs = groupRecord(world, region).readTs.get(term) ?? 0n;
-  for (const { key, lock } of memoryLocks) {
+  for (const memoryLock of memoryLocks) {
+    const { key, lock } = memoryLock;
+    const read = groupRecord(world, region).recentReads.find((one) =>
+      blocks(memoryLock, one, after),
+    );
+    if (read !== undefined)
+      return `calculates min_commit_ts ${lock.minCommitTs} for a key that was read at ${timestampOf(read)}`;
     const floors = [readTs, before.timestamps.concurrency.maxTs, lock.startTs, lock.forUpdateTs];
     const floor = floors.find((ts) => lock.minCommitTs <= ts);
     if (floor !== undefined)

@@ -9,6 +9,12 @@ import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
 import type { World, Machine } from "../../model.ts";
 
+/** The reads that must see every commit at or below their timestamp. */
+export type TimestampedRead = Extract<
+  TikvCall,
+  { method: "KvGet" | "KvBatchGet" | "KvScan" | "Coprocessor" | "KvScanLock" }
+>;
+
 export interface Published {
   /** By region; 0 is PD. */
   readonly groups: Map<number, GroupRecord>;
@@ -38,6 +44,8 @@ export interface GroupRecord {
   readonly epochs: Map<string, string>;
   /** By term: a timestamp that its leader's calculated commit timestamps must exceed. */
   readonly readTs: Map<number, bigint>;
+  /** The latest reads above their store's `max_ts`. These bind only commits of their own keys. */
+  readonly recentReads: TimestampedRead[];
   /** The latest resolved timestamps, and the latest entries with their least commit timestamp. */
   readonly resolved: TimestampAt[];
   readonly commits: TimestampAt[];
@@ -113,6 +121,7 @@ export function groupRecord({ checks: { published } }: World, region: number): G
       readFloors: new Map(),
       epochs: new Map(),
       readTs: new Map(),
+      recentReads: [],
       resolved: [],
       commits: [],
     };

@@ -21,7 +21,7 @@ function isNeedless(
   { purpose }: PendingPdCall,
 ): boolean {
   const { resolver } = before;
-  const { oracle, synced } = before.timestamps;
+  const { oracle, synced, waiters } = before.timestamps;
   switch (purpose.type) {
     case "resolved_timestamp": {
       // A leader can step down later in the same tick.
@@ -33,6 +33,7 @@ function isNeedless(
     case "oracle":
       // A request that was throttled has its timestamp checked at a tick.
       if (inputs[0]?.type !== "tick" || before.flow.queue.length > 0) return false;
+      if (waiters.length > 0 || after.timestamps.waiters.length > 0) return false;
       return nowMs - (oracle.sample?.askedAt ?? -Infinity) < after.config.maxTs.syncMs;
     case "max_timestamp": {
       const point = tree.get(synced, idKey(purpose.region));

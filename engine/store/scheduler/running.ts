@@ -1,0 +1,42 @@
+/** Schedules and ends a running write, and passes its latches on. */
+import * as idMap from "../../base/id-map.ts";
+import type { TikvReply } from "../../protocol/services.ts";
+import { canReadLocally } from "../../raft/query.ts";
+import { type RegionError, regionErrorReply } from "../../region/errors.ts";
+import { reply } from "../../region/turn.ts";
+import { hasLatches, releaseLatches } from "../locks/latches.ts";
+import { stageRead } from "../reads/requests.ts";
+import { forgetLocks } from "../timestamps/max-ts.ts";
+import { type Running, runningOf } from "./state.ts";
+import type { SchedulerTurn } from "./turn.ts";
+
+/** Schedules the evaluation: at once under the lease, otherwise after a read index. */
+export function confirm(turn: SchedulerTurn, { ticket, region, call }: Running): void {
+  const replica = turn.replicas.get(region);
+  if (replica !== undefined && canReadLocally(replica.raft, turn.now.monotonicMs)) {
+    turn.readyWrites.push(ticket);
+    return;
+  }
+  stageRead(turn, region, { ticket, call });
+}
+
+export function endWith(turn: SchedulerTurn, running: Running, error: RegionError): void {
+  end(turn, running, regionErrorReply(running.call.method, error));
+}
+
+/** Answers the command and releases its latches. */
+export function end(turn: SchedulerTurn, running: Running, answer: TikvReply): void {
+  if (running.operations.length === 0) forgetLocks(turn, running.memoryLocks);
+  if (!running.answered) reply(turn, running.ticket, answer);
+  turn.scheduler.running = idMap.remove(turn.scheduler.running, running.ticket);
+  free(turn, running);
+}
+
+/** Releases the command's latches, if it holds any. */
+export function free(turn: SchedulerTurn, { ticket }: Running): void {
+  if (!hasLatches(turn, ticket)) return;
+  for (const next of releaseLatches(turn, ticket)) {
+    const waiting = runningOf(turn.scheduler, next);
+    if (waiting !== undefined) confirm(turn, waiting);
+  }
+}
