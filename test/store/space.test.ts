@@ -111,7 +111,7 @@ test("GC continues past more tombstones than one batch may skip", () => {
 test("GC passes over the versions of one key once, and keeps the delete that hides them", () => {
   const cluster = new SpaceCluster(1, false, {
     space: { checkMs: 0, logBytes: LOG_BYTES, gcSpeedup: 1 },
-    memtableBytes: 1 << 24,
+    memtableBytes: 1 << 20,
     freezeLogBytes: 1 << 24,
     collection: { ...testConfig(1).collection, sweepRecords: 1024, inCompactions: false },
   });
