@@ -235,9 +235,16 @@ function clockFor(world: World, name: string): Clock {
 }
 
 function diskFor(world: World, name: string, { encrypted }: Scenario): SimulatedDisk {
-  if (encrypted !== true) return new SimulatedDisk();
-  const random = seededLater(world.decisions, `encryption/${name}`);
-  return new EncryptedDisk(random, encryptionChecker(world, name));
+  const disk =
+    encrypted === true
+      ? new EncryptedDisk(
+          seededLater(world.decisions, `encryption/${name}`),
+          encryptionChecker(world, name),
+        )
+      : new SimulatedDisk();
+  disk.hasOldRepairs = world.knobs.featureLevel <= 3;
+  if (!disk.hasOldRepairs) disk.staleCaching = 0.75;
+  return disk;
 }
 
 /** Here and below field by field: machines of one kind then have one shape in every run. */

@@ -25,6 +25,8 @@ export type DiskOperation =
       readonly file: FileName;
       readonly bytes: Uint8Array;
       readonly at?: number;
+      /** The file has these bytes at `at` already, but perhaps only in the page cache. */
+      readonly isRewrite?: true;
     }
   | { readonly type: "truncate"; readonly file: FileName; readonly size: number }
   /** Makes contents and size durable. */
@@ -50,7 +52,8 @@ export interface WriteEffect {
 /**
  * `no_space` never comes from a sync: what a sync cannot write for want of room is lost like any
  * other, an `io_error`. After `io_error` from a `sync` nothing written to that file since the last
- * sync may be trusted (the page cache may have dropped it).
+ * sync may be trusted. The page cache may have dropped it, or may keep it and never write it, also
+ * for a later process and a later sync.
  */
 export type DiskFailure = "no_space" | "io_error" | "missing";
 
@@ -110,6 +113,8 @@ export interface DiskReader {
    * it started, and never write other bytes where it has cut some off.
    */
   readonly isEncrypted?: boolean;
+  /** Set only by the disks of schedules up to release 0.3.0: `open` leaves out `tails.ts`. */
+  readonly hasOldRepairs?: boolean;
   /** All files, in ascending order of name. */
   list(): readonly FileName[];
   /** Size in bytes, or undefined where there is no such file. */

@@ -88,6 +88,14 @@ export type FrameResult =
   /** The frame ends (or would end) at `end`, and its payload is not what was written. */
   | { readonly type: "damaged_payload"; readonly sequence: number; readonly end: number };
 
+/** The last write to a file, as recovery has read it. */
+export interface Tail {
+  /** Where the last intact frame begins; 0 in a file that has only its header. */
+  readonly at: number;
+  /** From there to the end of the file. A view of the whole file. */
+  readonly bytes: Uint8Array;
+}
+
 const MAGIC = { log: "RUTILEL", manifest: "RUTILEM" } as const;
 
 /** The header's bytes; its seed is `seedOf` them. */

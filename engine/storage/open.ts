@@ -5,7 +5,7 @@
  *
  * The repairs end with a sync even where nothing is broken: a process that was killed leaves bytes
  * that are in the files and not on the disk, and what was recovered from them must not be lost
- * later.
+ * later. A sync does not suffice for the last write (`tails.ts`).
  */
 import { LogIndex, Ticket } from "../base/ids.ts";
 import { idKey } from "../base/big-endian.ts";
@@ -33,6 +33,7 @@ import type { StorageState } from "./state.ts";
 import { tableFile, tableNumber } from "./table/file.ts";
 import { damageOf } from "./table/open-table.ts";
 import type { TableDamage, TableMeta } from "./table/types.ts";
+import { claimingRoom, tailRepairs } from "./tails.ts";
 import type { OpenResult, RecoveredGroup, StorageConfig, StorageEffect } from "./types.ts";
 
 export const TAIL_CUT =
@@ -73,7 +74,9 @@ export function open(
   const recovered = recoveredGroups(groups, applied);
   const named = tablesNamed(facts, recovered);
   const damage = unusableTables(reader, named);
-  const operations = repairs(replay, manifest, files, named);
+  const tails = reader.hasOldRepairs === true ? [] : tailRepairs(reader, replay, manifest);
+  const others = repairs(replay, manifest, files, named);
+  const operations = [...tails, ...others];
   const ticket = Ticket(1);
   const effects: StorageEffect[] =
     operations.length === 0
@@ -88,8 +91,10 @@ export function open(
       damaged: damage.map(({ table }) => table),
     }),
   };
-  const ready = reader.isEncrypted === true ? withClosedFiles(settled) : settled;
-  const state = operations.length === 0 ? ready : repairing(ready, { type: "repairs", ticket });
+  const ready =
+    reader.isEncrypted === true ? withClosedFiles(claimingRoom(settled, reader)) : settled;
+  const writing = { type: "repairs", ticket, operations, stage: "under_way" } as const;
+  const state = operations.length === 0 ? ready : repairing(ready, writing);
   return {
     ok: true,
     state,

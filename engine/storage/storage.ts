@@ -81,7 +81,7 @@ function onWriteFailed(
     if (next !== undefined) return next;
   } else {
     assert(state.log.writing?.ticket === ticket, "only a write under way can fail");
-    const waiting = reason === "no_space" ? refuseLog(state.log) : undefined;
+    const waiting = reason === "no_space" ? refuseLog(state.log, file) : undefined;
     if (waiting !== undefined) {
       effects.push({ type: "stalled", reason, file });
       return withLog(state, waiting);

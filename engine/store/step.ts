@@ -25,7 +25,7 @@ import { failAllRequests } from "./disk-failure.ts";
 import { closeTurn, openTurn } from "./working-copy.ts";
 import type { StoreTurn } from "./turn.ts";
 import type { StoreEffect, StoreInput } from "./types.ts";
-import { onTick } from "./tick.ts";
+import { onTick, retryWrites } from "./tick.ts";
 import { adoptLevel } from "./disk/feature-level.ts";
 import { resumeReads, yieldIfSuspended } from "./reads/pool.ts";
 import { cancelScan } from "./scheduler/budget.ts";
@@ -108,6 +108,7 @@ function handleCompletions(turn: StoreTurn, inputs: readonly StoreInput[]): void
 function handleInputs(turn: StoreTurn, inputs: readonly StoreInput[]): void {
   for (const input of inputs) {
     if (!isCompletion(input) && admits(turn, input)) handle(turn, input);
+    else if (input.type === "tick" && turn.disk.failure === undefined) retryWrites(turn);
   }
 }
 

@@ -81,7 +81,7 @@ export function onTick(turn: StoreTurn): void {
 }
 
 /** Retries writes that failed for lack of space. */
-function retryWrites(turn: StoreTurn): void {
+export function retryWrites(turn: StoreTurn): void {
   if (awaitsRetry(turn.storage) && turn.now.monotonicMs >= turn.disk.retryAt)
     stepDisk(turn, { type: "retry" });
 }

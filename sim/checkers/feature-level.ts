@@ -50,7 +50,8 @@ export function checkWrite(world: World, machine: Machine, { operations }: Write
   for (const operation of operations) {
     if (operation.type === "create" && !formats.fileName.test(operation.file))
       report(world, machine, `the file ${operation.file}`);
-    if (operation.type !== "append") continue;
+    // What is rewritten was checked when it was first written.
+    if (operation.type !== "append" || operation.isRewrite === true) continue;
     const { file, bytes } = operation;
     const kind = (["log", "manifest", "catalog"] as const).find((prefix) =>
       file.startsWith(prefix),

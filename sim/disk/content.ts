@@ -3,9 +3,11 @@
  *
  * Everything written since the last sync is kept as a list of changes. When power is lost each
  * sector takes the state it had after any of them, or a torn mix of two such states; what was
- * synced before is never touched.
+ * synced before is never touched. After a failed sync a sector may be stale: readers see its new
+ * bytes, but no sync writes them until the sector is written again.
  */
 import { assert } from "../../engine/base/assert.ts";
+import { equalBytes } from "../../engine/base/bytes.ts";
 
 /** Bytes that a disk writes all or not at all, unless it tears. */
 export const SECTOR_BYTES = 512;
@@ -37,6 +39,8 @@ export class Content {
   #durableSize = 0;
   #covered: Covered | undefined;
   #changes: Change[] = [];
+  /** What the medium holds of each stale sector, by its number. */
+  #stale = new Map<number, Uint8Array>();
   /** Numbers of sectors that cannot be read until they are written again. */
   #bad = new Set<number>();
   #damaged = false;
@@ -52,7 +56,7 @@ export class Content {
 
   /** Whether a loss of power could change anything. */
   get dirty(): boolean {
-    return this.#changes.length > 0;
+    return this.#changes.length > 0 || this.#stale.size > 0;
   }
 
   /** Writes behind the end. Keeps `bytes`. */
@@ -79,11 +83,29 @@ export class Content {
     }
   }
 
-  /** Everything written so far survives whatever comes. */
+  /** Everything written since the last sync, failed or not, survives whatever comes. */
   sync(): void {
+    if (this.#stale.size > 0) {
+      for (const sector of this.#writtenSectors()) this.#stale.delete(sector);
+      for (const change of this.#changes) if (change.type === "resize") this.#cutStale(change.size);
+    }
     if (this.#changes.length > 0) this.#changes = [];
     this.#covered = undefined;
     this.#durableSize = this.#size;
+  }
+
+  /** A sync fails as on ext4 and XFS: the medium gets what a crash would leave, readers see all. */
+  failSync(random: Random, tearing: number): void {
+    const medium = this.clone();
+    medium.settle(random, tearing);
+    const sectors = this.#writtenSectors();
+    this.sync();
+    for (const sector of sectors) {
+      const cached = this.read(sector * SECTOR_BYTES, SECTOR_BYTES);
+      const stored = new Uint8Array(cached.length);
+      stored.set(medium.read(sector * SECTOR_BYTES, cached.length));
+      if (!equalBytes(stored, cached)) this.#stale.set(sector, stored);
+    }
   }
 
   /** Whether no sector of [offset, offset + length) is bad. */
@@ -116,6 +138,16 @@ export class Content {
    * `tearing` is the chance of a changed sector to be torn.
    */
   settle(random: Random, tearing: number): void {
+    const stale = this.#stale;
+    if (stale.size > 0) this.#stale = new Map();
+    this.#settleChanges(random, tearing);
+    for (const [sector, bytes] of stale) {
+      const at = sector * SECTOR_BYTES;
+      if (at < this.#size) this.#put(at, bytes.subarray(0, this.#size - at));
+    }
+  }
+
+  #settleChanges(random: Random, tearing: number): void {
     const changes = this.#changes;
     if (changes.length === 0) return;
     const sizes = [this.#durableSize];
@@ -175,9 +207,28 @@ export class Content {
     copy.#durableSize = this.#durableSize;
     copy.#covered = this.#covered;
     copy.#changes = [...this.#changes];
+    copy.#stale = new Map(this.#stale);
     copy.#bad = new Set(this.#bad);
     copy.#damaged = this.#damaged;
     return copy;
+  }
+
+  #writtenSectors(): ReadonlySet<number> {
+    const sectors = new Set<number>();
+    for (const change of this.#changes) {
+      if (change.type !== "write" || change.bytes.length === 0) continue;
+      const end = change.offset + change.bytes.length;
+      for (let at = sectorOf(change.offset); at * SECTOR_BYTES < end; at++) sectors.add(at);
+    }
+    return sectors;
+  }
+
+  #cutStale(size: number): void {
+    for (const [sector, bytes] of this.#stale) {
+      const kept = size - sector * SECTOR_BYTES;
+      if (kept > 0) this.#stale.set(sector, bytes.subarray(0, kept));
+      else this.#stale.delete(sector);
+    }
   }
 
   /** The bytes [start, end) as the draw leaves them. */

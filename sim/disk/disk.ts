@@ -47,6 +47,9 @@ interface Stray {
 const DONE: DiskResult = { ok: true };
 
 export class SimulatedDisk implements DiskReader {
+  /** Chance that a failed sync leaves its pages readable; see `Content.failSync`. */
+  staleCaching = 0;
+  hasOldRepairs = false;
   #model: DiskModel;
   #directory = new Directory();
   #tracks = new Tracks();
@@ -122,11 +125,13 @@ export class SimulatedDisk implements DiskReader {
     const failure = syncs ? model.syncFailure : model.writeFailure;
     if ((failure > 0 && random() < failure) || (syncs && this.#syncsToFail > 0)) {
       if (syncs && this.#syncsToFail > 0) this.#syncsToFail -= 1;
-      if (operation.type === "sync") {
-        const content = this.#directory.get(operation.file);
-        if (content !== undefined) this.#used -= content.size;
-        content?.settle(random, model.tearing);
-        if (content !== undefined) this.#used += content.size;
+      const content = operation.type === "sync" ? this.#directory.get(operation.file) : undefined;
+      if (content !== undefined) {
+        this.#used -= content.size;
+        if (this.staleCaching > 0 && random() < this.staleCaching)
+          content.failSync(random, model.tearing);
+        else content.settle(random, model.tearing);
+        this.#used += content.size;
       }
       return { ok: false, reason: "io_error" };
     }
@@ -279,6 +284,8 @@ export class SimulatedDisk implements DiskReader {
     const disk = new SimulatedDisk(this.#model);
     disk.#directory = this.#directory.clone();
     disk.#tracks = this.#tracks.clone();
+    disk.staleCaching = this.staleCaching;
+    disk.hasOldRepairs = this.hasOldRepairs;
     disk.#used = this.#used;
     disk.#readingUs = this.#readingUs;
     disk.#syncsToFail = this.#syncsToFail;

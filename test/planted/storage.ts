@@ -4,6 +4,20 @@ import { SPACE_BUGS } from "./space.ts";
 
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
+    id: "S42",
+    name: "a start after a failed sync builds on a batch that only the page cache holds",
+    source: "Rebello et al., Can Applications Recover from fsync Failures?",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/tails.ts",
+        find: "    operations.push(rewrite(file, tail, end));\n",
+        replace: "",
+      },
+    ],
+    scenarios: ["slow-disks"],
+  },
+  {
     id: "C04",
     name: "a handover that was given up is still taken for leave to elect somebody else",
     source: "CockroachDB #101836",

@@ -128,7 +128,8 @@ export class EncryptionLayer implements DiskReader {
           real.push(operation);
           break;
         case "append":
-          this.#append(operation, sizes, real);
+          if (operation.isRewrite === true) real.push(this.#rewrite(operation));
+          else this.#append(operation, sizes, real);
           break;
         case "truncate": {
           const layout = this.layoutOf(operation.file);
@@ -190,6 +191,14 @@ export class EncryptionLayer implements DiskReader {
     const start = ENCRYPTION_HEADER_BYTES + offset;
     real.push(at === undefined ? { ...operation, bytes } : { ...operation, bytes, at: start });
     sizes.set(file, Math.max(size, start + bytes.length));
+  }
+
+  /** The same content under the same key stream is the same ciphertext, which reveals nothing. */
+  #rewrite(operation: Append): Append {
+    const { file, at = 0, bytes } = operation;
+    const layout = this.layoutOf(file);
+    assert(typeof layout !== "string", () => `${file} was read before it is written again`);
+    return { ...operation, at: layout.start + at, bytes: layout.decrypt(at, bytes) };
   }
 
   #own(file: FileName, stream: Stream | "plain"): void {

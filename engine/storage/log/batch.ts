@@ -74,7 +74,8 @@ export function nextBatch(state: StorageState): BatchWrite {
     segmentLevel: log.segmentLevel,
     groups: book.groups(),
   };
-  const zeros = mayHaveZeros ? zerosBehind(state.config, current, frame.length) : undefined;
+  const room = log === state.log ? undefined : state.log.segments.at(-1)?.roomBytes;
+  const zeros = mayHaveZeros ? zerosBehind(state.config, current, frame.length, room) : undefined;
   return { log: next, operations, zeros };
 }
 
@@ -87,11 +88,12 @@ function zerosBehind(
   { preallocateBytes: step = 0, segmentBytes }: StorageConfig,
   { file, size }: Segment,
   frameBytes: number,
+  roomBytes: number = Infinity,
 ): DiskOperation | undefined {
   if (frameBytes > SMALL_BATCH * step) return undefined;
   const at = size + frameBytes;
   const boundary = at - (at % step);
-  const end = Math.min(boundary + step, segmentBytes);
+  const end = Math.min(boundary + step, segmentBytes, roomBytes);
   if ((size >= boundary && size > HEADER_BYTES) || end <= at) return undefined;
   return { type: "append", file, bytes: new Uint8Array(end - at), at };
 }

@@ -5,7 +5,7 @@
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
-import type { DiskOperation } from "../disk.ts";
+import type { DiskOperation, FileName } from "../disk.ts";
 import type { StorageState } from "../state.ts";
 import type { LogRecord, StorageEffect } from "../types.ts";
 import { nextBatch } from "./batch.ts";
@@ -99,19 +99,24 @@ function endOf({ segments }: LogState): RecordsWriting["behind"] {
 }
 
 /**
- * The disk has no room for the records under way. They wait, and with them everything behind: for
- * all others this is a disk that takes very long. Undefined where something else was written.
+ * The disk has no room for the write under way. It waits, and with it everything behind: for
+ * all others this is a disk that takes very long. Undefined if it cannot be repeated.
  */
-export function refuseLog(log: LogState): LogState | undefined {
+export function refuseLog(log: LogState, file: FileName): LogState | undefined {
   const { writing } = log;
-  if (writing?.type !== "records") return undefined;
+  if (writing === undefined || writing.type === "removal") return undefined;
+  // A copy-on-write file system needs room for a rewrite. No removal precedes it, so all can
+  // repeat.
+  const rewrites = (one: DiskOperation): boolean => one.type === "append" && one.file === file;
+  if (writing.type === "repairs" && !writing.operations.some(rewrites)) return undefined;
   return withWriting(log, { ...writing, stage: "refused" });
 }
 
 /** There may be room now. */
 export function retryLog(log: LogState): LogState {
   const { writing } = log;
-  if (writing?.type !== "records" || writing.stage !== "refused") return log;
+  if (writing === undefined || writing.type === "removal" || writing.stage !== "refused")
+    return log;
   return withWriting(log, { ...writing, stage: "again" });
 }
 
@@ -121,8 +126,10 @@ export function retryLog(log: LogState): LogState {
  */
 function repeated(log: LogState, ticket: Ticket): LogWrite | undefined {
   const { writing } = log;
-  if (writing?.type !== "records" || writing.stage !== "again") return undefined;
-  const { behind, operations } = writing;
+  if (writing === undefined || writing.type === "removal" || writing.stage !== "again")
+    return undefined;
+  const { operations } = writing;
+  const behind = writing.type === "records" ? writing.behind : undefined;
   const cut: DiskOperation[] =
     behind === undefined
       ? []

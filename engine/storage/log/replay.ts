@@ -11,6 +11,7 @@ import { corrupt, readExactly, unreadable } from "../damage.ts";
 import type { Damage } from "../damage.ts";
 import type { DiskReader, FileName } from "../disk.ts";
 import { HEADER_BYTES, dataEnd, decodeHeader, findFrame, readFrame } from "../frame.ts";
+import type { Tail } from "../frame.ts";
 import { unknownGroup, withRecord, dropsGroup } from "./group.ts";
 import type { GroupLog } from "./group.ts";
 import { decodeBatch } from "./record.ts";
@@ -43,6 +44,8 @@ export interface Replay {
   restores: number;
   /** A tail of the last segment, from its `size` on, that must be cut off. */
   torn: boolean;
+  /** Of the last of `segments`. */
+  tail: Tail;
   /** A last segment that was being made: it holds nothing. */
   leftover: FileName | undefined;
   /** Whether the first segment is there, so that all facts are known from their beginning. */
@@ -67,6 +70,7 @@ export function replayLog(
     level: BASE_LEVEL,
     restores: 0,
     torn: false,
+    tail: { at: 0, bytes: new Uint8Array(0) },
     leftover: undefined,
     fromStart: numbers[0] === 1,
   };
@@ -125,6 +129,7 @@ function replaySegment(
   replay.seed = head.seed;
   replay.level = header.level ?? BASE_LEVEL;
   replay.oldest = Math.max(replay.oldest, header.oldest);
+  replay.tail = { at: 0, bytes };
   const written = dataEnd(header, bytes);
   const end = replayBatches(replay, number, bytes, written, isLast);
   if (typeof end !== "number") return end;
@@ -165,6 +170,7 @@ function replayBatches(
     if (detail !== undefined) return corrupt(file, at, detail);
     replay.sequence = frame.sequence;
     replay.chain = frame.crc;
+    replay.tail = { at, bytes: bytes.subarray(at) };
     at = frame.end;
   }
 }

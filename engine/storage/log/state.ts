@@ -39,13 +39,23 @@ export interface Segment {
   readonly size: number;
   /** How many groups have entries or a snapshot in it. */
   readonly holders: number;
+  /** Set by `open` on a nearly full disk: the most that the next segment first takes with zeros. */
+  readonly roomBytes?: number;
 }
 
 export type LogWriting =
-  /** Repairs after `open`, of all files. */
-  | { readonly type: "repairs"; readonly ticket: Ticket }
-  | RecordsWriting
-  | { readonly type: "removal"; readonly ticket: Ticket };
+  RepairsWriting | RecordsWriting | { readonly type: "removal"; readonly ticket: Ticket };
+
+/** `refused`: the disk had no room. `again`: it may have some now. */
+type Stage = "under_way" | "refused" | "again";
+
+/** Repairs after `open`, of all files. */
+export interface RepairsWriting {
+  readonly type: "repairs";
+  readonly ticket: Ticket;
+  readonly operations: readonly DiskOperation[];
+  readonly stage: Stage;
+}
 
 /** Records are being written, or wait because the disk had no room for them. */
 export interface RecordsWriting {
@@ -56,12 +66,12 @@ export interface RecordsWriting {
   readonly operations: readonly DiskOperation[];
   /** The segment they go to and its size before; undefined where they begin one. */
   readonly behind: { readonly file: FileName; readonly size: number } | undefined;
-  readonly stage: "under_way" | "refused" | "again";
+  readonly stage: Stage;
 }
 
 /** Whether the log waits for room on the disk. */
 export const isRefused = ({ writing }: LogState): boolean =>
-  writing?.type === "records" && writing.stage !== "under_way";
+  writing !== undefined && writing.type !== "removal" && writing.stage !== "under_way";
 
 export const emptyLog = (): LogState => ({
   pending: [],

@@ -22,7 +22,7 @@ import {
   readFrame,
   seedOf,
 } from "../../frame.ts";
-import type { FrameResult } from "../../frame.ts";
+import type { FrameResult, Tail } from "../../frame.ts";
 import type { Identity } from "../../types.ts";
 import { applyEdit, decodeEdit, editOf, encodeEdit, noFacts } from "./edit.ts";
 import type { Facts, ManifestEdit } from "./edit.ts";
@@ -110,6 +110,8 @@ export interface ManifestReplay {
   readonly facts: Facts;
   /** Its `torn` says that a tail behind `size` must be cut off. */
   readonly manifest: ManifestFile;
+  /** Undefined if there is only the first edit, which was synced before the file got its name. */
+  readonly tail: Tail | undefined;
 }
 
 /** Reads the manifest with this number. */
@@ -135,6 +137,7 @@ export function replayManifest(
   let at = HEADER_BYTES;
   let sequence = header.sequence - 1;
   let baseBytes = 0;
+  let tail: Tail | undefined;
   while (at < bytes.length) {
     const frame = readFrame(seed, bytes, at);
     if (frame.type === "end") break;
@@ -159,12 +162,13 @@ export function replayManifest(
     facts = after;
     sequence = frame.sequence;
     if (baseBytes === 0) baseBytes = frame.end - at;
+    else tail = { at, bytes: bytes.subarray(at) };
     at = frame.end;
   }
   if (baseBytes === 0) return corrupt(file, at, "the manifest has no edits");
   const torn = at < bytes.length;
   const manifest = { number, size: at, seed, sequence, baseBytes, torn };
-  return { ok: true, identity: header.identity, facts, manifest };
+  return { ok: true, identity: header.identity, facts, manifest, tail };
 }
 
 /** Whether the damaged frame at `at` may be what a crash has left: nothing stands behind it. */
