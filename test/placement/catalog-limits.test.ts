@@ -94,6 +94,14 @@ test("concurrent calls do not pass the limit of barriers together", () => {
   assert.match(errorOf(refused), "at most 256 global");
 });
 
+test("watches leave a quarter of the barriers to backups and others", () => {
+  const cluster = withBarriers(barriersOf((3 * limits.MAX_SCOPE_BARRIERS) / 4 - 1));
+  assert.is(setBarrier(cluster, "watch-a"), "");
+  for (const id of ["watch-b", "user/app/watch-b"])
+    assert.match(setBarrier(cluster, id), "a watch gets no barrier while there are 3072");
+  assert.is(setBarrier(cluster, "watch-a") + setBarrier(cluster, "rutile-log-1"), "");
+});
+
 test("the barriers of all keyspaces are limited in total", () => {
   const cluster = withBarriers([]);
   const barriers = barriersOf(limits.MAX_SCOPE_BARRIERS);

@@ -30,6 +30,10 @@ const BARRIER_METHODS: ReadonlySet<string> = new Set([
   "UpdateServiceSafePointV2",
 ]);
 const STORE_METHODS: ReadonlySet<string> = new Set(["PutStore"]);
+/** With permissions, an id begins with the name of its user. */
+const WATCH_BARRIER = /^(user\/[^/]*\/)?watch-/;
+/** The part of each limit up to which watches get barriers. The rest is for backups and others. */
+const WATCH_SHARE = 3 / 4;
 const MAX_EXPIRY_COMMANDS = 256;
 
 /** Undefined if the command may be proposed now. */
@@ -95,11 +99,16 @@ function safePointRoom(
     return `the name of a GC barrier or service safe point may have ${limits.MAX_BARRIER_ID_BYTES} bytes`;
   }
   if (command.type === "delete_barrier") return Infinity;
-  const room = barrierRoom(catalog, barriers, global);
+  const room = barrierRoom(catalog, barriers, global, WATCH_BARRIER.test(id));
   return typeof room === "string" && removeExpiredBarriers(turn) ? -1 : room;
 }
 
-function barrierRoom(catalog: Catalog, inScope: readonly Barrier[], global: boolean): Room {
+function barrierRoom(
+  catalog: Catalog,
+  inScope: readonly Barrier[],
+  global: boolean,
+  isWatch: boolean,
+): Room {
   const total = scopesOf(catalog).reduce((sum, [, { barriers }]) => sum + barriers.length, 0);
   const globals = global ? inScope.filter((barrier) => barrier.global).length : -Infinity;
   const counts = [
@@ -107,9 +116,12 @@ function barrierRoom(catalog: Catalog, inScope: readonly Barrier[], global: bool
     [inScope.length, limits.MAX_SCOPE_BARRIERS, "GC barriers and service safe points of one scope"],
     [total, limits.MAX_BARRIERS, "GC barriers and service safe points"],
   ] as const;
-  const full = counts.find(([count, limit]) => count >= limit);
-  if (full !== undefined) return `at most ${full[1]} ${full[2]} are allowed: delete some first`;
-  return Math.min(...counts.map(([count, limit]) => limit - count - 1));
+  const share = isWatch ? WATCH_SHARE : 1;
+  const full = counts.find(([count, limit]) => count >= share * limit);
+  if (full === undefined)
+    return Math.min(...counts.map(([count, limit]) => share * limit - count - 1));
+  if (isWatch) return `a watch gets no barrier while there are ${share * full[1]} ${full[2]}`;
+  return `at most ${full[1]} ${full[2]} are allowed: delete some first`;
 }
 
 /** Barriers expire only when the safe point of their scope advances. False if none is due. */
