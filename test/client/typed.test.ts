@@ -195,6 +195,17 @@ test("a watch delivers decoded changes from the moment of its call", () =>
     ]);
   }));
 
+test("a watch delivers the change that replaces a value which its codec rejects", () =>
+  cluster.run(async (client) => {
+    await subspace("migrated", { key: ["integer"], value: codecs.text }).put(client, [1], "{");
+    const space = subspace("migrated", { key: ["integer"], value: codecs.json<number>() });
+    const events = space.watch(client, { from: await client.timestamp() });
+    await space.put(client, [1], 2);
+    const changes = (await events.next()).value?.changes;
+    await events.return();
+    assert.equal(changes, [{ key: [1], value: 2, previous: undefined, deleted: false }]);
+  }));
+
 test("calls that do less than they say work, with one warning each", () =>
   cluster.run(async (_, ports) => {
     const warnings: string[] = [];

@@ -63,7 +63,7 @@ export interface SubspaceChange<Key, Value> {
   readonly key: Key;
   /** Undefined if the key was deleted. */
   readonly value: Value | undefined;
-  /** Undefined if the key did not exist, and in a snapshot. */
+  /** Undefined if the key did not exist, if the codec rejects the old value, and in a snapshot. */
   readonly previous: Value | undefined;
   /** Tells a delete from a put where the value itself is undefined, as with `codecs.none`. */
   readonly deleted: boolean;
@@ -212,7 +212,7 @@ export class Subspace<Key, Value> {
       const changes = event.changes.map(({ key, value, previous }) => ({
         key: this.#keyOf(key),
         value: this.#decodeIfAny(key, value),
-        previous: this.#decodeIfAny(key, previous),
+        previous: this.#decodePrevious(previous),
         deleted: value === undefined,
       }));
       yield { ...event, changes };
@@ -260,6 +260,15 @@ export class Subspace<Key, Value> {
 
   #decodeIfAny(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
     return bytes === undefined ? undefined : this.#decode(key, bytes);
+  }
+
+  /** The change that replaces a value of an old shape is valid, and must be delivered. */
+  #decodePrevious(bytes: Uint8Array | undefined): Value | undefined {
+    try {
+      return bytes === undefined ? undefined : this.#codec.decode(bytes);
+    } catch {
+      return undefined;
+    }
   }
 }
 
