@@ -51,7 +51,8 @@ export interface CommitPlan {
   readonly startTs: Timestamp;
   readonly primary: Key;
   readonly writes: readonly (readonly [Key, Write])[];
-  readonly ttlMs: number;
+  /** For a lock that is sent now. */
+  readonly ttlMs: () => number;
   readonly asyncCommit: boolean;
   readonly onePhase: boolean;
   /** Of a pessimistic transaction, 0 otherwise. */
@@ -227,7 +228,7 @@ export class Committer {
       mutations: items.map(([key, write]) => mutationOf(key, write)),
       primaryLock: primary,
       startVersion: startTs,
-      lockTtl: ttlMs,
+      lockTtl: ttlMs(),
       txnSize: BigInt(items.length),
       forUpdateTs,
       pessimisticActions: pessimistic
@@ -352,8 +353,11 @@ function isSmall(keys: readonly Key[]): boolean {
   return keys.reduce((bytes, key) => bytes + key.length, 0) <= ASYNC_BYTES;
 }
 
+export const bytesOfWrites = (writes: CommitPlan["writes"]): number =>
+  writes.reduce((bytes, write) => bytes + sizeOf(write), 0);
+
 const isOneRequest = (writes: CommitPlan["writes"]): boolean =>
-  writes.reduce((bytes, write) => bytes + sizeOf(write), 0) <= ONE_PHASE_BYTES;
+  bytesOfWrites(writes) <= ONE_PHASE_BYTES;
 
 const sizeOf = ([key, write]: readonly [Key, Write]): number =>
   key.length + ("value" in write ? write.value.length : 0);

@@ -1,52 +1,98 @@
 /**
- * Keeping a pessimistic transaction alive: others may clear its locks away when the primary's has
- * not been prolonged for its time to live.
+ * The time to live of a transaction's locks, and the heartbeats that extend it. Others may roll the
+ * transaction back once its primary lock has expired.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import { TxnHeartBeatRequest } from "../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
+import type { Signal } from "./ports.ts";
+import { Ending } from "./signals.ts";
+import { lockTtlOf, type TransactionOptions } from "./transaction-options.ts";
 
-export interface Heart {
-  readonly startTs: Timestamp;
-  /** Locked already. */
-  readonly primary: Key;
-  readonly everyMs: number;
-  /** What to prolong the lock to now, in milliseconds since `startTs`. */
-  readonly ttlMs: () => number;
-  readonly isOver: () => boolean;
-}
+export class Heartbeat {
+  readonly #cluster: Cluster;
+  readonly #startTs: Timestamp;
+  readonly #options: TransactionOptions;
+  readonly #bornMs: number;
+  readonly #stopped = new Ending();
+  /** The size of the commit. */
+  #keys = 0;
+  #bytes = 0;
+  #isStarted = false;
+  #isPrimaryLocked = false;
 
-/**
- * Prolongs the primary's lock again and again until the transaction is over or the client closed.
- * Never rejects.
- */
-export async function keepAlive(cluster: Cluster, heart: Heart): Promise<void> {
-  const { clock, log, closed } = cluster.ports;
-  for (;;) {
-    await clock.sleep(heart.everyMs, undefined);
-    if (heart.isOver() || closed?.aborted === true) return;
-    try {
-      // Rolled back by somebody: the commit will find out.
-      if (!(await beat(cluster, heart))) return;
-    } catch (error) {
-      log?.({ message: "heartbeat failed", because: String(error) });
+  constructor(cluster: Cluster, startTs: Timestamp, options: TransactionOptions) {
+    this.#cluster = cluster;
+    this.#startTs = startTs;
+    this.#options = options;
+    this.#bornMs = cluster.ports.clock.nowMs();
+  }
+
+  /** For a lock that is written now. It counts from the start timestamp, as stores do. */
+  ttlMs(): number {
+    const age = Math.round(this.#cluster.ports.clock.nowMs() - this.#bornMs);
+    return age + lockTtlOf(this.#options, this.#keys, this.#bytes);
+  }
+
+  /** Starts heartbeats for a primary that is locked. */
+  start(primary: Key): void {
+    this.onPrimaryLocked();
+    void this.#run(primary, undefined);
+  }
+
+  /** Starts heartbeats before the prewrite, and returns the time to live for its requests. */
+  startCommit(primary: Key, keys: number, bytes: number): () => number {
+    [this.#keys, this.#bytes] = [keys, bytes];
+    if (this.#cluster.ports.replaysLevel3 === true) {
+      const fixed = this.ttlMs();
+      return () => fixed;
+    }
+    void this.#run(primary, this.#stopped);
+    return () => this.ttlMs();
+  }
+
+  onPrimaryLocked(): void {
+    this.#isPrimaryLocked = true;
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  /** Sends one each half of the time to live, however long a reply takes. Never rejects. */
+  async #run(primary: Key, signal: Signal | undefined): Promise<void> {
+    if (this.#isStarted) return;
+    this.#isStarted = true;
+    const { clock, log, closed, replaysLevel3 } = this.#cluster.ports;
+    const everyMs = lockTtlOf(this.#options, 0, this.#bytes) / 2;
+    for (let pauseMs = everyMs; ;) {
+      await clock.sleep(pauseMs, signal);
+      if (this.#stopped.aborted || closed?.aborted === true) return;
+      const [sentMs, wasLocked] = [clock.nowMs(), this.#isPrimaryLocked];
+      try {
+        // A lock that was there has been rolled back, and the commit will find out.
+        if (!(await this.#beat(primary, everyMs)) && wasLocked) return;
+      } catch (error) {
+        log?.({ message: "heartbeat failed", because: String(error) });
+      }
+      if (replaysLevel3 !== true) pauseMs = Math.max(0, sentMs + everyMs - clock.nowMs());
     }
   }
-}
 
-/** Whether the primary's lock is there, and lives on. */
-async function beat(cluster: Cluster, heart: Heart): Promise<boolean> {
-  const backoff = new Backoff(cluster.ports, heart.everyMs, undefined);
-  const { error } = await cluster.send(backoff, heart.primary, REPEATABLE, (context) => ({
-    method: "KvTxnHeartBeat",
-    request: TxnHeartBeatRequest.make({
-      context,
-      primaryLock: heart.primary,
-      startVersion: heart.startTs,
-      adviseLockTtl: heart.ttlMs(),
-    }),
-  }));
-  return error === undefined;
+  /** False if the primary has no lock. */
+  async #beat(primary: Key, timeoutMs: number): Promise<boolean> {
+    const backoff = new Backoff(this.#cluster.ports, timeoutMs, undefined);
+    const { error } = await this.#cluster.send(backoff, primary, REPEATABLE, (context) => ({
+      method: "KvTxnHeartBeat",
+      request: TxnHeartBeatRequest.make({
+        context,
+        primaryLock: primary,
+        startVersion: this.#startTs,
+        adviseLockTtl: this.ttlMs(),
+      }),
+    }));
+    return error === undefined;
+  }
 }

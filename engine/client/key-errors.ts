@@ -1,14 +1,18 @@
 /** What a store says of a key, as an error of the client. */
 import { type Key, keyToBytes } from "../base/bytes.ts";
-import type { KeyError, LockInfo } from "../protocol/gen/kvrpcpb.ts";
+import { type KeyError, type LockInfo, WriteConflict_Reason } from "../protocol/gen/kvrpcpb.ts";
 import { keyText } from "./bytes.ts";
 import { ClientError, type FailureReason } from "./errors.ts";
 import { DENIED } from "../protocol/status.ts";
 
+const ROLLED_BACK = "the transaction was rolled back, as others do once its locks have expired";
+
 /** For everything but a lock in the way, which is waited for. */
 export function keyFailure(error: KeyError): ClientError {
   if (error.conflict !== undefined) {
-    const { key, startTs, conflictTs, conflictCommitTs } = error.conflict;
+    const { key, startTs, conflictTs, conflictCommitTs, reason } = error.conflict;
+    if (reason === WriteConflict_Reason.SelfRolledBack)
+      return errorAt(key, "conflict", `write conflict: ${ROLLED_BACK}`);
     const text = `write conflict: start_ts=${startTs}, conflict_start_ts=${conflictTs}, conflict_commit_ts=${conflictCommitTs}, key=${keyText(key)}`;
     return errorAt(key, "conflict", text);
   }
@@ -24,7 +28,7 @@ export function keyFailure(error: KeyError): ClientError {
     return errorAt(error.assertionFailed.key, "exists", text);
   }
   if (error.txnLockNotFound !== undefined || error.txnNotFound !== undefined) {
-    return new ClientError("conflict", "lock not found: the transaction was rolled back");
+    return new ClientError("conflict", `lock not found: ${ROLLED_BACK}`);
   }
   if (error.retryable !== "") return new ClientError("conflict", error.retryable);
   if (error.abort !== "") return new ClientError(reasonOf(error.abort), error.abort);

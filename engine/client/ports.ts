@@ -15,6 +15,8 @@ export interface Ports {
   readonly log: ((event: ClientEvent) => void) | undefined;
   /** Leaves the check of a snapshot's timestamp to the stores, to replay earlier releases. */
   readonly trustsTimestamps?: boolean;
+  /** For the simulator's older schedules: commits and watches make the calls of release 0.3.0. */
+  readonly replaysLevel3?: boolean;
   /** Reports a harmless mistake of the caller. */
   readonly warn?: (message: string) => void;
   /**

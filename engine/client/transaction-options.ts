@@ -12,9 +12,8 @@ export interface TransactionOptions {
   /** Commits in one phase where all keys lie in one region. True where it is not given. */
   readonly onePC?: boolean;
   /**
-   * How long locks live at least without a word from their transaction, in milliseconds: others
-   * then roll it back. Where it is not given 3,000, and 20,000 of pessimistic ones, which are kept
-   * alive while they last.
+   * How long locks live at least without a heartbeat of their transaction, in milliseconds: others
+   * then roll it back. By default 3,000, and 20,000 for pessimistic ones.
    */
   readonly lockTtlMs?: number;
   /**
@@ -31,9 +30,15 @@ export interface TransactionOptions {
 
 const TTL_MS = 3000;
 const MAX_TTL_MS = 20_000;
+/** The time for a commit of 1 MiB, and the size from which the bytes of a commit count. */
+const MIB_TTL_MS = 6000;
+const LARGE_BYTES = 16 << 10;
 
-/** How long locks live without a heartbeat. An optimistic commit of many `keys` gets more time. */
-export function lockTtlOf({ pessimistic, lockTtlMs }: TransactionOptions, keys: number): number {
+/** How long locks live without a heartbeat. A large optimistic commit gets more time. */
+export function lockTtlOf(options: TransactionOptions, keys: number, bytes: number): number {
+  const { pessimistic, lockTtlMs } = options;
   if (pessimistic === true) return lockTtlMs ?? MAX_TTL_MS;
-  return Math.max(lockTtlMs ?? TTL_MS, Math.min(MAX_TTL_MS, Math.round(Math.sqrt(keys) * 100)));
+  const forBytes = bytes < LARGE_BYTES ? 0 : MIB_TTL_MS * Math.sqrt(bytes / 2 ** 20);
+  const forSize = Math.round(Math.max(forBytes, 100 * Math.sqrt(keys)));
+  return Math.max(lockTtlMs ?? TTL_MS, Math.min(MAX_TTL_MS, forSize));
 }

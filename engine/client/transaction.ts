@@ -10,9 +10,9 @@ import { Backoff, TIMEOUT_MS } from "./backoff.ts";
 import { Buffer, coveredBy, valueOf, type Write } from "./buffer.ts";
 import { type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "./bytes.ts";
 import type { Cluster } from "./cluster.ts";
-import { Committer, type Validate } from "./commit.ts";
+import { bytesOfWrites, Committer, type Validate } from "./commit.ts";
 import { ClientError } from "./errors.ts";
-import { keepAlive } from "./heartbeat.ts";
+import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
 import { PessimisticLocks } from "./locking.ts";
 import { CALL_RULES, isSignal, SCAN_RULES } from "./options.ts";
@@ -24,11 +24,9 @@ import type { LockResolver } from "./resolver.ts";
 import { SerializableReads } from "./serializable.ts";
 import { endOrAbort } from "./signals.ts";
 import { type ReadOptions, type ScanOptions, Snapshot } from "./snapshot.ts";
-import { lockTtlOf, type TransactionOptions } from "./transaction-options.ts";
+import type { TransactionOptions } from "./transaction-options.ts";
 
 const COMMIT_TIMEOUT_MS = 40_000;
-/** To lock so many may take longer than the first lock lives by itself. */
-const MANY_KEYS = 1000;
 
 /**
  * A transaction under way. Made by `TxnClient.begin` or given to the body of
@@ -49,14 +47,13 @@ export class Transaction {
   /** Only in a pessimistic transaction that reads from one snapshot. */
   readonly #reads: ReadValidation | undefined;
   readonly #serializable: SerializableReads | undefined;
-  readonly #bornMs: number;
+  readonly #heartbeat: Heartbeat;
   /** Of a pessimistic transaction the key that it locked first, once it is locked. */
   #primary: Key | undefined;
   /** Settles when the first lock is there, or is not to be had. */
   #choosing: Promise<unknown> | undefined;
   #state: "open" | "committing" | "committed" | "over" = "open";
   #commit: Promise<Timestamp | undefined> | undefined;
-  #isKeptAlive = false;
   /** What still goes on in the background. */
   #background: Promise<void> = Promise.resolve();
 
@@ -79,7 +76,7 @@ export class Transaction {
       this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer);
     if (options.isolation === "serializable")
       this.#serializable = new SerializableReads(cluster, resolver, this.startTs);
-    this.#bornMs = cluster.ports.clock.nowMs();
+    this.#heartbeat = new Heartbeat(cluster, this.startTs, options);
   }
 
   /** The result of the transaction's commit, if one was begun. For `TxnClient.transaction`. */
@@ -187,7 +184,7 @@ export class Transaction {
     this.#check();
     const backoff = this.#backoff(options, COMMIT_TIMEOUT_MS);
     this.#state = "committing";
-    this.#commit = this.#runCommit(backoff);
+    this.#commit = this.#runCommit(backoff).finally(() => this.#heartbeat.stop());
     return await this.#commit;
   }
 
@@ -206,14 +203,12 @@ export class Transaction {
       startTs: this.startTs,
       primary,
       writes,
-      ttlMs: this.#ttlMs(),
+      ttlMs: this.#heartbeat.startCommit(primary, writes.length, bytesOfWrites(writes)),
       asyncCommit: this.#options.asyncCommit ?? true,
       onePhase: this.#options.onePC ?? true,
       forUpdateTs: this.#locks.forUpdateTs,
       isLocked: (key) => this.#locks.has(key),
-      primaryLocked: () => {
-        if (writes.length >= MANY_KEYS) this.#keepAlive(primary);
-      },
+      primaryLocked: () => this.#heartbeat.onPrimaryLocked(),
       validate: this.#validation(primary),
     });
     const { clock, log } = this.#cluster.ports;
@@ -254,6 +249,7 @@ export class Transaction {
   async rollback(options: Pick<ReadOptions, "signal"> = {}): Promise<void> {
     if (this.#state !== "open") return;
     this.#state = "over";
+    this.#heartbeat.stop();
     this.#goOn(async (backoff) => {
       await this.#locks.end();
       await this.#locks.release(backoff, this.startTs);
@@ -286,7 +282,7 @@ export class Transaction {
     );
     if (validate === undefined) return undefined;
     return (backoff, commitTs) => {
-      this.#keepAlive(primary);
+      this.#heartbeat.start(primary);
       return validate(backoff, commitTs);
     };
   }
@@ -330,7 +326,7 @@ export class Transaction {
     try {
       const value = await this.#lockFor(key, key, options);
       this.#primary = key;
-      this.#keepAlive(key);
+      this.#heartbeat.start(key);
       return value;
     } finally {
       this.#choosing = undefined;
@@ -339,7 +335,7 @@ export class Transaction {
 
   async #lockFor(primary: Key, key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
     const isPushable = this.#serializable === undefined;
-    const holder = { startTs: this.startTs, primary, ttlMs: this.#ttlMs(), isPushable };
+    const holder = { startTs: this.startTs, primary, ttlMs: this.#heartbeat.ttlMs(), isPushable };
     const signal = options.signal ?? this.#signal;
     const waiting = this.#locks.lock(holder, key, options.timeoutMs ?? TIMEOUT_MS, signal);
     // Whoever commits or rolls back meanwhile does so without it.
@@ -348,26 +344,10 @@ export class Transaction {
     return value;
   }
 
-  #keepAlive(primary: Key): void {
-    if (this.#isKeptAlive) return;
-    this.#isKeptAlive = true;
-    const ttlMs = (): number => this.#ttlMs();
-    const isOver = (): boolean => this.#state !== "open" && this.#state !== "committing";
-    const { startTs } = this;
-    const everyMs = lockTtlOf(this.#options, 0) / 2;
-    void keepAlive(this.#cluster, { startTs, primary, everyMs, ttlMs, isOver });
-  }
-
   /** Gives back the locks of keys that the commit had nothing to do with. */
   #releaseUnwritten(backoff: Backoff): Promise<void> {
     const isWritten = (key: Key): boolean => this.#buffer.get(key) !== undefined;
     return this.#locks.release(backoff, this.startTs, isWritten);
-  }
-
-  /** Counted from the start timestamp, as stores do. */
-  #ttlMs(): number {
-    const age = Math.round(this.#cluster.ports.clock.nowMs() - this.#bornMs);
-    return age + lockTtlOf(this.#options, this.#buffer.size);
   }
 
   /** Does `work` behind the caller's back; what it leaves undone, others clear away. */

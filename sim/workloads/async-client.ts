@@ -119,6 +119,7 @@ export function asyncClient(
       sleep,
     },
     random: { next: () => way() },
+    replaysLevel3: replaysLevel3(world.knobs),
     trustsTimestamps: replaysLevel3(world.knobs),
     log: (event) => {
       noteEvent(world.checks.authors, name, event, world.timeUs);
