@@ -14,11 +14,12 @@ import { ClientError, connectTxn, type TxnClient } from "../runtime/client/index
 import { regionOf } from "./cluster/region.ts";
 import { type Cluster, startCluster } from "./cluster/rutile.ts";
 import { splitAt } from "./cluster/split.ts";
+import { measureIdle } from "./feed/idle.ts";
 import type { WatcherReport } from "./feed/watcher.ts";
 import { printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
 
-const PARTS = ["cost", "faults", "stall"] as const;
+const PARTS = ["cost", "faults", "stall", "idle"] as const;
 
 interface Options {
   readonly only: readonly string[];
@@ -26,6 +27,7 @@ interface Options {
   readonly writers: number;
   readonly seconds: number;
   readonly rounds: number;
+  readonly watches: number;
 }
 
 interface Session extends Options {
@@ -44,12 +46,13 @@ const PATIENT = { timeoutMs: 60_000, attempts: 100 };
 export const declare: Declare = (program) =>
   program
     .command("feed")
-    .description("a watcher of a bank: its cost, its delay, faults, and a stalled one")
+    .description("a watcher of a bank: its cost, its delay, faults, a stalled one, and idle ones")
     .addOption(listOption("--only", PARTS))
     .option("--accounts <n>", "accounts of the bank", whole(100, 1e6), 10_000)
     .option("--writers <n>", "concurrent transfers", whole(1), 32)
     .option("--seconds <n>", "length of one measurement", whole(1), 5)
     .option("--rounds <n>", "measurements with and without a watcher, in turn", whole(1), 3)
+    .option("--watches <n>", "idle watches beside the puts", whole(1, 100_000), 10_000)
     .action(run);
 
 const keyOf = (account: number): string => `${PREFIX}${String(account).padStart(7, "0")}`;
@@ -64,6 +67,7 @@ async function run(options: Options): Promise<void> {
     });
   }
   if (only.includes("stall")) await compareStall(options);
+  if (only.includes("idle")) await measureIdle(options);
 }
 
 /** On a new cluster. */

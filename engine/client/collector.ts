@@ -140,6 +140,14 @@ const EVERYWHERE = { start: EMPTY_KEY, end: EMPTY_KEY } as const;
 const rangeOf = (keyspace: number | undefined): KeyRange =>
   keyspace === undefined ? EVERYWHERE : encodedKeyspaceRange("transactional", keyspace);
 
+/** For a caller that may read only some keys, and has its own way to resolve their locks. */
+export interface LockScope {
+  /** In the user's form. No request scans beyond them. */
+  readonly keys: KeyRange;
+  /** Returns false if any of the locks is alive. */
+  readonly resolve: (backoff: Backoff, locks: readonly LockInfo[]) => Promise<boolean>;
+}
+
 /**
  * Clears away what is over of all locks up to `target`, region by region, in those that lie between
  * two places (`Cluster.locatePlace`).
@@ -150,18 +158,24 @@ export async function clearLocks(
   step: () => Backoff,
   places?: KeyRange,
   selects: (lock: LockInfo) => boolean = () => true,
+  given?: LockScope,
 ): Promise<Clearing> {
   const { placement } = cluster;
   const own = placement.keyspaceName === undefined ? undefined : await placement.keyspace(step());
   const { start, end } = places ?? rangeOf(own);
   const resolver = new LockResolver(cluster);
+  const scope: LockScope = given ?? {
+    keys: EVERYWHERE,
+    resolve: async (backoff, locks) =>
+      (await resolver.resolve(backoff, locks, ZERO_TIMESTAMP)) === 0,
+  };
   let oldest: Timestamp | undefined;
   let cleared = 0;
   let place = start;
   for (;;) {
     const backoff = step();
     const located = await cluster.locatePlace(backoff, place);
-    const region = await clearRegion(cluster, resolver, target, located, backoff, selects);
+    const region = await clearRegion(cluster, scope, target, located, backoff, selects);
     if (region === undefined) continue;
     cleared += region.cleared;
     oldest = older(oldest, region.oldest);
@@ -176,7 +190,7 @@ const older = (a: Timestamp | undefined, b: Timestamp | undefined): Timestamp | 
 /** The same in one region; undefined where it is another one meanwhile. */
 async function clearRegion(
   cluster: Cluster,
-  resolver: LockResolver,
+  { keys, resolve }: LockScope,
   target: Timestamp,
   located: Located,
   backoff: Backoff,
@@ -184,10 +198,11 @@ async function clearRegion(
 ): Promise<Clearing | undefined> {
   /** An empty start is that of the region: its bounds need not be keys of transactions. */
   const page = async (startKey: Key): Promise<readonly LockInfo[] | undefined> => {
+    const fields = { maxVersion: target, startKey, endKey: keys.end, limit: PAGE };
     for (;;) {
       const sent = await cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
         method: "KvScanLock",
-        request: ScanLockRequest.make({ context, maxVersion: target, startKey, limit: PAGE }),
+        request: ScanLockRequest.make({ context, ...fields }),
       }));
       if (sent.type === "moved") return undefined;
       const { error, locks } = sent.response;
@@ -199,14 +214,13 @@ async function clearRegion(
   };
   let oldest: Timestamp | undefined;
   let cleared = 0;
-  for (let startKey = EMPTY_KEY; ;) {
+  for (let startKey = keys.start; ;) {
     const locks = await page(startKey);
     if (locks === undefined) return undefined;
     const last = locks.at(-1);
     if (last === undefined) return { oldest, cleared };
     const selected = locks.filter(selects);
-    const waitMs = await resolver.resolve(backoff, selected, ZERO_TIMESTAMP);
-    const left = waitMs === 0 ? [] : await page(startKey);
+    const left = (await resolve(backoff, selected)) ? [] : await page(startKey);
     if (left === undefined) return undefined;
     const alive = left.filter((lock) => lock.key <= last.key && selects(lock));
     for (const { lockVersion } of alive) oldest = older(oldest, Timestamp(lockVersion));

@@ -15,7 +15,7 @@ import { LockResolver } from "./resolver.ts";
 import { type ReadOptions, type ScanOptions, Snapshot, type SnapshotOptions } from "./snapshot.ts";
 import { Transaction } from "./transaction.ts";
 import type { TransactionOptions } from "./transaction-options.ts";
-import { watch, type WatchEvent, type WatchOptions } from "./feed/watch.ts";
+import { type WatchEvent, Watches, type WatchOptions } from "./feed/watch.ts";
 
 /** For a transaction that is run again where others were in the way. */
 export interface RetryOptions extends TransactionOptions, ReplicaOptions {
@@ -42,9 +42,11 @@ const COMMITTED_BY_BODY =
 export class TxnClient {
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
+  readonly #watches: Watches;
 
   /** `cluster` must be one of transactional keys. */
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, watches: Watches = new Watches(cluster)) {
+    this.#watches = watches;
     this.#cluster = cluster;
     this.#resolver = new LockResolver(cluster);
   }
@@ -123,7 +125,7 @@ export class TxnClient {
    * `for await (const { commitTs, changes } of client.watch({ prefix }))`.
    */
   watch(options: WatchOptions = {}): AsyncGenerator<WatchEvent, void, undefined> {
-    return watch(this.#cluster, this.#resolver, options);
+    return this.#watches.watch(this.#resolver, options);
   }
 
   /**

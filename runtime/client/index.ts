@@ -4,6 +4,7 @@
 import { Cluster, type KeySpace } from "../../engine/client/cluster.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import { ClientError } from "../../engine/client/errors.ts";
+import { Watches } from "../../engine/client/feed/watch.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import type { Ports } from "../../engine/client/ports.ts";
@@ -86,6 +87,7 @@ export interface Connected<Client> {
    * Ends what is under way, as `cancelled` or, where a store may have carried it out,
    * `undetermined`, and lets the process end. What transactions still do in the background is left
    * to others, who may have to wait for it: `Transaction.settled` tells when nothing is left.
+   * The connections stay open until the GC barrier of open watches is removed, for at most 2 s.
    */
   readonly close: () => void;
 }
@@ -103,7 +105,7 @@ export function connectRaw(
   const simulated = overriddenClients(keyspaceOf(options));
   if (simulated !== undefined) return lent(simulated.raw);
   const { cluster, close } = connect(endpoints, "raw", options);
-  return { client: new RawClient(cluster), close };
+  return { client: new RawClient(cluster), close: () => close(undefined) };
 }
 
 /** A transactional client of the cluster, as `connectRaw`. */
@@ -114,7 +116,8 @@ export function connectTxn(
   const simulated = overriddenClients(keyspaceOf(options));
   if (simulated !== undefined) return lent(simulated.txn);
   const { cluster, close } = connect(endpoints, "transactional", options);
-  return { client: new TxnClient(cluster), close };
+  const watches = new Watches(cluster);
+  return { client: new TxnClient(cluster, watches), close: () => close(watches) };
 }
 
 const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
@@ -140,7 +143,7 @@ function connect(
   given: string | readonly string[],
   space: KeySpace,
   options: ConnectOptions,
-): { readonly cluster: Cluster; readonly close: () => void } {
+): { readonly cluster: Cluster; readonly close: (watches: Watches | undefined) => void } {
   new OptionChecker(CONNECT_RULES, warn).check(options, CONNECT_RULES);
   const { log, metrics } = options;
   const tls = options.tls ?? undefined;
@@ -166,9 +169,11 @@ function connect(
     closed: ending.signal,
   };
   const cluster = new Cluster(ports, addresses, space, keyspaceOf(options));
-  const close = (): void => {
+  const close = (watches: Watches | undefined): void => {
     ending.abort();
-    transport.close();
+    const releasing = watches?.close();
+    if (releasing === undefined) transport.close();
+    else void releasing.finally(() => transport.close());
     clock.close();
   };
   return { cluster, close };

@@ -6,6 +6,7 @@ import { resolve } from "node:path";
 import { misuse, whole } from "../../engine/client/arguments.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
+import { Watches } from "../../engine/client/feed/watch.ts";
 import { OptionChecker, type OptionRules, rule } from "../../engine/client/options.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { chance, MonotonicClock } from "../client/clock.ts";
@@ -93,14 +94,17 @@ export async function open(directory: string, options: OpenOptions = {}): Promis
   if (typeof nodes === "string") throw new ClientError("refused", nodes);
   const { transport, endpoints } = nodes;
   const ports = { transport, clock, random: chance, log: undefined, warn, closed: ending.signal };
+  const cluster = new Cluster(ports, endpoints, "transactional");
+  const watches = new Watches(cluster);
   let closing: Promise<void> | undefined;
   const close = async (): Promise<void> => {
     await nodes.drain();
     end(new ClientError("cancelled", "the database was closed"));
+    await watches.close();
     await nodes.stop();
   };
   return {
-    client: new TxnClient(new Cluster(ports, endpoints, "transactional")),
+    client: new TxnClient(cluster, watches),
     close: () => (closing ??= close()),
   };
 }

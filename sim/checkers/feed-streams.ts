@@ -16,7 +16,11 @@ const { PREWRITE, COMMIT, ROLLBACK, COMMITTED, INITIALIZED } = Event_LogType;
 /** Mutable. */
 interface Subscription {
   readonly delivery: Delivery;
+  readonly regionId: number;
   isInitialized: boolean;
+  isIdle: boolean;
+  /** Events may still arrive, but the store no longer counts it among the idle ones. */
+  isDeregistered: boolean;
   readonly prewrites: Map<Key, Event_Row>;
 }
 
@@ -31,8 +35,12 @@ export function checkedStream(
   const subscriptions = new Map<string, Subscription>();
   return {
     send(request) {
-      if (request.request?.case === "deregister") return stream.send(request);
       const { requestId, regionId, startKey: start, endKey: end, checkpointTs: from } = request;
+      if (request.request?.case === "deregister") {
+        for (const [name, one] of subscriptions)
+          if (name === `${requestId}/${regionId || one.regionId}`) one.isDeregistered = true;
+        return stream.send(request);
+      }
       const delivery: Delivery = {
         client,
         what: `the subscription of ${client} to region ${regionId} from ${from}`,
@@ -43,7 +51,14 @@ export function checkedStream(
         startedUs: undefined,
       };
       checker.deliveries.push(delivery);
-      const subscription = { delivery, isInitialized: false, prewrites: new Map() };
+      const subscription = {
+        delivery,
+        regionId,
+        isInitialized: false,
+        isIdle: false,
+        isDeregistered: false,
+        prewrites: new Map(),
+      };
       subscriptions.set(`${requestId}/${regionId}`, subscription);
       return stream.send(request);
     },
@@ -59,8 +74,18 @@ export function checkedStream(
 
 function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Problem {
   for (const { requestId, regionId, event } of message.events) {
+    if (event?.case === "idleResolvedTs") {
+      for (const { delivery, ...one } of all.values()) {
+        const applies = one.isIdle && !one.isDeregistered && one.regionId === regionId;
+        if (applies && event.value > delivery.resolvedTs) delivery.resolvedTs = event.value;
+      }
+      continue;
+    }
     const subscription = all.get(`${requestId}/${regionId}`);
     if (subscription === undefined) return [6, `an event of region ${regionId} follows its error`];
+    subscription.isIdle = event?.case === "idle";
+    if (subscription.isIdle && (!subscription.isInitialized || subscription.prewrites.size > 0))
+      return [5, `${subscription.delivery.what} is idle during its scan, or with a lock`];
     if (event?.case === "error") all.delete(`${requestId}/${regionId}`);
     for (const row of event?.case === "entries" ? event.value.entries : []) {
       const problem = onRow(subscription, row);

@@ -126,4 +126,33 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     "TiKV #12612; TiCDC #5468",
     edit("rows", '    if (type === "put" && value === undefined) return;\n', ""),
   ),
+  bug(
+    "F11",
+    1,
+    "a stalled watch scans the locks of the whole region, beyond its user's grant",
+    "Rutile 0.3.0",
+    {
+      file: "engine/client/collector.ts",
+      find: "startKey, endKey: keys.end,",
+      replace: "startKey,",
+    },
+  ),
+  bug(
+    "F12",
+    1,
+    "the resolved ts of idle subscriptions overtakes the rows of one that has become active",
+    "the guarantees of watches",
+    edit("subscriptions", "    queueNotice(turn, given.stream, given.request, NO_ROWS);\n", ""),
+  ),
+  bug(
+    "F13",
+    1,
+    "the denial of one watch ends all that share its stream",
+    "the guarantees of watches",
+    {
+      file: "engine/client/feed/shared-stream.ts",
+      find: "this.#joined > 1;",
+      replace: "this.#joined < 0;",
+    },
+  ),
 ];

@@ -2,18 +2,18 @@
  * Follows the change feed of a range across splits, merges and failovers. It delivers each commit
  * once and in order, when all regions have resolved it. It reads only while its caller asks.
  */
-import { inRange } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { composeTimestamp, physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { Backoff, TIMEOUT_MS } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
-import { clearLocks } from "../collector.ts";
 import { ClientError } from "../errors.ts";
 import type { Signal } from "../ports.ts";
 import { eitherOf, Ending } from "../signals.ts";
 import { Assembler, type GapEvent, type OverflowEvent } from "./assembler.ts";
 import type { FeedCommit } from "./backlog.ts";
+import type { FeedLink } from "./shared-feed.ts";
 import { Spans } from "./spans.ts";
+import { clearStalledLocks } from "./stalled-locks.ts";
 
 export type { FeedChange, FeedCommit } from "./backlog.ts";
 
@@ -33,6 +33,8 @@ export interface FeedOptions extends KeyRange {
   readonly isLog?: boolean;
   /** Fails if the position stands still for this long. By default only if no store has answered. */
   readonly timeoutMs?: number | undefined;
+  /** Without it the feed has streams of its own. */
+  readonly link?: FeedLink | undefined;
 }
 
 export type FeedEvent =
@@ -55,8 +57,13 @@ export async function* followChanges(
 ): AsyncGenerator<FeedEvent, void, undefined> {
   const consumer = new Consumer(cluster, options);
   try {
-    for (;;) yield await consumer.next();
+    for (;;) {
+      const event = await consumer.next();
+      options.link?.endTurn();
+      yield event;
+    }
   } finally {
+    options.link?.endTurn();
     consumer.close();
   }
 }
@@ -76,7 +83,8 @@ class Consumer {
     const { from, previous, bufferBytes = BUFFER_BYTES, isLog = false } = options;
     this.#cluster = cluster;
     this.#options = options;
-    this.#spans = new Spans(cluster, options, from, !previous, () => this.#arrival.abort());
+    const onReceived = (): void => this.#arrival.abort();
+    this.#spans = new Spans(cluster, options, from, !previous, onReceived, options.link?.open);
     this.#assembler = new Assembler(cluster, this.#spans, from, bufferBytes, isLog);
   }
 
@@ -86,7 +94,7 @@ class Consumer {
 
   async next(): Promise<FeedEvent> {
     const { ports } = this.#cluster;
-    const { signal, timeoutMs } = this.#options;
+    const { signal, timeoutMs, link } = this.#options;
     const [spans, assembler] = [this.#spans, this.#assembler];
     const patience = new Backoff(ports, timeoutMs ?? Infinity, signal);
     const first = new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
@@ -100,13 +108,19 @@ class Consumer {
       const event = assembler.gaps.shift() ?? this.#advance() ?? assembler.takeOverflow();
       if (event !== undefined) return event;
       const nowMs = ports.clock.nowMs();
-      const waitMs = Math.min(spans.retryAtMs, checkAtMs, nowMs + leftMs) - nowMs;
-      if (nowMs >= checkAtMs) {
+      const isStalled = nowMs >= checkAtMs;
+      const wakeAtMs = Math.min(spans.retryAtMs, isStalled ? Infinity : checkAtMs, nowMs + leftMs);
+      if (link?.mayRest(assembler.position) === true && spans.retryAtMs === Infinity) {
+        link.endTurn();
+        await link.rest(assembler.position, eitherOf(this.#arrival, signal));
+        checkAtMs = ports.clock.nowMs() + STALL_MS;
+      } else if (isStalled && link?.askTurn(() => this.#arrival.abort()) !== false) {
         await this.#attempt((calls) => this.#checkStalled(calls));
+        link?.endTurn();
         checkAtMs = ports.clock.nowMs() + STALL_MS;
       } else if (nowMs >= spans.retryAtMs)
         await this.#attempt((calls) => spans.subscribe(calls, assembler.backlog.passEnd));
-      else await ports.clock.sleep(waitMs, eitherOf(this.#arrival, signal));
+      else await ports.clock.sleep(wakeAtMs - nowMs, eitherOf(this.#arrival, signal));
     }
   }
 
@@ -149,18 +163,12 @@ class Consumer {
     const target = composeTimestamp(Math.max(0, physicalOf(now) - STALL_MS), 0);
     const lagging = this.#spans.all.filter(({ resolvedTs }) => resolvedTs < target);
     for (const span of lagging.sort((a, b) => Number(a.resolvedTs - b.resolvedTs))) {
-      const { subscription, start, end } = span;
+      const { subscription, start } = span;
       if (subscription === undefined) continue;
       const { region, peer } = subscription.route;
       try {
-        const places = cluster.keys.regionRange(span);
-        await clearLocks(
-          cluster,
-          target,
-          () => backoff,
-          places,
-          ({ key }) => inRange(key, start, end),
-        );
+        const denial = await clearStalledLocks(cluster, target, backoff, span);
+        if (denial !== undefined) this.#assembler.problem = denial;
       } finally {
         const route = cluster.regions.get(cluster.keys.regionKey(start));
         if (

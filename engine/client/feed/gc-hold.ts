@@ -1,76 +1,168 @@
 /**
- * A GC barrier at the position of a watch. It is renewed only when the watch advances, so it
- * expires if the application hangs or dies. Failures are ignored: stores refuse a position that was
- * collected.
+ * One GC barrier for all watches of a client, at the least of their positions. A watch counts until
+ * `holdMs` after it last advanced, so the barrier expires if the application hangs or dies. A
+ * failure ends no watch: stores refuse a position that was collected.
  */
-import type { Timestamp } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { DeleteGCBarrierRequest, SetGCBarrierRequest } from "../../protocol/gen/pdpb.ts";
 import { Backoff } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
-import type { Signal } from "../ports.ts";
+import type { Ports } from "../ports.ts";
 
 const CALL_MS = 1000;
 const MAX_RENEWAL_MS = 10_000;
 
-export class GcHold {
+/** Mutable: the claim of one watch. */
+export interface GcHold {
+  readonly holdMs: number;
+  position: Timestamp;
+  expiresAtMs: number;
+}
+
+interface Barrier {
+  readonly ts: Timestamp;
+  readonly expiresAtMs: number;
+  /** The hold that it stands at. */
+  readonly oldest?: GcHold;
+}
+
+const NO_BARRIER: Barrier = { ts: MAX_TIMESTAMP, expiresAtMs: Number.NEGATIVE_INFINITY };
+
+export class GcHolds {
   readonly #cluster: Cluster;
-  readonly #holdMs: number;
-  readonly #signal: Signal | undefined;
-  readonly #barrierId: string;
-  #renewAtMs = Number.NEGATIVE_INFINITY;
+  readonly #holds = new Set<GcHold>();
+  #barrierId = "";
+  #sent = NO_BARRIER;
+  #confirmed = NO_BARRIER;
+  #sentAtMs = Number.NEGATIVE_INFINITY;
+  /** Positions below it cannot be held, and must not keep the others from being held. */
+  #safePoint: Timestamp = ZERO_TIMESTAMP;
+  /** One update runs at a time. The next serves all that have asked since it began. */
+  #running: Promise<void> | undefined;
+  #next: Promise<void> | undefined;
+  #isClosed = false;
 
-  /** With a `holdMs` of 0 it does nothing. */
-  constructor(cluster: Cluster, holdMs: number, signal: Signal | undefined) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.#holdMs = holdMs;
-    this.#signal = signal;
-    this.#barrierId = `watch-${Math.floor(cluster.ports.random.next() * 2 ** 52).toString(36)}`;
   }
 
-  get isDue(): boolean {
-    return this.#holdMs > 0 && this.#cluster.ports.clock.nowMs() >= this.#renewAtMs;
+  /** It takes effect with `move`, unless `holdMs` is 0. */
+  add(holdMs: number): GcHold {
+    if (this.#holds.size === 0 && this.#sent === NO_BARRIER) {
+      const number = Math.floor(this.#cluster.ports.random.next() * 2 ** 52);
+      this.#barrierId = `watch-${number.toString(36)}`;
+    }
+    const hold = { holdMs, position: MAX_TIMESTAMP, expiresAtMs: Number.NEGATIVE_INFINITY };
+    if (holdMs > 0 && !this.#isClosed) this.#holds.add(hold);
+    return hold;
   }
 
-  /** Does nothing if the barrier was moved a short time ago. */
-  async moveTo(barrierTs: Timestamp): Promise<void> {
-    if (!this.isDue) return;
-    const { placement, ports } = this.#cluster;
-    this.#renewAtMs = ports.clock.nowMs() + Math.min(this.#holdMs / 4, MAX_RENEWAL_MS);
-    const ttlSeconds = BigInt(Math.ceil(this.#holdMs / 1000));
-    await this.#call(this.#signal, async (backoff) => {
-      const keyspaceScope = await placement.gcScope(backoff);
-      const fields = { keyspaceScope, barrierId: this.#barrierId, barrierTs, ttlSeconds };
-      await placement.attempt(backoff, "SetGCBarrier", (header) => ({
-        method: "SetGCBarrier",
-        request: SetGCBarrierRequest.make({ header, ...fields }),
-      }));
-    });
+  /** Makes no call if the barrier covers the hold and was renewed a short time ago. */
+  async move(hold: GcHold, position: Timestamp): Promise<void> {
+    if (!this.#holds.has(hold)) return;
+    const nowMs = this.#cluster.ports.clock.nowMs();
+    const isFirst = hold.position === MAX_TIMESTAMP;
+    hold.position = position;
+    hold.expiresAtMs = nowMs + hold.holdMs;
+    if (position < this.#safePoint) return;
+    const isDue =
+      position < this.#sent.ts ||
+      this.#sent.expiresAtMs < nowMs + hold.holdMs / 2 ||
+      nowMs >= this.#sentAtMs + Math.min(hold.holdMs / 4, MAX_RENEWAL_MS);
+    if (isDue) await this.#requestUpdate();
+    else if (isFirst) await this.#running;
   }
 
-  async release(): Promise<void> {
-    if (this.#holdMs === 0) return;
-    const { placement } = this.#cluster;
-    await this.#call(undefined, async (backoff) => {
-      const fields = {
-        keyspaceScope: await placement.gcScope(backoff),
-        barrierId: this.#barrierId,
-      };
-      await placement.attempt(backoff, "DeleteGCBarrier", (header) => ({
-        method: "DeleteGCBarrier",
-        request: DeleteGCBarrierRequest.make({ header, ...fields }),
-      }));
-    });
+  async release(hold: GcHold): Promise<void> {
+    if (this.#holds.delete(hold) && (this.#holds.size === 0 || this.#sent.oldest === hold))
+      await this.#requestUpdate();
   }
 
-  async #call(
-    signal: Signal | undefined,
-    call: (backoff: Backoff) => Promise<void>,
-  ): Promise<void> {
+  /** Removes the barrier for good, also if the client is closed. Undefined if there is none. */
+  close(): Promise<void> | undefined {
+    this.#isClosed = true;
+    this.#holds.clear();
+    return this.#sent === NO_BARRIER ? this.#running : this.#requestUpdate();
+  }
+
+  #requestUpdate(): Promise<void> {
+    if (this.#running === undefined)
+      return (this.#running = this.#update().finally(() => (this.#running = undefined)));
+    return (this.#next ??= this.#running.then(() => {
+      this.#next = undefined;
+      return this.#requestUpdate();
+    }));
+  }
+
+  async #update(): Promise<void> {
+    const { ports } = this.#cluster;
+    const open: Ports = { ...ports, closed: { aborted: false } };
+    const backoff = new Backoff(open, CALL_MS, undefined);
     try {
-      await call(new Backoff(this.#cluster.ports, CALL_MS, signal));
+      for (let isDone = false; !isDone;) {
+        this.#sentAtMs = ports.clock.nowMs();
+        const before = this.#sent;
+        this.#sent = this.#wanted();
+        if (this.#sent === NO_BARRIER && before !== NO_BARRIER) await this.#delete(backoff);
+        isDone = this.#sent === NO_BARRIER || (await this.#set(backoff, this.#sent));
+      }
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
+      this.#warnIfUnprotected(error.reason === "timeout" ? "PD did not answer" : error.message);
     }
+  }
+
+  #wanted(): Barrier {
+    let oldest: GcHold | undefined;
+    let expiresAtMs = this.#sentAtMs;
+    for (const hold of this.#holds) {
+      if (hold.expiresAtMs <= this.#sentAtMs || hold.position < this.#safePoint) continue;
+      if (oldest === undefined || hold.position < oldest.position) oldest = hold;
+      expiresAtMs = Math.max(expiresAtMs, hold.expiresAtMs);
+    }
+    return oldest === undefined ? NO_BARRIER : { ts: oldest.position, expiresAtMs, oldest };
+  }
+
+  /** False if the safe point has passed the barrier's position. */
+  async #set(backoff: Backoff, barrier: Barrier): Promise<boolean> {
+    const { placement } = this.#cluster;
+    const ttlMs = Math.max(1, Math.round(barrier.expiresAtMs - this.#sentAtMs));
+    const fields = {
+      barrierId: this.#barrierId,
+      barrierTs: barrier.ts,
+      ttlSeconds: BigInt(Math.ceil(ttlMs / 1000)),
+      keyspaceScope: await placement.gcScope(backoff),
+    };
+    const attempt = await placement.attempt(backoff, "SetGCBarrier", (header) => ({
+      method: "SetGCBarrier",
+      request: SetGCBarrierRequest.make({ header, ...fields }),
+    }));
+    if (attempt.ok) this.#confirmed = barrier;
+    else {
+      if (attempt.problem.includes("BehindTxnSafePoint"))
+        this.#safePoint = (await placement.safePoints(backoff)).transaction;
+      if (barrier.ts < this.#safePoint) return false;
+      this.#warnIfUnprotected(attempt.problem);
+    }
+    return true;
+  }
+
+  async #delete(backoff: Backoff): Promise<void> {
+    const { placement } = this.#cluster;
+    this.#confirmed = NO_BARRIER;
+    const fields = { barrierId: this.#barrierId, keyspaceScope: await placement.gcScope(backoff) };
+    await placement.attempt(backoff, "DeleteGCBarrier", (header) => ({
+      method: "DeleteGCBarrier",
+      request: DeleteGCBarrierRequest.make({ header, ...fields }),
+    }));
+  }
+
+  #warnIfUnprotected(cause: string): void {
+    const { ports, options } = this.#cluster;
+    const { ts, expiresAtMs } = this.#confirmed;
+    if (ports.closed?.aborted === true || this.#sent === NO_BARRIER) return;
+    if (ts <= this.#sent.ts && expiresAtMs > ports.clock.nowMs()) return;
+    options.warnOnce(`has no GC barrier for its watches, so a slow one may expire: ${cause}`);
   }
 }

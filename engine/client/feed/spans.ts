@@ -9,7 +9,7 @@ import { type ChangeDataEvent, ChangeDataRequest } from "../../protocol/gen/cdcp
 import type { Backoff } from "../backoff.ts";
 import type { Cluster, Located } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
-import type { Answer, FeedStream } from "../ports.ts";
+import type { Answer, FeedStream, Ports } from "../ports.ts";
 import type { Route } from "../regions.ts";
 import type { FeedChange } from "./backlog.ts";
 
@@ -56,6 +56,12 @@ export interface Connection {
 
 export const nameOf = (requestId: bigint, region: number): string => `${requestId}/${region}`;
 
+export function openStream({ transport }: Ports, address: string): FeedStream {
+  const stream = transport.feed?.(address);
+  if (stream === undefined) throw new ClientError("misuse", "the transport has no change feed");
+  return stream;
+}
+
 export class Spans {
   /** In key order. */
   all: Span[];
@@ -66,6 +72,7 @@ export class Spans {
   readonly #cluster: Cluster;
   readonly #omitsOldValues: boolean;
   readonly #onReceived: () => void;
+  readonly #open: (address: string) => FeedStream;
 
   constructor(
     cluster: Cluster,
@@ -73,11 +80,13 @@ export class Spans {
     from: Timestamp,
     omitsOldValues: boolean,
     onReceived: () => void,
+    open: (address: string) => FeedStream = (address) => openStream(cluster.ports, address),
   ) {
     this.all = [spanOf({ start, end }, from)];
     this.#cluster = cluster;
     this.#omitsOldValues = omitsOldValues;
     this.#onReceived = onReceived;
+    this.#open = open;
   }
 
   get resolvedTs(): Timestamp {
@@ -208,8 +217,7 @@ export class Spans {
   #connect(store: number, address: string): Connection {
     const known = this.connections.get(store);
     if (known !== undefined) return known;
-    const stream = this.#cluster.ports.transport.feed?.(address);
-    if (stream === undefined) throw new ClientError("misuse", "the transport has no change feed");
+    const stream = this.#open(address);
     const connection: Connection = {
       store,
       stream,

@@ -14,7 +14,8 @@ import type { LockResolver } from "../resolver.ts";
 import { Snapshot } from "../snapshot.ts";
 import type { GapEvent } from "./assembler.ts";
 import { followChanges } from "./consumer.ts";
-import { GcHold } from "./gc-hold.ts";
+import { GcHolds } from "./gc-hold.ts";
+import { SharedFeed } from "./shared-feed.ts";
 
 /** What a watch follows, and from when. */
 export interface WatchOptions {
@@ -66,12 +67,36 @@ const HOLD_MS = 3_600_000;
 const MAX_HOLD_MS = 24 * HOLD_MS;
 const PAGE_CHANGES = 4096;
 const PAGE_BYTES = 4 << 20;
+/** A watch without changes still moves its hold this often. */
+const MAX_REST_MS = 30_000;
+/** Less than the second between the rounds of a store, so that it delays none of those. */
+const PROGRESS_REST_MS = 800;
 
-/** The position is taken at once. Errors are thrown when the events are read. */
-export function watch(cluster: Cluster, resolver: LockResolver, options: WatchOptions): Events {
-  const start = startOf(cluster, options);
-  start.catch(() => undefined);
-  return eventsOf(cluster, resolver, options, start);
+/** The watches of one client. They share their streams and one GC barrier. */
+export class Watches {
+  readonly #shared: Shared;
+
+  constructor(cluster: Cluster) {
+    this.#shared = { cluster, holds: new GcHolds(cluster), feed: new SharedFeed(cluster.ports) };
+  }
+
+  /** The position is taken at once. Errors are thrown when the events are read. */
+  watch(resolver: LockResolver, options: WatchOptions): Events {
+    const start = startOf(this.#shared.cluster, options);
+    start.catch(() => undefined);
+    return eventsOf(this.#shared, resolver, options, start);
+  }
+
+  /** Removes the barrier, which needs the transport. Undefined if there is nothing to wait for. */
+  close(): Promise<void> | undefined {
+    return this.#shared.holds.close();
+  }
+}
+
+interface Shared {
+  readonly cluster: Cluster;
+  readonly holds: GcHolds;
+  readonly feed: SharedFeed;
 }
 
 interface Start {
@@ -101,18 +126,24 @@ async function startOf(cluster: Cluster, options: WatchOptions): Promise<Start> 
 const backoffOf = ({ ports }: Cluster, { timeoutMs, signal }: WatchOptions): Backoff =>
   new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
 
+/** How long a watch may go without a resolved ts while nothing changes. */
+function restMsOf({ progress, holdMs, timeoutMs }: WatchOptions): number {
+  const limitMs = progress === true ? PROGRESS_REST_MS : MAX_REST_MS;
+  return Math.min(limitMs, ((holdMs ?? 0) || HOLD_MS) / 4, (timeoutMs ?? Infinity) / 4);
+}
+
 async function* eventsOf(
-  cluster: Cluster,
+  { cluster, holds, feed: shared }: Shared,
   resolver: LockResolver,
   options: WatchOptions,
   start: Promise<Start>,
 ): Events {
   const { range, from } = await start;
   const { signal } = options;
-  const hold = new GcHold(cluster, options.holdMs ?? HOLD_MS, signal ?? undefined);
+  const hold = holds.add(options.holdMs ?? HOLD_MS);
   const running = new Backoff(cluster.ports, Infinity, signal);
   try {
-    await hold.moveTo(from);
+    await holds.move(hold, from);
     const { transaction } = await cluster.placement.safePoints(backoffOf(cluster, options));
     if (from < transaction)
       throw new ClientError(
@@ -122,7 +153,7 @@ async function* eventsOf(
     const snapshot = new Snapshot(cluster, resolver, from, {});
     for await (const page of options.snapshot === true ? pagesOf(snapshot, range, options) : []) {
       yield page;
-      await hold.moveTo(from);
+      await holds.move(hold, from);
     }
     const feed = followChanges(cluster, {
       ...range,
@@ -131,6 +162,10 @@ async function* eventsOf(
       signal: signal ?? undefined,
       bufferBytes: options.bufferBytes ?? undefined,
       timeoutMs: options.timeoutMs ?? undefined,
+      link:
+        cluster.ports.replaysLevel3 === true
+          ? undefined
+          : shared.link(restMsOf(options), options.bufferBytes ?? undefined),
     });
     let position = from;
     for await (const event of feed) {
@@ -139,15 +174,15 @@ async function* eventsOf(
       for (const { commitTs, changes } of event.commits) {
         running.check();
         yield { commitTs, changes: changes.map((one) => ({ ...one, key: keyToBytes(one.key) })) };
-        if (hold.isDue) await hold.moveTo(commitTs);
+        await holds.move(hold, commitTs);
       }
       position = event.resolvedTs;
       if (options.progress === true && event.commits.at(-1)?.commitTs !== position)
         yield { commitTs: position, changes: [] };
-      await hold.moveTo(position);
+      await holds.move(hold, position);
     }
   } finally {
-    await hold.release();
+    await holds.release(hold);
   }
 }
 

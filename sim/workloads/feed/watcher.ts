@@ -7,18 +7,16 @@ import { escaped, Key, keyFromBytes, keyToBytes, prefixEnd } from "../../../engi
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { ClientError } from "../../../engine/client/errors.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
 import { Ending } from "../../../engine/client/signals.ts";
 import { encodeBound } from "../../../engine/mvcc/keys.ts";
-import { checkedStream } from "../../checkers/feed-streams.ts";
+import { DENIED } from "../../../engine/protocol/status.ts";
 import { deliver, type Delivery, type FeedChecker } from "../../checkers/feed.ts";
 import { feedViolated, isInGap, isSame } from "../../checkers/feed.ts";
 import { seededDraws } from "../../decisions/decisions.ts";
-import type { Client, World } from "../../model.ts";
+import type { World } from "../../model.ts";
 import { between, chance, pick, type Random } from "../../random.ts";
-import { asyncClient } from "../async-client.ts";
 import { countOutcome } from "../history.ts";
-import { failureOf, type Library, libraryOf, PATIENCE } from "../library.ts";
+import { failureOf, type Library, PATIENCE } from "../library.ts";
 import { DELETED_PREFIX, WRITTEN_PREFIX } from "./writer.ts";
 
 const TIMEOUT = { timeoutMs: PATIENCE.timeoutMs };
@@ -36,6 +34,20 @@ const RANGES: readonly KeyRange[] = [
   { start: Key(""), end: Key(DELETED_PREFIX) },
 ];
 
+export const GRANTED_PREFIXES: readonly string[] = [WRITTEN_PREFIX, DELETED_PREFIX];
+const GRANTED_RANGES: readonly KeyRange[] = [
+  ...GRANTED_PREFIXES.map(prefixRange),
+  { start: Key(`${WRITTEN_PREFIX}3`), end: prefixEnd(Key(WRITTEN_PREFIX)) },
+  prefixRange(`${WRITTEN_PREFIX}5`),
+];
+
+export interface WatcherKind {
+  /** Its client may read only `GRANTED_PREFIXES`. */
+  readonly hasGrants: boolean;
+  /** It is the second of its client, and asks for no `progress` during the faults. */
+  readonly isQuiet: boolean;
+}
+
 /** Mutable: a snapshot and what watches have added to it. */
 interface Copy {
   readonly range: KeyRange;
@@ -45,29 +57,28 @@ interface Copy {
 }
 
 export class Watcher {
-  readonly client: Client;
   library: Library | undefined;
   hasStopped = false;
   readonly #world: World;
   readonly #checker: FeedChecker;
-  readonly #name: string;
+  readonly name: string;
+  readonly #kind: WatcherKind;
   readonly #random: Random;
   #copy: Copy | undefined;
   #session = new Ending();
   #isStopping = false;
   #bufferBytes: number;
 
-  constructor(world: World, node: number, name: string, checker: FeedChecker) {
+  constructor(world: World, name: string, checker: FeedChecker, kind: WatcherKind) {
     this.#world = world;
     this.#checker = checker;
-    this.#name = name;
-    this.#random = seededDraws(world.decisions, `client/${name}/watch`);
-    this.#bufferBytes = pick(this.#random, [4000, 1 << 28]);
-    // Convergence does not wait for it.
-    this.client = Object.assign(
-      asyncClient(world, node, name, (ports) => this.#live(ports)),
-      { isIdle: () => true },
+    this.name = name;
+    this.#kind = kind;
+    this.#random = seededDraws(
+      world.decisions,
+      `client/${name}/${kind.isQuiet ? "quiet " : ""}watch`,
     );
+    this.#bufferBytes = pick(this.#random, [4000, 1 << 28]);
   }
 
   get position(): bigint {
@@ -80,16 +91,13 @@ export class Watcher {
     this.#world.stirred = true;
   }
 
-  async #live(ports: Ports): Promise<void> {
-    const { transport, clock } = ports;
-    const feed: Ports["transport"]["feed"] = (address) =>
-      checkedStream(this.#world, this.#checker, this.#name, transport.feed!(address));
-    const library = libraryOf(this.#world, { ...ports, transport: { ...transport, feed } });
+  async run(library: Library): Promise<void> {
+    const { clock } = library.cluster.ports;
     this.library = library;
     while (!this.#isStopping) {
       const failure = await failureOf(this.#watch(library));
       if (failure !== undefined) this.#onFailure(failure);
-      countOutcome(this.#world, this.#name, "watch", failure === undefined ? "ok" : "refused");
+      countOutcome(this.#world, this.name, "watch", failure === undefined ? "ok" : "refused");
       if (this.#copy?.hasSnapshot === true) await failureOf(this.#compare(library, this.#copy));
       if (!this.#isStopping) await clock.sleep(pick(this.#random, [0, 100, 2000]), undefined);
     }
@@ -103,12 +111,16 @@ export class Watcher {
     const sampled = await this.#sample(library);
     const copy = this.#copy?.hasSnapshot === true ? this.#copy : this.#newCopy(sampled);
     const untilUs = world.timeUs + pick(random, [1e6, 4e6, Infinity]);
+    const isQuiet = this.#kind.isQuiet && world.clientsActive;
+    if (isQuiet) void clock.sleep(pick(random, [3000, 8000]), session).then(() => session.abort());
+    if (isQuiet && this.#kind.hasGrants && chance(random, 300_000))
+      await this.#watchOutsideGrants(library, session);
     const events = library.txn.watch({
       start: keyToBytes(copy.range.start),
       end: keyToBytes(copy.range.end),
       from: copy.delivery.resolvedTs,
       snapshot: !copy.hasSnapshot,
-      progress: true,
+      progress: !isQuiet,
       holdMs: pick(random, [0, 2000, 10_000]),
       bufferBytes: this.#bufferBytes,
       signal: session,
@@ -123,6 +135,15 @@ export class Watcher {
     }
   }
 
+  /** The denial ends the stream that it shares with the client's other watch. */
+  async #watchOutsideGrants({ txn }: Library, signal: Ending): Promise<void> {
+    const failure = await failureOf(txn.watch({ progress: true, holdMs: 0, signal }).next());
+    if (failure === undefined)
+      feedViolated(this.#world, this.name, 6, `${this.name} watches keys outside its grants`);
+    else if (!failure.message.includes(DENIED) && failure.reason !== "expired")
+      this.#onFailure(failure);
+  }
+
   async #sample({ txn }: Library): Promise<bigint> {
     const askedUs = this.#world.timeUs;
     const ts = await txn.timestamp(TIMEOUT);
@@ -131,10 +152,10 @@ export class Watcher {
   }
 
   #newCopy(from: bigint): Copy {
-    const range = pick(this.#random, RANGES);
+    const range = pick(this.#random, this.#kind.hasGrants ? GRANTED_RANGES : RANGES);
     const delivery: Delivery = {
-      client: this.#name,
-      what: `the watch of ${this.#name} from ${from}`,
+      client: this.name,
+      what: `the watch of ${this.name} from ${from}`,
       range: { start: encodeBound(range.start), end: encodeBound(range.end) },
       from,
       resolvedTs: from,
@@ -149,7 +170,7 @@ export class Watcher {
     const { delivery, pairs, hasSnapshot } = copy;
     if (hasSnapshot && commitTs <= delivery.resolvedTs) {
       const text = `${delivery.what} delivers ${commitTs} after ${delivery.resolvedTs}`;
-      feedViolated(this.#world, this.#name, 7, text);
+      feedViolated(this.#world, this.name, 7, text);
     }
     for (const change of changes) {
       const key = keyFromBytes(change.key);
@@ -173,7 +194,7 @@ export class Watcher {
     );
     if (wrong === undefined) return;
     const text = `${delivery.what} differs at "${escaped(wrong)}" from the snapshot ${snapshot.timestamp}`;
-    feedViolated(this.#world, this.#name, 7, text);
+    feedViolated(this.#world, this.name, 7, text);
   }
 
   #onFailure({ reason, message }: ClientError): void {
@@ -183,6 +204,6 @@ export class Watcher {
       this.#copy = undefined;
     else if (message.includes("raise bufferBytes")) this.#bufferBytes *= 2;
     else if (reason !== "timeout" && reason !== "cancelled")
-      feedViolated(this.#world, this.#name, 7, `the watch of ${this.#name} fails: ${message}`);
+      feedViolated(this.#world, this.name, 7, `the watch of ${this.name} fails: ${message}`);
   }
 }

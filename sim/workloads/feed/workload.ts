@@ -1,16 +1,23 @@
 /** The change feed's workload: its clients, and what must hold once the faults have ended. */
 import { allows } from "../../../engine/base/features.ts";
+import type { Ports, Transport } from "../../../engine/client/ports.ts";
+import { checkedStream } from "../../checkers/feed-streams.ts";
 import {
   checkDeliveries,
   type FeedChecker,
   feedChecker,
   feedViolated,
 } from "../../checkers/feed.ts";
+import { seededDraws } from "../../decisions/decisions.ts";
 import { converge } from "../../liveness/phase.ts";
-import type { World } from "../../model.ts";
+import type { Client, World } from "../../model.ts";
+import { replaysLevel3 } from "../../old-schedules.ts";
+import { chance } from "../../random.ts";
 import { runUntil } from "../../world.ts";
-import { failureOf } from "../library.ts";
-import { Watcher } from "./watcher.ts";
+import { asyncClient } from "../async-client.ts";
+import { failureOf, libraryOf } from "../library.ts";
+import { withGrants } from "./grants.ts";
+import { GRANTED_PREFIXES, Watcher } from "./watcher.ts";
 import { feedWriter } from "./writer.ts";
 
 const POLL_US = 100_000;
@@ -30,11 +37,30 @@ export class FeedWorkload {
       `client${clients.length + 1}`,
     ];
     clients.push(feedWriter(world, ...next()));
-    for (let i = 0; i < watchers; i++) {
-      const watcher = new Watcher(world, ...next(), this.#checker);
-      this.#watchers.push(watcher);
-      clients.push(watcher.client);
-    }
+    for (let i = 0; i < watchers; i++) clients.push(this.#watchingClient(...next()));
+  }
+
+  /** It has two watchers, which share its streams and its GC barrier. */
+  #watchingClient(node: number, name: string): Client {
+    const [world, checker] = [this.#world, this.#checker];
+    const isOld = replaysLevel3(world.knobs);
+    const hasGrants =
+      !isOld && chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
+    const own = (isOld ? [false] : [false, true]).map(
+      (isQuiet) => new Watcher(world, name, checker, { hasGrants, isQuiet }),
+    );
+    this.#watchers.push(...own);
+    const live = async (ports: Ports): Promise<void> => {
+      const checked: Transport = {
+        ...ports.transport,
+        feed: (address) => checkedStream(world, checker, name, ports.transport.feed!(address)),
+      };
+      const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES) : checked;
+      const library = libraryOf(world, { ...ports, transport });
+      await Promise.all(own.map((watcher) => watcher.run(library)));
+    };
+    // Convergence does not wait for it.
+    return Object.assign(asyncClient(world, node, name, live), { isIdle: () => true });
   }
 
   /** Rule 8: every watch reaches the present. Then all that was delivered is checked. */
@@ -45,9 +71,9 @@ export class FeedWorkload {
       const present = await this.#timestamp(withinMs);
       const isBehind = ({ position }: Watcher): boolean => position < present;
       await this.#wait(withinMs, () => !watchers.some(isBehind));
-      for (const { client, position } of watchers.filter(isBehind)) {
-        const text = `${withinMs / 1000} s after the faults the watch of ${client.name} stands at ${position}`;
-        feedViolated(world, client.name, 8, text);
+      for (const { name, position } of watchers.filter(isBehind)) {
+        const text = `${withinMs / 1000} s after the faults the watch of ${name} stands at ${position}`;
+        feedViolated(world, name, 8, text);
       }
     }
     for (const watcher of watchers) watcher.stop();

@@ -1,0 +1,150 @@
+/**
+ * One stream to a store, shared by the watches of a client. Each member sees a stream of its own,
+ * with its own request ids. A member that does not read, or that the store denies, is moved to
+ * another stream, so that it neither delays nor ends the others.
+ */
+import { type ChangeDataEvent, ChangeDataRequest, type Event } from "../../protocol/gen/cdcpb.ts";
+import { CANCELLED, PERMISSION_DENIED, UNAVAILABLE } from "../../protocol/status.ts";
+import type { CallFailure, FeedStream, Ports } from "../ports.ts";
+import { Ending } from "../signals.ts";
+import { type IdleRegion, Member, memberIdOf, type Owner, SILENT_CHECKS } from "./member.ts";
+
+const CHECK_MS = 1000;
+
+export interface Sharing {
+  readonly ports: Ports;
+  /** A group that no watch is in yet. */
+  readonly newGroup: () => number;
+  readonly onEnded: () => void;
+}
+
+type Failure = Pick<CallFailure, "code" | "message">;
+
+export class SharedStream {
+  readonly #stream: FeedStream;
+  readonly #sharing: Sharing;
+  readonly #members = new Map<number, Member>();
+  readonly #regions = new Map<number, IdleRegion>();
+  readonly #ended = new Ending();
+  #joined = 0;
+  /** Set while the only member has too much unread. */
+  #resume: (() => void) | undefined;
+
+  constructor(stream: FeedStream, sharing: Sharing) {
+    this.#stream = stream;
+    this.#sharing = sharing;
+    void this.#read();
+    void this.#checkRegions();
+  }
+
+  join(owner: Owner): Member {
+    const member: Member = new Member((this.#joined += 1), owner, {
+      send: (request) => this.#stream.send(request),
+      taken: () => this.#resume?.(),
+      leave: () => this.#remove(member, { code: CANCELLED, message: "cancelled" }),
+    });
+    this.#members.set(member.id, member);
+    this.#resume?.();
+    return member;
+  }
+
+  async #read(): Promise<void> {
+    for (;;) {
+      const answer = await this.#stream.receive();
+      if (this.#ended.aborted) return;
+      if (!answer.ok) return this.#onFailure(answer);
+      this.#onMessage(answer.reply);
+      while (this.#members.size === 1 && [...this.#members.values()][0]!.isFull)
+        await new Promise<void>((resolve) => (this.#resume = resolve));
+      this.#resume = undefined;
+    }
+  }
+
+  #onMessage({ events, resolvedTs }: ChangeDataEvent): void {
+    const touched = new Set<Member>();
+    for (const event of events) this.#onEvent(event, touched);
+    const resolved = resolvedTs && this.#members.get(memberIdOf(resolvedTs.requestId));
+    if (resolved !== undefined) touched.add(resolved);
+    for (const member of touched) {
+      const hasFallenBehind = member.isFull && this.#members.size > 1;
+      member.flush(member === resolved ? resolvedTs : undefined);
+      if (!hasFallenBehind) continue;
+      member.owner.group = this.#sharing.newGroup();
+      this.#remove(member, { code: UNAVAILABLE, message: "the watch has fallen behind" });
+    }
+  }
+
+  #onEvent(given: Event, touched: Set<Member>): void {
+    const { regionId, requestId, event } = given;
+    if (event?.case === "idleResolvedTs") {
+      const region = this.#regionOf(regionId);
+      if (event.value > region.ts) region.silentChecks = 0;
+      region.ts = event.value;
+      region.round += 1;
+      for (const idle of region.awake) touched.add(idle.member.catchUp(idle));
+      return;
+    }
+    const member = this.#members.get(memberIdOf(requestId));
+    if (member === undefined) return;
+    touched.add(member);
+    if (event?.case === "idle") member.onIdle(requestId, this.#regionOf(regionId));
+    else member.onEvent(given);
+  }
+
+  #regionOf(id: number): IdleRegion {
+    let region = this.#regions.get(id);
+    if (region === undefined) {
+      region = { id, ts: 0n, round: 0, silentChecks: 0, all: new Set(), awake: new Set() };
+      this.#regions.set(id, region);
+    }
+    return region;
+  }
+
+  /** Resting watches have no timer for stalls. A store that hangs or is cut off sends nothing. */
+  async #checkRegions(): Promise<void> {
+    const { clock, closed } = this.#sharing.ports;
+    while (!this.#ended.aborted && closed?.aborted !== true) {
+      await clock.sleep(CHECK_MS, this.#ended);
+      for (const region of this.#regions.values()) {
+        if (region.all.size === 0) this.#regions.delete(region.id);
+        if ((region.silentChecks += 1) !== SILENT_CHECKS) continue;
+        for (const { member } of region.all) member.wake();
+      }
+    }
+  }
+
+  #remove(member: Member, failure: Failure): void {
+    if (!this.#members.delete(member.id)) return;
+    member.end(failure);
+    this.#resume?.();
+    if (this.#members.size === 0) return this.#end();
+    const request = { case: "deregister", value: {} } as const;
+    for (const requestId of member.requestIds)
+      this.#stream.send(ChangeDataRequest.make({ requestId, request }));
+  }
+
+  /** A denial ends the stream and names no registration, so it is final only for a sole member. */
+  #onFailure(failure: Failure): void {
+    const members = [...this.#members.values()];
+    const isAmbiguous = failure.code === PERMISSION_DENIED && this.#joined > 1;
+    if (isAmbiguous) {
+      const suspects = members.filter(({ isAcknowledged }) => !isAcknowledged);
+      const half = members.length >> 1;
+      const isSubset = suspects.length > 0 && suspects.length < members.length;
+      for (const part of isSubset ? [suspects] : [members.slice(0, half), members.slice(half)]) {
+        const group = this.#sharing.newGroup();
+        for (const { owner } of part) owner.group = group;
+      }
+    }
+    this.#members.clear();
+    this.#end();
+    for (const member of members)
+      member.end(isAmbiguous ? { code: UNAVAILABLE, message: failure.message } : failure);
+  }
+
+  #end(): void {
+    this.#ended.abort();
+    this.#stream.cancel();
+    this.#sharing.onEnded();
+  }
+}
