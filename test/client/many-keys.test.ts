@@ -30,6 +30,8 @@ class Story {
   readonly calls: TikvCall[] = [];
   /** Calls that were under way at the same time. */
   most = 0;
+  /** Lets the timers of the client run during each prewrite. */
+  isSlow = false;
   readonly client: TxnClient;
 
   constructor(sleep?: () => Promise<void>) {
@@ -46,6 +48,7 @@ class Story {
       now += 1;
       this.most = Math.max(this.most, now);
       for (let i = 0; i < 5; i++) await Promise.resolve();
+      if (this.isSlow && call.method === "KvPrewrite") await turn();
       now -= 1;
       return ports.transport.tikv(address, call, options);
     };
@@ -152,13 +155,14 @@ test("readers may push a commit in two phases above their own timestamp", async 
   assert.equal(floors, [transaction.startTs + 1n]);
 });
 
-test("the primary of many keys is kept alive while the others are locked", async () => {
-  const few = new Story();
-  await few.write(100, 1);
-  assert.is(few.count("KvTxnHeartBeat"), 0);
-  const many = new Story();
-  await many.write(5000, 1);
-  assert.ok(many.count("KvTxnHeartBeat") > 0);
+test("the primary of a slow commit is kept alive, whatever its size", async () => {
+  for (const keys of [1, 5000]) {
+    const [fast, slow] = [new Story(), new Story()];
+    slow.isSlow = true;
+    for (const story of [fast, slow]) await story.write(keys, 1);
+    assert.is(fast.count("KvTxnHeartBeat"), 0);
+    assert.ok(slow.count("KvTxnHeartBeat") > 0);
+  }
 });
 
 test.run();

@@ -2,6 +2,8 @@
  * A cluster of pure functions for the client library: regions and stores as the test says, every
  * call noted, answers and troubles scripted; a clock that jumps when somebody sleeps.
  */
+import { setImmediate as turn } from "node:timers/promises";
+import { Ending } from "../../engine/client/signals.ts";
 import type { Answer, Ports, Transport } from "../../engine/client/ports.ts";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
@@ -71,10 +73,11 @@ export class ScriptedCluster {
       transport,
       clock: {
         nowMs: () => this.nowMs,
-        sleep: (ms) => {
+        sleep: async (ms, signal) => {
+          // A timer that the library may cancel, such as a heartbeat's, waits for other work.
+          if (signal instanceof Ending && (await turn(true)) && signal.aborted) return;
           this.sleeps.push(ms);
           this.nowMs += ms;
-          return Promise.resolve();
         },
       },
       random: { next: () => 0.5 },
