@@ -102,9 +102,9 @@ export class SharedStream {
 
   /** Resting watches have no timer for stalls. A store that hangs or is cut off sends nothing. */
   async #checkRegions(): Promise<void> {
-    const { clock, closed } = this.#sharing.ports;
-    while (!this.#ended.aborted && closed?.aborted !== true) {
-      await clock.sleep(CHECK_MS, this.#ended);
+    const { ports } = this.#sharing;
+    while (!this.#ended.aborted && ports.closed?.aborted !== true) {
+      await ports.clock.sleep(CHECK_MS, this.#ended);
       for (const region of this.#regions.values()) {
         if (region.all.size === 0) this.#regions.delete(region.id);
         if ((region.silentChecks += 1) !== SILENT_CHECKS) continue;
