@@ -2,6 +2,7 @@
 import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";
 import { CURRENT_CLI } from "../../bench/released.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { type Node, until } from "../upgrade/nodes.ts";
 import type { RegionJson } from "./pd-api-cluster.ts";
 
@@ -47,7 +48,10 @@ export async function restartEmpty(members: readonly Node[]): Promise<void> {
   await Promise.all(members.map((member) => member.stop("SIGKILL")));
   for (const member of members) rmSync(flagOf(member, "data-dir"), { recursive: true });
   await Promise.all(members.map((member) => member.start()));
-  await until("the members have a leader", async () => (await members[0]!.level()) === 3);
+  await until(
+    "the members have a leader",
+    async () => (await members[0]!.level()) === LATEST_LEVEL,
+  );
 }
 
 export async function post(member: Node, path: string, body: unknown): Promise<string> {
