@@ -1,4 +1,4 @@
-/** The checks of `published/` and `resources/` (docs/simulate/coverage.md). */
+/** The checks of `published/` and `resources/` (sim/checkers/README.md). */
 export const INTERNAL_CHECKS = [
   "Raft progress",
   "votes",

@@ -1,4 +1,4 @@
-/** Spends one mutant's CPU budget, and decides what its outcome is (docs/simulate/coverage.md). */
+/** Spends one mutant's CPU budget, and decides what its outcome is (test/mutation/README.md). */
 
 export interface Run {
   readonly scenario: string;

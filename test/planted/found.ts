@@ -1,5 +1,5 @@
 /**
- * Bugs that the simulator found in Rutile (docs/simulate/found.md), with edits that undo their
+ * Bugs that the simulator found (scenarios/regressions/README.md), with edits that undo their
  * fixes. With these, `--raise-level` can tell whether a changed schedule still shows its bug.
  */
 import type { Edit, PlantedBug } from "./bug.ts";

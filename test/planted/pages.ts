@@ -25,7 +25,7 @@ export function pagesOf(root: string): readonly Page[] {
     const text = readFileSync(join(root, path), "utf8");
     return { path, text: withTables(text, source, made) };
   };
-  return [page("docs/simulate/planted.md", HUNTS, trackRecordOf(readHunts(root), decisionsOf))];
+  return [page("test/planted/README.md", HUNTS, trackRecordOf(readHunts(root), decisionsOf))];
 }
 
 export function writePages(root: string): void {

@@ -205,7 +205,7 @@ test("an idle cluster has no leak until a file has no owner", async () => {
 });
 
 test("the documentation lists every internal check", () => {
-  const page = readFileSync(new URL("../../../docs/simulate/coverage.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../sim/checkers/README.md", import.meta.url), "utf8");
   assert.equal(
     INTERNAL_CHECKS.filter((check) => !page.includes(`| ${check}`)),
     [],

@@ -1,5 +1,5 @@
 /**
- * What the checkers of published values remember (docs/simulate/coverage.md). All of it is mutable.
+ * What the checkers of published values remember (sim/checkers/README.md). All of it is mutable.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
