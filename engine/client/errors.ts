@@ -4,7 +4,7 @@
 export type FailureReason =
   /** Time ran out. A transaction has not happened; a raw write may have, as it is repeated. */
   | "timeout"
-  /** It may have been carried out, and may still be: nobody can say. */
+  /** The outcome is unknown: it may have been carried out, or may still be. */
   | "undetermined"
   /** By the caller's signal. */
   | "cancelled"

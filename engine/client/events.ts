@@ -4,7 +4,10 @@ import type { Timestamp } from "../base/timestamp.ts";
 import type { BackoffClass } from "./backoff.ts";
 import type { FailureReason } from "./errors.ts";
 
-/** What has happened; times are in milliseconds. Told while it happens: take it and be quick. */
+/**
+ * An event for `log`, which is called synchronously and should return quickly. Times are in
+ * milliseconds.
+ */
 export type ClientEvent =
   /** Something is tried again after `ms`; `because` is a phrase for people. */
   | {
@@ -30,14 +33,14 @@ export type ClientEvent =
       readonly because: string;
       readonly ms: number;
     }
-  /** Somebody else's lock was in the way, and its transaction is over. */
+  /** The client has resolved a lock of another transaction. */
   | {
       readonly message: "lock cleared";
       readonly key: Key;
       readonly startTs: bigint;
       readonly fate: "committed" | "rolled_back";
     }
-  /** Nobody waits for it: what is left undone, others clear away. */
+  /** Background work has failed. Other clients resolve the locks that remain. */
   | { readonly message: "heartbeat failed" | "clean-up failed"; readonly because: string };
 
 /** How a transaction was committed in the end. */

@@ -18,7 +18,7 @@ export interface RangeOptions {
   /** Exclusive; without it to the last key. */
   readonly end?: BytesLike;
   /**
-   * Continues behind this key, the last one of the previous page: with greater keys, or with lesser
+   * Continues after this key, the last one of the previous page: with greater keys, or with lesser
    * ones in a reverse scan. Undefined for the first page.
    */
   readonly after?: BytesLike | undefined;

@@ -34,9 +34,9 @@ import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coproc
 
 /** For one operation. */
 export interface RawOptions {
-  /** `default` where it is not given. */
+  /** Default: `default`. */
   readonly columnFamily?: "default" | "lock" | "write";
-  /** All attempts together; 20,000 where it is not given. */
+  /** The time for all attempts together. Default: 20,000. */
   readonly timeoutMs?: number;
   /** An `AbortSignal`: ends the operation as `cancelled`. */
   readonly signal?: Signal;

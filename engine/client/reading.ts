@@ -10,8 +10,8 @@ import type { Route } from "./regions.ts";
 /** Options of a snapshot. */
 export interface ReplicaOptions {
   /**
-   * Who answers: the leader; any replica but the leader, after asking it how far it must have
-   * come; or any at all. Where it is not given the leader, for `staleRead` any.
+   * Which replica answers. A follower first gets a read index from its leader. Default: `leader`,
+   * or `any` with `staleRead`.
    */
   readonly replicaRead?: "leader" | "follower" | "any";
   /**

@@ -30,7 +30,7 @@ import type { LockResolver } from "./resolver.ts";
 
 /** For one operation. */
 export interface ReadOptions {
-  /** All attempts together; 20,000 where it is not given, and 40,000 for a commit. */
+  /** The time for all attempts together. Default: 20,000, and 40,000 for a commit. */
   readonly timeoutMs?: number;
   /** An `AbortSignal`: ends the operation as `cancelled`. */
   readonly signal?: Signal;
@@ -45,9 +45,9 @@ export type Isolation = "snapshot" | "read_committed" | "serializable";
 /** How a snapshot reads. */
 export interface SnapshotOptions extends ReplicaOptions {
   /**
-   * `snapshot` where it is not given. `read_committed` passes locks without asking what became of
-   * them: it never waits, may miss what was committed a moment ago, and two reads may differ.
-   * `serializable` is the same as `snapshot` here, because a snapshot writes nothing.
+   * Default: `snapshot`. `read_committed` ignores locks: it never waits, may miss what was
+   * committed a moment ago, and two reads may differ. `serializable` is the same as `snapshot`
+   * here, because a snapshot writes nothing.
    */
   readonly isolation?: Isolation;
 }

@@ -7,9 +7,9 @@ export interface TransactionOptions {
    * Locks keys when they are written, and waits for others; otherwise conflicts fail the commit.
    */
   readonly pessimistic?: boolean;
-  /** Commits without waiting for the second phase. True where it is not given. */
+  /** Commits without waiting for the second phase. Default: true. */
   readonly asyncCommit?: boolean;
-  /** Commits in one phase where all keys lie in one region. True where it is not given. */
+  /** Commits in one phase where all keys lie in one region. Default: true. */
   readonly onePC?: boolean;
   /**
    * How long locks live at least without a heartbeat of their transaction, in milliseconds: others
@@ -17,10 +17,10 @@ export interface TransactionOptions {
    */
   readonly lockTtlMs?: number;
   /**
-   * `snapshot` where it is not given: all reads are of the instant at which the transaction began.
-   * With `read_committed` each read (a scan is one) is of the instant at which it is made, so that
-   * two may differ. Writes are the same with both: only a pessimistic transaction may write what
-   * others have changed since it began, and with `snapshot` only if it has not read that.
+   * With `snapshot`, the default, all reads are of the instant at which the transaction began. With
+   * `read_committed` each read (a scan is one) is of the instant at which it is made, so that two
+   * may differ. Writes are the same with both: only a pessimistic transaction may write what others
+   * have changed since it began, and with `snapshot` only if it has not read that.
    *
    * `serializable` reads as `snapshot` does. Its commit also fails with `conflict` if another
    * transaction has changed a key that it read, or any key of a range that it scanned.

@@ -169,7 +169,7 @@ export class Transaction {
     await this.#write(keyOf(key), { type: "delete" }, options);
   }
 
-  /** Fails the commit where anybody else changes these keys before it. */
+  /** Makes the commit fail if another transaction changes these keys before it. */
   async lockKeys(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<void> {
     for (const key of listOf("keys", keys).map(keyOf))
       await this.#write(key, { type: "lock" }, options);
@@ -178,7 +178,7 @@ export class Transaction {
   /**
    * Makes everything visible at once, at the timestamp that it gives; undefined where nothing was
    * written. Rejects with `conflict`, `exists` or another reason where nothing has happened, and
-   * with `undetermined` where nobody can say.
+   * with `undetermined` if the outcome is unknown.
    */
   async commit(options: ReadOptions = {}): Promise<Timestamp | undefined> {
     this.#check();
@@ -243,8 +243,8 @@ export class Transaction {
   }
 
   /**
-   * Gives up. What was written never was. Resolves when the locks are gone, or at the `signal`,
-   * behind which they still go. Never rejects.
+   * Discards the writes. Resolves when the locks are removed, or at the `signal`; the removal then
+   * continues in the background. Never rejects.
    */
   async rollback(options: Pick<ReadOptions, "signal"> = {}): Promise<void> {
     if (this.#state !== "open") return;

@@ -17,16 +17,16 @@ import { Transaction } from "./transaction.ts";
 import type { TransactionOptions } from "./transaction-options.ts";
 import { type WatchEvent, Watches, type WatchOptions } from "./feed/watch.ts";
 
-/** For a transaction that is run again where others were in the way. */
+/** Options of a transaction that is run again after a conflict. */
 export interface RetryOptions extends TransactionOptions, ReplicaOptions {
   /**
-   * For each beginning and each commit: 20,000 and 40,000 where it is not given. What the body does
-   * has times of its own.
+   * The time for each beginning (default 20,000) and each commit (default 40,000). The calls of the
+   * body have their own limits.
    */
   readonly timeoutMs?: number;
-  /** An `AbortSignal`: ends all of it as `cancelled`, with what the body is waiting for. */
+  /** An `AbortSignal`: ends the transaction and the body's database calls as `cancelled`. */
   readonly signal?: Signal;
-  /** How often the body is run before a conflict is told; 16 where it is not given. */
+  /** How often the body is run before the call rejects with its last error. Default: 16. */
   readonly attempts?: number;
 }
 
@@ -129,8 +129,8 @@ export class TxnClient {
   }
 
   /**
-   * Runs `body` in a transaction and commits it; again from the start where others were in the way.
-   * Gives what `body` gave. An error of `body` rolls back and is passed on.
+   * Runs `body` in a transaction and commits it; after a conflict, runs it again. Returns the
+   * result of `body`. An error of `body` rolls back and is passed on.
    */
   async transaction<T>(
     body: (transaction: Transaction) => Promise<T>,

@@ -64,11 +64,11 @@ export type {
 export type { RangeOptions } from "../../engine/client/paging.ts";
 export type { ReplicaOptions } from "../../engine/client/reading.ts";
 
-/** How a client is connected, and who is told what it does. */
+/** Options of `connectRaw` and `connectTxn`. */
 export interface ConnectOptions {
   /** The keyspace to use in a cluster with API version 2. Every such cluster has `DEFAULT`. */
   readonly keyspace?: string | undefined;
-  /** Told what the client does, for debugging. */
+  /** Receives the client's events, for debugging. */
   readonly log?: (event: ClientEvent) => void;
   /** Counts what the client does. */
   readonly metrics?: ClientMetrics;
@@ -81,7 +81,7 @@ export interface ConnectOptions {
 
 /** A client and the connections it holds. */
 export interface Connected<Client> {
-  /** Shared by as many callers at once as there are. */
+  /** Any number of callers may use it at once. */
   readonly client: Client;
   /**
    * Ends what is under way, as `cancelled` or, where a store may have carried it out,

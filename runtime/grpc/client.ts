@@ -77,15 +77,15 @@ const PING_WITHIN_MS = 5000;
 /** TCP repeats its first packet ever more seldom: a new attempt is sooner through. */
 const CONNECT_WITHIN_MS = 5000;
 
-/** How to speak TLS: what is not given is the system's. All in PEM. */
+/** TLS options, as PEM text. Without `ca`, the system's authorities are trusted. */
 export interface TlsOptions {
-  /** Certificates of those who vouch for servers. */
+  /** The authorities that may sign a server's certificate. */
   readonly ca?: string | Uint8Array;
-  /** What the client shows where servers ask for it. */
+  /** The client's certificate. */
   readonly cert?: string | Uint8Array;
-  /** Of `cert`. */
+  /** The private key of `cert`. */
   readonly key?: string | Uint8Array;
-  /** The name that certificates are proved against, instead of the host's. */
+  /** The name that a server's certificate must have. Default: the host of its address. */
   readonly serverName?: string;
 }
 

@@ -8,28 +8,28 @@ import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.t
 import { USER_KNOBS } from "../knobs.ts";
 
 export interface SimulationOptions {
-  /** Decides everything that is left open: the same seed, code and options do the same again. */
+  /** Determines all random choices. The same seed, code and options give the same run. */
   readonly seed?: number | string;
   /**
-   * What goes wrong, all of it in each seed. `drawn`, which it is where it is not given: each seed
-   * has a part of all faults, as few at once show what many would hide.
+   * The faults of every run. With `drawn`, the default, each seed chooses some of all faults,
+   * because many at once mask each other.
    */
   readonly faults?: readonly FaultName[] | "drawn";
-  /** Stores; 3 where it is not given. */
+  /** The number of stores. Default: 3. */
   readonly stores?: number;
-  /** Members of the placement driver: 1 or 3; 3 where it is not given. */
+  /** Members of the placement driver: 1 or 3. Default: 3. */
   readonly members?: 1 | 3;
-  /** Copies of every region; 3 where it is not given, or as many as there are stores. */
+  /** Replicas of each region. Default: 3, or the number of stores if that is less. */
   readonly replicas?: number;
   /**
    * `usual`: the network is calm and the engine's settings are those of real clusters. `drawn`:
-   * seeds may have bad networks and settings at their extremes, such as memtables of 2 KB. `drawn`
-   * where it is not given.
+   * seeds may have bad networks and settings at their extremes, such as memtables of 2 KB. Default:
+   * `drawn`.
    */
   readonly settings?: "usual" | "drawn";
   /**
-   * Whether raw keys can expire. The cluster then refuses transactions, as TiKV does. False where
-   * it is not given.
+   * Whether raw keys can expire. The cluster then refuses transactions, as TiKV does. Default:
+   * false.
    */
   readonly ttl?: boolean;
   /**
@@ -37,9 +37,9 @@ export interface SimulationOptions {
    * A process's `raw` and `txn` use the first.
    */
   readonly keyspace?: string | readonly string[];
-  /** Most processes that the code may start beside its first one; 8 where it is not given. */
+  /** Most processes that the code may start beside its first one. Default: 8. */
   readonly processes?: number;
-  /** Virtual milliseconds that the code may take; 600,000 where it is not given. */
+  /** Virtual milliseconds that the code may take. Default: 600,000. */
   readonly limitMs?: number;
   /**
    * Faults one by one, as an earlier run has had them, instead of those that the seed draws: from

@@ -43,11 +43,11 @@ export interface WatchOptions {
 
 /** What was committed at one timestamp. */
 export interface WatchEvent {
-  /** As `from`, it resumes the watch behind this event. */
+  /** As `from`, it resumes the watch after this event. */
   readonly commitTs: bigint;
   /** In key order. */
   readonly changes: readonly Change[];
-  /** Set in all pages of a snapshot but the last. A watch cannot resume behind such an event. */
+  /** Set in all pages of a snapshot but the last. A watch cannot resume after such an event. */
   readonly partial?: true;
 }
 

@@ -41,7 +41,7 @@ export interface SubspaceRange<Key> {
 /** The options of a scan, with typed bounds. */
 export interface SubspaceScanOptions<Key>
   extends SubspaceRange<Key>, Omit<ScanOptions, "prefix" | "start" | "end" | "after" | "keysOnly"> {
-  /** Continues behind all keys that begin with it, in the direction of the scan. */
+  /** Continues after all keys that begin with it, in the direction of the scan. */
   readonly after?: KeyPrefix<Key> | undefined;
 }
 
