@@ -22,7 +22,7 @@ export function filesIn(folder: string, extension: string): readonly string[] {
 }
 
 /** Pages that lie beside the code that they describe. */
-const BESIDE_CODE = ["bench/README.md", "test/tidb/README.md"];
+const BESIDE_CODE = ["bench/README.md", "test/clients/README.md", "test/tidb/README.md"];
 
 export function allPages(): readonly string[] {
   const top = readdirSync(ROOT).filter((name) => name.endsWith(".md"));
