@@ -1,6 +1,4 @@
-/**
- * What comes out of a read.
- */
+/** Runs a read on a view, and turns a refusal or a damaged record into an error response. */
 import type { KeyError } from "../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../storage/view.ts";
 import type { Outcome } from "./outcome.ts";
@@ -8,13 +6,13 @@ import { MvccReader, type RecordDamage } from "./read/reader.ts";
 import { keyErrorOf } from "./refusal.ts";
 
 export interface Answer<Response> {
-  /** Its values are views of what is stored. */
+  /** Its values are views of the stored bytes, not copies. */
   readonly response: Response;
-  /** The record that kept the read from being answered; the response says so too. */
+  /** The damaged record that made the read fail. The response reports it too. */
   readonly damage: RecordDamage | undefined;
 }
 
-/** Reads from `view`. `refuse` makes the answer that tells the client of an error. */
+/** Runs `read` on `view`. `refuse` builds the method's error response. */
 export function answer<Response>(
   view: KvView,
   refuse: (error: KeyError) => Response,

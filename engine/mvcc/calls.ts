@@ -1,13 +1,31 @@
 /**
- * The room's front door: each transactional method of the protocol with what its owner has to do
- * before and after, and the command that evaluates it.
+ * The entry point of MVCC: Percolator with TiKV's extensions, as functions of a view of the data.
+ * Keys and ranges are encoded. "The store" is the caller.
  *
- * A write: see that the keys of `footprintOf` lie in the region; raise `max_ts` to `maxTsOf`; take
- * `partOf` the call, latch its keys, `evaluate` it on a view that is not older than the latches,
- * replicate the operations, then answer or go on with the next part.
+ * For a write, the store checks that `footprintOf` lies in the region, protects `maxTsOf` as a
+ * read, latches the keys of `partOf`, calls `evaluateWrite` on a view no older than the latches,
+ * and replicates the operations. Then it responds, or continues with the next part. For a read, it
+ * protects `maxTsOf`, checks the memory locks (`conflictOf`), and calls `answerRead`.
  *
- * A read: raise `max_ts`, consult the memory locks of its footprint (`conflictOf`), then
- * `answerRead`. Keys and ranges are encoded ones throughout.
+ * Invariants:
+ *
+ * 1. A key has at most one lock record. Only a shared lock has several holders, and none of them
+ *    changes the value.
+ * 2. A put or delete is prewritten only if its transaction has held a pessimistic lock on the key,
+ *    or the key has no commit after the start ts (the for-update ts, if pessimistic).
+ * 3. A transaction's commit ts is above its start ts, and not below its lock's `min_commit_ts`.
+ *    Imported versions have no transaction, and their two timestamps are equal.
+ * 4. A calculated commit ts (async commit, 1PC) is above `max_ts`. The store keeps it above recent
+ *    reads of its keys, and shows reads its memory locks until the write is applied.
+ * 5. A transaction's outcome is final. Its primary key decides it, or all its keys together under
+ *    async commit. After a rollback, a write record makes a delayed prewrite fail.
+ * 6. A rollback never replaces another transaction's commit record at the same timestamp.
+ * 7. A snapshot read never skips a put or delete that can still commit at or below its read ts.
+ * 8. A put's value is in its lock or write record, or in `default` at its start ts. A value in
+ *    `default` is written and removed in one batch with its record.
+ * 9. GC changes no read at or above the safe point.
+ * 10. A part that is refused, is blocked by a lock, or meets a damaged record writes nothing.
+ *     Damage is reported as a value and never fails an assertion.
  */
 import { fail, unreachable } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
@@ -58,16 +76,16 @@ export type MvccRead = Extract<TikvCall, { method: MvccReadMethod }>;
 export type MvccWrite = Extract<TikvCall, { method: MvccWriteMethod }>;
 export type MvccCall = MvccRead | MvccWrite;
 
-/** What a call may look at or change. */
+/** The keys that a call may read or write. */
 export type Footprint =
   | { readonly type: "keys"; readonly keys: readonly Key[] }
   | { readonly type: "range"; readonly range: KeyRange };
 
-/** What a command is evaluated with. */
+/** The store's state that a command depends on, apart from the data. */
 export interface Surroundings {
-  /** Of the region. */
+  /** The region's range. */
   readonly bounds: KeyRange;
-  /** The store's `max_ts`, after it was raised to `maxTsOf` the call. */
+  /** The store's `max_ts`. */
   readonly maxTs: Timestamp;
   /** True if a request waits for an exclusive lock on the encoded key. */
   readonly isAwaited?: (key: Key) => boolean;
@@ -75,7 +93,7 @@ export interface Surroundings {
 
 const keys = (list: readonly Key[]): Footprint => ({ type: "keys", keys: list });
 const range = (of: KeyRange): Footprint => ({ type: "range", range: of });
-/** A request that names no keys means all there are in the region. */
+/** A request without keys applies to the whole region. */
 const keysOrAll = (named: readonly Key[]): Footprint =>
   named.length > 0 ? keys(named.map(encodeKey)) : range(EVERYWHERE);
 
@@ -129,15 +147,16 @@ export function footprintOf(call: MvccCall): Footprint {
 }
 
 /**
- * What `max_ts` must be raised to before the call is evaluated, so that no commit timestamp
- * calculated later belies its answer; 0: the call does not care. Never the greatest timestamp.
+ * The timestamp that the store must protect as a read before it evaluates the call: a commit ts
+ * calculated later must be above it, or the response would become wrong. 0 if there is none. Never
+ * `MAX_TIMESTAMP`.
  */
 export function maxTsOf(call: MvccCall): Timestamp {
   switch (call.method) {
     case "KvGet":
     case "KvBatchGet":
     case "KvScan":
-      // What a stale read may see is settled before it comes.
+      // A stale read is at or below the safe ts, where nothing can commit any more.
       return call.request.context?.staleRead === true
         ? ZERO_TIMESTAMP
         : greatest([call.request.version]);
@@ -157,7 +176,7 @@ export function maxTsOf(call: MvccCall): Timestamp {
       const { lockTs, currentTs, callerStartTs } = call.request;
       return greatest([lockTs, currentTs, callerStartTs]);
     }
-    // No commit may come to stand where the record of a rollback does.
+    // A calculated commit ts must not collide with the rollback record at the start ts.
     case "KvCheckSecondaryLocks":
     case "KvCleanup":
     case "KvBatchRollback":
@@ -178,9 +197,9 @@ export function maxTsOf(call: MvccCall): Timestamp {
 }
 
 /**
- * The timestamp that the call reads at, or goes back to, or that the transaction began at whose
- * locks it places; undefined for calls that end transactions or look at them, which may be of any
- * age.
+ * The timestamp that must not be below the GC safe point: the read ts, a flashback's version, or
+ * the start ts of a transaction that takes locks. Undefined for calls that finish or inspect
+ * transactions, which may be of any age.
  */
 export function oldestOf(call: MvccCall): Timestamp | undefined {
   switch (call.method) {
@@ -216,15 +235,15 @@ const greatest = (timestamps: readonly bigint[]): Timestamp => {
 };
 
 /**
- * Whether the call calculates a commit timestamp: then the store must know for certain that no
- * predecessor of it answered a read above its `max_ts`.
+ * True if the call calculates a commit ts. A new leader must first sync `max_ts` from PD, so that
+ * it covers the reads that earlier leaders served.
  */
 export const needsSyncedMaxTs = (call: MvccWrite): boolean =>
   call.method === "KvPrewrite" && needsMaxTs(call.request);
 
 /**
- * The next part of a write: `from` is empty, or `next` of the part before. `bounds` are those of
- * the region.
+ * The next part of a write within the region's `bounds`. `from` is empty for the first part, and
+ * otherwise the `next` of the previous one.
  */
 export function partOf(view: KvView, call: MvccWrite, bounds: KeyRange, from: Key): Part {
   const rest = { start: from > bounds.start ? from : bounds.start, end: bounds.end };
@@ -335,7 +354,7 @@ const told = <Response>(
   wrap: (response: Response) => TikvReply,
 ): Answer<TikvReply> => ({ response: wrap(answer.response), damage: answer.damage });
 
-/** The reply that tells of `refusal`, for what the owner finds out before the call is evaluated. */
+/** The error reply for a call that the store refuses before evaluating it. */
 export const refuseCall = (method: MvccReadMethod | MvccWriteMethod, refusal: Refusal): TikvReply =>
   ({ method, response: REFUSE[method](keyErrorOf(refusal)) }) as TikvReply;
 

@@ -1,6 +1,4 @@
-/**
- * The changes of one command as they come together.
- */
+/** Collects the writes of one command, and the locks that it releases or holds in memory. */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
@@ -10,7 +8,7 @@ import { versionKey } from "./keys.ts";
 import { type Lock, encodeLock, holdersOf, isPessimisticTransaction } from "./record/lock.ts";
 import { type Write, encodeWrite } from "./record/write.ts";
 
-/** All keys are encoded ones. */
+/** All keys are encoded. */
 export class Draft {
   readonly operations: KvOperation[] = [];
   readonly released: ReleasedLock[] = [];
@@ -24,7 +22,7 @@ export class Draft {
     this.operations.push({ type: "put", cf: "lock", key, value: encodeLock(lock) });
   }
 
-  /** Takes `lock` away, which committed at `commitTs`, or rolled back where that is 0. */
+  /** Removes `lock`. `commitTs` is its transaction's commit ts, or 0 for a rollback. */
   unlock(key: Key, lock: Lock, commitTs: Timestamp): void {
     if (lock.sharedWith !== undefined) return this.removeHolder(key, lock, commitTs);
     this.operations.push({ type: "delete", cf: "lock", key });
@@ -58,7 +56,7 @@ export class Draft {
     this.operations.push({ type: "delete", cf: "write", key: versionKey(key, commitTs) });
   }
 
-  /** Keeps `value`. */
+  /** Keeps a reference to `value`. */
   putValue(key: Key, startTs: Timestamp, value: Uint8Array): void {
     this.operations.push({ type: "put", cf: "default", key: versionKey(key, startTs), value });
   }
@@ -67,14 +65,14 @@ export class Draft {
     this.operations.push({ type: "delete", cf: "default", key: versionKey(key, startTs) });
   }
 
-  /** Removes [start, end) of all families; an empty end is no bound. */
+  /** Removes [start, end) from all column families. An empty end is unbounded. */
   deleteRange(start: Key, end: Key): void {
     for (const cf of ["default", "lock", "write"] as const) {
       this.operations.push({ type: "delete_range", cf, start, end });
     }
   }
 
-  /** As if nothing had been drafted. */
+  /** Discards everything collected so far. */
   clear(): void {
     this.operations.length = 0;
     this.released.length = 0;

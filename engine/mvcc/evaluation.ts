@@ -1,6 +1,6 @@
 /**
- * What comes out of a command: the operations to be replicated, the answer to be given once they
- * are applied, and what the owner has to know besides. A command that is refused changes nothing.
+ * The result of a write command: the operations to replicate, the response to send once they are
+ * applied, and the changes to locks that the store must track. A refused command changes nothing.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
@@ -18,16 +18,16 @@ export interface Evaluation<Response> {
   readonly response: Response;
   /** The response is an error, which also ends a command that has more parts. */
   readonly isRefused?: true;
-  /** Locks that will be gone: whoever waits for one can be woken. */
+  /** Locks that the operations remove. The store wakes their waiters. */
   readonly released: readonly ReleasedLock[];
   /**
-   * Locks that reads must see from this moment on until the operations are applied: those of
-   * transactions whose commit timestamp was calculated against `max_ts` just now.
+   * Locks whose commit ts was just calculated from `max_ts`. Reads must see them from now until the
+   * operations are applied.
    */
   readonly memoryLocks: readonly MemoryLock[];
-  /** Of a pessimistic lock request: the lock it met, which the owner may let it wait for. */
+  /** The lock that blocked a pessimistic lock request. The store may let the request wait. */
   readonly blockedBy: LockInfo | undefined;
-  /** The record that kept the command from being evaluated; the response says so too. */
+  /** The damaged record that made the command fail. The response reports it too. */
   readonly damage: RecordDamage | undefined;
 }
 
@@ -35,11 +35,11 @@ export interface ReleasedLock {
   /** Encoded. */
   readonly key: Key;
   readonly startTs: Timestamp;
-  /** 0 where it was rolled back. */
+  /** 0 for a rollback. */
   readonly commitTs: Timestamp;
-  /** Whether somebody may wait for it: it belonged to a pessimistic transaction. */
+  /** True if the lock belonged to a pessimistic transaction, so it may have waiters. */
   readonly isPessimistic: boolean;
-  /** Of a shared lock: the transactions that still hold it. */
+  /** For a shared lock: the transactions that still hold it. */
   readonly remaining?: readonly Lock[];
 }
 
@@ -47,11 +47,11 @@ export interface MemoryLock {
   /** Encoded. */
   readonly key: Key;
   readonly lock: Lock;
-  /** Whether the transaction commits in this very step, so that no read may skip it. */
+  /** True for 1PC: this write is the commit, so not even a read at `MAX_TIMESTAMP` may skip it. */
   readonly onePhase: boolean;
 }
 
-/** What a command reads through and writes into. */
+/** A command reads through `reader` and writes into `draft`. */
 export interface Work {
   readonly reader: MvccReader;
   readonly draft: Draft;
@@ -59,7 +59,7 @@ export interface Work {
 
 export const NOTHING: readonly never[] = [];
 
-/** Evaluates a command on `view`. `refuse` makes the answer that tells the client of an error. */
+/** Evaluates `command` on `view`. `refuse` builds the method's error response. */
 export function evaluate<Response>(
   view: KvView,
   refuse: (error: KeyError) => Response,

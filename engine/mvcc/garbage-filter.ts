@@ -1,11 +1,11 @@
 /**
- * What a compaction of the `write` family may leave out at a safe point. It sees some of a key's
- * versions, not all; yet of those at or below the safe point each one behind a newer put or delete
- * is garbage, whatever lies elsewhere.
+ * The GC compaction filter of the `write` column family. A compaction sees only some versions of a
+ * key. That suffices: a version older than a put or delete at or below the safe point is garbage,
+ * whatever other tables hold.
  *
- * Two kinds it leaves to the sweep (`sweep.ts`), which sees all: a delete, because versions that it
- * hides may lie below; and a put whose value is in `default`, because value and record must go
- * together.
+ * Two kinds of garbage are left to the sweep (`sweep.ts`), which sees all versions. The newest
+ * delete may hide versions in lower levels. A put with a value in `default` must be removed
+ * together with that value.
  */
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import { Timestamp } from "../base/timestamp.ts";
@@ -25,9 +25,9 @@ export const garbageFilter = (
 class VersionFilter implements EntryFilter {
   private readonly safePoint: Timestamp;
   private readonly keyspaces: KeyspaceSafePoints;
-  /** The encoded key whose versions come at the moment. */
+  /** The encoded key whose versions are being filtered. */
   private key: Key = EMPTY_KEY;
-  /** Of that key; undefined once something of it could not be read. */
+  /** For that key; undefined once one of its records could not be decoded. */
   private judge: GcJudge | undefined;
 
   constructor(safePoint: Timestamp, keyspaces: KeyspaceSafePoints) {
@@ -42,7 +42,7 @@ class VersionFilter implements EntryFilter {
     const key = keyOfVersion(stored);
     if (key !== this.key) {
       this.key = key;
-      // What is no version of a transactional key is not for this filter to judge.
+      // Entries that are not versions of a transactional key are kept.
       this.judge = decodeKey(key) === undefined ? undefined : new GcJudge(safePoint);
     }
     if (this.judge === undefined) return false;

@@ -1,9 +1,9 @@
 /**
- * Garbage: versions that no reader at or above the safe point can see.
+ * The GC rule: a version is garbage if no read at or above the safe point can see it.
  *
- * Of the versions at or below the safe point, all are garbage but the newest put; a delete that is
- * newest is garbage as well, once everything before it is gone. Locks and rollbacks say something
- * only about transactions older than the safe point, of which there are none any more.
+ * At or below the safe point, only the newest put or delete matters. A put is kept. A delete is
+ * removed after all older versions. Lock and rollback records there concern only transactions that
+ * started before the safe point, which have all ended.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
@@ -22,24 +22,24 @@ export type GcVerdict =
   /** Drop it, but only after all older versions of the key are gone. */
   | "drop_last";
 
-/** What is looked at of a record. */
+/** The fields of a write record that GC depends on. */
 export type Judged = Pick<Write, "type" | "gcFence">;
 
 /**
- * Judges the versions of one key, told newest first. Nothing about it depends on versions that it
- * was not told of above the safe point.
+ * Classifies the versions of one key, which must be passed newest first. Versions above the safe
+ * point may be omitted.
  */
 export class GcJudge {
   private readonly safePoint: Timestamp;
   private phase: "newer" | "newest" | "older";
 
-  /** `isOlder` of an earlier judge of the same key continues its work. */
+  /** To continue where an earlier judge of the same key stopped, pass its `isOlder`. */
   constructor(safePoint: Timestamp, isOlder: boolean = false) {
     this.safePoint = safePoint;
     this.phase = isOlder ? "older" : "newer";
   }
 
-  /** True behind the newest put or delete at or below the safe point. */
+  /** True once the newest put or delete at or below the safe point has been passed. */
   get isOlder(): boolean {
     return this.phase === "older";
   }
@@ -49,7 +49,7 @@ export class GcJudge {
     if (this.phase === "newer") return "keep";
     if (this.phase === "older" || write.type === "lock" || write.type === "rollback") return "drop";
     this.phase = "older";
-    // The version that its fence names is gone: this one came back after it was collected.
+    // The version at its GC fence is gone, so this one was rewritten after GC had removed it.
     const isBack = isBehindFence(write, this.safePoint);
     return write.type === "put" && !isBack ? "keep" : "drop_last";
   }
@@ -57,16 +57,16 @@ export class GcJudge {
 
 export interface Collected {
   readonly operations: readonly KvOperation[];
-  /** Versions that were looked at. */
+  /** The number of versions examined. */
   readonly found: number;
   readonly dropped: number;
-  /** Whether that was all; otherwise ask again once the operations are applied. */
+  /** If false, call again once the operations are applied. */
   readonly complete: boolean;
-  /** A record that could not be read: nothing of the key is touched. */
+  /** A damaged record. If set, no version of the key is removed. */
   readonly damage: RecordDamage | undefined;
 }
 
-/** What is garbage of an encoded key, at most `limit` versions at once. */
+/** The deletes for the garbage of an encoded key, about `limit` versions at a time. */
 export function collectGarbage(
   view: KvView,
   key: Key,

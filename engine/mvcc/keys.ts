@@ -1,12 +1,13 @@
 /**
- * The keys of transactional data. A user's key is stored memcomparable (`base/memcomparable.ts`);
- * its versions have a timestamp behind it, descending, so that the newest comes first:
+ * The stored keys of transactional data. A user key is encoded as memcomparable
+ * (`base/memcomparable.ts`). Versions append a descending timestamp, so the newest sorts first:
  *
- *   lock      encoded key                                 one lock at most
- *   write     encoded key, commit timestamp (8)           who wrote, and when it became visible
- *   default   encoded key, start timestamp (8)            values too long for a lock or write record
+ *   lock      encoded key                    at most one lock record
+ *   write     encoded key, commit ts (8)     write records
+ *   default   encoded key, start ts (8)      values too long for a lock or write record
  *
- * No encoded key is a prefix of another, so the versions of one key are all that starts with it.
+ * No encoded key is a prefix of another, so a key's versions are exactly the entries with its
+ * prefix.
  */
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import {
@@ -20,13 +21,13 @@ import type { KeyRange } from "../base/range.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Bounds } from "../storage/view.ts";
 
-/** Behind the oldest version that a key can have. */
+/** A suffix that sorts after every timestamp. */
 const AFTER_VERSIONS = `${"\xff".repeat(SUFFIX_BYTES)}\0`;
 
-/** A user's key as it is stored. */
+/** The stored form of a user key. */
 export const encodeKey = (user: Key): Key => encodeMemcomparable(user);
 
-/** A bound of a range of user keys as it is stored; empty is none. */
+/** The stored form of a range boundary. An empty boundary stays empty: it is unbounded. */
 export const encodeBound = (user: Key): Key => (user === EMPTY_KEY ? EMPTY_KEY : encodeKey(user));
 
 /** The range of encoded keys that a request names. */
@@ -38,7 +39,7 @@ export const rangeOf = ({
   readonly endKey: Key;
 }): KeyRange => ({ start: encodeBound(startKey), end: encodeBound(endKey) });
 
-/** The user's key that `encoded` is the form of; undefined where it is none. */
+/** The user key of `encoded`; undefined if the encoding is invalid. */
 export function decodeKey(encoded: Key): Key | undefined {
   const decoded = decodeMemcomparable(encoded);
   return decoded.ok && decoded.end === encoded.length ? decoded.key : undefined;
@@ -51,11 +52,11 @@ export const versionKey = (encoded: Key, timestamp: Timestamp): Key =>
 /** The encoded key that `stored` is a version of. */
 export const keyOfVersion = (stored: Key): Key => stored.slice(0, -SUFFIX_BYTES) as Key;
 
-/** The timestamp of the version stored at `stored`; undefined where that is too short for one. */
+/** The timestamp suffix of `stored`; undefined if the key is too short to have one. */
 export const timestampOfVersion = (stored: Key): Timestamp | undefined =>
   readDescendingSuffix(stored, stored.length - SUFFIX_BYTES) as Timestamp | undefined;
 
-/** Behind every version of `encoded`, before the next key. */
+/** A key after every version of `encoded`, and before the next key. */
 export const afterVersions = (encoded: Key): Key => (encoded + AFTER_VERSIONS) as Key;
 
 /** The versions of `encoded` in the `write` family. */

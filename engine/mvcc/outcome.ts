@@ -1,6 +1,4 @@
-/**
- * The end of a read or of a command: a value, or why there is none.
- */
+/** The result of a read or a command: a value or a refusal. */
 import type { Refusal } from "./refusal.ts";
 
 export type Outcome<T> =

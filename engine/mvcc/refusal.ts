@@ -1,6 +1,6 @@
 /**
- * Why a command or a read cannot do what it was asked for, and how a client is told: the fields of
- * `KeyError` that clients switch on, or a text where TiKV gives one.
+ * The reasons for which a command or a read fails, and their conversion to `KeyError`: a structured
+ * field that clients switch on, or a message where TiKV uses one.
  */
 import { unreachable } from "../base/assert.ts";
 import { type Key, hex } from "../base/bytes.ts";
@@ -23,14 +23,14 @@ import {
 import type { RecordDamage } from "./read/reader.ts";
 import { holdersOf, type Lock, type LockType } from "./record/lock.ts";
 
-/** All keys are users' keys. */
+/** All keys are user keys. */
 export type Refusal =
-  /** Somebody else's lock is in the way. */
+  /** Another transaction's lock conflicts. */
   | { readonly type: "locked"; readonly info: LockInfo }
   | {
       readonly type: "write_conflict";
       readonly startTs: Timestamp;
-      /** Of the transaction that wrote; 0 where it does not matter. */
+      /** The start ts of the conflicting transaction; 0 if it is not reported. */
       readonly conflictStartTs: Timestamp;
       readonly conflictCommitTs: Timestamp;
       readonly key: Key;
@@ -57,13 +57,15 @@ export type Refusal =
       readonly startTs: Timestamp;
       readonly key: Key;
       readonly assertion: Assertion;
-      /** 0 where nothing exists. */
+      /** 0 if the key has no put or delete to report. */
       readonly existingStartTs: Timestamp;
       readonly existingCommitTs: Timestamp;
     }
-  /** The primary key of the transaction is another one: `info` is of the lock that says which. */
+  /**
+   * The key is not the transaction's primary. `info` describes its lock, which names the primary.
+   */
   | { readonly type: "primary_mismatch"; readonly info: LockInfo }
-  /** What was to be rolled back has committed. */
+  /** The transaction to be rolled back has committed. */
   | {
       readonly type: "committed";
       readonly startTs: Timestamp;
@@ -88,15 +90,15 @@ export type Refusal =
       /** Whether the lock that was found is a pessimistic one. */
       readonly pessimistic: boolean;
     }
-  /** The transaction began below the safe point: what it reads may have been collected. */
+  /** The transaction started below the GC safe point, so its snapshot may be incomplete. */
   | { readonly type: "too_old"; readonly startTs: Timestamp; readonly safePoint: Timestamp }
   | { readonly type: "invalid_txn_tso"; readonly startTs: Timestamp; readonly commitTs: Timestamp }
-  /** The request contradicts itself or asks for what there is not. */
+  /** The request is inconsistent or unsupported. */
   | { readonly type: "invalid_request"; readonly detail: string }
   /** A record could not be read. */
   | { readonly type: "damaged"; readonly damage: RecordDamage };
 
-/** `txn` would write the user's key `key`, or look at it, though there is `version`. */
+/** The write conflict of a transaction with `version` of the user key `key`. */
 export const conflictWithVersion = (
   { startTs, primary }: { readonly startTs: Timestamp; readonly primary: Key },
   key: Key,
@@ -113,18 +115,18 @@ export const conflictWithVersion = (
 });
 
 export type LockLoss =
-  /** Another transaction's lock stands in its place. */
+  /** Another transaction holds the lock. */
   | "LockTsMismatch"
-  /** It needs an exclusive lock and holds a shared one. */
+  /** The prewrite needs an exclusive lock, but the transaction holds a shared one. */
   | "LockIsShared"
-  /** The key has changed since, or may have. */
+  /** The lock is missing, and the key has a write record since the start ts. */
   | "LockMissingAmendFail"
-  /** The lock was taken again at another timestamp than the client knows of. */
+  /** The key was locked again, at a for-update ts that the client does not expect. */
   | "LockForUpdateTsMismatch"
-  /** A key that needs no lock has changed, so that the lock on its row must have been lost. */
+  /** A key that needs no lock has changed, so the lock on its row must have been lost. */
   | "NonLockKeyConflict";
 
-/** What a client is told. */
+/** The error that the client receives. */
 export function keyErrorOf(refusal: Refusal): KeyError {
   switch (refusal.type) {
     case "locked":
@@ -172,7 +174,7 @@ function writeConflict(refusal: Extract<Refusal, { type: "write_conflict" }>): K
       conflictCommitTs,
       reason,
     }),
-    // Clients of old look at the text alone.
+    // Old clients check only the message.
     retryable: text("WriteConflict", {
       startTs,
       conflictStartTs,
@@ -199,7 +201,7 @@ type Aborting = Extract<
   }
 >;
 
-/** Errors that a client has no field for begin with the name that TiKV gives them. */
+/** The message of an error without its own `KeyError` field, using TiKV's name where it has one. */
 function abortText(refusal: Aborting): string {
   const { type, ...fields } = refusal;
   switch (type) {
@@ -212,7 +214,7 @@ function abortText(refusal: Aborting): string {
     case "lock_type_not_match":
       return text("LockTypeNotMatch", fields);
     case "too_old":
-      // In the words that clients and people know from the client's own check.
+      // The same message as the client's own check, which programs and users recognise.
       return `GC life time is shorter than transaction duration, transaction starts at ${refusal.startTs}, GC safe point is ${refusal.safePoint}`;
     case "invalid_txn_tso":
       return text("InvalidTxnTso", fields);
@@ -227,7 +229,7 @@ function abortText(refusal: Aborting): string {
   }
 }
 
-/** Keys among `fields` are those named so; everything else is told as it is. */
+/** Formats an error as TiKV does. The fields `key` and `primary` are printed in hex. */
 function text(name: string, fields: Readonly<Record<string, unknown>>): string {
   const told = Object.entries(fields).map(([field, value]) => {
     const isKey = field === "key" || field === "primary";
@@ -246,7 +248,7 @@ const LOCK_OPS: Readonly<Record<LockType, Op>> = {
   pessimistic: Op.PessimisticLock,
 };
 
-/** What a client is told of a lock on the user's key `key`. */
+/** The `LockInfo` of `lock` on the user key `key`. */
 export const lockInfoOf = (lock: Lock, key: Key): LockInfo =>
   LockInfo.make({
     primaryLock: lock.primary,

@@ -1,6 +1,6 @@
 /**
- * Goes over the versions of a range and finds what is garbage at a safe point: what compactions do
- * not reach, or leave to it.
+ * The GC sweep: scans the versions of a range for garbage at a safe point. It covers what
+ * compactions do not reach, and what the compaction filter must keep.
  */
 import type { Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
@@ -14,23 +14,23 @@ import { afterVersions, decodeKey, keyOfVersion, timestampOfVersion, versionKey 
 import { decodeWrite } from "./record/write.ts";
 import { type KeyspaceSafePoints, NO_KEYSPACE_SAFE_POINTS, safePointOf } from "../base/keyspace.ts";
 
-/** So many versions newer than the safe point are stepped over before the rest is leapt over. */
+/** After this many versions above the safe point, the sweep seeks past the rest. */
 const NEAR_STEPS = 8;
 
 export interface WithinKey {
-  /** The first record that was not seen. */
+  /** The first record not yet examined. */
   readonly from: Key;
   readonly isOlder: boolean;
 }
 
 export interface Swept {
-  /** Deletes of what is garbage. */
+  /** The deletes that remove the garbage. */
   readonly operations: readonly KvOperation[];
-  /** Where to go on, once the operations are applied; undefined: the range has been seen. */
+  /** Where to continue once the operations are applied; undefined at the end of the range. */
   readonly next: Key | undefined;
   /** Present if the next batch continues among the versions of the key `next`. */
   readonly within?: WithinKey;
-  /** Records that were looked at. */
+  /** The number of records examined. */
   readonly looked: number;
   /** Whether there are versions above the safe point, which may become garbage without a write. */
   readonly newer: boolean;
@@ -44,7 +44,7 @@ export interface SweepOptions {
   readonly within?: WithinKey | undefined;
 }
 
-/** Of [start, end), where an empty end is no bound; ends when about `limit` records are seen. */
+/** Sweeps [start, end) until about `limit` records are examined. An empty end is unbounded. */
 export function sweep(
   view: KvView,
   { start, end }: KeyRange,
@@ -82,7 +82,7 @@ export function sweep(
     if (budget?.interrupted === true) return outOfBudgetAt(key);
     for (const operation of collected.operations) operations.push(operation);
     looked += collected.found;
-    // The next look begins with the same key, of which this much is gone by then.
+    // The next batch starts at the same key, after these deletes have been applied.
     if (!collected.complete) return { operations, next: key, looked, newer };
     cursor.seek(afterVersions(key));
   }
@@ -126,8 +126,8 @@ function sweepKey(
 }
 
 /**
- * Looks for garbage among the versions of `key`, at the first of which `cursor` stands. Where there
- * is none, or a record cannot be read, the cursor stands behind them afterwards.
+ * Checks whether `key` has garbage. `cursor` starts at its newest version. If there is no garbage,
+ * or a record is damaged, the cursor ends after the key's versions.
  */
 function look(
   cursor: KvCursor,

@@ -1,6 +1,7 @@
 /**
- * Asking the secondary keys of an asynchronously committed transaction whether they are locked. If
- * all are, it has committed; if one is not, it never will, and a record sees to that.
+ * `CheckSecondaryLocks`, for async commit. The transaction has committed if all its keys are
+ * prewritten. A key that has neither its lock nor its commit record gets a protected rollback, so
+ * that the transaction can never commit.
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
@@ -41,7 +42,7 @@ export const checkSecondaries = (
       if (status.type === "committed") {
         return done(CheckSecondaryLocksResponse.make({ commitTs: status.commitTs }));
       }
-      // One key decides for all. Neither locks nor a timestamp: rolled back.
+      // One rolled-back key decides. A response without locks or commit ts means "rolled back".
       if (status.type === "rolled_back") return done(CheckSecondaryLocksResponse.make());
       locks.push(status.info);
     }
@@ -56,7 +57,7 @@ function statusOf(work: Work, user: Key, startTs: Timestamp): SecondaryStatus {
   if (isOwn && lock.type !== "pessimistic") {
     return { type: "locked", info: lockInfoOf(lock, user) };
   }
-  // A pessimistic lock is as good as none: nothing has been written.
+  // A pessimistic lock counts as no lock, because the key has not been prewritten.
   if (isOwn) dropPessimisticLock(work, user, lock);
   const txnStatus = txnStatusOf(reader, key, startTs);
   if (txnStatus.type !== "unknown") return txnStatus;

@@ -1,6 +1,7 @@
 /**
- * Asking a transaction's primary key what became of the transaction. Whoever meets a lock does so
- * before he touches it; what is answered here stays true for ever.
+ * `CheckTxnStatus`: reads a transaction's status from its primary key, and rolls it back if its
+ * lock has expired. A client calls this before it resolves a lock, so a status of committed or
+ * rolled back must be final.
  */
 import type { Key } from "../../base/bytes.ts";
 import {
@@ -36,7 +37,7 @@ type Status =
   | Verdict
   | { readonly type: "ttl_expired" }
   | { readonly type: "pessimistic_rolled_back" }
-  /** `pushed`: it will not commit at or below the caller's timestamp. */
+  /** `pushed`: the transaction cannot commit at or below the caller's start ts. */
   | { readonly type: "uncommitted"; readonly lock: Lock; readonly pushed: boolean };
 
 export const keysOfCheckStatus = (request: CheckTxnStatusRequest): readonly Key[] => [
@@ -58,7 +59,7 @@ export const checkStatus = (
     return status.ok ? done(responseOf(status.value)) : status;
   });
 
-/** The status of a transaction that has no lock there; `other` is somebody else's. */
+/** The status of a transaction without a lock on the key. `other` is another transaction's lock. */
 const ofMissing = (
   work: Work,
   request: CheckTxnStatusRequest,
@@ -80,14 +81,14 @@ function ofLock(work: Work, request: CheckTxnStatusRequest, lock: Lock): Outcome
     if (!isPessimistic || resolvingPessimisticLock) {
       return refused({ type: "primary_mismatch", info: lockInfoOf(lock, primaryKey) });
     }
-    // A lock that was prewritten names this key as primary, so this one, which names another, was
-    // left over when the transaction changed its mind: it says nothing.
+    // A prewritten lock names this key as its primary, but this pessimistic lock names another. It
+    // is left over from before the transaction changed its primary, and counts as missing.
     const verdict = ofMissing(work, request, undefined);
     if (verdict.ok) dropPessimisticLock(work, primaryKey, lock);
     return verdict;
   }
   if (lock.secondaries !== undefined && !request.forceSyncCommit) {
-    // Its fate is decided by all of its keys together: `CheckSecondaryLocks`.
+    // Under async commit all keys decide together: the client must call `CheckSecondaryLocks`.
     return done({ type: "uncommitted", lock, pushed: false });
   }
   const over = isPessimistic
@@ -96,11 +97,11 @@ function ofLock(work: Work, request: CheckTxnStatusRequest, lock: Lock): Outcome
   return done(over ?? push(work, request, lock));
 }
 
-/** What is over with a transaction whose primary key is pessimistically locked, if it is. */
+/** The status if the pessimistic primary lock is stale or expired; undefined if it is live. */
 function ofPessimistic(work: Work, request: CheckTxnStatusRequest, lock: Lock): Status | undefined {
   const { primaryKey } = request;
   if (lock.lockedWithConflict) {
-    // Such a lock is given whatever was written before, also to a request that came too late.
+    // A lock with conflict ignores newer versions, so it may postdate its transaction's end.
     const txnStatus = txnStatusOf(work.reader, encodeKey(primaryKey), lock.startTs);
     if (txnStatus.type !== "unknown") {
       dropPessimisticLock(work, primaryKey, lock);
@@ -109,7 +110,7 @@ function ofPessimistic(work: Work, request: CheckTxnStatusRequest, lock: Lock): 
   }
   if (!isExpired(lock, Timestamp(request.currentTs))) return undefined;
   if (request.resolvingPessimisticLock) {
-    // The transaction may still go on, and with another primary key: there is no verdict.
+    // Write no rollback record: the transaction may continue with another primary key.
     dropPessimisticLock(work, primaryKey, lock);
     return { type: "pessimistic_rolled_back" };
   }
@@ -123,13 +124,13 @@ function ofPrewritten(work: Work, request: CheckTxnStatusRequest, lock: Lock): S
   return { type: "ttl_expired" };
 }
 
-/** Keeps the transaction from committing at or below the caller's timestamp, if it can be. */
+/** Pushes the lock's `min_commit_ts` above the caller's start ts, if the lock allows it. */
 function push({ draft }: Work, request: CheckTxnStatusRequest, lock: Lock): Status {
   const callerStartTs = Timestamp(request.callerStartTs);
-  // A reader of the newest data there is goes before whatever has not committed yet.
+  // A read at `MAX_TIMESTAMP` is ordered before any uncommitted transaction, without a push.
   if (callerStartTs === MAX_TIMESTAMP) return { type: "uncommitted", lock, pushed: true };
   let pushed = lock;
-  // 0: its client does not know that it can be pushed.
+  // A `min_commit_ts` of 0 means that the lock's client does not support being pushed.
   if (lock.minCommitTs !== ZERO_TIMESTAMP && callerStartTs >= lock.minCommitTs) {
     const currentTs = Timestamp(request.currentTs);
     const minCommitTs = maxTimestamp(nextTimestamp(callerStartTs), currentTs);

@@ -1,6 +1,7 @@
 /**
- * Commit: the second phase. All keys of the request become visible at one timestamp. A transaction
- * that has committed in one phase, unknown to its client, is told when that was.
+ * Commit, the second phase: all keys of the request become visible at one commit ts. If the
+ * transaction has already committed with 1PC, unknown to its client, the response has that commit
+ * ts.
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";

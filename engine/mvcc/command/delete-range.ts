@@ -1,13 +1,11 @@
-/**
- * Deleting a range outright, without versions: for data that nobody can read any more.
- */
+/** `DeleteRange`: removes a range physically, bypassing MVCC. It is for data no longer read. */
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { type DeleteRangeRequest, DeleteRangeResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { Draft } from "../draft.ts";
 import { type Evaluation, NOTHING } from "../evaluation.ts";
 import { rangeOf } from "../keys.ts";
 
-/** Nothing is read. `notify_only` is for replicas that keep data of their own. */
+/** Reads nothing. `notify_only` deletes nothing: it is for replicas with their own storage. */
 export function deleteRange(
   request: DeleteRangeRequest,
   bounds: KeyRange,

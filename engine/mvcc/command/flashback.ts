@@ -1,11 +1,11 @@
 /**
- * Flashing a range back to what it was at a timestamp, as a transaction over all that has changed
- * since. It goes in two calls, both within a region that is closed for everybody else:
+ * Flashback restores a range to its state at a timestamp, as one transaction over the keys that
+ * have changed since. It takes two calls, while the region refuses other requests:
  *
- *   prepare     rolls back all locks, and locks the first key of the range: its fate is the verdict
- *   flash back  writes again what each key was, in parts; then commits the first key
+ *   prepare     rolls back all locks, and locks the first key of the range as the primary
+ *   flashback   rewrites each changed key's old value, in parts; then commits the first key
  *
- * The old versions stay. Both calls may come again, also after a part of their work.
+ * Existing versions are kept. Both calls can be retried, also after partial progress.
  */
 import type { Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
@@ -35,14 +35,13 @@ import { LOCKS_AT_ONCE, type Part, lockedPart } from "./part.ts";
 import { REFUSE } from "./refuse.ts";
 import { checkCommitTs, checkTimestamps } from "./request.ts";
 
-/** A part ends when the values that it writes again are about this long. */
+/** A part ends when the values that it rewrites reach this size. */
 const BYTES_AT_ONCE = 1 << 18;
 
 export type FlashbackRequest = PrepareFlashbackToVersionRequest | FlashbackToVersionRequest;
 
 /**
- * How far the flashback of `request` has come within `bounds`, those of the region; `empty` where
- * there is no key to lock.
+ * The progress of the flashback within the region's `bounds`; `empty` if there is no key to lock.
  */
 export function stageOfFlashback(
   view: KvView,
@@ -58,7 +57,7 @@ export function stageOfFlashback(
   return txnStatusOf(reader, first, startTs).type === "committed" ? "done" : "nothing";
 }
 
-/** The locks within `range` that stand in the flashback's way. */
+/** The next batch of other transactions' locks within `range`. */
 export const partOfPrepareFlashback = (
   view: KvView,
   request: PrepareFlashbackToVersionRequest,
@@ -92,9 +91,10 @@ export const prepareFlashback = (
   });
 
 /**
- * Locks the first key of the range with what it was, unless that has been done. It may be
- * `rolledBack`, which has a version only now. Where another flashback has opened the region
- * meanwhile, somebody may have rolled this one back: that verdict stands.
+ * Locks the first key of the range with its old value, unless the flashback already has its lock.
+ * The first key may be `rolledBack`, whose first write record is still in the draft. If another
+ * flashback has reopened the region meanwhile, a client may have rolled this one back, which is
+ * final.
  */
 function lockFirst(
   work: Work,
@@ -137,7 +137,7 @@ function lockFirst(
   return undefined;
 }
 
-/** The keys within `range` that have changed since, and that have not been written again yet. */
+/** The next batch of keys in `range` that changed after the version and are not yet rewritten. */
 export function partOfFlashback(
   view: KvView,
   request: FlashbackToVersionRequest,
@@ -160,7 +160,7 @@ export function partOfFlashback(
   return { keys, next: undefined, damage: reader.damage };
 }
 
-/** Writes the encoded `keys` of a part again; the last part commits the first key of the range. */
+/** Rewrites the encoded `keys` of a part. The last part commits the first key of the range. */
 export const flashback = (
   view: KvView,
   request: FlashbackToVersionRequest,
@@ -181,7 +181,9 @@ export const flashback = (
     return next === undefined ? commitFirst(work, request, bounds) : finished();
   });
 
-/** A commit timestamp may have been calculated that the oracle has given out since. */
+/**
+ * A calculated commit ts in the range may equal the one that the oracle issued to the flashback.
+ */
 const late = (commitTs: Timestamp): Refusal => ({
   type: "invalid_request",
   detail: `commit_ts is ${commitTs}, but the range has a version at or above it`,
@@ -213,7 +215,7 @@ function checkRequest({ startTs, version }: FlashbackRequest): Refusal | undefin
   return { type: "invalid_request", detail: `version ${version} is not below start_ts ${startTs}` };
 }
 
-/** The record that makes `key` what it was at `version`; a long value of it is written too. */
+/** The write record that restores `key` to `version`. Adds a long value to the draft. */
 function rewrite({ reader, draft }: Work, key: Key, startTs: Timestamp, version: Timestamp): Write {
   const old = visible(reader, key, version);
   if (old !== undefined && hasLongValue(old.write)) {
@@ -234,7 +236,7 @@ function rewrite({ reader, draft }: Work, key: Key, startTs: Timestamp, version:
 const visible = (reader: MvccReader, key: Key, version: Timestamp): Version | undefined =>
   reader.versions(key).visibleAt(version, version);
 
-/** Whether `key` was put or deleted since, and not by this very flashback. */
+/** True if the newest put or delete of `key` is after the version, and not the flashback's own. */
 function isChanged(reader: MvccReader, key: Key, request: FlashbackToVersionRequest): boolean {
   const versions = reader.versions(key);
   for (let one = versions.newest(); one !== undefined; one = versions.older()) {

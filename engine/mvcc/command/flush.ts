@@ -1,6 +1,6 @@
 /**
- * A flush of a pipelined transaction: it prewrites in pieces while it goes on, and may write a key
- * again in a later piece. Flushes are numbered; an earlier one that comes late changes nothing.
+ * `Flush`: a pipelined transaction prewrites in batches while it runs, and may write a key again in
+ * a later batch. Each flush has a generation; a delayed flush never overwrites a later generation.
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp, ZERO_TIMESTAMP, maxTimestamp, nextTimestamp } from "../../base/timestamp.ts";
@@ -15,7 +15,7 @@ import { errorsOf, prewriteKeys, writeValue } from "./prewrite.ts";
 import { checkOptionalTimestamps, checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 
-/** So large that nobody resolves such a transaction key by key. */
+/** The largest `txn_size`, so that clients resolve the locks by region and not key by key. */
 const UNKNOWN_SIZE = (1n << 64n) - 1n;
 
 export const keysOfFlush = (request: FlushRequest): readonly Key[] =>
@@ -57,7 +57,7 @@ function prewritingOf(request: FlushRequest): Prewriting {
     primary: request.primaryKey,
     ttlMs: request.lockTtl,
     txnSize: UNKNOWN_SIZE,
-    // Not 0, so that readers can push it: the transaction is long.
+    // Never 0: the transaction is long, so readers must be able to push it.
     minCommitTs: maxTimestamp(Timestamp(request.minCommitTs), nextTimestamp(startTs)),
     forUpdateTs: ZERO_TIMESTAMP,
     noVersions: false,

@@ -1,5 +1,5 @@
 /**
- * Reads of keys by name: one, many, and those that a pipelined transaction has flushed itself.
+ * Point reads: `Get`, `BatchGet`, and `BufferBatchGet` for a pipelined transaction's own writes.
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
@@ -33,7 +33,7 @@ export const get = (view: KvView, request: GetRequest): Answer<GetResponse> =>
     return done(GetResponse.make(needCommitTs ? { value, commitTs } : { value }));
   });
 
-/** Keys without a value are left out; a lock in the way is told in its key's place. */
+/** Keys without a value are omitted. A locked key yields a pair with an error. */
 export const batchGet = (
   view: KvView,
   request: BatchGetRequest,
@@ -56,8 +56,8 @@ export const batchGet = (
   });
 
 /**
- * What the transaction `version` has flushed of `keys` and not committed yet. What it has deleted
- * is told with an empty value.
+ * The uncommitted values that the transaction with start ts `version` has flushed for `keys`. A
+ * delete yields an empty value.
  */
 export const bufferBatchGet = (
   view: KvView,

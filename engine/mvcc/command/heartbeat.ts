@@ -1,6 +1,4 @@
-/**
- * A heartbeat: the transaction is alive, and its primary lock should live on.
- */
+/** `TxnHeartBeat`: extends the TTL of a live transaction's primary lock. */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp, maxTimestamp } from "../../base/timestamp.ts";
 import { type TxnHeartBeatRequest, TxnHeartBeatResponse } from "../../protocol/gen/kvrpcpb.ts";
@@ -29,7 +27,7 @@ export const heartbeat = (
       const startTs = Timestamp(startVersion);
       return refused({ type: "txn_not_found", startTs, key: primaryLock });
     }
-    // A pipelined transaction is long: readers pass it as long as its commit stays above them.
+    // A pipelined transaction is long. Raising its `min_commit_ts` lets readers skip its locks.
     const isPipelined = lock.generation > 0 && lock.secondaries === undefined;
     const ttlMs = Math.max(lock.ttlMs, adviseLockTtl);
     const raised = isPipelined

@@ -1,6 +1,4 @@
-/**
- * Everything there is of a key, for people who look for a fault.
- */
+/** `MvccGetByKey` and `MvccGetByStartTs`: all records of a key, for debugging. */
 import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { type KeyRange, EVERYWHERE, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
@@ -35,7 +33,9 @@ export const mvccByKey = (
     done(MvccGetByKeyResponse.make({ info: infoOf(reader, encodeKey(request.key)) })),
   );
 
-/** Of the first key within `bounds` that the transaction has written; it looks at all of them. */
+/**
+ * The records of the first key in `bounds` that the transaction wrote. May scan all of `bounds`.
+ */
 export const mvccByStartTs = (
   view: KvView,
   request: MvccGetByStartTsRequest,
@@ -132,7 +132,7 @@ const writeInfo = ({ commitTs, write }: Version): MvccWrite =>
     ...changeInfo(write.lastChange),
   });
 
-/** As in a record (`last-change.ts`). */
+/** Uses the same encoding as a stored record (`last-change.ts`). */
 function changeInfo(change: LastChange): {
   readonly lastChangeTs: bigint;
   readonly versionsToLastChange: number;

@@ -1,6 +1,4 @@
-/**
- * The mutations of a prewrite or of a flush, translated.
- */
+/** Validates the mutations of a prewrite or flush, and converts them to `KeyMutation`. */
 import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, Timestamp as timestamp } from "../../base/timestamp.ts";
 import {
@@ -22,7 +20,7 @@ const TYPES: ReadonlyMap<Op, MutationType> = new Map([
   [Op.CheckNotExists, "check_not_exists"],
 ]);
 
-/** By position among the mutations of a pessimistic transaction. */
+/** A pessimistic transaction's checks, by the index of the mutation. */
 export interface PessimisticChecks {
   readonly actions: readonly PrewriteRequest_PessimisticAction[];
   readonly constraints: readonly { readonly index: number; readonly expectedForUpdateTs: bigint }[];
@@ -31,8 +29,8 @@ export interface PessimisticChecks {
 export const NO_CHECKS: PessimisticChecks = { actions: [], constraints: [] };
 
 /**
- * Refused where a mutation is none that can be prewritten, or a key is named twice. Keeps the
- * values. `keys` are their encoded keys, if the caller has them.
+ * Refuses an operation that cannot be prewritten, and duplicate keys. The result shares the
+ * request's values. `keys` are the encoded keys, if the caller has them.
  */
 export function mutationsOf(
   mutations: readonly Mutation[],

@@ -1,7 +1,7 @@
 /**
- * What of a request is done at once. Most requests name their keys and are done in one part; one
- * that names none means all locks of its transactions within the region, which are looked for and
- * then done so many at a time.
+ * A part is the piece of a write that is latched and evaluated at once. A request that lists its
+ * keys is one part. A request without keys applies to all locks of its transactions in the region,
+ * which are scanned and processed in batches.
  */
 import type { Key } from "../../base/bytes.ts";
 import { keyAfter } from "../../base/bytes.ts";
@@ -18,17 +18,17 @@ import type { Lock } from "../record/lock.ts";
 export const LOCKS_AT_ONCE = 256;
 
 export interface Part {
-  /** Encoded: what is touched, and must be latched before this part is evaluated. */
+  /** The encoded keys to latch before the part is evaluated. */
   readonly keys: readonly Key[];
-  /** Encoded: where the next part begins; undefined in the last one. */
+  /** The encoded key where the next part starts; undefined in the last part. */
   readonly next: Key | undefined;
-  /** A record that could not be read on the way: the request cannot be done. */
+  /** A damaged record that the scan met. The request must fail. */
   readonly damage: RecordDamage | undefined;
 }
 
 /**
- * The locks within `range` that are `wanted`, as many as are done at once. If there are `limits`,
- * which are user keys, only the locks within them.
+ * The next batch of `wanted` locks in `range`. If `limits` (ranges of user keys) is not empty,
+ * locks outside it are skipped.
  */
 export function lockedPart(
   view: KvView,
@@ -57,7 +57,7 @@ export function lockedPart(
   return { keys, next, damage: reader.damage };
 }
 
-/** A request that names its keys. */
+/** The only part of a request that lists its keys. */
 export const wholePart = (keys: readonly Key[]): Part => ({
   keys,
   next: undefined,

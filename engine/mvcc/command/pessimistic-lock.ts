@@ -1,9 +1,9 @@
 /**
- * Pessimistic locks: taken before anything is written, so that a transaction that got them does
- * not fail when it commits. All keys of a request are locked, or none.
+ * `PessimisticLock`: locks keys before the prewrite, so that the commit meets no write conflict. A
+ * request locks all its keys or none.
  *
- * A lock in the way is told in the response and in `Evaluation.blockedBy`: whether the request
- * waits for it is the owner's business (`wait_timeout`).
+ * A conflicting lock is reported in the response and in `Evaluation.blockedBy`. The store decides
+ * whether the request waits for it (`wait_timeout`).
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
@@ -29,7 +29,7 @@ import { REFUSE } from "./refuse.ts";
 export const keysOfPessimisticLock = (request: PessimisticLockRequest): readonly Key[] =>
   request.mutations.map(({ key }) => encodeKey(key));
 
-/** Whether the request reads what it locks: then nothing may commit below its timestamp later. */
+/** True if the request also reads, so later commits must be above its for-update ts. */
 export const readsWhatItLocks = (request: PessimisticLockRequest): boolean =>
   request.returnValues ||
   request.checkExistence ||
@@ -109,7 +109,7 @@ const lockingOf = (request: PessimisticLockRequest, isAwaited: Locking["isAwaite
   isAwaited,
 });
 
-/** The keys that could be locked are not: the request waits for all, or fails. */
+/** Discards the locks drafted so far: the request waits or fails as a whole. */
 function blocked(
   work: Work,
   request: PessimisticLockRequest,

@@ -1,6 +1,6 @@
 /**
- * Giving pessimistic locks up: of the keys named, or of all keys. No record stays, for the
- * transaction may take them again.
+ * `PessimisticRollback`: releases a transaction's pessimistic locks, on the listed keys or in the
+ * whole region. It writes no rollback record, because the transaction may lock the keys again.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
@@ -18,7 +18,7 @@ import { type Part, lockedPart, wholePart } from "./part.ts";
 import { checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 
-/** The locks to be given up within `range`, where the request names no keys. */
+/** The request's keys, or the next batch of its locks within `range` if it lists none. */
 export const partOfPessimisticRollback = (
   view: KvView,
   request: PessimisticRollbackRequest,
@@ -28,13 +28,13 @@ export const partOfPessimisticRollback = (
     ? wholePart(request.keys.map(encodeKey))
     : lockedPart(view, range, (lock) => isMeant(request, lock), request.ranges);
 
-/** A lock taken at a later timestamp than the client knew of when it gave up is not meant. */
+/** A lock with a greater for-update ts was taken after the request was sent, and must stay. */
 const isMeant = (request: PessimisticRollbackRequest, lock: Lock): boolean =>
   lock.type === "pessimistic" &&
   lock.startTs === request.startVersion &&
   lock.forUpdateTs <= request.forUpdateTs;
 
-/** Gives up the locks on the encoded `keys` of a part. */
+/** Releases the locks on the encoded `keys` of a part. */
 export const pessimisticRollback = (
   view: KvView,
   request: PessimisticRollbackRequest,

@@ -1,12 +1,12 @@
 /**
- * Prewrite: the first phase of a commit, or all of it. Every key of the request is checked; then
- * either all of them are locked or none is.
+ * Prewrite: the first phase of a commit, or the whole commit with 1PC. It checks every key of the
+ * request, and then locks all of them or none.
  *
- * A repeated request finds its own locks, or that the transaction has committed meanwhile (its
- * locks were resolved, or one phase was enough), and is answered as the first one was. A request
- * may come twice without its sender's knowing, so versions are looked at also where the protocol
- * would allow not to: on a first attempt at a key that a pessimistic transaction has not locked,
- * and with `skip_constraint_check`. What these say is true of a right client, who never notices.
+ * Prewrite is idempotent. A repeated request finds its own locks, or its commit records (after lock
+ * resolution or 1PC), and succeeds again. A request can be duplicated without the client's
+ * knowledge, so write records are checked even where the protocol allows skipping them: on a first
+ * attempt at a key without a pessimistic lock, and with `skip_constraint_check`. These extra checks
+ * never fail for a correct client.
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
@@ -31,34 +31,34 @@ import { NO_CHECKS, mutationsOf } from "./mutations.ts";
 import { checkOptionalTimestamps, checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 
-/** From so many mutations on, one look whether the whole range is empty spares one for each. */
+/** Above this many mutations, one seek that finds their range empty saves a lookup per key. */
 const MANY_MUTATIONS = 12;
 
 type Locked = Extract<Prewritten, { type: "locked" }>;
 
-/** How far all keys of a request have come. */
+/** The combined result of all keys of a request. */
 export type PrewrittenAll =
   | {
       readonly type: "prewritten";
       readonly keys: readonly { readonly mutation: KeyMutation; readonly result: Locked }[];
-      /** The greatest of all keys; 0 where the transaction commits in two phases. */
+      /** The maximum over all keys; 0 for an ordinary two-phase commit. */
       readonly minCommitTs: Timestamp;
     }
-  /** The transaction has committed; nothing is left to do. */
+  /** The transaction has already committed. */
   | { readonly type: "committed"; readonly commitTs: Timestamp }
-  /** Locks of others are in the way. */
+  /** Other transactions hold locks on some keys. */
   | { readonly type: "blocked"; readonly locks: readonly Refusal[] };
 
 export const keysOfPrewrite = (request: PrewriteRequest): readonly Key[] =>
   request.mutations.map(({ key }) => encodeKey(key));
 
-/** Whether the request's commit timestamp is calculated against `max_ts`, which must be known. */
+/** True if the request's commit ts is calculated from `max_ts` (async commit or 1PC). */
 export const needsMaxTs = (request: PrewriteRequest): boolean =>
   request.useAsyncCommit || request.tryOnePc;
 
 /**
- * Evaluates `request`. `maxTs`: no read at a greater timestamp was answered here, nor will be
- * without regard to the memory locks that come out of this.
+ * Evaluates `request`. A calculated commit ts is above `maxTs`. The store must check reads above
+ * `maxTs` against the resulting memory locks.
  */
 export const prewrite = (
   view: KvView,
@@ -135,7 +135,7 @@ function prewritingOf(
   };
 }
 
-/** Whether nothing was ever written from the first to the last of many keys. */
+/** True if there are many keys, and no write record lies between the smallest and the largest. */
 export function hasNoVersions(
   reader: MvccReader,
   mutations: readonly Pick<KeyMutation, "key">[],
@@ -153,8 +153,8 @@ export function hasNoVersions(
 }
 
 /**
- * Prewrites every key on paper. Falls back to two phases for all of them where one cannot do
- * without.
+ * Checks every key and computes its lock, without writing. If one key cannot use async commit or
+ * 1PC, all keys fall back to two-phase commit.
  */
 export function prewriteKeys(
   reader: MvccReader,
@@ -200,7 +200,7 @@ export function prewriteKeys(
 const allowsShared = (txn: Prewriting, { user }: KeyMutation): boolean =>
   txn.commitKind === "two_phase" && txn.generation === 0 && user !== txn.primary;
 
-/** When the transaction committed, where that is what `refusal` is really about. */
+/** The transaction's commit ts, if `refusal` arose only because it has already committed. */
 function commitBehind(
   reader: MvccReader,
   txn: Prewriting,
@@ -222,7 +222,7 @@ const inTwoPhases = (txn: Prewriting): Prewriting => ({
   secondaries: undefined,
 });
 
-/** No lock of the request may say that its transaction commits without further word. */
+/** After a fallback to two-phase commit, no lock of the request may be marked as async commit. */
 const plainly = ({
   mutation,
   result,
@@ -261,7 +261,7 @@ function write(
   });
 }
 
-/** The value where it is long; one that an earlier flush left there must not stay. */
+/** Writes a long value to `default`, or removes the one that an earlier flush left there. */
 export function writeValue(
   { draft }: Work,
   txn: Prewriting,

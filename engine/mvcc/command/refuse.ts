@@ -1,6 +1,4 @@
-/**
- * How each method's answer tells of an error.
- */
+/** The error response of each transactional method. */
 import {
   BatchGetResponse,
   BatchRollbackResponse,
@@ -67,11 +65,11 @@ type Refusals<Method extends MvccMethod> = {
 
 const REFUSE_READ: Refusals<MvccReadMethod> = {
   KvGet: (error) => GetResponse.make({ error }),
-  // Clients of old look at the pairs alone.
+  // Old clients check only the pairs.
   KvBatchGet: (error) => BatchGetResponse.make({ error, pairs: [KvPair.make({ error })] }),
   KvBufferBatchGet: (error) => BufferBatchGetResponse.make({ error }),
   KvScan: (error) => ScanResponse.make({ error, pairs: [KvPair.make({ error })] }),
-  // TiDB recognises a conflict by these words.
+  // TiDB recognises a conflict by this prefix.
   Coprocessor: ({ locked, conflict, retryable, abort }) =>
     Response.make({
       locked,
@@ -109,5 +107,5 @@ const WRITES: ReadonlySet<string> = new Set(Object.keys(REFUSE_WRITE));
 export const isMvccRead = (method: string): method is MvccReadMethod => READS.has(method);
 export const isMvccWrite = (method: string): method is MvccWriteMethod => WRITES.has(method);
 
-/** Some answers have room for a text only; the errors that they can have are texts. */
+/** For responses whose error is a string. Those methods fail only with `abort` errors. */
 const textOf = (error: KeyError): string => error.abort;

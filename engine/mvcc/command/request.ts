@@ -1,13 +1,8 @@
-/**
- * What all requests have in common: timestamps that somebody else made up.
- */
+/** Validates the timestamps that a client supplies. */
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
 import type { Refusal } from "../refusal.ts";
 
-/**
- * Why a request cannot be served, if the named timestamps are not what an oracle gives out. 0 and
- * the greatest one stand for "none" and "the newest"; neither is anybody's.
- */
+/** Refuses 0 ("none") and `MAX_TIMESTAMP` ("the latest"), which the oracle never issues. */
 export function checkTimestamps(fields: Readonly<Record<string, bigint>>): Refusal | undefined {
   for (const name of Object.keys(fields)) {
     const value = fields[name];
@@ -29,7 +24,7 @@ export function checkOptionalTimestamps(
   return undefined;
 }
 
-/** Why a transaction cannot commit at `commitTs`, if it cannot. */
+/** Refuses a commit ts that is not above the start ts, or is `MAX_TIMESTAMP`. */
 export const checkCommitTs = (startTs: bigint, commitTs: bigint): Refusal | undefined =>
   commitTs > startTs && commitTs !== MAX_TIMESTAMP
     ? undefined

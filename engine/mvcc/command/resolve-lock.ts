@@ -1,6 +1,6 @@
 /**
- * Resolving locks of transactions whose fate is known: of the keys named, of all keys of one
- * transaction, or of many transactions.
+ * `ResolveLock`: commits or rolls back the locks of transactions whose status is known. It covers
+ * the listed keys, or all locks in the region of one or several transactions.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
@@ -17,7 +17,7 @@ import { checkCommitTs, checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 import { holdersOf } from "../record/lock.ts";
 
-/** The locks to be resolved within `range`, where the request names no keys. */
+/** The request's keys, or the next batch of its locks within `range` if it lists none. */
 export function partOfResolveLock(
   view: KvView,
   request: ResolveLockRequest,
@@ -28,7 +28,7 @@ export function partOfResolveLock(
   return lockedPart(view, range, (lock) => statuses.has(lock.startTs), request.ranges);
 }
 
-/** When each transaction committed; 0: it was rolled back. */
+/** The commit ts of each transaction, by start ts; 0 if it was rolled back. */
 export function txnStatusesOf(request: ResolveLockRequest): ReadonlyMap<bigint, bigint> {
   const { startVersion, commitVersion, txnInfos } = request;
   if (startVersion > 0n) return new Map([[startVersion, commitVersion]]);
@@ -64,7 +64,7 @@ function resolveNamed(work: Work, request: ResolveLockRequest): Outcome<ResolveL
   return done(ResolveLockResponse.make());
 }
 
-/** What was found may have been resolved meanwhile, by somebody who named it. */
+/** Reads each lock again: another request may have resolved it between the scan and the latch. */
 function resolveFound(
   work: Work,
   statuses: ReadonlyMap<bigint, bigint>,

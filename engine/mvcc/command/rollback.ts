@@ -1,6 +1,6 @@
 /**
- * Rolling back, asked for by the transaction itself (`KvBatchRollback`) or, in the protocol's
- * early days, by whoever met its lock (`KvCleanup`).
+ * Rollback, requested by the transaction's own client (`KvBatchRollback`) or by an old client that
+ * met its lock (`KvCleanup`).
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
@@ -22,8 +22,9 @@ export const keysOfRollback = (request: BatchRollbackRequest): readonly Key[] =>
   request.keys.map(encodeKey);
 
 /**
- * Nobody but the client that sends it depends on its records: only the primary's is protected, and
- * one that a commit has the place of where no lock says which key that is.
+ * Only the sender depends on these rollback records, so most are unprotected. The primary's is
+ * protected. So is one that overlaps a commit record on a key without a lock, which may be the
+ * primary.
  */
 export const batchRollback = (
   view: KvView,
@@ -44,8 +45,8 @@ export const batchRollback = (
 export const keysOfCleanup = (request: CleanupRequest): readonly Key[] => [encodeKey(request.key)];
 
 /**
- * Rolls one key back once its lock's time to live is over. Who asks will act on the answer, so
- * that the record is protected.
+ * Rolls back one key if its lock has expired. The caller resolves other locks by the response, so a
+ * missing lock gets a protected rollback.
  */
 export const cleanup = (view: KvView, request: CleanupRequest): Evaluation<CleanupResponse> =>
   evaluate(view, REFUSE.KvCleanup, (work) => {

@@ -1,6 +1,4 @@
-/**
- * Scans of a range: of data, and of locks.
- */
+/** `Scan` and `ScanLock`. */
 import { type KeyRange, within } from "../../base/range.ts";
 import { Timestamp } from "../../base/timestamp.ts";
 import {
@@ -24,11 +22,11 @@ import { REFUSE } from "./refuse.ts";
 /** The range of encoded keys that `request` asks for. */
 export const rangeOfScan = ({ startKey, endKey, reverse }: ScanRequest): KeyRange =>
   reverse
-    ? // The start is the exclusive upper end, and below an empty one there is nothing.
+    ? // `startKey` is the exclusive upper bound. An empty one selects no keys.
       { start: encodeBound(endKey), end: encodeKey(startKey) }
     : rangeOf({ startKey, endKey });
 
-/** What `request` asks for within `bounds`, those of the region. */
+/** Scans the request's range, clipped to the region's `bounds`. */
 export const scanData = (
   view: KvView,
   request: ScanRequest,

@@ -1,11 +1,9 @@
-/**
- * Where the last change of a key is, for the records that will not change it.
- */
+/** Computes `LastChange` for a lock or write record that does not change its key's value. */
 import { NO_CHANGE, type LastChange } from "../record/last-change.ts";
 import { isChange } from "../record/write.ts";
 import type { Version, Versions } from "../read/versions.ts";
 
-/** The last change at or before `newest`, the newest of `versions`. */
+/** The last put or delete at or before `newest`, which is the first of `versions`. */
 export function lastChangeOf(versions: Versions, newest: Version | undefined): LastChange {
   let version = newest;
   for (let steps = 1; version !== undefined; steps++) {

@@ -1,6 +1,4 @@
-/**
- * Committing a transaction on one key: its lock becomes a version.
- */
+/** Commits a transaction on one key: its lock becomes a write record. */
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { Work } from "../evaluation.ts";
@@ -11,8 +9,8 @@ import type { Write, WriteType } from "../record/write.ts";
 import { txnStatusOf } from "./txn-status.ts";
 
 /**
- * Commits the transaction `startTs` on the user's key `user`, at the timestamp that it gives: where
- * that has been done before, it may be another than `commitTs`.
+ * Commits transaction `startTs` on the user key `user`, and returns the commit ts. If the key is
+ * already committed, that may differ from `commitTs`.
  */
 export function commitKey(
   { reader, draft }: Work,
@@ -32,7 +30,7 @@ export function commitKey(
     return refused({ type: "commit_ts_expired", startTs, commitTs, key: user, minCommitTs });
   }
   if (lock.type === "pessimistic") {
-    // Left over by a request that came late: the transaction never wrote here.
+    // A delayed lock request left this lock. The transaction never prewrote the key.
     draft.unlock(key, lock, 0n as Timestamp);
     return done(commitTs);
   }
@@ -41,12 +39,12 @@ export function commitKey(
   return done(commitTs);
 }
 
-/** The record of `lock`, whose transaction commits at `commitTs`. */
+/** The write record for `lock`, whose transaction commits at `commitTs`. */
 export const committedWrite = (lock: Lock, type: WriteType, commitTs: Timestamp): Write => ({
   type,
   startTs: lock.startTs,
   shortValue: lock.shortValue,
-  // Somebody who started at this very timestamp was told here that he is rolled back.
+  // A transaction whose start ts equals this commit ts was rolled back on this key.
   overlappedRollback: lock.rollbackTs.includes(commitTs),
   gcFence: undefined,
   lastChange: lock.lastChange,

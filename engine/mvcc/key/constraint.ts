@@ -1,6 +1,6 @@
 /**
- * What must hold of a key before a transaction may write it: nobody has written it since, it
- * exists or does not as the client believes, and the transaction has not been rolled back.
+ * The checks of a prewrite against a key's write records: write conflicts, an earlier rollback of
+ * the transaction, and the client's assertions that the key exists or does not.
  */
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
 import {
@@ -17,11 +17,10 @@ import { recordsRollback } from "./txn-status.ts";
 import { type KeyMutation, type Prewriting, isPessimistic, mustNotExist } from "./mutation.ts";
 
 /**
- * Refuses where a version is newer than the transaction may overwrite. Otherwise the newest
- * version that it may look at, or undefined.
+ * Refuses a write conflict. Otherwise returns the newest version that passes the check, if any.
  *
- * Every prewrite of a key without a lock comes by here, first or repeated: it may arrive when the
- * transaction has long been committed, or rolled back, by somebody else.
+ * Every prewrite of a key that needs no pessimistic lock runs this check, also a repeated one: it
+ * may arrive long after another client has committed or rolled back the transaction.
  */
 export function checkNewer(
   versions: Versions,
@@ -36,7 +35,7 @@ export function checkNewer(
   return done(undefined);
 }
 
-/** Whether the transaction may write over `version`, or why not, or that the one before tells. */
+/** Checks one version for a conflict. `look_older` means that the next older version decides. */
 function judge(
   versions: Versions,
   txn: Prewriting,
@@ -51,13 +50,13 @@ function judge(
   if (recordsRollback(commitTs, write, startTs))
     return conflict(WriteConflict_Reason.SelfRolledBack);
   if (commitTs <= startTs) return "passes";
-  // A rollback conflicts as well: this transaction's own may have been dropped for its sake.
+  // A rollback record conflicts too: it may have collapsed this transaction's own.
   if (!isPessimistic(txn)) return conflict(WriteConflict_Reason.Optimistic);
   if (mutation.action === PrewriteRequest_PessimisticAction.DO_CONSTRAINT_CHECK) {
     return conflict(WriteConflict_Reason.LazyUniquenessCheck);
   }
   if (commitTs > forUpdateTs) {
-    // Rollbacks are written even where this transaction's lock on the row keeps others out.
+    // Other transactions can write rollback records even while this one holds the row's lock.
     if (write.type === "rollback") return "look_older";
     return { type: "pessimistic_lock_not_found", startTs, key, reason: "NonLockKeyConflict" };
   }
@@ -67,17 +66,20 @@ function judge(
     : "passes";
 }
 
-/** The data that a key has, where `newest` is the newest version of it. */
+/** The put that holds the key's current value, if any. `newest` is its newest write record. */
 export function existing(versions: Versions, newest: Version | undefined): Version | undefined {
   if (newest === undefined) return undefined;
-  // Behind the newest version of all there is no fence's version, so any fence tells garbage.
+  // `newest` has no newer version, so if it has a GC fence, the fence's version was collected.
   if (isBehindFence(newest.write, MAX_TIMESTAMP)) return undefined;
   if (newest.write.type === "put") return newest;
   if (newest.write.type === "delete") return undefined;
   return versions.visibleAt(newest.commitTs, MAX_TIMESTAMP);
 }
 
-/** Refuses where the client's belief about the key is wrong. `newest` is unknown if undefined. */
+/**
+ * Refuses a failed existence assertion. `newest` is undefined if the write records have not been
+ * read; only the strict level reads them for this check.
+ */
 export function checkAssertion(
   versions: Versions,
   txn: Prewriting,
@@ -102,7 +104,7 @@ export function checkAssertion(
   };
 }
 
-/** Refuses to insert where there is data. */
+/** Refuses an insert or a `check_not_exists` if the key has a value. */
 export function checkAbsence(
   versions: Versions,
   mutation: KeyMutation,

@@ -1,6 +1,4 @@
-/**
- * Taking a pessimistic lock on one key.
- */
+/** Acquires a pessimistic lock on one key. */
 import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, maxTimestamp } from "../../base/timestamp.ts";
 import { WriteConflict_Reason } from "../../protocol/gen/kvrpcpb.ts";
@@ -19,14 +17,14 @@ export interface Locking {
   readonly startTs: Timestamp;
   readonly primary: Key;
   readonly ttlMs: number;
-  /** The transaction wants to see, and to lock, the newest version at or below this. */
+  /** The transaction reads and locks the newest version at or below this timestamp. */
   readonly forUpdateTs: Timestamp;
   readonly minCommitTs: Timestamp;
   readonly returnsValue: boolean;
   readonly checksExistence: boolean;
-  /** Nothing is locked where there is nothing. */
+  /** A key without a value is not locked. */
   readonly onlyIfExists: boolean;
-  /** A newer version is no obstacle: it is locked instead, and its timestamp told. */
+  /** Fair locking: a newer version is no conflict. The key is locked at its commit ts instead. */
   readonly allowsConflict: boolean;
   readonly isShared: boolean;
   /** True if a request waits for an exclusive lock on the encoded key. It must not starve. */
@@ -34,14 +32,14 @@ export interface Locking {
 }
 
 export interface KeyLocked {
-  /** What the key holds, where that was asked for or there was a conflict. */
+  /** The key's value, if the request asked for it or there was a conflict. */
   readonly value: Uint8Array | undefined;
   readonly exists: boolean;
-  /** The newer version's timestamp, where that was locked. */
+  /** The commit ts of the newer version, if the key was locked with a conflict. */
   readonly conflictTs: Timestamp | undefined;
 }
 
-/** Locks the user's key `user`; refused where it is locked, or newer than the transaction knows. */
+/** Locks the user key `user`. Refuses if it is locked, or has a version above the for-update ts. */
 export function lockKey(
   work: Work,
   txn: Locking,
@@ -90,7 +88,7 @@ function lockFree(
   const isLooked = isRead || txn.checksExistence || mustNotExist || txn.onlyIfExists;
   const data = isLooked ? existing(versions, newest) : undefined;
   if (mustNotExist && data !== undefined) {
-    // What the client knows is out of date: that comes before what it believed.
+    // A write conflict takes precedence over `already_exists`: the client's snapshot is stale.
     return refused(isNewer ? conflict(txn, user, newest) : alreadyExists(user, data));
   }
   if (txn.onlyIfExists && data === undefined) {
@@ -107,7 +105,7 @@ function lockFree(
   return done(keyLocked(reader, key, data, isRead, conflictTs));
 }
 
-/** Whether the transaction was rolled back here, whatever was written since. */
+/** True if the key has the transaction's rollback record, even below newer versions. */
 function isRolledBack(
   versions: Versions,
   newest: Version | undefined,
@@ -118,7 +116,7 @@ function isRolledBack(
   return atStart !== undefined && recordsRollback(atStart.commitTs, atStart.write, startTs);
 }
 
-/** The transaction has the lock: it may have asked twice, or want it at a later timestamp. */
+/** The transaction already holds the lock: the request is repeated, or has a new for-update ts. */
 function lockAgain(
   { reader, draft }: Work,
   txn: Locking,
@@ -136,7 +134,7 @@ function lockAgain(
     return refused(isNewer ? conflict(txn, user, data) : alreadyExists(user, data));
   }
   if (forUpdateTs > held.forUpdateTs) {
-    // Heartbeats and readers may have raised what the lock says since it was taken.
+    // Heartbeats and readers may have raised the lock's TTL and `min_commit_ts`.
     draft.putLock(key, {
       ...held,
       primary: txn.primary,

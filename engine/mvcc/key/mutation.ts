@@ -1,5 +1,5 @@
 /**
- * A mutation as a request names it, and what all mutations of a request have in common.
+ * The inputs of a prewrite: one key's mutation, and the fields common to all keys of the request.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
@@ -9,23 +9,23 @@ import type {
   PrewriteRequest_PessimisticAction,
 } from "../../protocol/gen/kvrpcpb.ts";
 
-/** `insert` is a put of what must not exist; `check_not_exists` writes nothing. */
+/** `insert` is a put of a key that must not exist; `check_not_exists` writes nothing. */
 export type MutationType = "put" | "delete" | "lock" | "insert" | "check_not_exists";
 
 export interface KeyMutation {
   readonly type: MutationType;
-  /** Of a `lock`: other transactions may hold it too. */
+  /** For a `lock`: other transactions may hold it too. */
   readonly isShared: boolean;
-  /** The user's key. */
+  /** The user key. */
   readonly user: Key;
   /** Encoded. */
   readonly key: Key;
-  /** Of a put or an insert. */
+  /** For a put or an insert. */
   readonly value: Uint8Array;
   readonly assertion: Assertion;
-  /** What to check where the transaction is pessimistic. */
+  /** The check to run in a pessimistic transaction. */
   readonly action: PrewriteRequest_PessimisticAction;
-  /** What the timestamp of the key's pessimistic lock must be, where the client knows it. */
+  /** The for-update ts that the key's pessimistic lock must have, if the client sent one. */
   readonly expectedForUpdateTs: Timestamp | undefined;
 }
 
@@ -45,13 +45,13 @@ export interface Prewriting {
   readonly assertionLevel: AssertionLevel;
   readonly txnSource: bigint;
   readonly commitKind: CommitKind;
-  /** All keys but the primary one, where the transaction commits asynchronously. */
+  /** For async commit: all keys except the primary. */
   readonly secondaries: readonly Key[] | undefined;
-  /** No read at a greater timestamp was answered here. */
+  /** The store's `max_ts`. A calculated commit ts is above it. */
   readonly maxTs: Timestamp;
-  /** A calculated commit timestamp must not be greater; 0: it may. */
+  /** The upper bound of a calculated commit ts; 0 if there is none. */
   readonly maxCommitTs: Timestamp;
-  /** Of the flush of a pipelined transaction; 0 otherwise. */
+  /** The flush generation of a pipelined transaction; 0 otherwise. */
   readonly generation: number;
 }
 

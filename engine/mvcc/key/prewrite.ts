@@ -1,6 +1,5 @@
 /**
- * Prewriting one key: everything that may speak against the transaction is looked at, and the lock
- * comes out that its commit will turn into a version.
+ * Prewrites one key: checks its lock and write records for conflicts, and computes the new lock.
  */
 import {
   maxTimestamp,
@@ -23,32 +22,32 @@ import { type KeyMutation, type Prewriting, isPessimistic, mustNotExist } from "
 const { DO_PESSIMISTIC_CHECK } = PrewriteRequest_PessimisticAction;
 
 export type Prewritten =
-  /** Nothing is to be written: it has been, or it never is. */
+  /** Nothing to write: the key is already prewritten, or the mutation is only a check. */
   | { readonly type: "kept"; readonly minCommitTs: Timestamp }
   /** A later flush of the transaction has written the key. */
   | { readonly type: "stale" }
   | {
       readonly type: "locked";
       readonly lock: Lock;
-      /** The transaction's own lock that stood there. */
+      /** The transaction's earlier lock on the key. */
       readonly replaced: Lock | undefined;
       /** A value too long for the lock. */
       readonly longValue: Uint8Array | undefined;
       /**
-       * The lowest timestamp that the transaction can commit at without asking anybody, as the
-       * lock says; 0 where it cannot: it commits in two phases, or falls back to that.
+       * The lock's `min_commit_ts` for async commit or 1PC. 0 if the transaction uses two-phase
+       * commit, or must fall back to it.
        */
       readonly minCommitTs: Timestamp;
     };
 
-/** The transaction's own lock on the key, as it is met. */
+/** The lock that the transaction already has on the key. */
 type Held =
   /** `others` hold a shared lock that the transaction joins. */
   | { readonly type: "none"; readonly others?: readonly Lock[] }
   | { readonly type: "pessimistic"; readonly lock: Lock }
   | { readonly type: "prewritten"; readonly lock: Lock };
 
-/** The newest version that was looked at, if any was. */
+/** The key's newest version; undefined as a whole if the write records were not read. */
 type Looked = { readonly version: Version | undefined } | undefined;
 
 const NOT_HELD: Held = { type: "none" };
@@ -63,7 +62,7 @@ export function prewriteKey(
   const held = met.value;
   if (held === "stale") return done({ type: "stale" });
   if (held.type === "prewritten" && txn.generation === 0) {
-    // What is locked already can only commit by its lock.
+    // A repeated prewrite keeps the existing lock, so 1PC is no longer possible.
     const { secondaries, minCommitTs } = held.lock;
     const inTwoPhases = secondaries === undefined || txn.commitKind === "one_phase";
     return done({ type: "kept", minCommitTs: inTwoPhases ? ZERO_TIMESTAMP : minCommitTs });
@@ -86,7 +85,7 @@ export function prewriteKey(
   return done(withCommitTs(txn, lock, mutation, held));
 }
 
-/** The transaction's lock on the key; refused where another one's is in the way. */
+/** The transaction's lock on the key. Refuses if another transaction's lock conflicts. */
 function ownLock(
   reader: MvccReader,
   txn: Prewriting,
@@ -107,8 +106,8 @@ function ownLock(
     if (!isPessimistic(txn)) {
       return refused({ type: "lock_type_not_match", startTs, key, pessimistic: true });
     }
-    // A lock at another timestamp than the client was told of is not the one it was given: that
-    // one was lost, somebody may have written, and a late request took it again.
+    // A different for-update ts means that the original lock was lost, and a delayed request locked
+    // the key again. Another transaction may have written in between.
     const { expectedForUpdateTs: expected } = mutation;
     if (expected !== undefined && expected !== lock.forUpdateTs) {
       return refused(lockLost(txn, mutation, "LockForUpdateTsMismatch"));
@@ -125,12 +124,12 @@ function ownLock(
 function othersLock(txn: Prewriting, mutation: KeyMutation, lock: Lock): Refusal {
   if (mutation.action === DO_PESSIMISTIC_CHECK) return lockLost(txn, mutation, "LockTsMismatch");
   const info = holdersInfoOf(lock, mutation.user, () => true);
-  // The lock on its row protects a pessimistic transaction already, so there is nothing to wait
-  // for: the client may resolve this one at once.
+  // A pessimistic transaction already holds the row's lock, so it need not wait for this one. A TTL
+  // of 0 lets the client resolve it at once.
   return { type: "locked", info: isPessimistic(txn) ? { ...info, lockTtl: 0 } : info };
 }
 
-/** Checks what has been written before; the newest version, if it was looked at. */
+/** Checks the key's write records. Returns the newest version if they were read. */
 function checkVersions(
   versions: Versions,
   txn: Prewriting,
@@ -147,25 +146,25 @@ function checkVersions(
   } else {
     const newest = checkNewer(versions, txn, mutation);
     if (!newest.ok) return newest;
-    // What an earlier flush of the transaction wrote has been judged already.
+    // An earlier flush of the key has already checked that it does not exist.
     const absent =
       held.type === "prewritten" ? undefined : checkAbsence(versions, mutation, newest.value);
     if (absent !== undefined) return refused(absent);
     looked = { version: newest.value };
   }
-  // A key is asserted once: when a transaction flushes it again, it has been.
+  // Only the first flush of a key checks its assertion.
   if (held.type === "prewritten") return done(looked);
   const failed = checkAssertion(versions, txn, mutation, looked);
   if (failed === undefined) return done(looked);
-  // It may have failed because the transaction is over, which is the better answer.
+  // The assertion may have failed because the transaction has ended. Report that instead.
   const newer = looked === undefined ? checkNewer(versions, txn, mutation) : done(undefined);
   return newer.ok ? refused(failed) : newer;
 }
 
 /**
- * A pessimistic lock may have been lost: it lay in a leader's memory only, or its request was
- * answered before it was replicated. Where nobody has written since, the key is as good as locked.
- * The lock's own timestamp was at least the transaction's start.
+ * Amends a lost pessimistic lock, which was only in a leader's memory or was acknowledged before it
+ * was replicated. The prewrite may proceed if the key has no write record since the start ts, which
+ * is a lower bound of the lost lock's for-update ts.
  */
 function amend(versions: Versions, txn: Prewriting, mutation: KeyMutation): Outcome<Looked> {
   const newest = versions.newest();
@@ -182,7 +181,7 @@ const lockLost = (txn: Prewriting, mutation: KeyMutation, reason: LockLoss): Ref
   reason,
 });
 
-/** A record that changes nothing tells where the last change is. */
+/** A lock that changes no value points to the last put or delete. */
 function lastChange(
   versions: Versions,
   mutation: KeyMutation,
@@ -209,7 +208,7 @@ function newLock(txn: Prewriting, mutation: KeyMutation, held: Held, change: Las
     type,
     primary: txn.primary,
     startTs: txn.startTs,
-    // Heartbeats and readers may have raised what the lock says that stands there.
+    // Heartbeats and readers may have raised the existing lock's TTL and `min_commit_ts`.
     ttlMs: Math.max(txn.ttlMs, before?.ttlMs ?? 0),
     shortValue: type === "put" && isShort ? mutation.value : undefined,
     forUpdateTs: maxTimestamp(txn.forUpdateTs, before?.forUpdateTs ?? ZERO_TIMESTAMP),
@@ -230,8 +229,8 @@ const secondariesOf = (txn: Prewriting, mutation: KeyMutation): Lock["secondarie
   txn.secondaries !== undefined && mutation.user !== txn.primary ? NO_SECONDARIES : txn.secondaries;
 
 /**
- * `lock` with the timestamp that the transaction can commit at without asking anybody: above every
- * read that was answered here, so that none of them would have seen it.
+ * Calculates `min_commit_ts` for async commit and 1PC. It is above `max_ts`, so no read at or below
+ * that could have seen the commit. Falls back to two-phase commit above `max_commit_ts`.
  */
 function withCommitTs(
   txn: Prewriting,

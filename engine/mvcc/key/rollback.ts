@@ -1,10 +1,10 @@
 /**
- * Rolling a transaction back on one key: its lock goes, and a record stays that keeps a prewrite
- * that was delayed from succeeding.
+ * Rolls back a transaction on one key: removes its lock, and writes a rollback record that makes a
+ * delayed prewrite fail.
  *
- * A record that is not *protected* may make place for a later one ("collapse"), so that a key whose
- * transactions keep failing does not fill up: the later one refuses the delayed prewrite as well.
- * Where that is not enough (the primary key, whose record is the verdict), it is protected.
+ * A later rollback may remove (collapse) an unprotected record, so that repeated failures do not
+ * pile up on a key. The later record also makes the delayed prewrite fail. A record is protected
+ * where that is not enough, as on the primary key, whose record is the transaction's status.
  */
 import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP, physicalOf } from "../../base/timestamp.ts";
@@ -17,25 +17,25 @@ import { isProtectedRollback, rollbackWrite } from "../record/write.ts";
 import { lockInfoOf } from "../refusal.ts";
 import { type OverlappedWrite, txnStatusOf } from "./txn-status.ts";
 
-/** What a transaction without a lock is, once it was looked for. */
+/** The status of a transaction that has no lock on the key. */
 export type Verdict =
   | { readonly type: "committed"; readonly commitTs: Timestamp }
   | { readonly type: "rolled_back" }
-  /** There was no record of it; there is one now. */
+  /** It had no write record, and a rollback record has now been written. */
   | { readonly type: "lock_not_exist" }
-  /** There was no record of it, and still is none. */
+  /** It had no write record, and none has been written. */
   | { readonly type: "lock_not_exist_do_nothing" };
 
-/** What to do about a transaction of which there is neither lock nor record. */
+/** What to do if the transaction has neither a lock nor a write record. */
 export type MissingAction = "rollback" | "protected_rollback" | "error" | "nothing";
 
-/** Whether `lock`'s time to live is over at `currentTs`. */
+/** True if the TTL of `lock` has expired at `currentTs`. */
 export const isExpired = (lock: Lock, currentTs: Timestamp): boolean =>
   physicalOf(lock.startTs) + lock.ttlMs < physicalOf(currentTs);
 
 /**
- * Rolls the transaction `startTs` back on the user's key `user`, unless its lock's time to live
- * is not over yet at `currentTs` (0: that does not matter). Refused where it has committed.
+ * Rolls back transaction `startTs` on the user key `user`. Refuses if it has committed, or if its
+ * lock has not expired at `currentTs`. A `currentTs` of 0 skips the TTL check.
  */
 export function rollbackKey(
   work: Work,
@@ -62,9 +62,9 @@ export function rollbackKey(
 }
 
 /**
- * Removes `lock` on the user's key `user`, its value, and leaves a record. A late fair lock can
- * follow the commit of its own transaction: then only the lock goes, and the commit timestamp is
- * returned.
+ * Removes `lock` and its value from the user key `user`, and writes a rollback record. A delayed
+ * fair lock can follow its own transaction's commit. Then only the lock is removed, and the commit
+ * ts is returned.
  */
 export function rollbackLock(
   work: Work,
@@ -84,22 +84,21 @@ export function rollbackLock(
   if (txnStatus.type === "committed") return txnStatus.commitTs;
   if (txnStatus.type === "rolled_back") return undefined;
   if (hasLongValue(lock)) draft.deleteValue(key, startTs);
-  // A pipelined transaction may write a key more than once, so that any key of it can be late.
+  // A pipelined transaction may flush a key repeatedly, so any key can get a delayed flush.
   const isProtected = user === lock.primary || lock.generation > 0;
   leaveRecord(work, key, startTs, isProtected, txnStatus.overlapped);
   if (collapses) collapse(work, key, startTs);
   return undefined;
 }
 
-/** Removes a pessimistic lock, which leaves nothing behind. */
+/** Removes a pessimistic lock without writing a rollback record. */
 export function dropPessimisticLock({ draft }: Work, user: Key, lock: Lock): void {
   draft.unlock(encodeKey(user), lock, ZERO_TIMESTAMP);
 }
 
 /**
- * What became of the transaction `startTs`, which has no lock on the user's key `user`; `action`
- * is done where there is no record of it either. `other` is the lock of another transaction that
- * stands there.
+ * The status of transaction `startTs`, which has no lock on the user key `user`. Performs `action`
+ * if it has no write record either. `other` is another transaction's lock on the key.
  */
 export function settleMissing(
   work: Work,
@@ -115,16 +114,16 @@ export function settleMissing(
   if (action === "nothing") return done({ type: "lock_not_exist_do_nothing" });
   const isProtected = action === "protected_rollback";
   if (!isProtected) collapse(work, key, startTs);
-  // Where a commit has the record's place nothing would be left, and this may be the primary: a
-  // late prewrite would commit what its user was told is rolled back.
+  // An unprotected rollback that overlaps a commit record would write nothing. This key may be the
+  // primary, and a delayed prewrite could then commit a transaction reported as rolled back.
   if (isProtected) leaveProtectedRollback(work, key, startTs, other, txnStatus.overlapped);
   else leaveRecord(work, key, startTs, txnStatus.overlapped !== undefined, txnStatus.overlapped);
   return done({ type: "lock_not_exist" });
 }
 
 /**
- * Leaves the protected record of a rollback on an encoded key, and tells `other`, the lock of
- * another transaction there, where its commit could overwrite it.
+ * Writes a protected rollback on an encoded key. If the commit of `other`, another transaction's
+ * lock on the key, could overwrite that record, the rollback is also noted in that lock.
  */
 export function leaveProtectedRollback(
   work: Work,
@@ -137,7 +136,7 @@ export function leaveProtectedRollback(
   leaveRecord(work, key, startTs, true, overlapped);
 }
 
-/** Only calculated commit timestamps can be somebody's start; others come from the oracle. */
+/** Only a calculated commit ts can equal another start ts; the oracle's timestamps are unique. */
 function remind({ draft }: Work, key: Key, startTs: Timestamp, other: Lock): void {
   if (other.secondaries === undefined || startTs < other.minCommitTs) return;
   if (other.rollbackTs.includes(startTs)) return;
@@ -158,7 +157,7 @@ function leaveRecord(
   }
 }
 
-/** Drops the record of an earlier rollback, if it is the next one and not protected. */
+/** Removes the previous write record if it is an unprotected rollback. */
 export function collapse({ reader, draft }: Work, key: Key, startTs: Timestamp): void {
   const earlier = reader.versions(key).atOrBefore(startTs);
   if (earlier?.write.type !== "rollback" || isProtectedRollback(earlier.write)) return;

@@ -8,14 +8,14 @@ export type TxnStatus =
   | { readonly type: "committed"; readonly commitTs: Timestamp }
   | { readonly type: "rolled_back" }
   /**
-   * No record. `overlapped` is another transaction's, committed at the very timestamp where a
-   * rollback's would stand.
+   * No record. `overlapped` is another transaction's record whose commit ts equals the start ts,
+   * where the rollback record would go.
    */
   | { readonly type: "unknown"; readonly overlapped: OverlappedWrite | undefined };
 
 export interface OverlappedWrite {
   readonly write: Write;
-  /** The commit timestamp of the next put or delete, 0 where there is none. */
+  /** The commit ts of the next put or delete; 0 if there is none. */
   readonly gcFence: Timestamp;
 }
 
@@ -23,8 +23,7 @@ export interface OverlappedWrite {
 export function txnStatusOf(reader: MvccReader, key: Key, startTs: Timestamp): TxnStatus {
   const versions = reader.versions(key);
   let gcFence = ZERO_TIMESTAMP;
-  // A pessimistic transaction that started early may commit late, so all versions down to its
-  // start are looked at.
+  // The commit record can be at any timestamp above the start ts, so scan down to the start ts.
   for (let version = versions.newest(); version !== undefined; version = versions.older()) {
     const { commitTs, write } = version;
     if (write.startTs === startTs) {

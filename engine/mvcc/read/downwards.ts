@@ -1,7 +1,7 @@
 /**
- * The version of a key that a reader sees, for a scan downwards: its cursor comes to the oldest
- * version first, and turning a cursor round is dear, so the newest one that is old enough is found
- * on the way up, unless that is long.
+ * Finds a key's visible version in a reverse scan. The cursor meets the oldest version first, and
+ * changing its direction is expensive. So it steps towards newer versions, and seeks only if there
+ * are many.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
@@ -13,7 +13,7 @@ import { type Version, Versions } from "./versions.ts";
 
 export interface FoundDownwards {
   readonly version: Version | undefined;
-  /** The commit timestamp of a version that is too new, if one was met. */
+  /** The commit ts of a version above the read ts, if one was met. */
   readonly newerTs: Timestamp | undefined;
 }
 
@@ -22,7 +22,7 @@ export class OldestFirst {
   private readonly key: Key;
   private readonly cursor: NearCursor;
 
-  /** `cursor` stands at the oldest version of the encoded key `key`. */
+  /** `cursor` is at the oldest version of the encoded key `key`. */
   constructor(reader: MvccReader, key: Key, cursor: NearCursor) {
     this.reader = reader;
     this.key = key;
@@ -49,7 +49,7 @@ export class OldestFirst {
     return { version: versions.visibleAt(readTs, readTs), newerTs };
   }
 
-  /** The commit timestamp where the cursor stands; undefined where it has left the key. */
+  /** The commit ts at the cursor; undefined if the cursor has left the key. */
   private here(): Timestamp | undefined {
     const { cursor, key } = this;
     if (!cursor.valid || !cursor.key.startsWith(key)) return undefined;

@@ -1,6 +1,4 @@
-/**
- * The locks of a range, in the order of keys.
- */
+/** Scans the locks of a range in key order. */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Lock } from "../record/lock.ts";
@@ -12,7 +10,9 @@ export interface LockedKey {
   readonly lock: Lock;
 }
 
-/** Those in [start, end) of encoded keys with a `wanted` holder; an empty end is no bound. */
+/**
+ * The locks in the encoded range [start, end) with a `wanted` holder. An empty end is unbounded.
+ */
 export function* scanLocks(
   reader: MvccReader,
   { start, end }: KeyRange,

@@ -1,11 +1,11 @@
 /**
- * A cursor that is moved to places that are mostly near: it takes a few steps before it seeks,
- * for a step costs a fraction of a seek, and a seek never costs more however much lies between.
+ * A cursor for targets that are usually near: it tries a few steps before it seeks. A step costs a
+ * fraction of a seek, but the cost of a seek does not grow with the distance.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { KvCursor } from "../../storage/view.ts";
 
-/** As many steps cost about as much as one seek. */
+/** This many steps cost about as much as one seek. */
 export const NEAR_STEPS = 8;
 
 export class NearCursor {
@@ -45,7 +45,7 @@ export class NearCursor {
     this.cursor.seekBefore(key);
   }
 
-  /** To the first key >= `key`, which is not before where the cursor stands, if it stands. */
+  /** Moves forward to the first key >= `key`. An invalid cursor stays invalid. */
   forwardTo(key: Key): void {
     const { cursor } = this;
     for (let steps = 0; steps < NEAR_STEPS; steps++) {
@@ -55,7 +55,7 @@ export class NearCursor {
     if (cursor.valid && cursor.key < key) cursor.seek(key);
   }
 
-  /** To the last key < `key`, which is not behind where the cursor stands, if it stands. */
+  /** Moves backward to the last key < `key`. An invalid cursor stays invalid. */
   backwardBefore(key: Key): void {
     const { cursor } = this;
     for (let steps = 0; steps < NEAR_STEPS; steps++) {

@@ -1,6 +1,4 @@
-/**
- * Reading one key.
- */
+/** Reads one key at a snapshot. */
 import { EMPTY_BYTES, type Key } from "../../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
@@ -11,19 +9,19 @@ import type { MvccReader } from "./reader.ts";
 import { type Snapshot, checksLocks, conflictOf, newerVersion } from "./snapshot.ts";
 
 export interface Found {
-  /** A view of what is stored; empty where only keys are asked for. */
+  /** A view of the stored bytes; empty for a key-only read. */
   readonly value: Uint8Array;
-  /** 0 where it was read out of a lock. */
+  /** 0 if the value was read from a lock. */
   readonly commitTs: Timestamp;
 }
 
 export interface ReadOptions {
   readonly keyOnly: boolean;
-  /** Whether the commit timestamp is asked for, which no lock can tell. */
+  /** True if the caller needs the commit ts. A lock has none, so its value cannot be used. */
   readonly needCommitTs: boolean;
 }
 
-/** What `snapshot` sees of the user's key `user`; undefined where it sees nothing. */
+/** The value of the user key `user` at `snapshot`; undefined if it has none. */
 export function readKey(
   reader: MvccReader,
   snapshot: Snapshot,
@@ -53,11 +51,11 @@ export function readKey(
   return done(value === undefined ? undefined : { value, commitTs });
 }
 
-/** Whether what `lock` holds has committed for this reader. */
+/** True if the client reported the lock's transaction as committed, so its value can be read. */
 export const isReadable = (snapshot: Snapshot, lock: Lock, options: ReadOptions): boolean =>
   !options.needCommitTs && snapshot.committed.has(lock.startTs);
 
-/** What a lock that is in the way holds: the data of a put, or nothing. */
+/** The value in the lock of a committed transaction; undefined unless the lock is a put. */
 export function foundInLock(
   reader: MvccReader,
   key: Key,

@@ -1,9 +1,8 @@
 /**
- * Records of transactions as one instant holds them. Everything that this room reads comes through
- * a `MvccReader`.
+ * Reads and decodes locks, write records and values from one view.
  *
- * A record that cannot be read is not an exception and not an answer: the reader notes it and
- * finds nothing, and who has asked gives up what was decided (`evaluation.ts`).
+ * A damaged record does not throw. The reader notes it in `damage` and returns undefined, so the
+ * caller must check `damage` and discard its result (`evaluation.ts`, `answer.ts`).
  */
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
@@ -14,28 +13,28 @@ import { type Lock, decodeLock, lockFor } from "../record/lock.ts";
 import { type Write, decodeWrite } from "../record/write.ts";
 import { Versions } from "./versions.ts";
 
-/** A record that says nothing, or contradicts another one. */
+/** A record that cannot be decoded, or contradicts another one. */
 export interface RecordDamage {
   readonly cf: ColumnFamily;
-  /** As it is stored. */
+  /** The stored key. */
   readonly key: Key;
   readonly reason:
-    /** The bytes are no record. `offset` is where they stop being one. */
+    /** Decoding failed at `offset`. */
     | "corrupt"
-    /** A field at `offset` is of a version that this program does not know. */
+    /** The field at `offset` has an unknown tag, perhaps from a later release. */
     | "unknown_field"
-    /** The key is not one of transactional data. */
+    /** The key is not a valid transactional key. */
     | "malformed_key"
-    /** A write record, or a lock, promises a value that is not there. */
+    /** A write record or lock refers to a value that is missing from `default`. */
     | "missing_value"
-    /** What the record says cannot be true beside another record of the key. */
+    /** The record is inconsistent with another record of the key. */
     | "contradiction";
   readonly offset: number;
 }
 
 export class MvccReader {
   readonly view: KvView;
-  /** The first that was met. */
+  /** The first damaged record that was met. */
   damage: RecordDamage | undefined;
 
   constructor(view: KvView) {
@@ -48,13 +47,13 @@ export class MvccReader {
     return record === undefined ? undefined : this.lockOf(key, record);
   }
 
-  /** The lock on an encoded key. Of a shared lock that `startTs` holds, it is that holder's. */
+  /** The lock on an encoded key. If `startTs` shares it, the result is that holder's lock. */
   lockFor(key: Key, startTs: bigint): Lock | undefined {
     const lock = this.lock(key);
     return lock === undefined ? undefined : lockFor(lock, startTs);
   }
 
-  /** The lock that `record` at `key` is. */
+  /** Decodes the lock record stored at `key`. */
   lockOf(key: Key, record: Uint8Array): Lock | undefined {
     const decoded = decodeLock(record);
     if (decoded.ok) return decoded.lock;
@@ -62,7 +61,7 @@ export class MvccReader {
     return undefined;
   }
 
-  /** The write that `record` at `stored` is. */
+  /** Decodes the write record stored at `stored`. */
   writeOf(stored: Key, record: Uint8Array): Write | undefined {
     const decoded = decodeWrite(record);
     if (decoded.ok) return decoded.write;
@@ -75,7 +74,7 @@ export class MvccReader {
     return new Versions(this, key);
   }
 
-  /** The value that a put of the transaction `startTs` gives an encoded key. */
+  /** The value of a put on an encoded key: its short value, or the entry in `default`. */
   value(
     key: Key,
     put: { readonly startTs: Timestamp; readonly shortValue: Uint8Array | undefined },
@@ -89,7 +88,7 @@ export class MvccReader {
     return value;
   }
 
-  /** The user's key that is stored as `encoded`. */
+  /** Decodes a stored key into a user key. */
   userKey(cf: ColumnFamily, encoded: Key): Key | undefined {
     const key = decodeKey(encoded);
     if (key === undefined) this.note({ cf, key: encoded, reason: "malformed_key", offset: 0 });

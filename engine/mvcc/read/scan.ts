@@ -1,7 +1,7 @@
 /**
- * Reading a range of keys, upwards or downwards: data first, some keys ahead, and then the locks
- * between them. Behind these may lie the remains of any number of locks that are gone, which a
- * cursor would have to pass to find the next one.
+ * Scans a range at a snapshot, forward or in reverse. It reads a batch of keys from the write
+ * records first, and then only the locks within that batch. An unbounded lock cursor could have to
+ * skip any number of tombstones to find the next lock.
  */
 import { EMPTY_BYTES, type Key, keyAfter } from "../../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
@@ -24,12 +24,12 @@ export interface ScanRange {
   readonly lower: Key;
   /** Encoded, exclusive; empty: no bound. */
   readonly upper: Key;
-  /** Most items. */
+  /** The maximum number of items. */
   readonly limit: number;
   readonly keyOnly: boolean;
   /** From `upper` downwards. */
   readonly reverse: boolean;
-  /** Of the keys that are found, every so many-th is taken, beginning with the first; 0: all. */
+  /** Returns every n-th key found, starting with the first; 0 returns all. */
   readonly sampleStep: number;
   /**
    * If set, items have their versions. Above 0, only the keys that changed after it are found,
@@ -38,7 +38,7 @@ export interface ScanRange {
   readonly changedAfter?: Timestamp | undefined;
 }
 
-/** A key's data, or the lock that keeps it from being read; the scan goes on behind either. */
+/** A key's value, or the conflict with its lock. The scan continues after either. */
 export type ScanItem =
   | { readonly ok: true; readonly key: Key; readonly value: Uint8Array; readonly version?: Version }
   | { readonly ok: false; readonly refusal: Refusal };
@@ -52,10 +52,10 @@ export interface ScanProgress {
   rest: KeyRange | undefined;
 }
 
-/** Keys that are read ahead at most. */
+/** The maximum number of keys in a batch. */
 const AHEAD = 256;
 
-/** What `snapshot` sees of the range, in the scan's order. */
+/** The items of the range at `snapshot`, in scan order. */
 export function scan(
   reader: MvccReader,
   snapshot: Snapshot,
@@ -83,7 +83,7 @@ export function scan(
   return done(items);
 }
 
-/** A key that has something to show, or a reason not to read the range at all. */
+/** A key with a visible version, or with a refusal that fails the whole scan. */
 interface Row {
   /** Encoded. */
   readonly key: Key;
@@ -98,11 +98,11 @@ class Walk {
   private readonly range: ScanRange;
   private readonly data: Data;
   private rows: readonly Row[] = [];
-  /** Of `rows`, the next one. */
+  /** The index of the next row. */
   private at = 0;
-  /** Over the locks from the first key of `rows` to the last; undefined where none matter. */
+  /** A cursor over the locks in the current batch's range; undefined if locks are ignored. */
   private locks: KvCursor | undefined;
-  /** Where `rows` and `locks` end. */
+  /** The boundary at which the current batch ends. */
   private edge: Key;
   private isLast = false;
 
@@ -119,7 +119,7 @@ class Walk {
     this.edge = range.reverse ? range.upper : range.lower;
   }
 
-  /** The next key that has something to show; undefined at the end. */
+  /** The next item; undefined at the end. */
   next(): Outcome<ScanItem | undefined> {
     for (;;) {
       if (this.reader.damage !== undefined) return done(undefined);
@@ -172,12 +172,15 @@ class Walk {
     else this.locks.seek(lower);
   }
 
-  /** Whether the scan comes to `row` first. */
+  /** True if `row` precedes `lockKey` in scan order. */
   private isBefore(row: Row, lockKey: Key): boolean {
     return this.range.reverse ? row.key > lockKey : row.key < lockKey;
   }
 
-  /** What the lock on `key` shows or hides; "free" where it is not in the way. */
+  /**
+   * Consumes the lock on `key`. Returns its conflict or its committed value, undefined for a
+   * committed delete, or "free" if the read can ignore the lock.
+   */
   private throughLock(key: Key): ScanItem | undefined | "free" {
     const { reader, snapshot, locks, range } = this;
     const user = reader.userKey("lock", key);
@@ -197,7 +200,7 @@ class Walk {
 const itemOf = (user: Key, found: Found | undefined): ScanItem | undefined =>
   found === undefined ? undefined : { ok: true, key: user, value: found.value };
 
-/** What write records show of the range, whatever is locked. */
+/** Iterates over the visible versions of the range, ignoring locks. */
 class Data {
   private readonly reader: MvccReader;
   private readonly snapshot: Snapshot;
@@ -247,7 +250,7 @@ class Data {
     return undefined;
   }
 
-  /** The version of `key`, at whose records the cursor stands, that the snapshot sees. */
+  /** The version of `key` that the snapshot sees. The cursor is among the key's records. */
   private visible(key: Key, user: Key): Outcome<Version | undefined> {
     const { reader, snapshot, writes, range } = this;
     const { readTs } = snapshot;
@@ -276,7 +279,7 @@ class Data {
     return value === undefined ? undefined : { value, commitTs: version.commitTs };
   }
 
-  /** Goes on to the next key's records, wherever among those of `key` the cursor stands. */
+  /** Moves the cursor from any record of `key` to the next key in scan order. */
   private leave(key: Key): void {
     const { writes } = this;
     if (!this.range.reverse) writes.forwardTo(afterVersions(key));

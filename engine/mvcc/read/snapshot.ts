@@ -1,7 +1,4 @@
-/**
- * How a read looks at data: its timestamp, its isolation, and the locks that its client has
- * already learned about.
- */
+/** A read's timestamp and isolation level, and the rule for when a lock conflicts with it. */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { type Context, IsolationLevel, WriteConflict_Reason } from "../../protocol/gen/kvrpcpb.ts";
@@ -11,13 +8,14 @@ import { conflictWithVersion, type Refusal, lockInfoOf } from "../refusal.ts";
 export interface Snapshot {
   readonly readTs: Timestamp;
   /**
-   * SI: everything committed at or below `readTs`, and nothing that could still be. RC: everything
-   * committed, locks do not matter. RCCheckTS: RC, but anything newer than `readTs` is a conflict.
+   * SI reads the commits at or below `readTs`, and conflicts with locks that could still commit
+   * there. RC ignores locks. RCCheckTS treats a newer version, or the lock of a put or delete, as a
+   * write conflict.
    */
   readonly isolation: IsolationLevel;
   /** Transactions whose locks may be ignored: rolled back, or certain to commit above `readTs`. */
   readonly resolved: ReadonlySet<bigint>;
-  /** Transactions that have committed at or below `readTs`: what their locks hold may be read. */
+  /** Transactions that have committed at or below `readTs`, so their locks' values may be read. */
   readonly committed: ReadonlySet<bigint>;
 }
 
@@ -35,14 +33,13 @@ export function snapshotOf(context: Context | undefined, version: bigint): Snaps
 const setOf = (list: readonly bigint[] | undefined): ReadonlySet<bigint> =>
   list === undefined || list.length === 0 ? NONE : new Set(list);
 
-/** Whether reads of this isolation look at locks at all. */
+/** True unless the isolation level ignores locks. */
 export const checksLocks = (snapshot: Snapshot): boolean =>
   snapshot.isolation !== IsolationLevel.RC;
 
 /**
- * Why `lock` on the user's key `key` keeps `snapshot` from being read, if it does. `onePhase`: the
- * lock's transaction commits in the step that is under way, or the reader is a follower, which
- * cannot know.
+ * The conflict between a read at `snapshot` and `lock` on the user key `key`, if any. `onePhase` is
+ * true for the memory lock of a 1PC write, and for a follower read, which cannot rule that out.
  */
 export function conflictOf(
   snapshot: Snapshot,
@@ -60,14 +57,14 @@ export function conflictOf(
   }
   const { readTs } = snapshot;
   if (lock.startTs > readTs || lock.minCommitTs > readTs) return undefined;
-  // A reader of the newest data there is may go before a transaction that has not committed its
-  // primary; one whose commit needs no further word from its client may have committed already.
+  // A read at `MAX_TIMESTAMP` can be ordered before a transaction whose primary is still locked.
+  // With async commit or 1PC, however, the transaction may have committed already.
   const mayBeCommitted = lock.secondaries !== undefined || onePhase;
   if (readTs === MAX_TIMESTAMP && key === lock.primary && !mayBeCommitted) return undefined;
   return { type: "locked", info: lockInfoOf(lock, key) };
 }
 
-/** The conflict of a read that wants to be sure that nothing is newer, with a version that is. */
+/** The conflict of an RCCheckTS read with a version above its read ts. */
 export function newerVersion({ readTs }: Snapshot, key: Key, commitTs: Timestamp): Refusal {
   const reader = { startTs: readTs, primary: EMPTY_KEY };
   const newer = { commitTs, write: { startTs: ZERO_TIMESTAMP } };

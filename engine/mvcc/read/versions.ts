@@ -1,5 +1,5 @@
 /**
- * The write records of one key, newest first, and the version of it that a reader sees.
+ * Iterates over the write records of one key, newest first, and finds the version that a read sees.
  */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { descendingSuffix } from "../../base/memcomparable.ts";
@@ -10,7 +10,7 @@ import { NEAR_STEPS, NearCursor } from "./near-cursor.ts";
 import type { MvccReader } from "./reader.ts";
 
 export interface Version {
-  /** Of a rollback: the start timestamp of the transaction that rolled back. */
+  /** For a rollback record, this is the transaction's start ts. */
   readonly commitTs: Timestamp;
   readonly write: Write;
 }
@@ -18,14 +18,14 @@ export interface Version {
 export class Versions {
   private readonly reader: MvccReader;
   private readonly key: Key;
-  /** Opened when somebody walks on from a version. */
+  /** Opened on the first call of `older`, unless the constructor was given one. */
   private cursor: NearCursor | undefined;
-  /** What the last answer's key has behind `key`, where it was found without a cursor. */
+  /** The timestamp suffix of the last result, if it was found without a cursor. */
   private found: Key | undefined;
 
   /**
-   * Of an encoded key. Nothing is looked at before the first question. `cursor` may be one over
-   * the versions of many keys; it is moved.
+   * `key` is encoded. The constructor reads nothing. `cursor` may span many keys; the methods move
+   * it.
    */
   constructor(reader: MvccReader, key: Key, cursor?: NearCursor) {
     this.reader = reader;
@@ -33,7 +33,7 @@ export class Versions {
     this.cursor = cursor;
   }
 
-  /** The newest one of all. */
+  /** The newest write record. */
   newest(): Version | undefined {
     const { cursor } = this;
     if (cursor === undefined) return this.firstFrom(EMPTY_KEY);
@@ -41,7 +41,7 @@ export class Versions {
     return this.here(cursor);
   }
 
-  /** The newest one with a commit timestamp at or below `timestamp`. */
+  /** The newest record with a commit ts at or below `timestamp`. */
   atOrBefore(timestamp: Timestamp): Version | undefined {
     const { cursor } = this;
     if (cursor === undefined) return this.firstFrom(descendingSuffix(timestamp));
@@ -51,7 +51,7 @@ export class Versions {
     return this.here(cursor);
   }
 
-  /** The one before the last answer. */
+  /** The next older record after the last result. */
   older(): Version | undefined {
     const cursor = this.cursor ?? this.opened();
     if (cursor === undefined || !cursor.valid || !cursor.key.startsWith(this.key)) return undefined;
@@ -59,16 +59,15 @@ export class Versions {
     return this.here(cursor);
   }
 
-  /** The one before `version`, wherever the last answer was. */
+  /** The next older record after `version`, regardless of the last result. */
   before(version: Version): Version | undefined {
     this.atOrBefore(version.commitTs);
     return this.older();
   }
 
   /**
-   * The put that somebody who reads at `timestamp` sees; undefined where a delete is last, or
-   * nothing. `fence` is the timestamp that fences are judged by (`isBehindFence`): that of the
-   * reader's snapshot.
+   * The put that a read at `timestamp` sees; undefined if the key is deleted or has no version.
+   * `fence` is the snapshot's read ts, against which GC fences are checked (`isBehindFence`).
    */
   visibleAt(timestamp: Timestamp, fence: Timestamp): Version | undefined {
     const newest =
@@ -78,7 +77,7 @@ export class Versions {
     return this.visibleFrom(newest, fence);
   }
 
-  /** As `visibleAt`, where `version` is the newest one that could be it: the last answer. */
+  /** As `visibleAt`, starting from `version`, which must be the last result. */
   visibleFrom(version: Version | undefined, fence: Timestamp): Version | undefined {
     let candidate = version;
     while (candidate !== undefined) {
@@ -103,7 +102,7 @@ export class Versions {
     return undefined;
   }
 
-  /** What a reader looks at after a record that changes nothing. */
+  /** The next candidate after a lock or rollback record, using its `lastChange` if that helps. */
   private beyond(write: Write): Version | undefined {
     const change = write.lastChange;
     if (change.type === "none") return undefined;
@@ -111,7 +110,7 @@ export class Versions {
     return this.jump(change.commitTs);
   }
 
-  /** The change that a record points to; garbage collection may have taken it since. */
+  /** The put or delete that a `lastChange` points to; undefined if GC has removed it. */
   private jump(commitTs: Timestamp): Version | undefined {
     const stored = versionKey(this.key, commitTs);
     const record = this.reader.view.get("write", stored);
@@ -123,7 +122,7 @@ export class Versions {
     return undefined;
   }
 
-  /** A cursor at the last answer; undefined where there was none. */
+  /** Opens a cursor at the last result; undefined if there was none. */
   private opened(): NearCursor | undefined {
     const { found } = this;
     if (found === undefined) return undefined;
@@ -133,7 +132,7 @@ export class Versions {
     return cursor;
   }
 
-  /** The first one with `suffix` or a greater one behind the key. */
+  /** The first record whose timestamp suffix is at or after `suffix`. */
   private firstFrom(suffix: Key, settles?: (record: Uint8Array) => boolean): Version | undefined {
     const first = this.reader.view.first("write", this.key, suffix, settles);
     this.found = first?.rest;
@@ -156,10 +155,10 @@ export class Versions {
 }
 
 /**
- * Whether no older source can have a version of the key that counts above this one, for whoever
- * reads: transactions commit to a key one after another, each above the one before, and records go
- * into the log in that order. Only rollbacks come when they like: their records do not count, and
- * one that lies in a commit rewrites it, at any time later.
+ * True if no older memtable or table can hold a newer put or delete of the key, so a point read can
+ * stop here. Commits to a key enter the log in the order of their commit ts. Rollbacks do not:
+ * their own records are irrelevant to reads, but an overlapped one rewrites an old commit record at
+ * any later time.
  */
 const isLastWord = (record: Uint8Array): boolean => {
   const type = record[0];

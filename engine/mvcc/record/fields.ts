@@ -1,13 +1,13 @@
 /**
- * The pieces that lock and write records are made of, in TiKV's forms:
+ * The field types of lock and write records, in TiKV's encoding:
  *
  *   varint    unsigned 64 bits, seven a byte, low ones first, the top bit set on all but the last
  *   u64       8 bytes, big-endian
  *   bytes     varint of twice the length (a zigzag-coded length that is never negative), then bytes
  *   short     length (1), then bytes
  *
- * A reader that has met bytes that are none of these remembers where and reads nothing from then
- * on, so that a decoder asks once, at its end.
+ * After invalid input, a `FieldReader` keeps the offset and reads nothing more, so a decoder checks
+ * for failure once, at its end.
  */
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, EMPTY_KEY, type Key, keyFromRange, writeKey } from "../../base/bytes.ts";
@@ -15,9 +15,9 @@ import { highWord, joinWords, lowWord, readU64, writeU64 } from "../../base/big-
 import type { Timestamp } from "../../base/timestamp.ts";
 import { readVarint, varintSize, writeVarint } from "../../base/varint.ts";
 
-/** Most bytes that a varint of 64 bits takes. */
+/** The maximum size of a 64-bit varint. */
 export const MAX_VARINT64_BYTES = 10;
-/** Longest value that a lock or write record carries itself. */
+/** The maximum size of a value stored inline in a lock or write record. */
 export const SHORT_VALUE_BYTES = 255;
 
 /** Whether the value of a lock or write record lies in `default`. */
@@ -37,7 +37,7 @@ export class FieldWriter {
   private bytes: Uint8Array = new Uint8Array(ON_HEAP_BYTES);
   private at = 0;
 
-  /** `capacity` is enough for everything that will be written. */
+  /** `capacity` is an upper bound of the record's size. */
   constructor(capacity: number) {
     this.capacity = capacity;
   }
@@ -85,7 +85,7 @@ export class FieldWriter {
     this.at += value.length;
   }
 
-  /** What was written. */
+  /** Returns the encoded record. */
   done(): Uint8Array {
     assert(this.at <= this.bytes.length, "a record has the capacity for its fields");
     const { bytes, at } = this;
@@ -101,7 +101,7 @@ export class FieldWriter {
 }
 
 export class FieldReader {
-  /** Where the bytes stop making sense; undefined as long as they do. */
+  /** The offset of the first invalid byte; undefined while the input is valid. */
   failedAt: number | undefined;
   private readonly bytes: Uint8Array;
   private at = 0;
@@ -114,7 +114,7 @@ export class FieldReader {
     return this.at;
   }
 
-  /** Whether there is something left that can be read. */
+  /** True if input remains and none was invalid. */
   get more(): boolean {
     return this.failedAt === undefined && this.at < this.bytes.length;
   }
@@ -189,7 +189,7 @@ export class FieldReader {
     return keyFromRange(this.bytes, from, this.at);
   }
 
-  /** A view of the record. */
+  /** Returns a view of the record's bytes, not a copy. */
   short(): Uint8Array {
     if (!this.has(1)) return EMPTY_BYTES;
     const length = this.bytes[this.at++]!;

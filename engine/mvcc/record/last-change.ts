@@ -1,22 +1,22 @@
 /**
- * Where the last change of a key's data lies behind a record that changes none (a lock that became
- * a `lock` record). A reader jumps there instead of walking over all such records.
+ * A pointer from a record that changes no value (a lock, or a `lock` write record) to the key's
+ * last put or delete. A read jumps there instead of stepping over all such records.
  *
- *   l   commit timestamp (u64), count of versions up to there (varint)
- *       0 and more than 0: the key has no data before this record. Not written where unknown.
+ *   l   commit ts (u64), number of versions down to it (varint)
+ *       A commit ts of 0 with a positive number: the key has no value. Omitted if unknown.
  */
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { FieldReader, FieldWriter } from "./fields.ts";
 
 export type LastChange =
   | { readonly type: "unknown" }
-  /** No put is visible before this record: nothing was, or a delete was last. */
+  /** The key has no value before this record: it was never put, or was deleted. */
   | { readonly type: "none" }
   | {
       readonly type: "at";
-      /** Of a put or a delete. */
+      /** The commit ts of the put or delete. */
       readonly commitTs: Timestamp;
-      /** About how many versions lie between, and that one. */
+      /** The estimated number of versions down to it, itself included. */
       readonly versions: number;
     };
 
@@ -32,7 +32,7 @@ export function writeLastChange(to: FieldWriter, change: LastChange): void {
   to.count(change.type === "at" ? change.versions : 1);
 }
 
-/** What follows the tag. */
+/** Reads the field after its tag. */
 export function readLastChange(from: FieldReader): LastChange {
   const commitTs = from.timestamp();
   const versions = from.count();

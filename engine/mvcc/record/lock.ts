@@ -2,8 +2,8 @@
  * Lock records: what a transaction holds on a key until it commits or rolls back.
  *
  *   type (1)      P put, D delete, L lock (nothing will change), S pessimistic
- *   primary       bytes: the user's key whose record decides the transaction's fate
- *   start         varint: timestamp of the transaction
+ *   primary       bytes: the user key whose record decides the transaction's status
+ *   start         varint: the transaction's start ts
  *   ttl           varint: milliseconds since the physical part of `start`
  *   v             short: the value, where it is short; a longer one lies in `default`
  *   f             u64: for_update_ts; present in pessimistic transactions
@@ -13,11 +13,11 @@
  *   r             varint count, then timestamps (u64): protected rollbacks of others, see `rollbackTs`
  *   l             last change (`last-change.ts`)
  *   s             varint: the transaction's source, for change capture
- *   F             nothing: locked although there was a newer version
+ *   F             no payload: locked with a conflict (fair locking)
  *   g             u64: generation of the flush that wrote it
  *
- * The form is TiKV's. Fields come in this order, each at most once, and only where they say
- * something. One with another tag is of a later version and is refused by name.
+ * The format is TiKV's. Tagged fields come in this order, each at most once, and are omitted at
+ * their default. Any other tag is from a later release, and is reported as `unknown_field`.
  *
  * A shared lock is `H`, the number of holders (varint), and the record of each as bytes, by
  * ascending start timestamp. Holders have type L or S.
@@ -36,33 +36,30 @@ import {
 export type LockType = "put" | "delete" | "lock" | "pessimistic";
 
 export interface Lock {
-  /** A pessimistic lock changes nothing when the transaction commits: it only keeps others out. */
+  /** A pessimistic lock only excludes other writers. Committing it writes no record. */
   readonly type: LockType;
   readonly primary: Key;
   readonly startTs: Timestamp;
   readonly ttlMs: number;
   /** Set for a put whose value is short. */
   readonly shortValue: Uint8Array | undefined;
-  /** Greater than 0 in a pessimistic transaction: no newer version existed then. */
+  /** Positive in a pessimistic transaction. The key had no newer version when it was locked. */
   readonly forUpdateTs: Timestamp;
-  /** Keys of the transaction in the region; the greatest u64 where the client cannot tell. */
+  /** The transaction's number of keys in the region; the maximum u64 if unknown. */
   readonly txnSize: bigint;
-  /** The transaction commits at no lower timestamp. 0: nobody may rely on it. */
+  /** The lower bound of the commit ts. 0 if there is none, and readers cannot push the lock. */
   readonly minCommitTs: Timestamp;
-  /**
-   * Set where the transaction commits asynchronously: on the primary's lock all other keys, on the
-   * others' none.
-   */
+  /** Set for async commit: all other keys in the primary lock, and empty in a secondary lock. */
   readonly secondaries: readonly Key[] | undefined;
-  /** Start timestamps of others whose protected rollback this one's commit must not overwrite. */
+  /** The start ts of each protected rollback that this lock's commit record must preserve. */
   readonly rollbackTs: readonly Timestamp[];
   readonly lastChange: LastChange;
   readonly txnSource: bigint;
-  /** A pessimistic lock that was given although a version newer than asked for existed. */
+  /** True for a pessimistic lock granted despite a version above the requested for-update ts. */
   readonly lockedWithConflict: boolean;
-  /** Of pipelined transactions: the flush that wrote it; 0 otherwise. */
+  /** The generation of the flush that wrote it, in a pipelined transaction; 0 otherwise. */
   readonly generation: number;
-  /** Set in a shared lock: the other transactions that hold it. Ignored in those. */
+  /** Set in a shared lock: the other holders. Their own `sharedWith` is ignored. */
   readonly sharedWith?: readonly Lock[] | undefined;
 }
 
@@ -77,9 +74,9 @@ export type DecodedLock =
 const TYPES: readonly LockType[] = ["put", "delete", "lock", "pessimistic"];
 const TYPE_TAGS = "PDLS";
 const SHARED_TAG = "H";
-/** In the order in which fields stand in a record. */
+/** The tags, in record order. */
 const FIELDS = `vftcar${LAST_CHANGE_TAG}sFg`;
-/** Of type, two varints, and the fields of fixed size with their tags. */
+/** The maximum size of the type, two varints, and the fixed-size fields with their tags. */
 const FIXED_BYTES = 1 + 2 * MAX_VARINT64_BYTES + 5 * 9 + 6 * (1 + MAX_VARINT64_BYTES) + 2;
 
 /** Whether its transaction takes pessimistic locks. */
@@ -160,7 +157,7 @@ function capacity(lock: Lock): number {
   return bytes;
 }
 
-/** The lock of a record, as its oldest holder has it. Its short value is a view of `bytes`. */
+/** Decodes a lock; a shared one as its oldest holder's. The short value is a view of `bytes`. */
 export function decodeLock(bytes: Uint8Array): DecodedLock {
   if (bytes[0] !== SHARED_TAG.charCodeAt(0)) return decodeHolder(bytes);
   const from = new FieldReader(bytes);

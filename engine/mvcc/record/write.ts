@@ -3,15 +3,15 @@
  * transaction that rolled back there, at its start timestamp.
  *
  *   type (1)      P put, D delete, L lock (nothing changed), R rollback
- *   start         varint: timestamp of the transaction
+ *   start         varint: the transaction's start ts
  *   v             short: the value, where it is short; "p" in a protected rollback
- *   R             nothing: a transaction that started at this very timestamp rolled back here too
+ *   R             no payload: overlapped rollback, see `Write.overlappedRollback`
  *   F             u64: gc fence, see `Write.gcFence`
  *   l             last change (`last-change.ts`)
  *   S             varint: the transaction's source, for change capture
  *
- * The form is TiKV's. Fields come in this order, each at most once, and only where they say
- * something. One with another tag is of a later version and is refused by name.
+ * The format is TiKV's. Tagged fields come in this order, each at most once, and are omitted at
+ * their default. Any other tag is from a later release, and is reported as `unknown_field`.
  */
 import type { Timestamp } from "../../base/timestamp.ts";
 import { FieldReader, FieldWriter, MAX_VARINT64_BYTES } from "./fields.ts";
@@ -31,14 +31,15 @@ export interface Write {
   /** Set for a put whose value is short, and for a protected rollback. */
   readonly shortValue: Uint8Array | undefined;
   /**
-   * A commit timestamp that was calculated may be another transaction's start timestamp. Where
-   * that one rolls back on the same key, this flag is its record.
+   * A calculated commit ts can equal another transaction's start ts. If that transaction rolls back
+   * on the same key, this flag serves as its rollback record.
    */
   readonly overlappedRollback: boolean;
   /**
-   * Set where the flag was put on a record that stood there already: the commit timestamp of the
-   * next put or delete then, or 0. A replica that had collected this version as garbage gets it
-   * back by that rewriting; where the fence's version is missing, this one is garbage too.
+   * Set when an existing record is rewritten with that flag: the commit ts of the next put or
+   * delete at that time, or 0. The rewrite restores the version on a replica whose GC had removed
+   * it. If the fence's version is missing, this one is garbage too. Import sets a fence for the
+   * same reason.
    */
   readonly gcFence: Timestamp | undefined;
   readonly lastChange: LastChange;
@@ -55,13 +56,13 @@ export type DecodedWrite =
 
 const TYPES: readonly WriteType[] = ["put", "delete", "lock", "rollback"];
 const TYPE_TAGS = "PDLR";
-/** In the order in which fields stand in a record. */
+/** The tags, in record order. */
 const FIELDS = `vRF${LAST_CHANGE_TAG}S`;
 const FIXED_BYTES = 1 + 3 * (1 + MAX_VARINT64_BYTES) + 2 * 9 + 3;
 
 const PROTECTED = Uint8Array.of("p".charCodeAt(0));
 
-/** The record of a rollback. One that is not protected may be dropped for a later one's sake. */
+/** A rollback record. A later rollback may collapse an unprotected one. */
 export const rollbackWrite = (startTs: Timestamp, isProtected: boolean): Write => ({
   type: "rollback",
   startTs,
@@ -72,7 +73,7 @@ export const rollbackWrite = (startTs: Timestamp, isProtected: boolean): Write =
   txnSource: 0n,
 });
 
-/** Whether `write` is a rollback that must stay. */
+/** True if `write` is a rollback record that must not be collapsed. */
 export const isProtectedRollback = (write: Write): boolean =>
   write.type === "rollback" &&
   write.shortValue?.length === 1 &&
@@ -82,8 +83,8 @@ export const isProtectedRollback = (write: Write): boolean =>
 export const isChange = (write: Write): boolean => write.type === "put" || write.type === "delete";
 
 /**
- * Whether `write`, the newest one that a reader at `readTs` finds, is garbage that came back. The
- * safe point must not be above `readTs`.
+ * True if `write`, the newest record that a read at `readTs` finds, is invalid by its GC fence: the
+ * read should have found the fence's version first. `readTs` must not be below the safe point.
  */
 export const isBehindFence = (write: Pick<Write, "gcFence">, readTs: Timestamp): boolean =>
   write.gcFence !== undefined && write.gcFence !== 0n && write.gcFence <= readTs;
@@ -109,7 +110,7 @@ export function encodeWrite(write: Write): Uint8Array {
   return to.done();
 }
 
-/** Whether a rollback has come to lie in the write of this record, without decoding it. */
+/** True if the record has an overlapped rollback or a GC fence. Avoids a full decode. */
 export function isRewritten(record: Uint8Array): boolean {
   let at = 1;
   while ((record[at] ?? 0) >= 0x80) at += 1;
@@ -120,7 +121,7 @@ export function isRewritten(record: Uint8Array): boolean {
 
 const [SHORT_VALUE, OVERLAPPED, FENCE] = ["v", "R", "F"].map((tag) => tag.charCodeAt(0));
 
-/** The write of a record. Its short value is a view of `bytes`. */
+/** Decodes a write record. Its short value is a view of `bytes`. */
 export function decodeWrite(bytes: Uint8Array): DecodedWrite {
   const from = new FieldReader(bytes);
   const type = TYPES[TYPE_TAGS.indexOf(from.tag() || "?")];
