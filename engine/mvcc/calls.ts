@@ -82,7 +82,7 @@ export type Footprint =
   | { readonly type: "range"; readonly range: KeyRange };
 
 /** The store's state that a command depends on, apart from the data. */
-export interface Surroundings {
+export interface EvaluationContext {
   /** The region's range. */
   readonly bounds: KeyRange;
   /** The store's `max_ts`. */
@@ -264,7 +264,7 @@ export function evaluateWrite(
   view: KvView,
   call: MvccWrite,
   part: Part,
-  { bounds, maxTs, isAwaited }: Surroundings,
+  { bounds, maxTs, isAwaited }: EvaluationContext,
 ): Evaluation<TikvReply> {
   const { method } = call;
   switch (method) {
@@ -329,27 +329,30 @@ export function answerRead(view: KvView, call: MvccRead, bounds: KeyRange): Answ
   const { method } = call;
   switch (method) {
     case "KvGet":
-      return told(get(view, call.request), (response) => ({ method, response }));
+      return readReply(get(view, call.request), (response) => ({ method, response }));
     case "KvBatchGet":
-      return told(batchGet(view, call.request), (response) => ({ method, response }));
+      return readReply(batchGet(view, call.request), (response) => ({ method, response }));
     case "KvBufferBatchGet":
-      return told(bufferBatchGet(view, call.request), (response) => ({ method, response }));
+      return readReply(bufferBatchGet(view, call.request), (response) => ({ method, response }));
     case "KvScan":
-      return told(scanData(view, call.request, bounds), (response) => ({ method, response }));
+      return readReply(scanData(view, call.request, bounds), (response) => ({ method, response }));
     case "KvScanLock":
-      return told(scanLock(view, call.request, bounds), (response) => ({ method, response }));
+      return readReply(scanLock(view, call.request, bounds), (response) => ({ method, response }));
     case "Coprocessor":
       return fail("coprocessor requests run as jobs");
     case "MvccGetByKey":
-      return told(mvccByKey(view, call.request), (response) => ({ method, response }));
+      return readReply(mvccByKey(view, call.request), (response) => ({ method, response }));
     case "MvccGetByStartTs":
-      return told(mvccByStartTs(view, call.request, bounds), (response) => ({ method, response }));
+      return readReply(mvccByStartTs(view, call.request, bounds), (response) => ({
+        method,
+        response,
+      }));
     default:
       return unreachable(call);
   }
 }
 
-const told = <Response>(
+const readReply = <Response>(
   answer: Answer<Response>,
   wrap: (response: Response) => TikvReply,
 ): Answer<TikvReply> => ({ response: wrap(answer.response), damage: answer.damage });

@@ -2,6 +2,7 @@
  * The result of a write command: the operations to replicate, the response to send once they are
  * applied, and the changes to locks that the store must track. A refused command changes nothing.
  */
+import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { KeyError, LockInfo } from "../protocol/gen/kvrpcpb.ts";
@@ -69,9 +70,13 @@ export function evaluate<Response>(
   const draft = new Draft();
   const outcome = command({ reader, draft });
   if (reader.damage !== undefined) {
-    return nothing(refuse, { type: "damaged", damage: reader.damage });
+    return refusedEvaluation(refuse, { type: "damaged", damage: reader.damage });
   }
-  if (!outcome.ok) return nothing(refuse, outcome.refusal);
+  if (!outcome.ok) return refusedEvaluation(refuse, outcome.refusal);
+  assert(
+    draft.blockedBy === undefined || draft.operations.length === 0,
+    "a blocked command writes nothing",
+  );
   return {
     operations: draft.operations,
     response: outcome.value,
@@ -82,7 +87,7 @@ export function evaluate<Response>(
   };
 }
 
-function nothing<Response>(
+function refusedEvaluation<Response>(
   refuse: (error: KeyError) => Response,
   refusal: Refusal,
 ): Evaluation<Response> {

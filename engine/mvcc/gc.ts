@@ -50,8 +50,8 @@ export class GcJudge {
     if (this.phase === "older" || write.type === "lock" || write.type === "rollback") return "drop";
     this.phase = "older";
     // The version at its GC fence is gone, so this one was rewritten after GC had removed it.
-    const isBack = isBehindFence(write, this.safePoint);
-    return write.type === "put" && !isBack ? "keep" : "drop_last";
+    const isFenced = isBehindFence(write, this.safePoint);
+    return write.type === "put" && !isFenced ? "keep" : "drop_last";
   }
 }
 

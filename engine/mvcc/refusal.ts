@@ -231,11 +231,11 @@ function abortText(refusal: Aborting): string {
 
 /** Formats an error as TiKV does. The fields `key` and `primary` are printed in hex. */
 function text(name: string, fields: Readonly<Record<string, unknown>>): string {
-  const told = Object.entries(fields).map(([field, value]) => {
+  const formatted = Object.entries(fields).map(([field, value]) => {
     const isKey = field === "key" || field === "primary";
     return `${snakeCase(field)}: ${isKey ? hex(value as Key) : String(value)}`;
   });
-  return `${name} { ${told.join(", ")} }`;
+  return `${name} { ${formatted.join(", ")} }`;
 }
 
 const snakeCase = (name: string): string =>

@@ -74,7 +74,7 @@ export function sweep(
       continue;
     }
     const safePoint = safePointOf(key, unified, keyspaces);
-    const seen = look(cursor, key, safePoint);
+    const seen = findGarbage(cursor, key, safePoint);
     looked += seen.looked;
     newer ||= seen.newer;
     if (!seen.garbage) continue;
@@ -129,7 +129,7 @@ function sweepKey(
  * Checks whether `key` has garbage. `cursor` starts at its newest version. If there is no garbage,
  * or a record is damaged, the cursor ends after the key's versions.
  */
-function look(
+function findGarbage(
   cursor: KvCursor,
   key: Key,
   safePoint: Timestamp,

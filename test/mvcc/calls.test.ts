@@ -1,4 +1,4 @@
-/** What the owner of the room is told about a call, before and after. */
+/** What the store needs to know about a call, before and after its evaluation. */
 import * as assert from "uvu/assert";
 import { type Key } from "../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";
@@ -63,7 +63,7 @@ test("a call names the keys or the range that it touches, as they are stored", (
   for (const [line, expected] of cases) assert.is(footprint(line), expected, line);
 });
 
-test("whatever is read at a timestamp keeps later commits above it", () => {
+test("maxTsOf is the timestamp that later commits must stay above", () => {
   const cases: readonly (readonly [string, string])[] = [
     ["get a @7", "7"],
     ["get a @max", "0"],
@@ -92,14 +92,14 @@ test("whatever is read at a timestamp keeps later commits above it", () => {
   for (const [line, expected] of cases) assert.is(tsText(maxTsOf(call(line))), expected, line);
 });
 
-test("only a commit timestamp that is calculated needs a certain max_ts", () => {
+test("only async commit and 1PC need a synced max_ts", () => {
   assert.ok(needsSyncedMaxTs(write("prewrite @1 put:a=1 async=")));
   assert.ok(needsSyncedMaxTs(write("prewrite @1 put:a=1 onepc")));
   assert.not(needsSyncedMaxTs(write("prewrite @1 put:a=1")));
   assert.not(needsSyncedMaxTs(write("commit @1..2 a")));
 });
 
-test("locks that are looked for come in parts, each to be latched by itself", () => {
+test("a request without keys finds its locks in parts, which are latched separately", () => {
   const store = new Store();
   const count = 2 * LOCKS_AT_ONCE + 10;
   const names = Array.from({ length: count }, (_, i) => `k${String(i).padStart(4, "0")}`);
@@ -130,7 +130,7 @@ test("parts stay within the region", () => {
   assert.equal(store.takeChanges(), ["lock    - b"]);
 });
 
-test("a calculated commit leaves its locks for reads to see until it is applied", () => {
+test("async commit and 1PC return memory locks, which block reads", () => {
   const store = new Store();
   store.say("prewrite @10 primary=a put:a=1 put:b=2 async=b");
   const [a, b] = store.last!.memoryLocks;
@@ -148,13 +148,13 @@ test("a calculated commit leaves its locks for reads to see until it is applied"
     return refusal?.type ?? "free";
   };
   assert.equal([at(10n, true), at(11n, true)], ["free", "locked"]);
-  // Nobody can go before it: it commits in this very step.
+  // A 1PC write is the commit, so even a read at MAX_TIMESTAMP cannot skip its lock.
   assert.equal([at(MAX_TIMESTAMP, true), at(MAX_TIMESTAMP, false)], ["locked", "free"]);
   store.say("prewrite @10 primary=d put:d=1");
   assert.equal(store.last!.memoryLocks, []);
 });
 
-test("whoever waits for a lock can be told when it is gone, and how", () => {
+test("an evaluation lists the locks that it releases, with their commit ts", () => {
   const store = new Store();
   const released = (line: string): readonly string[] => {
     store.say(line);
@@ -174,7 +174,7 @@ test("whoever waits for a lock can be told when it is gone, and how", () => {
   assert.equal(released("resolve @7..8"), ["e 7 0 true"]);
 });
 
-test("a pessimistic lock request that is blocked says by what, and locks nothing", () => {
+test("a blocked pessimistic lock request reports the blocking lock, and locks nothing", () => {
   const store = new Store();
   store.say("lock @5 b ttl=9");
   store.takeChanges();
@@ -186,7 +186,7 @@ test("a pessimistic lock request that is blocked says by what, and locks nothing
   assert.is(store.last!.blockedBy, undefined);
 });
 
-test("the owner's own refusals have the shape of the method's answer", () => {
+test("refuseCall builds the error response of each method", () => {
   const refusal = { type: "txn_not_found", startTs: Timestamp(5n), key: "k" as Key } as const;
   const error = "{txnNotFound={startTs=5, primaryKey=k}}";
   const told = (method: Parameters<typeof refuseCall>[0]): string =>
@@ -196,7 +196,7 @@ test("the owner's own refusals have the shape of the method's answer", () => {
   assert.is(told("KvScan"), `pairs=[{error=${error}}], error=${error}`);
 });
 
-test("said twice, no line changes anything the second time", () => {
+test("repeating a request of the transcripts writes nothing", () => {
   for (const [name, lines] of Object.entries(TRANSCRIPTS)) {
     const store = new Store();
     for (const line of lines) {
@@ -210,7 +210,7 @@ test("said twice, no line changes anything the second time", () => {
   }
 });
 
-test("timestamps that nobody is given are refused, and never stop the store", () => {
+test("timestamps that the oracle never issues are refused without a crash", () => {
   const store = new Store();
   for (const line of [
     "prewrite @max put:a=1 async=",

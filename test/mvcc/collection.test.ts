@@ -1,4 +1,4 @@
-/** What compactions leave out and sweeps remove, against reads of what was there before. */
+/** The GC compaction filter and sweep, checked against reads from before GC. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
@@ -23,7 +23,7 @@ const ts = (at: number): Timestamp => Timestamp(BigInt(at));
 /** Kinds of versions: short and long puts, deletes, locks, rollbacks. */
 type Kind = "s" | "l" | "d" | "k" | "r";
 
-/** Of each key its versions, oldest first, at commit timestamps of which no two are equal. */
+/** Each key's versions, oldest first, at distinct commit timestamps. */
 const anyHistory: fc.Arbitrary<readonly (readonly [at: number, kind: Kind])[][]> = fc.array(
   fc
     .uniqueArray(
@@ -39,7 +39,7 @@ const anyHistory: fc.Arbitrary<readonly (readonly [at: number, kind: Kind])[][]>
 
 const text = (value: string): Uint8Array => Uint8Array.from(value, (c) => c.charCodeAt(0));
 
-/** Records carry no hints of the last change: what is read is what is there. */
+/** The records have no `lastChange`, so reads visit every stored version. */
 function recordOf(at: number, kind: Kind): Write {
   const types = { s: "put", l: "put", d: "delete", k: "lock", r: "rollback" } as const;
   return {
@@ -80,7 +80,7 @@ function entriesOf(store: Store, cf: ColumnFamily): readonly (readonly [Key, Uin
   return entries;
 }
 
-/** What readers from `safePoint` on see. */
+/** The results of reads at and above `safePoint`. */
 function seenFrom(store: Store, safePoint: number): string {
   const lines: string[] = [];
   for (let at = safePoint; at <= LAST + 1; at++) {
@@ -90,7 +90,7 @@ function seenFrom(store: Store, safePoint: number): string {
   return lines.join("\n");
 }
 
-/** A compaction that sees every entry for which `chosen` says so. */
+/** Runs a compaction over the entries that `chosen` selects. */
 function compact(store: Store, safePoint: number, chosen: (place: number) => boolean): void {
   const filter = garbageFilter(BigInt(safePoint));
   const gone: KvOperation[] = [];
@@ -111,7 +111,7 @@ function sweepAll(store: Store, safePoint: number, limit: number): void {
   }
 }
 
-test("whatever a compaction sees, what it leaves out changes no read from the safe point on", () => {
+test("compacting any subset of the versions changes no read at or above the safe point", () => {
   fc.assert(
     fc.property(
       anyHistory,
@@ -130,7 +130,7 @@ test("whatever a compaction sees, what it leaves out changes no read from the sa
   );
 });
 
-test("a sweep, however it is cut, leaves of a key one put at or below the safe point, with its value", () => {
+test("a sweep in batches of any size keeps one put at or below the safe point, with its value", () => {
   fc.assert(
     fc.property(
       anyHistory,
@@ -165,7 +165,7 @@ test("a sweep, however it is cut, leaves of a key one put at or below the safe p
   );
 });
 
-test("a compaction leaves a delete and a long value to the sweep, and what is no version alone", () => {
+test("a compaction keeps the newest delete, puts with long values, and entries that are not versions", () => {
   const store = storeOf([
     [
       [10, "s"],
@@ -195,7 +195,7 @@ test("a compaction leaves a delete and a long value to the sweep, and what is no
   assert.equal(entriesOf(store, "default"), []);
 });
 
-test("a version that came back behind its fence goes again, after what is older", () => {
+test("a version that is invalid by its GC fence is removed, after the older versions", () => {
   const store = storeOf([[], [], []]);
   const key = encodeKey("a" as Key);
   const back = { ...recordOf(10, "s"), gcFence: ts(20), overlappedRollback: true };
@@ -237,7 +237,7 @@ test("a replica that has collected before it applies an ingestion reads what the
   );
 });
 
-test("a sweep leaps over versions above the safe point, and says that there are some", () => {
+test("a sweep seeks past versions above the safe point, and reports that they exist", () => {
   const store = storeOf([Array.from({ length: 58 }, (_, i) => [i + 2, "s"] as const), [], []]);
   const swept = sweep(store.view(), EVERYTHING, ts(3), 1000);
   assert.ok(swept.newer);

@@ -1,6 +1,4 @@
-/**
- * Records and operations on them in words.
- */
+/** Formats records and operations as text. */
 import { decodeKey, keyOfVersion, timestampOfVersion } from "../../engine/mvcc/keys.ts";
 import type { LastChange } from "../../engine/mvcc/record/last-change.ts";
 import { type Lock, decodeLock } from "../../engine/mvcc/record/lock.ts";

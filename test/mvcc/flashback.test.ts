@@ -8,8 +8,8 @@ const test = suite("mvcc: flashback");
 const KEYS = ["a", "b", "c", "d", "e"];
 const STEP = 10;
 
-/** What is done with a key by one transaction after the other, from `at` on. */
-const DEEDS: readonly ((key: string, at: number) => string)[] = [
+/** Transactions on one key, each starting at timestamp `at`. */
+const ACTIONS: readonly ((key: string, at: number) => string)[] = [
   (key, at) => `put ${key} ${at} @${at}..${at + 5}`,
   (key, at) => `put ${key} x*${300 + at} @${at}..${at + 5}`,
   (key, at) => `remove ${key} @${at}..${at + 5}`,
@@ -19,21 +19,21 @@ const DEEDS: readonly ((key: string, at: number) => string)[] = [
   (key, at) => `lock @${at} ${key} primary=${key}`,
 ];
 
-const anyDeed = fc.tuple(fc.nat(DEEDS.length - 1), fc.nat(KEYS.length - 1));
-const anyStory = fc.record({
-  deeds: fc.array(anyDeed, { maxLength: 30 }),
+const anyDeed = fc.tuple(fc.nat(ACTIONS.length - 1), fc.nat(KEYS.length - 1));
+const anyHistory = fc.record({
+  actions: fc.array(anyDeed, { maxLength: 30 }),
   back: fc.nat(31),
   first: fc.nat(KEYS.length - 1),
   count: fc.nat(KEYS.length),
 });
 
-test("the range is what it was, the rest is what it is, and all that was before stays", () => {
-  const property = fc.property(anyStory, ({ deeds, back, first, count }) => {
+test("a flashback restores its range, leaves other keys alone, and keeps old versions", () => {
+  const property = fc.property(anyHistory, ({ actions, back, first, count }) => {
     const store = new Store();
-    deeds.forEach(([deed, key], i) => store.say(DEEDS[deed]!(KEYS[key]!, (i + 1) * STEP)));
-    const start = (deeds.length + 1) * STEP;
+    actions.forEach(([deed, key], i) => store.say(ACTIONS[deed]!(KEYS[key]!, (i + 1) * STEP)));
+    const start = (actions.length + 1) * STEP;
     const version = Math.min(back * STEP + 7, start - 1);
-    const moments = deeds.flatMap((_, i) => [(i + 1) * STEP, (i + 1) * STEP + 5]);
+    const moments = actions.flatMap((_, i) => [(i + 1) * STEP, (i + 1) * STEP + 5]);
     const before = (key: string, at: number): string => store.say(`get ${key} @${at} rc`);
     const was = KEYS.map((key) => [...moments, start + 5].map((at) => before(key, at)));
     const wanted = KEYS.map((key, i) =>
@@ -66,7 +66,7 @@ test("the range is what it was, the rest is what it is, and all that was before 
   fc.assert(property, { includeErrorInReport: true, numRuns: 100 });
 });
 
-test("a flashback that somebody has rolled back is not prepared again", () => {
+test("a flashback that was rolled back is not prepared again", () => {
   const store = new Store();
   store.say("put a 1 @10..15");
   const prepare = "prepare @50 version=20 a..f";

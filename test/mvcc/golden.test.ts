@@ -1,6 +1,6 @@
 /**
- * Conversations with a store as text: what is said, what it answers, what it changes. A transcript
- * is read by people when it changes: look at the difference before rewriting it with `UPDATE=1`.
+ * Golden transcripts of requests, their responses and their writes. Review the difference before
+ * you rewrite a transcript with `UPDATE=1`.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -29,7 +29,7 @@ function transcript(lines: readonly string[]): string {
 }
 
 for (const [name, lines] of Object.entries(TRANSCRIPTS)) {
-  test(`${name}: everything is said and done as written down`, () => {
+  test(`${name}: responses and writes match the golden transcript`, () => {
     const file = `${folder}mvcc-${name}.txt`;
     const actual = transcript(lines);
     if (process.env["UPDATE"] === "1" || !existsSync(file)) writeFileSync(file, actual);

@@ -1,22 +1,22 @@
 /**
- * Transactions of every kind on few keys, requests lost, delayed and repeated in any order, clients
- * that die and locks that get lost, against a serial model.
+ * Checks transactions of every kind on a few keys against a serial model. Requests are lost,
+ * delayed and repeated in any order, clients crash, and pessimistic locks are lost.
  */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { lifeOf } from "./world/run.ts";
+import { runModel } from "./world/run.ts";
 
 const test = suite("mvcc: worlds");
 
 const anyChoice = fc.tuple(fc.nat(31), fc.nat(255), fc.nat(255));
 const anyLife = fc.array(anyChoice, { minLength: 20, maxLength: 150, size: "max" });
 
-test("whatever is lost, late or repeated: all or nothing, in one order, as it was told", () => {
+test("transactions stay atomic, ordered and as acknowledged when requests are lost, late or repeated", () => {
   fc.assert(
     fc.property(anyLife, (choices) => {
-      const { world, violations } = lifeOf(choices);
-      assert.ok(violations.length === 0, [...violations, ...world.story].join("\n"));
+      const { world, violations } = runModel(choices);
+      assert.ok(violations.length === 0, [...violations, ...world.log].join("\n"));
     }),
     { includeErrorInReport: true, numRuns: Number(process.env["MVCC_RUNS"] ?? 300) },
   );

@@ -1,4 +1,4 @@
-/** What reads see, against a plain list of what was written; and what they cost. */
+/** The results of reads, checked against a list of the writes, and their cost. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
@@ -32,14 +32,14 @@ const put = (startTs: number, value: string): Write => ({
   txnSource: 0n,
 });
 
-/** A store whose write records are put there one by one. */
+/** A store whose write records are inserted directly. */
 class Records extends Store {
   record(key: string, commitTs: number, write: Write): void {
     const stored = versionKey(encodeKey(key as Key), Timestamp(BigInt(commitTs)));
     this.apply([{ type: "put", cf: "write", key: stored, value: encodeWrite(write) }]);
   }
 
-  /** What a read answers, and what it costs. */
+  /** A read's response and cost. */
   ask(line: "get" | "up" | "down", key: string, readTs: bigint): { text: string; cost: Cost } {
     const view = this.view();
     const call =
@@ -95,7 +95,7 @@ test("a scan of keys with many versions seeks over them, up and down", () => {
   }
 });
 
-test("a read jumps over locks and rollbacks that tell where the last change is", () => {
+test("a read jumps over locks and rollbacks that point to the last change", () => {
   const store = new Records();
   store.record("k", 10, put(5, "old"));
   for (let i = 2; i <= MANY; i++) {
@@ -124,7 +124,7 @@ test("a read jumps over locks and rollbacks that tell where the last change is",
   }
 });
 
-test("a version behind a fence whose version is gone is garbage that came back", () => {
+test("a read ignores a version whose GC fence names a collected version", () => {
   const store = new Records();
   store.record("k", 10, { ...put(5, "v"), overlappedRollback: true, gcFence: Timestamp(20n) });
   assert.is(store.ask("get", "k", 19n).text, "value=v");
@@ -137,7 +137,7 @@ test("a version behind a fence whose version is gone is garbage that came back",
   assert.is(fresh.ask("get", "k", 20n).text, "value=v");
 });
 
-test("what cannot be read is told, and nothing is changed", () => {
+test("a damaged record is reported, and nothing is written", () => {
   const damages = [
     { cf: "write", text: "damaged record: corrupt at offset 0 of write" },
     { cf: "lock", text: "damaged record: corrupt at offset 0 of lock" },
@@ -192,7 +192,7 @@ test("reads stay within the bounds of their region", () => {
   assert.is(store.say("scan d..b @5 keys"), "ok");
 });
 
-// A history: what happened to which key, one commit after the other.
+// A history is a sequence of transactions, each on one key.
 const anyEvent = fc.record({
   key: fc.constantFrom("a", "ab", "b", "\0", "12345678", "c"),
   what: fc.constantFrom("put", "put", "delete", "lock", "rollback"),
@@ -246,7 +246,7 @@ function check({ store, seen }: Past, readTs: number): void {
   assert.is(store.ask("down", "", BigInt(readTs)).text, told(expected.toReversed()));
 }
 
-test("a read sees the newest put at or below its timestamp, by name, upwards and downwards", () => {
+test("a read sees the newest put at or below its timestamp: get, scan and reverse scan", () => {
   fc.assert(
     fc.property(anyHistory, fc.nat(650), (history, readTs) => check(pastOf(history), readTs)),
     { includeErrorInReport: true, numRuns: 150 },
@@ -276,7 +276,7 @@ test("collecting garbage changes no read at or above the safe point, however oft
 
 const recordOf = (type: WriteType): Judged => ({ type, gcFence: undefined });
 
-test("of what is at or below the safe point, one put at most is kept", () => {
+test("GC keeps at most one put at or below the safe point", () => {
   const judge = new GcJudge(Timestamp(10n));
   const verdicts = (
     [
@@ -294,7 +294,7 @@ test("of what is at or below the safe point, one put at most is kept", () => {
   assert.is(deleted.judge(Timestamp(9n), recordOf("put")), "drop");
 });
 
-test("a key of any bytes is found under its own name", () => {
+test("a key of arbitrary bytes can be written and read", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
       const key = String.fromCharCode(...bytes) as Key;

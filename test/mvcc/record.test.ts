@@ -1,4 +1,4 @@
-/** The records byte by byte. A change here is a change of what is on people's disks. */
+/** The encoding of records, byte by byte. A change here changes the on-disk format. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Key, hex } from "../../engine/base/bytes.ts";
@@ -71,14 +71,14 @@ const PLAIN_WRITE: Write = {
   txnSource: 0n,
 };
 
-test("a version is its key in groups of eight, then its timestamp turned upside down", () => {
+test("a version's key is the memcomparable key, then the inverted timestamp", () => {
   const stored = versionKey(encodeKey("key" as Key), at(5));
   assert.is(hex(stored), "6b65790000000000fafffffffffffffffa");
   assert.is(keyOfVersion(stored), encodeKey("key" as Key));
   assert.is(timestampOfVersion(stored), 5n);
 });
 
-test("the golden locks", () => {
+test("locks encode to their golden bytes", () => {
   // type P, length 7 doubled, primary, start 5, ttl 3000, v and 5 bytes
   assert.is(hex(encodeLock(PLAIN_LOCK)), "500e7072696d61727905b817760576616c7565");
   const full = [
@@ -100,7 +100,7 @@ test("the golden locks", () => {
   assert.equal(decodeLock(unhex(full.join(""))), { ok: true, lock: FULL_LOCK });
 });
 
-test("the golden writes", () => {
+test("write records encode to their golden bytes", () => {
   assert.is(hex(encodeWrite(PLAIN_WRITE)), "5005760576616c7565");
   assert.is(hex(encodeWrite(rollbackWrite(at(300), true))), "52ac02760170");
   assert.is(hex(encodeWrite(rollbackWrite(at(300), false))), "52ac02");
@@ -167,7 +167,7 @@ const anyWrite: fc.Arbitrary<Write> = plain({
   txnSource: timestamps,
 });
 
-test("what is encoded is decoded as it was", () => {
+test("records survive encoding and decoding", () => {
   fc.assert(
     fc.property(anyLock, anyWrite, anyKeys, (lock, write, key) => {
       assert.equal(decodeLock(encodeLock(lock)), { ok: true, lock });
@@ -180,7 +180,7 @@ test("what is encoded is decoded as it was", () => {
   );
 });
 
-test("bytes that are no record are a value that says where, and never an exception", () => {
+test("decoding invalid bytes returns an offset, and never throws", () => {
   fc.assert(
     fc.property(anyLock, anyWrite, fc.nat(), fc.nat(255), (lock, write, place, byte) => {
       for (const [record, decode] of [
@@ -200,7 +200,7 @@ test("bytes that are no record are a value that says where, and never an excepti
   );
 });
 
-test("a field of a later version is refused by name, and one out of order is damage", () => {
+test("an unknown tag is reported as unknown_field, and a tag out of order as corrupt", () => {
   const lock = encodeLock(PLAIN_LOCK);
   const with_ = (record: Uint8Array, more: string): Uint8Array => unhex(hex(record) + more);
   const end = lock.length;

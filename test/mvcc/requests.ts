@@ -1,6 +1,4 @@
-/**
- * The requests that lines stand for. Options left out are what the protocol takes for nothing.
- */
+/** Builds the request for a line (`words.ts`). Omitted options take the protocol's defaults. */
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { MvccCall, MvccRead, MvccWrite } from "../../engine/mvcc/calls.ts";
 import {
@@ -63,7 +61,7 @@ const list = (line: Line, name: string): readonly string[] => {
   return text === "" ? [] : text.split(",");
 };
 
-/** "a..c": from a to before c; an end left out is none. */
+/** "a..c" is [a, c). An omitted end is unbounded. */
 function rangeOf(line: Line): readonly [Key, Key] {
   const word = line.words.find((w) => w.includes("..")) ?? "..";
   const [start = "", end = ""] = word.split("..");

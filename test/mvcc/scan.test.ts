@@ -1,4 +1,6 @@
-/** Scans of ranges in which keys are locked, against reading key by key; and where they look. */
+/**
+ * Scans of ranges with locks, checked against point reads, and the bounds of their lock cursors.
+ */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key, keyAfter } from "../../engine/base/bytes.ts";
@@ -20,7 +22,7 @@ const test = suite("mvcc scans");
 const KEYS = Array.from("abcdefgh");
 const READ_TS = 50n;
 
-/** What is done to a key; its number in `KEYS` makes the timestamps differ. */
+/** A key's state. Its index in `KEYS` keeps the timestamps distinct. */
 const anyKey = fc.record({
   data: fc.constantFrom("none", "put", "remove"),
   lock: fc.constantFrom("none", "put", "delete", "lock", "later"),
@@ -54,7 +56,7 @@ function storeOf(stories: readonly KeyStory[]): Store {
   return store;
 }
 
-test("a scan shows of each key what a read of it shows, whatever is locked and known", () => {
+test("a scan agrees with point reads, for any locks and any resolved or committed transactions", () => {
   fc.assert(
     fc.property(
       fc.array(anyKey, { minLength: KEYS.length, maxLength: KEYS.length }),
@@ -88,7 +90,7 @@ test("a scan shows of each key what a read of it shows, whatever is locked and k
   );
 });
 
-/** `view`, and where locks are looked for. */
+/** Wraps `view` to record the bounds of its lock cursors. */
 function watched(view: KvView, looked: Bounds[]): KvView {
   return {
     get: (cf, key) => view.get(cf, key),
@@ -100,7 +102,7 @@ function watched(view: KvView, looked: Bounds[]): KvView {
   };
 }
 
-test("locks are looked for no further than the page goes, for behind it may lie many remains", () => {
+test("a scan reads no locks beyond its page, where there may be many tombstones", () => {
   const store = new Store();
   for (const [i, key] of KEYS.entries()) store.say(`put ${key} v @${10 * i + 1}..${10 * i + 2}`);
   for (const [reverse, lower, upper] of [

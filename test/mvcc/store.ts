@@ -1,6 +1,6 @@
 /**
- * A store of one region that evaluates a line at a time, as the owner of the room will: raise
- * `max_ts`, take the parts, evaluate, apply.
+ * A model store of one region. For each line it raises `max_ts`, then evaluates and applies the
+ * call part by part.
  */
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
@@ -30,11 +30,11 @@ import { type Line, parseLine, tell } from "./words.ts";
 export class Store {
   readonly data: Workspace = new Workspace(stackOfMemtable(emptyMemtable()), NO_TABLES);
   bounds: KeyRange = { start: EMPTY_KEY, end: EMPTY_KEY };
-  /** What the owner knows of reads: raised by calls, or set by a test. */
+  /** Raised by calls, or set by a test. */
   maxTs: Timestamp = ZERO_TIMESTAMP;
-  /** Of the last write. */
+  /** The evaluation of the last write. */
   last: Evaluation<TikvReply> | undefined;
-  /** Operations since they were last looked at, a line each. */
+  /** The operations since the last `takeChanges`, one per line. */
   private changes: string[] = [];
 
   /** What the store answers to `line`. */
@@ -69,7 +69,7 @@ export class Store {
     }
   }
 
-  /** What changed since the last time. */
+  /** The operations since the last call. */
   takeChanges(): readonly string[] {
     const changes = this.changes;
     this.changes = [];
@@ -83,7 +83,7 @@ export class Store {
     }
   }
 
-  /** This instant. */
+  /** A view of the current data. */
   view(): CountingView {
     return new CountingView(this.data.snapshot());
   }

@@ -1,6 +1,4 @@
-/**
- * What is said in each transcript. A line that begins with `#` is a remark.
- */
+/** The requests of each golden transcript. A line that begins with `#` is a comment. */
 export const TRANSCRIPTS: Readonly<Record<string, readonly string[]>> = {
   optimistic: [
     "# A transaction of two keys, from beginning to end. The long value lies apart.",

@@ -1,6 +1,4 @@
-/**
- * A view that counts what is asked of it.
- */
+/** A view that counts the operations on it. */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { ColumnFamily } from "../../engine/storage/types.ts";
 import type { Bounds, KvCursor, KvVersion, KvView } from "../../engine/storage/view.ts";

@@ -1,10 +1,10 @@
 /**
- * Requests and answers in words. A line is a verb, names and options:
+ * A text notation for requests and responses. A line is a verb, names and options:
  *
  *   prewrite @5 primary=a put:a=1 delete:b async=b     commit @5..10 a b     get a @12 rc
  *
  * Timestamps are plain, or milliseconds with a count ("100ms", "100ms+3"), or "max". `x*300` is a
- * value of 300 bytes. A mutation may end in ":exist" or ":absent", what the client believes.
+ * value of 300 bytes. A mutation may end in ":exist" or ":absent": the client's assertion.
  */
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import {
@@ -25,10 +25,10 @@ import {
   WriteConflict_ReasonName,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 
-/** Behind all keys of the tests: where a reverse scan of them starts. */
+/** A key after all keys of the tests, where a reverse scan starts. */
 export const LAST_KEY: Key = "\xff" as Key;
 
-/** A line taken apart. */
+/** A parsed line. */
 export interface Line {
   readonly verb: string;
   /** Words without `=`, `:` or `@`: keys and switches, in their order. */
@@ -120,10 +120,10 @@ const ENUMS: Readonly<Record<string, (value: number) => string>> = {
   reason: WriteConflict_ReasonName,
 };
 
-/** A message's fields that say something; nothing is "ok". */
+/** Formats the fields of a message that are not at their default; "ok" if there are none. */
 export function tell(message: object): string {
   const fields = Object.entries(message).flatMap(([name, value]) => {
-    // A text that repeats what stands beside it.
+    // `retryable` only repeats the structured error.
     if (name === "retryable") return [];
     const text = tellField(name, value);
     return text === undefined ? [] : [text];

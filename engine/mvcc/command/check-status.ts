@@ -20,11 +20,11 @@ import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { txnStatusOf } from "../key/txn-status.ts";
 import {
-  type Verdict,
+  type MissingLockStatus,
   dropPessimisticLock,
   isExpired,
   rollbackLock,
-  settleMissing,
+  checkMissingLock,
 } from "../key/rollback.ts";
 import { encodeKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
@@ -34,7 +34,7 @@ import { checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 
 type Status =
-  | Verdict
+  | MissingLockStatus
   | { readonly type: "ttl_expired" }
   | { readonly type: "pessimistic_rolled_back" }
   /** `pushed`: the transaction cannot commit at or below the caller's start ts. */
@@ -64,14 +64,14 @@ const ofMissing = (
   work: Work,
   request: CheckTxnStatusRequest,
   other: Lock | undefined,
-): Outcome<Verdict> => {
+): Outcome<MissingLockStatus> => {
   const { primaryKey, lockTs, rollbackIfNotExist, resolvingPessimisticLock } = request;
   const action = !rollbackIfNotExist
     ? "error"
     : resolvingPessimisticLock
       ? "nothing"
       : "protected_rollback";
-  return settleMissing(work, primaryKey, Timestamp(lockTs), other, action);
+  return checkMissingLock(work, primaryKey, Timestamp(lockTs), other, action);
 };
 
 function ofLock(work: Work, request: CheckTxnStatusRequest, lock: Lock): Outcome<Status> {

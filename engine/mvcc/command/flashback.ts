@@ -174,7 +174,8 @@ export const flashback = (
     if (bad !== undefined) return refused(bad);
     for (const key of keys) {
       const newest = work.reader.versions(key).newest();
-      if (newest !== undefined && newest.commitTs >= commitTs) return refused(late(commitTs));
+      if (newest !== undefined && newest.commitTs >= commitTs)
+        return refused(commitTsTooLow(commitTs));
       const write = rewrite(work, key, startTs, Timestamp(request.version));
       work.draft.putWrite(key, commitTs, write);
     }
@@ -184,7 +185,7 @@ export const flashback = (
 /**
  * A calculated commit ts in the range may equal the one that the oracle issued to the flashback.
  */
-const late = (commitTs: Timestamp): Refusal => ({
+const commitTsTooLow = (commitTs: Timestamp): Refusal => ({
   type: "invalid_request",
   detail: `commit_ts is ${commitTs}, but the range has a version at or above it`,
 });
@@ -204,7 +205,7 @@ function commitFirst(
   const user = locked === undefined ? undefined : reader.userKey("lock", locked);
   if (locked === undefined || user === undefined) return finished();
   const newest = reader.versions(locked).newest();
-  if (newest !== undefined && newest.commitTs >= commitTs) return refused(late(commitTs));
+  if (newest !== undefined && newest.commitTs >= commitTs) return refused(commitTsTooLow(commitTs));
   const committed = commitKey(work, user, startTs, commitTs);
   return committed.ok ? finished() : committed;
 }

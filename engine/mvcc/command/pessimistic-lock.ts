@@ -69,9 +69,9 @@ function check(request: PessimisticLockRequest): Refusal | undefined {
   const { startVersion, forUpdateTs, minCommitTs, mutations } = request;
   const isShared = locksShared(request);
   const expected = isShared ? Op.SharedPessimisticLock : Op.PessimisticLock;
-  const strange = mutations.find(({ op }) => op !== expected);
-  if (strange !== undefined) {
-    const detail = `${OpName(strange.op)} is not supported in a ${isShared ? "shared" : "pessimistic"} lock request`;
+  const unsupported = mutations.find(({ op }) => op !== expected);
+  if (unsupported !== undefined) {
+    const detail = `${OpName(unsupported.op)} is not supported in a ${isShared ? "shared" : "pessimistic"} lock request`;
     return { type: "invalid_request", detail };
   }
   if (isShared && (isForced(request) || mutations.some(({ key }) => key === request.primaryLock))) {
@@ -146,12 +146,12 @@ function responseOf(
 function resultOf(request: PessimisticLockRequest, locked: KeyLocked): PessimisticLockKeyResult {
   const { value, exists, conflictTs } = locked;
   const isConflict = conflictTs !== undefined;
-  const isTold = isConflict || request.returnValues || request.checkExistence;
+  const reportsExistence = isConflict || request.returnValues || request.checkExistence;
   return PessimisticLockKeyResult.make({
     type: isConflict
       ? PessimisticLockKeyResultType.LockResultLockedWithConflict
       : PessimisticLockKeyResultType.LockResultNormal,
-    existence: isTold && exists,
+    existence: reportsExistence && exists,
     ...(value === undefined ? {} : { value }),
     ...(isConflict ? { lockedWithConflictTs: conflictTs } : {}),
   });

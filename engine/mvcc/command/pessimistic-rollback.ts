@@ -26,10 +26,10 @@ export const partOfPessimisticRollback = (
 ): Part =>
   request.keys.length > 0
     ? wholePart(request.keys.map(encodeKey))
-    : lockedPart(view, range, (lock) => isMeant(request, lock), request.ranges);
+    : lockedPart(view, range, (lock) => matchesRequest(request, lock), request.ranges);
 
 /** A lock with a greater for-update ts was taken after the request was sent, and must stay. */
-const isMeant = (request: PessimisticRollbackRequest, lock: Lock): boolean =>
+const matchesRequest = (request: PessimisticRollbackRequest, lock: Lock): boolean =>
   lock.type === "pessimistic" &&
   lock.startTs === request.startVersion &&
   lock.forUpdateTs <= request.forUpdateTs;
@@ -45,7 +45,8 @@ export const pessimisticRollback = (
     if (bad !== undefined) return refused(bad);
     for (const key of keys) {
       const lock = reader.lockFor(key, request.startVersion);
-      if (lock !== undefined && isMeant(request, lock)) draft.unlock(key, lock, Timestamp(0n));
+      if (lock !== undefined && matchesRequest(request, lock))
+        draft.unlock(key, lock, Timestamp(0n));
     }
     return done(PessimisticRollbackResponse.make());
   });

@@ -114,7 +114,7 @@ function prewritingOf(
   mutations: readonly KeyMutation[],
   maxTs: Timestamp,
 ): Prewriting {
-  assert(maxTs < MAX_TIMESTAMP, "the greatest read timestamp is somebody's");
+  assert(maxTs < MAX_TIMESTAMP, "max_ts is below MAX_TIMESTAMP");
   const { useAsyncCommit, tryOnePc, secondaries, context } = request;
   const isOptimistic = request.forUpdateTs === 0n;
   return {
@@ -175,7 +175,7 @@ export function prewriteKeys(
     if (outcome.ok && outcome.value.type === "stale") continue;
     if (!outcome.ok) {
       const { refusal } = outcome;
-      const commitTs = commitBehind(reader, txn, mutation, refusal);
+      const commitTs = earlierCommitTs(reader, txn, mutation, refusal);
       if (commitTs !== undefined) return done({ type: "committed", commitTs });
       if (refusal.type === "locked") locks.push(refusal);
       else if (refusal.type === "assertion_failed") failedAssertion ??= refusal;
@@ -191,7 +191,11 @@ export function prewriteKeys(
   if (failedAssertion !== undefined) return refused(failedAssertion);
   if (locks.length > 0) return done({ type: "blocked", locks });
   if (current.commitKind !== txn.commitKind) {
-    return done({ type: "prewritten", keys: keys.map(plainly), minCommitTs: ZERO_TIMESTAMP });
+    return done({
+      type: "prewritten",
+      keys: keys.map(withoutAsyncCommit),
+      minCommitTs: ZERO_TIMESTAMP,
+    });
   }
   return done({ type: "prewritten", keys, minCommitTs });
 }
@@ -201,7 +205,7 @@ const allowsShared = (txn: Prewriting, { user }: KeyMutation): boolean =>
   txn.commitKind === "two_phase" && txn.generation === 0 && user !== txn.primary;
 
 /** The transaction's commit ts, if `refusal` arose only because it has already committed. */
-function commitBehind(
+function earlierCommitTs(
   reader: MvccReader,
   txn: Prewriting,
   mutation: KeyMutation,
@@ -223,7 +227,7 @@ const inTwoPhases = (txn: Prewriting): Prewriting => ({
 });
 
 /** After a fallback to two-phase commit, no lock of the request may be marked as async commit. */
-const plainly = ({
+const withoutAsyncCommit = ({
   mutation,
   result,
 }: {
@@ -248,9 +252,10 @@ function write(
   const isOnePhase = minCommitTs !== ZERO_TIMESTAMP && request.tryOnePc;
   for (const { mutation, result } of all.keys) {
     writeValue(work, txn, mutation, result);
-    if (isOnePhase) commitAtOnce(work, mutation, result, minCommitTs);
+    if (isOnePhase) commitOnePhase(work, mutation, result, minCommitTs);
     else work.draft.putLock(mutation.key, result.lock);
     if (minCommitTs !== ZERO_TIMESTAMP) {
+      assert(minCommitTs > txn.startTs, "a calculated commit ts is above the start ts");
       const { key } = mutation;
       work.draft.memoryLocks.push({ key, lock: result.lock, onePhase: isOnePhase });
     }
@@ -274,13 +279,13 @@ export function writeValue(
   }
 }
 
-function commitAtOnce(
+function commitOnePhase(
   { draft }: Work,
   mutation: KeyMutation,
   { lock, replaced }: Locked,
   commitTs: Timestamp,
 ): void {
-  assert(lock.type !== "pessimistic", "what is prewritten is written");
+  assert(lock.type !== "pessimistic", "a prewritten lock is not pessimistic");
   draft.putWrite(mutation.key, commitTs, committedWrite(lock, lock.type, commitTs));
   if (replaced !== undefined) draft.unlock(mutation.key, replaced, commitTs);
 }

@@ -93,14 +93,14 @@ export function checkAssertion(
   const data = existing(versions, latest);
   const holds = assertion === Assertion.Exist ? data !== undefined : data === undefined;
   if (holds) return undefined;
-  const told = data ?? (latest !== undefined && isChange(latest.write) ? latest : undefined);
+  const reported = data ?? (latest !== undefined && isChange(latest.write) ? latest : undefined);
   return {
     type: "assertion_failed",
     startTs: txn.startTs,
     key,
     assertion,
-    existingStartTs: told?.write.startTs ?? Timestamp(0n),
-    existingCommitTs: told?.commitTs ?? Timestamp(0n),
+    existingStartTs: reported?.write.startTs ?? Timestamp(0n),
+    existingCommitTs: reported?.commitTs ?? Timestamp(0n),
   };
 }
 

@@ -85,8 +85,8 @@ function lockFree(
     return refused({ type: "pessimistic_lock_rolled_back", startTs: txn.startTs, key: user });
   }
   const isRead = txn.returnsValue || isNewer;
-  const isLooked = isRead || txn.checksExistence || mustNotExist || txn.onlyIfExists;
-  const data = isLooked ? existing(versions, newest) : undefined;
+  const needsData = isRead || txn.checksExistence || mustNotExist || txn.onlyIfExists;
+  const data = needsData ? existing(versions, newest) : undefined;
   if (mustNotExist && data !== undefined) {
     // A write conflict takes precedence over `already_exists`: the client's snapshot is stale.
     return refused(isNewer ? conflict(txn, user, newest) : alreadyExists(user, data));

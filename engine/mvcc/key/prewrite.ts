@@ -48,7 +48,7 @@ type Held =
   | { readonly type: "prewritten"; readonly lock: Lock };
 
 /** The key's newest version; undefined as a whole if the write records were not read. */
-type Looked = { readonly version: Version | undefined } | undefined;
+type NewestVersion = { readonly version: Version | undefined } | undefined;
 
 const NOT_HELD: Held = { type: "none" };
 
@@ -135,8 +135,8 @@ function checkVersions(
   txn: Prewriting,
   mutation: KeyMutation,
   held: Held,
-): Outcome<Looked> {
-  let looked: Looked;
+): Outcome<NewestVersion> {
+  let looked: NewestVersion;
   if (mutation.action === DO_PESSIMISTIC_CHECK) {
     if (held.type === "none") {
       const amended = amend(versions, txn, mutation);
@@ -166,7 +166,7 @@ function checkVersions(
  * was replicated. The prewrite may proceed if the key has no write record since the start ts, which
  * is a lower bound of the lost lock's for-update ts.
  */
-function amend(versions: Versions, txn: Prewriting, mutation: KeyMutation): Outcome<Looked> {
+function amend(versions: Versions, txn: Prewriting, mutation: KeyMutation): Outcome<NewestVersion> {
   const newest = versions.newest();
   if (newest !== undefined && newest.commitTs >= txn.startTs) {
     return refused(lockLost(txn, mutation, "LockMissingAmendFail"));
@@ -186,7 +186,7 @@ function lastChange(
   versions: Versions,
   mutation: KeyMutation,
   held: Held,
-  looked: Looked,
+  looked: NewestVersion,
 ): LastChange {
   if (mutation.type !== "lock") return UNKNOWN_CHANGE;
   if (held.type !== "none") return held.lock.lastChange;

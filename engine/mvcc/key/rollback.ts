@@ -6,6 +6,7 @@
  * pile up on a key. The later record also makes the delayed prewrite fail. A record is protected
  * where that is not enough, as on the primary key, whose record is the transaction's status.
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP, physicalOf } from "../../base/timestamp.ts";
 import type { Work } from "../evaluation.ts";
@@ -18,7 +19,7 @@ import { lockInfoOf } from "../refusal.ts";
 import { type OverlappedWrite, txnStatusOf } from "./txn-status.ts";
 
 /** The status of a transaction that has no lock on the key. */
-export type Verdict =
+export type MissingLockStatus =
   | { readonly type: "committed"; readonly commitTs: Timestamp }
   | { readonly type: "rolled_back" }
   /** It had no write record, and a rollback record has now been written. */
@@ -55,7 +56,7 @@ export function rollbackKey(
     return refused({ type: "committed", startTs, commitTs, key: user });
   }
   const action = isProtected ? "protected_rollback" : "rollback";
-  const verdict = settleMissing(work, user, startTs, lock, action);
+  const verdict = checkMissingLock(work, user, startTs, lock, action);
   if (!verdict.ok) return verdict;
   if (verdict.value.type !== "committed") return done(undefined);
   return refused({ type: "committed", startTs, commitTs: verdict.value.commitTs, key: user });
@@ -93,6 +94,7 @@ export function rollbackLock(
 
 /** Removes a pessimistic lock without writing a rollback record. */
 export function dropPessimisticLock({ draft }: Work, user: Key, lock: Lock): void {
+  assert(lock.type === "pessimistic", "only a pessimistic lock is removed without a write record");
   draft.unlock(encodeKey(user), lock, ZERO_TIMESTAMP);
 }
 
@@ -100,13 +102,13 @@ export function dropPessimisticLock({ draft }: Work, user: Key, lock: Lock): voi
  * The status of transaction `startTs`, which has no lock on the user key `user`. Performs `action`
  * if it has no write record either. `other` is another transaction's lock on the key.
  */
-export function settleMissing(
+export function checkMissingLock(
   work: Work,
   user: Key,
   startTs: Timestamp,
   other: Lock | undefined,
   action: MissingAction,
-): Outcome<Verdict> {
+): Outcome<MissingLockStatus> {
   const key = encodeKey(user);
   const txnStatus = txnStatusOf(work.reader, key, startTs);
   if (txnStatus.type !== "unknown") return done(txnStatus);
@@ -132,12 +134,12 @@ export function leaveProtectedRollback(
   other: Lock | undefined,
   overlapped: OverlappedWrite | undefined,
 ): void {
-  if (other !== undefined && overlapped === undefined) remind(work, key, startTs, other);
+  if (other !== undefined && overlapped === undefined) addRollbackTs(work, key, startTs, other);
   leaveRecord(work, key, startTs, true, overlapped);
 }
 
 /** Only a calculated commit ts can equal another start ts; the oracle's timestamps are unique. */
-function remind({ draft }: Work, key: Key, startTs: Timestamp, other: Lock): void {
+function addRollbackTs({ draft }: Work, key: Key, startTs: Timestamp, other: Lock): void {
   if (other.secondaries === undefined || startTs < other.minCommitTs) return;
   if (other.rollbackTs.includes(startTs)) return;
   draft.putLock(key, { ...other, rollbackTs: [...other.rollbackTs, startTs] });

@@ -103,7 +103,7 @@ class Walk {
   /** A cursor over the locks in the current batch's range; undefined if locks are ignored. */
   private locks: KvCursor | undefined;
   /** The boundary at which the current batch ends. */
-  private edge: Key;
+  private boundary: Key;
   private isLast = false;
 
   constructor(
@@ -116,7 +116,7 @@ class Walk {
     this.snapshot = snapshot;
     this.range = range;
     this.data = new Data(reader, snapshot, range, budget);
-    this.edge = range.reverse ? range.upper : range.lower;
+    this.boundary = range.reverse ? range.upper : range.lower;
   }
 
   /** The next item; undefined at the end. */
@@ -131,13 +131,13 @@ class Walk {
         return done(undefined);
       }
       if (row === undefined && lockKey === undefined) {
-        if (this.data.isStopped) this.resumeAt = this.edge;
+        if (this.data.isStopped) this.resumeAt = this.boundary;
         if (this.isLast) return done(undefined);
         this.readAhead();
         continue;
       }
       const isLocked = lockKey !== undefined && (row === undefined || !this.isBefore(row, lockKey));
-      const item = isLocked ? this.throughLock(lockKey) : "free";
+      const item = isLocked ? this.checkLock(lockKey) : "free";
       const isSame = row !== undefined && (!isLocked || row.key === lockKey);
       if (isSame) this.at += 1;
       if (item !== "free") {
@@ -147,7 +147,7 @@ class Walk {
   }
 
   private readAhead(): void {
-    const { range, edge } = this;
+    const { range, boundary } = this;
     const rows: Row[] = [];
     const most = Math.min(AHEAD, range.limit);
     for (let row = this.data.next(); row !== undefined; row = this.data.next()) {
@@ -162,11 +162,11 @@ class Walk {
     if (this.data.isStopped) {
       const { lastKey } = this.data;
       if (lastKey === undefined) return;
-      this.edge = range.reverse ? lastKey : afterVersions(lastKey);
-    } else if (range.reverse) this.edge = last?.key ?? range.lower;
-    else this.edge = last === undefined ? range.upper : keyAfter(last.key);
+      this.boundary = range.reverse ? lastKey : afterVersions(lastKey);
+    } else if (range.reverse) this.boundary = last?.key ?? range.lower;
+    else this.boundary = last === undefined ? range.upper : keyAfter(last.key);
     if (!checksLocks(this.snapshot)) return;
-    const [lower, upper] = range.reverse ? [this.edge, edge] : [edge, this.edge];
+    const [lower, upper] = range.reverse ? [this.boundary, boundary] : [boundary, this.boundary];
     this.locks = this.reader.view.cursor("lock", { lower, upper });
     if (range.reverse) this.locks.seekBefore(upper);
     else this.locks.seek(lower);
@@ -181,7 +181,7 @@ class Walk {
    * Consumes the lock on `key`. Returns its conflict or its committed value, undefined for a
    * committed delete, or "free" if the read can ignore the lock.
    */
-  private throughLock(key: Key): ScanItem | undefined | "free" {
+  private checkLock(key: Key): ScanItem | undefined | "free" {
     const { reader, snapshot, locks, range } = this;
     const user = reader.userKey("lock", key);
     const lock = reader.lockOf(key, locks!.value);

@@ -72,7 +72,7 @@ export class Versions {
   visibleAt(timestamp: Timestamp, fence: Timestamp): Version | undefined {
     const newest =
       this.cursor === undefined
-        ? this.firstFrom(descendingSuffix(timestamp), isLastWord)
+        ? this.firstFrom(descendingSuffix(timestamp), endsSearch)
         : this.atOrBefore(timestamp);
     return this.visibleFrom(newest, fence);
   }
@@ -160,7 +160,7 @@ export class Versions {
  * their own records are irrelevant to reads, but an overlapped one rewrites an old commit record at
  * any later time.
  */
-const isLastWord = (record: Uint8Array): boolean => {
+const endsSearch = (record: Uint8Array): boolean => {
   const type = record[0];
   return (type === PUT || type === DELETE) && !isRewritten(record);
 };

@@ -1,6 +1,6 @@
 /**
- * Clients: a transaction that does what its plan says, and a reader. Each tries again when nobody
- * answers, and gives up at some point.
+ * The model's clients: a transaction that follows a plan, and a reader. Both retry a limited number
+ * of times when a request gets no response.
  */
 import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import {
@@ -131,9 +131,9 @@ function* prewriteAll(
   const groups = groupsOf(world, txn);
   const { commit } = txn.plan;
   let commitTs = 0n;
-  let isAlone = commit === "async" || (commit === "one_phase" && groups.length === 1);
-  // Unanswered requests of such a transaction may still complete it.
-  let isOpen = false;
+  let isCalculated = commit === "async" || (commit === "one_phase" && groups.length === 1);
+  // With async commit or 1PC, an unanswered prewrite may still commit the transaction.
+  let isUndetermined = false;
   for (const keys of groups) {
     for (let tries = 0; ; tries++) {
       if (tries === TRIES) return "unknown";
@@ -143,26 +143,26 @@ function* prewriteAll(
       });
       const reply = yield { key: keys[0]!, call: { method: "KvPrewrite", request } };
       if (reply?.method !== "KvPrewrite") {
-        isOpen ||= isAlone;
+        isUndetermined ||= isCalculated;
         continue;
       }
       const { errors } = reply.response;
       if (errors.length === 0) {
-        const alone = aloneAt(reply.response);
-        isAlone &&= alone > 0n;
-        if (alone > commitTs) commitTs = alone;
+        const calculatedTs = calculatedCommitTs(reply.response);
+        isCalculated &&= calculatedTs > 0n;
+        if (calculatedTs > commitTs) commitTs = calculatedTs;
         break;
       }
-      if (!(yield* clear(world, errors, patience))) return isOpen ? "unknown" : "refused";
+      if (!(yield* clear(world, errors, patience))) return isUndetermined ? "unknown" : "refused";
     }
   }
-  return isAlone ? commitTs : 0n;
+  return isCalculated ? commitTs : 0n;
 }
 
-const aloneAt = ({ minCommitTs, onePcCommitTs }: PrewriteResponse): bigint =>
+const calculatedCommitTs = ({ minCommitTs, onePcCommitTs }: PrewriteResponse): bigint =>
   onePcCommitTs > 0n ? onePcCommitTs : minCommitTs;
 
-/** Resolves the locks that are in the way; false where something else is. */
+/** Resolves the locks among `errors`. False if there is another kind of error. */
 function* clear(world: World, errors: readonly KeyError[], patience: boolean): Part<boolean> {
   for (const { locked } of errors) {
     if (locked === undefined) return false;
@@ -207,7 +207,7 @@ function* commitInTwoPhases(world: World, txn: Transaction): Client {
   for (let tries = 0; tries < TRIES; tries++) {
     const commitTs = world.tso();
     const response = yield* commitKey(txn, primaryOf(txn), commitTs);
-    // Whoever asked may have been heard: only the same question can be asked again.
+    // The commit may have been applied, so the client can only repeat the same request.
     if (response === undefined) return;
     const { error } = response;
     if (error === undefined) {

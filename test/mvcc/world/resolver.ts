@@ -1,6 +1,4 @@
-/**
- * What a client does about a lock that is in its way.
- */
+/** The model client's lock resolution. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import {
@@ -20,7 +18,7 @@ export type Resolved =
   | "gone"
   /** Its transaction will commit above the caller's timestamp. */
   | "pushed"
-  /** It lives, or nobody answered. */
+  /** The transaction is alive, or the request got no response. */
   | "stays";
 
 /** `isExpired`: by the client's clock, the transaction's time to live is over. */
@@ -61,7 +59,7 @@ function* checkStatus(
   return reply?.method === "KvCheckTxnStatus" ? reply.response : undefined;
 }
 
-/** The transaction is over: so is the lock. */
+/** Resolves the lock of a transaction that has ended. */
 function* settle(lock: LockInfo, status: CheckTxnStatusResponse): Part<Resolved> {
   const { action, commitVersion } = status;
   const isOpen =
@@ -76,7 +74,7 @@ function* settle(lock: LockInfo, status: CheckTxnStatusResponse): Part<Resolved>
   return reply === undefined ? "stays" : "gone";
 }
 
-/** Commits at `commitTs`, or rolls back where that is 0, the key or all of its region. */
+/** Resolves the key, or its whole region, at `commitTs`; 0 rolls back. */
 function* finish(lock: LockInfo, commitTs: bigint): Part<Resolved> {
   const isWhole = (lock.lockVersion + commitTs) % 3n === 0n;
   const request = ResolveLockRequest.make({
@@ -105,7 +103,7 @@ function* decide(world: World, lock: LockInfo, primary: LockInfo): Part<Resolved
       return yield* finishAll(lock, 0n);
     }
     if (!locks[0]!.useAsyncCommit) {
-      // It fell back to two phases on its way.
+      // The transaction fell back to two-phase commit.
       const status = yield* checkStatus(world, lock, 0n, true, true);
       if (status === undefined || status.error !== undefined) return "stays";
       return status.lockInfo === undefined ? yield* settle(lock, status) : "stays";
@@ -115,7 +113,7 @@ function* decide(world: World, lock: LockInfo, primary: LockInfo): Part<Resolved
   return yield* finishAll(lock, commitTs);
 }
 
-/** The lock's key and the primary one. */
+/** Resolves the lock's key and the primary key. */
 function* finishAll(lock: LockInfo, commitTs: bigint): Part<Resolved> {
   const result = yield* finish(lock, commitTs);
   if (lock.key !== lock.primaryLock) yield* finish({ ...lock, key: lock.primaryLock }, commitTs);

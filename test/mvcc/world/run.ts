@@ -1,6 +1,4 @@
-/**
- * A life of a world out of a list of numbers, and the peace at its end.
- */
+/** Runs the model from a list of random choices, then resolves all locks and checks the result. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { ScanLockRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { read, transact } from "./client.ts";
@@ -11,20 +9,20 @@ import { type Fate, KEYS, World } from "./world.ts";
 
 const KINDS: readonly WriteKind[] = ["put", "long", "delete", "lock", "insert", "put"];
 const COMMITS: readonly Plan["commit"][] = ["two_phase", "async", "one_phase", "async"];
-/** So often is every lock looked at in the end. */
+/** The maximum number of rounds of final lock resolution. */
 const ROUNDS = 20;
 
-/** What happens, to or by which one, and how. */
+/** The kind of event, the client or key that it affects, and a parameter. */
 export type Choice = readonly [number, number, number];
 
-/** The world that `choices` make, and what is wrong with it. */
-export function lifeOf(choices: readonly Choice[]): {
+/** Runs `choices`, and returns the final state with its violations. */
+export function runModel(choices: readonly Choice[]): {
   readonly world: World;
   readonly violations: readonly string[];
 } {
   const world = new World();
   for (const [what, which, how] of choices) happen(world, what, which, how);
-  makePeace(world);
+  resolveRemainingLocks(world);
   return { world, violations: [...violationsOf(world)] };
 }
 
@@ -54,12 +52,12 @@ function planOf(which: number, how: number): Plan {
   }
   const isPessimistic = how % 4 === 1;
   if (isPessimistic) {
-    // Inserting is checked when the lock is taken; here, nobody asks.
+    // An insert is checked when its pessimistic lock is taken, which this client does not request.
     for (const [key, kind] of writes) if (kind === "insert") writes.set(key, "put");
   }
   // The primary key is always locked; others may be written blindly.
   const locked = [...writes.keys()].filter((_, i) => i === 0 || (how >> (i + 3)) % 2 === 0);
-  // Some lock what they will not write.
+  // Some transactions also lock a key that they do not write.
   if (which % 5 === 0) locked.push(KEYS[how % KEYS.length]!);
   return {
     writes,
@@ -78,13 +76,13 @@ function enterReader(world: World, which: number, how: number): void {
   world.enter(read(world, KEYS[which % KEYS.length]!, readTs, shape, how % 2 === 0));
 }
 
-/** Resolves every lock, as collecting garbage does. */
-function makePeace(world: World): void {
+/** Resolves every lock, as the GC worker does. */
+function resolveRemainingLocks(world: World): void {
   for (let round = 0; round < ROUNDS; round++) {
     const left = world.finish(resolveAll(world));
     if (left === 0) return;
   }
-  world.violations.push("locks that nobody can resolve are left");
+  world.violations.push("some locks cannot be resolved");
 }
 
 function* resolveAll(world: World): Part<number> {

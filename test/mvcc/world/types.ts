@@ -1,6 +1,4 @@
-/**
- * What goes on in a world of clients and stores, for the checks at its end.
- */
+/** The model's plans, and the observations that its final checks use. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { MvccRead, MvccWrite } from "../../../engine/mvcc/calls.ts";
 import type { TikvReply } from "../../../engine/protocol/services.ts";
@@ -16,7 +14,7 @@ export interface Plan {
   readonly locks: ReadonlySet<Key> | undefined;
   /** Whether each key is prewritten by a request of its own, the primary one last. */
   readonly isSplit: boolean;
-  /** So far above its own start may a commit timestamp be calculated; 0: any. */
+  /** The distance from the start ts to `max_commit_ts`; 0 for no limit. */
   readonly reach: bigint;
 }
 
@@ -24,15 +22,15 @@ export interface Plan {
 export interface Transaction {
   readonly startTs: bigint;
   readonly plan: Plan;
-  /** What it told its user. */
+  /** The outcome that the client reported to its user. */
   verdict: "unknown" | "committed" | "aborted";
   /** Where `verdict` is "committed". */
   commitTs: bigint;
-  /** The greatest commit timestamp that some user knew of when this one began to commit. */
+  /** The greatest acknowledged commit ts when this transaction began to commit. */
   after: bigint;
-  /** The timestamp that its prewrites name; 0 in an optimistic one. */
+  /** The for-update ts of its prewrites; 0 in an optimistic transaction. */
   forUpdateTs: bigint;
-  /** At which timestamp each key was locked, as the client was told. */
+  /** The for-update ts of each key's lock, as acknowledged to the client. */
   readonly lockedAt: Map<Key, bigint>;
 }
 
@@ -40,11 +38,11 @@ export interface Transaction {
 export interface SeenRead {
   readonly key: Key;
   readonly readTs: bigint;
-  /** Undefined: nothing. */
+  /** Undefined if the key had no value. */
   readonly value: string | undefined;
 }
 
-/** What somebody was told about a transaction. */
+/** A status that `CheckTxnStatus` returned. */
 export interface SeenStatus {
   readonly startTs: bigint;
   /** 0: rolled back. */
@@ -57,7 +55,7 @@ export interface Send {
   readonly call: MvccRead | MvccWrite;
 }
 
-/** What a client is: it sends a request, and is given the reply, or nothing. */
+/** A client yields requests, and receives each reply, or undefined if it is lost. */
 export type Client = Generator<Send, void, TikvReply | undefined>;
-/** A part of one, with a result. */
+/** A subroutine of a client, with a result. */
 export type Part<T> = Generator<Send, T, TikvReply | undefined>;

@@ -1,7 +1,6 @@
 /**
- * Two stores, clients, an oracle, and a network that delays, loses and repeats whatever it is
- * given. Timestamps are small integers, so that those that are calculated and those that the
- * oracle gives out meet all the time.
+ * The model: two stores, clients, an oracle, and a network that delays, loses and repeats requests.
+ * Timestamps are small integers, so calculated ones often collide with the oracle's.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../../engine/base/timestamp.ts";
@@ -17,29 +16,29 @@ import type { Client, SeenRead, SeenStatus, Send, Transaction } from "./types.ts
 
 export const KEYS: readonly Key[] = ["a", "b", "c", "d"].map((key) => key as Key);
 /** Where the second store's keys begin. */
-const BORDER = "c" as Key;
+const BOUNDARY = "c" as Key;
 
-/** How a request fares. */
+/** What the network does with a request. */
 export type Fate = "answered" | "answer_lost" | "delayed" | "sender_dies";
 
 export class World {
   readonly transactions: Transaction[] = [];
   readonly reads: SeenRead[] = [];
   readonly statuses: SeenStatus[] = [];
-  /** The greatest commit timestamp that a client told its user. */
+  /** The greatest commit ts that a client has acknowledged to its user. */
   acknowledged = 0n;
   readonly violations: string[] = [];
-  /** Each request that arrived, with its answer and what it changed. */
-  readonly story: string[] = [];
+  /** A log of each delivered request, with its response and writes. */
+  readonly log: string[] = [];
   private readonly stores: readonly Store[] = [new Store(), new Store()];
   private readonly clients: { readonly client: Client; waits: Send }[] = [];
   /** Requests that may arrive once more, or for the first time. */
-  private readonly wandering: Send[] = [];
+  private readonly delayed: Send[] = [];
   private clock = 1n;
 
   constructor() {
-    this.stores[0]!.bounds = { start: "" as Key, end: encodeKey(BORDER) };
-    this.stores[1]!.bounds = { start: encodeKey(BORDER), end: "" as Key };
+    this.stores[0]!.bounds = { start: "" as Key, end: encodeKey(BOUNDARY) };
+    this.stores[1]!.bounds = { start: encodeKey(BOUNDARY), end: "" as Key };
   }
 
   /** A timestamp of the oracle. */
@@ -52,7 +51,7 @@ export class World {
   }
 
   storeOf(key: Key): Store {
-    return this.stores[key < BORDER ? 0 : 1]!;
+    return this.stores[key < BOUNDARY ? 0 : 1]!;
   }
 
   reader(key: Key): MvccReader {
@@ -68,13 +67,13 @@ export class World {
     if (!first.done) this.clients.push({ client, waits: first.value });
   }
 
-  /** The request of client number `which` fares like this. */
+  /** Applies `fate` to the pending request of client number `which`. */
   step(which: number, fate: Fate): void {
     const at = which % this.clients.length;
     const entry = this.clients[at]!;
     const isDelivered = fate !== "delayed";
     const reply = isDelivered ? this.deliver(entry.waits) : undefined;
-    this.wandering.push(entry.waits);
+    this.delayed.push(entry.waits);
     if (fate === "sender_dies") {
       this.clients.splice(at, 1);
       return;
@@ -84,9 +83,9 @@ export class World {
     else entry.waits = next.value;
   }
 
-  /** A request of old arrives. */
+  /** Delivers an earlier request. */
   repeat(which: number): void {
-    const send = this.wandering[which % Math.max(1, this.wandering.length)];
+    const send = this.delayed[which % Math.max(1, this.delayed.length)];
     if (send !== undefined) this.deliver(send);
   }
 
@@ -100,15 +99,15 @@ export class World {
       if (decoded.ok && decoded.lock.type === "pessimistic") lost.push(cursor.key);
     }
     store.apply(lost.map((key) => ({ type: "delete", cf: "lock", key })));
-    if (lost.length > 0) this.story.push("pessimistic locks are lost", ...store.takeChanges());
+    if (lost.length > 0) this.log.push("pessimistic locks are lost", ...store.takeChanges());
   }
 
-  /** A new leader knows of no read, and asks the oracle. */
+  /** A new leader has no record of earlier reads, so it syncs `max_ts` from the oracle. */
   changeLeader(which: number): void {
     this.stores[which % 2]!.maxTs = Timestamp(this.tso());
   }
 
-  /** Lets `client` have its way: every request is answered. */
+  /** Runs `client` to its end without faults. */
   finish<T>(client: Generator<Send, T, TikvReply | undefined>): T {
     let next = client.next();
     while (!next.done) next = client.next(this.deliver(next.value));
@@ -122,12 +121,12 @@ export class World {
         ? store.read(call)
         : store.evaluate(call as Parameters<Store["evaluate"]>[0]);
     this.witness({ key, call }, reply);
-    this.story.push(`${call.method} ${tell(call.request)} => ${tell(reply.response)}`);
-    for (const change of store.takeChanges()) this.story.push(`    ${change}`);
+    this.log.push(`${call.method} ${tell(call.request)} => ${tell(reply.response)}`);
+    for (const change of store.takeChanges()) this.log.push(`    ${change}`);
     return reply;
   }
 
-  /** What is answered must stay true, whether the answer arrives or not. */
+  /** Records a response for the final checks, even if the network then loses it. */
   private witness({ call }: Send, reply: TikvReply): void {
     if (call.method === "KvGet" && reply.method === "KvGet") {
       const { error, notFound, value } = reply.response;
@@ -153,7 +152,7 @@ export class World {
     }
   }
 
-  /** A prewrite that is refused belongs to no transaction that has committed there. */
+  /** A prewrite must not be refused if its transaction has committed the key. */
   private checkRefused(startTs: bigint, call: Send["call"]): void {
     if (call.method !== "KvPrewrite") return;
     for (const { key } of call.request.mutations) {
