@@ -1,6 +1,6 @@
 /**
- * What is committed, and handing it to the state machine: contiguous pages of entries that are
- * committed by the group and durable on this node, one at a time.
+ * Advances the commit index, and hands entries to the state machine. They go in contiguous batches
+ * ("pages"), one at a time, and only when they are committed and durable on this node.
  */
 import type { LogIndex } from "../base/ids.ts";
 import type { Draft, RaftState } from "./state.ts";
@@ -10,7 +10,7 @@ import { minIndex, nextIndex } from "../base/ids.ts";
 import { slice } from "./log.ts";
 import { endRestore } from "./writing.ts";
 
-/** Moves the commit index up to `index`; never down. */
+/** Raises the commit index to `index`. Never lowers it. */
 export function commitTo(turn: Turn, index: LogIndex): void {
   const { draft } = turn;
   if (index <= draft.commit) return;
@@ -29,7 +29,7 @@ export function isApplyDue(state: RaftState | Draft): boolean {
   );
 }
 
-/** Hands out the next page, if the last one is applied. */
+/** Emits the next page, once the previous one has been applied. */
 export function handOutPage(turn: Turn): void {
   const { draft } = turn;
   if (!isApplyDue(draft)) return;
@@ -40,7 +40,7 @@ export function handOutPage(turn: Turn): void {
   turn.effects.push({ type: "apply", entries });
 }
 
-/** The state machine holds everything up to `index`. */
+/** The state machine has applied all entries up to `index`. */
 export function onApplied(turn: Turn, index: LogIndex): void {
   const { draft } = turn;
   assert(index <= draft.handedOut, "only what was handed out is applied");

@@ -1,9 +1,9 @@
 /**
- * Raft's vocabulary as tuples: plain arrays of numbers, bytes and arrays, ready for msgpack. The
- * same tuples travel between nodes and lie in files.
+ * Encodes Raft's types as tuples for msgpack: plain arrays of numbers, bytes and arrays. The same
+ * tuples are used on the wire and on disk.
  *
- * Each `xFromTuple` checks what it is given and returns `undefined` for anything that no
- * `xToTuple` makes. Bytes are passed on, not copied: whoever decodes gives its buffer away.
+ * Each `xFromTuple` validates its input, and returns `undefined` for anything that `xToTuple`
+ * cannot produce. Bytes are not copied, so the caller must not reuse the decoded buffer.
  *
  *     entry          [index, term, type, data]                      type: 0 normal, 1 configuration
  *     hard state     [term, vote, commit]

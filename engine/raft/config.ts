@@ -1,13 +1,13 @@
-/** The settings of one member, made of what all members share. */
+/** Builds one peer's settings from the shared ones. */
 import type { PeerId } from "../base/ids.ts";
 import type { RaftConfig } from "./types.ts";
 
-/** What the members of a group have in common. */
+/** The settings that all peers share. */
 export type SharedConfig = Omit<RaftConfig, "id" | "seed">;
 
 /**
- * Field by field: objects made by one literal have one shape. A copy by spread may get a shape of
- * its own, and each look at a setting is then slow for all members.
+ * Copies field by field, so that all configs have one V8 object shape. A spread may give each copy
+ * its own shape, which slows every read of a setting for all peers.
  */
 export const configOf = (shared: SharedConfig, id: PeerId, seed: number): RaftConfig => ({
   id,

@@ -1,12 +1,12 @@
 /**
- * Configurations as arithmetic (thesis, chapter 4): who belongs, what a change makes of them, and
- * which configuration is in force at a position of the log.
+ * Pure functions on configurations (thesis, chapter 4): membership tests, the result of a change,
+ * and the configuration in force at a log index.
  */
 import type { LogIndex, PeerId } from "../base/ids.ts";
 import type { Configuration, ConfigurationChange } from "./types.ts";
 import { assert } from "../base/assert.ts";
 
-/** The configuration of a member that knows of none yet. */
+/** The configuration of an uninitialized peer. */
 export const NO_MEMBERS: Configuration = {
   voters: [],
   outgoing: [],
@@ -18,15 +18,15 @@ export const NO_MEMBERS: Configuration = {
 /** Whether decisions need two majorities. */
 export const isJoint = (configuration: Configuration): boolean => configuration.outgoing.length > 0;
 
-/** Whether `peer` has a say in decisions: an incoming or an outgoing voter. */
+/** True if `peer` is an incoming or an outgoing voter. */
 export const isVoter = (configuration: Configuration, peer: PeerId): boolean =>
   configuration.voters.includes(peer) || configuration.outgoing.includes(peer);
 
-/** Whether `peer` decides everything alone. */
+/** True if `peer` is a quorum by itself. */
 export const isSoleVoter = (configuration: Configuration, peer: PeerId): boolean =>
   configuration.voters.length === 1 && configuration.voters[0] === peer && !isJoint(configuration);
 
-/** Everyone who gets the log, ascending. */
+/** All voters and learners, ascending. */
 export function members(configuration: Configuration): readonly PeerId[] {
   const all = new Set([
     ...configuration.voters,
@@ -38,9 +38,9 @@ export function members(configuration: Configuration): readonly PeerId[] {
 }
 
 /**
- * What `change` makes of `configuration`; undefined where it may not be made: a peer named twice or
- * changed into what it is already, nobody left to vote, a change other than "leave" on a joint
- * configuration or the reverse.
+ * The configuration after `change`; undefined if the change is invalid. It is invalid if it names a
+ * peer twice, gives a peer its current role, or leaves no voter. A joint configuration accepts only
+ * the empty change that leaves it, and no other configuration accepts that.
  */
 export function changed(
   configuration: Configuration,
@@ -62,12 +62,11 @@ export function changed(
     if (type === "add_learner") learners.add(peer);
   }
   if (voters.size === 0) return undefined;
-  // One change touches at most one voter, so the majorities before and after it meet (section 4.1).
+  // A single change affects at most one voter, so old and new majorities overlap (section 4.1).
   if (change.changes.length === 1) {
     return { ...NO_MEMBERS, voters: ascending(voters), learners: ascending(learners) };
   }
-  // An old voter keeps its vote until the joint configuration is left, so it cannot be a learner
-  // yet.
+  // An outgoing voter votes until the joint configuration is left, so it cannot be a learner yet.
   const old = new Set(configuration.voters);
   return {
     voters: ascending(voters),
@@ -78,13 +77,13 @@ export function changed(
   };
 }
 
-/** The incoming half alone. */
+/** The configuration after leaving the joint one. */
 function left(configuration: Configuration): Configuration {
   const learners = [...configuration.learners, ...configuration.learnersNext];
   return { ...NO_MEMBERS, voters: configuration.voters, learners: ascending(learners) };
 }
 
-/** A configuration and the entry that brought it. */
+/** A configuration and the index of its entry. */
 export interface Placed {
   readonly index: LogIndex;
   readonly configuration: Configuration;
@@ -92,24 +91,24 @@ export interface Placed {
 
 /**
  * All configurations from the base of the log on, oldest first; never empty. The last one is in
- * force, whether it is committed or not; the others are what truncation returns to.
+ * force, committed or not. The others are kept for truncation.
  */
 export type History = readonly Placed[];
 
-/** The configuration in force, with its place. */
+/** The configuration in force, with its index. */
 export function inForce(history: History): Placed {
   assert(history.length > 0, "some configuration is always in force");
   return history[history.length - 1]!;
 }
 
-/** The history when the log ends at `last`. */
+/** The history after the log is truncated to end at `last`. */
 export function rolledBack(history: History, last: LogIndex): History {
   let count = history.length;
   while (count > 1 && history[count - 1]!.index > last) count -= 1;
   return count === history.length ? history : history.slice(0, count);
 }
 
-/** The history when the log begins behind `base`. */
+/** The history after the log is compacted up to `base`. */
 export function forgotten(history: History, base: LogIndex): History {
   let first = 0;
   while (first + 1 < history.length && history[first + 1]!.index <= base) first += 1;

@@ -1,6 +1,6 @@
 /**
- * Messages that no member can send while all keep their promises. They come from, or to, a member
- * whose directory was restored or cloned. Such a message is dropped and reported.
+ * Detects messages that cannot occur in a correct Raft group. They come from, or go to, a peer
+ * whose data directory was restored or cloned. Such a message is dropped and reported.
  */
 import { createWire } from "../base/wire.ts";
 import type { PeerId } from "../base/ids.ts";
@@ -11,7 +11,7 @@ import type { AppendRequest, RaftMessage, SnapshotMetadata } from "./types.ts";
 
 const CONFLICT = "its log conflicts with a committed entry";
 
-/** Why `m` contradicts this member's state, if it does. */
+/** Why `m` contradicts this peer's state, if it does. */
 export function contradictionIn(draft: Draft, from: PeerId, m: RaftMessage): string | undefined {
   if (from === draft.config.id || from === 0) return "it has no peer id of its own";
   if (m.term < draft.term) return undefined;

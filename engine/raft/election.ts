@@ -1,7 +1,7 @@
 /**
- * Elections (section 5.2, 5.4.1; pre-vote: thesis, section 9.6). A vote, also a candidate's for
- * itself, counts only when it is durable; so do requests for votes leave only then, because they
- * vouch for a log.
+ * Leader election (sections 5.2 and 5.4.1) with pre-vote (thesis, section 9.6). A vote counts only
+ * when it is durable, including a candidate's own. Vote requests also wait for the disk, because
+ * they describe a log that a crash could still shorten.
  */
 import type { PeerId } from "../base/ids.ts";
 import type { Draft } from "./state.ts";
@@ -21,33 +21,36 @@ import { isCurrent } from "./transfer.ts";
 import { hold, send } from "./turn.ts";
 import { appendOwn, dropHeld } from "./writing.ts";
 
-/** No leader was heard for too long. */
+/** The election timeout has passed without a message from a leader. */
 export function onElectionTimeout(turn: Turn): void {
   if (!mayCampaign(turn)) drawTimeout(turn);
   else if (turn.draft.config.preVote) preCampaign(turn);
   else campaign(turn, undefined);
 }
 
-/** The driver wants this member to lead. Ignored where a leader has its promise. */
+/**
+ * The driver asks for a campaign. Ignored while this peer has promised not to vote (`lease.ts`).
+ */
 export function onCampaign(turn: Turn): void {
   const { draft, now } = turn;
   if (draft.role === "leader" || isPromised(draft, now)) return;
   onElectionTimeout(turn);
 }
 
-/** The leader wants this member to lead. */
+/** The leader transfers its leadership to this peer. */
 export function onTimeoutNow(turn: Turn, from: PeerId, m: TimeoutNow): void {
   const { draft } = turn;
   if (!isCurrent(turn, from, m) || !mayCampaign(turn)) return;
-  // A leader never chooses a member that is on its way out.
+  // A leader never transfers to a peer that is being removed.
   if (isVoter(inForce(draft.history).configuration, draft.config.id)) campaign(turn, m.sentAt);
 }
 
 /**
- * Whether this member has a part in elections, its state is whole and its word is free. One that is
- * removed by an entry not known to be committed still has: it may be the only one to have the
- * entry, and is then the only one whose log the others can be led by (section 4.2.2). It needs the
- * votes of the new configuration, among which its own does not count.
+ * True if this peer is a voter, is not restoring a snapshot, and has not just restarted.
+ *
+ * A voter whose removal is not known to be committed may still campaign. It may be the only peer
+ * with that entry, and so the only one that can win (thesis, section 4.2.2). It needs a majority of
+ * the new configuration, in which its own vote does not count.
  */
 function mayCampaign(turn: Turn): boolean {
   const { draft, now } = turn;
@@ -73,7 +76,7 @@ function preCampaign(turn: Turn): void {
   concludeVote(turn);
 }
 
-/** A real election. `transfer` is the moment at which the leader gave up its lease for it. */
+/** Starts an election. In a leader transfer, `transfer` is when the leader gave up its lease. */
 function campaign(turn: Turn, transfer: number | undefined): void {
   const { draft } = turn;
   const { id } = draft.config;
@@ -91,7 +94,7 @@ function campaign(turn: Turn, transfer: number | undefined): void {
   for (const voter of voters(draft)) if (voter !== id) hold(turn, voter, request);
 }
 
-/** A member without data leads only where no equal log is elsewhere. */
+/** A peer that has lost its data campaigns at this priority, so any equal log is preferred. */
 const LAST_PRIORITY = -(2 ** 31);
 
 const ownPriority = ({ dataLost, config }: Draft): number =>
@@ -115,14 +118,14 @@ function voteRequest(draft: Draft, pre: boolean, transfer: number | undefined): 
 }
 
 /**
- * Somebody wants to lead. Answered whatever this member thinks of its own part in the group: a
- * candidate that knows a later configuration may count on it.
+ * Answers a vote or pre-vote request, even if this peer is no voter in its own configuration: the
+ * candidate may have a later one in which it is.
  */
 export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
   const { draft } = turn;
   const { pre } = m;
   if (promiseForbids(turn, m)) {
-    // A later term would end the leader's, so it is not even taken notice of.
+    // Ignore a higher term altogether: adopting it would depose the leader.
     const isLater = m.term > draft.term && !pre;
     if (!isLater)
       send(turn, from, { type: "vote_response", term: draft.term, pre, granted: false });
@@ -131,16 +134,16 @@ export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
   if (m.term > draft.term && !pre) becomeFollower(turn, m.term, NOBODY);
   const isFree = pre ? m.term > draft.term : m.term === draft.term && isVoteFree(draft, from);
   if (!isFree || !isLogAsGood(draft, m) || isOutranked(turn, m)) {
-    // A candidate outside this member's configuration learns its term only from refusals, and is
-    // refused again if this member campaigns before it retries. A new timeout gives it a chance.
+    // A candidate outside this peer's configuration learns its term only from refusals, and is
+    // refused again if this peer campaigns before it retries. A new timeout gives it a chance.
     if (isUnknownCandidate(draft, from, m)) drawTimeout(turn);
     send(turn, from, { type: "vote_response", term: draft.term, pre, granted: false });
   } else if (pre) {
     send(turn, from, { type: "vote_response", term: m.term, pre, granted: true });
   } else {
     draft.vote = from;
-    // Drawn anew: by an unlucky draw this member would else stand back for ever behind a candidate
-    // that nobody can tell of its votes, and that draws anew each time itself.
+    // Draw a new timeout. A candidate that cannot receive its votes retries with new timeouts, and
+    // would preempt this peer forever if it kept a long one.
     drawTimeout(turn);
     hold(turn, from, { type: "vote_response", term: draft.term, pre, granted: true });
   }
@@ -153,15 +156,15 @@ function isVoteFree(draft: Draft, candidate: PeerId): boolean {
 const isUnknownCandidate = (draft: Draft, from: PeerId, m: VoteRequest): boolean =>
   draft.role === "candidate" && isLogAsGood(draft, m) && !voters(draft).includes(from);
 
-/** Section 5.4.1: later last term, or the same and at least as long. */
+/** The election restriction (section 5.4.1): a later last term, or the same and no shorter. */
 function isLogAsGood(draft: Draft, m: VoteRequest): boolean {
   const { last, lastTerm } = draft.log;
   return m.lastTerm > lastTerm || (m.lastTerm === lastTerm && m.lastIndex >= last);
 }
 
 /**
- * Whether this member should lead rather than a candidate of equal log, by priority. Then it
- * campaigns at once; having failed once it stands aside, so that priority never costs a leader.
+ * True if the candidate has an equal log and a lower priority. This peer then campaigns at once.
+ * After one failed campaign it grants such votes, so priorities never prevent an election.
  */
 function isOutranked(turn: Turn, m: VoteRequest): boolean {
   const { draft, now } = turn;
@@ -175,7 +178,7 @@ function isOutranked(turn: Turn, m: VoteRequest): boolean {
 export function onVoteResponse(turn: Turn, from: PeerId, m: VoteResponse): void {
   const { draft } = turn;
   if (draft.role !== (m.pre ? "pre_candidate" : "candidate")) return;
-  // A granted pre-vote names the term that was asked for, everything else the current one.
+  // A granted pre-vote carries the requested term; any other response carries the current one.
   if (m.term !== (m.pre && m.granted ? nextTerm(draft.term) : draft.term)) return;
   if (draft.votes.some((vote) => vote.voter === from)) return;
   draft.votes = [...draft.votes, { voter: from, granted: m.granted }];
@@ -197,9 +200,7 @@ function concludeVote(turn: Turn): void {
   }
 }
 
-/**
- * Opens the term with an empty entry, whose commitment commits everything before it (section 8).
- */
+/** Starts the term with a no-op entry, which commits all earlier entries with it (section 8). */
 function becomeLeader(turn: Turn): void {
   const { draft, now } = turn;
   const { id, heartbeatMs } = draft.config;

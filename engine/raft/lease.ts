@@ -1,14 +1,14 @@
 /**
- * Time as evidence of leadership. A member that hears a leader promises it, from that moment and
- * for an election timeout of its own clock, to vote for nobody else. A leader counts the same time
- * from when it *sent* what a quorum has echoed, and a little less of it (`leaseMs`): so it stops
- * serving lease reads before any quorum is free to elect another, as long as clocks drift apart by
- * less than the difference. Neither side ever asks a wall clock.
+ * Leader leases. A follower that hears from a leader promises to vote for no other candidate for
+ * one election timeout of its own clock. The leader measures its lease from when it *sent* a
+ * message that a quorum has echoed, and `leaseMs` is shorter than that timeout. So the lease ends
+ * before a quorum can elect another leader, if clocks drift by less than the difference. Only
+ * monotonic clocks are used.
  *
- * The two ways around the promise are closed here as well. A transfer lets voters ignore it; the
- * leader therefore ends its lease first, and its `sentAt` stands still until the transfer is over,
- * so a voter that has heard a later one knows that the permission has expired. A restart forgets
- * it; a restarted node therefore votes for nobody during its first election timeout.
+ * Two events could bypass the promise. In a leader transfer, voters ignore it. The leader therefore
+ * ends its lease first, and freezes its `sentAt` until the transfer is over. A voter that has seen
+ * a later `sentAt` knows that the transfer was aborted. A restart loses the promise, so a restarted
+ * peer does not vote during its first election timeout: its quiet period.
  */
 import type { Draft, RaftState } from "./state.ts";
 import type { LogIndex, PeerId } from "../base/ids.ts";
@@ -18,12 +18,12 @@ import { inForce, isSoleVoter } from "./configuration.ts";
 import { NEVER_MS } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 
-/** What a leader writes into `sentAt` now. */
+/** The `sentAt` for a leader's messages. It is frozen during a transfer. */
 export function sendStamp(state: RaftState | Draft, now: number): number {
   return state.transfer === undefined ? now : state.transfer.fencedMs;
 }
 
-/** Leader: since when a quorum, itself included, has been silent at most; on its own clock. */
+/** Leader: the latest time since which it has heard from a quorum, counting itself. */
 export function quorumHeardMs(state: RaftState | Draft, now: number): number {
   return quorumValue(inForce(state.history).configuration, (voter) => {
     if (voter === state.config.id) return now;
@@ -31,7 +31,7 @@ export function quorumHeardMs(state: RaftState | Draft, now: number): number {
   });
 }
 
-/** Leader: the latest moment such that a quorum has echoed something sent at or after it. */
+/** Leader: the latest `sentAt` that a quorum has echoed or exceeded. */
 function quorumEchoedMs(state: RaftState | Draft, now: number): number {
   return quorumValue(inForce(state.history).configuration, (voter) => {
     if (voter === state.config.id) return now;
@@ -40,8 +40,8 @@ function quorumEchoedMs(state: RaftState | Draft, now: number): number {
 }
 
 /**
- * Whether no other member can lead now. For the simulator: this does not make a read safe, because
- * followers can commit and apply an entry before the leader's own disk has it.
+ * True if no other peer can be leader now. For the simulator: this does not make a read safe,
+ * because followers can commit and apply an entry before the leader's own disk has it.
  */
 export function leaseValid(state: RaftState, now: number): boolean {
   if (state.role !== "leader" || !state.config.checkQuorum) return false;
@@ -56,13 +56,11 @@ export function leaseValid(state: RaftState, now: number): boolean {
 export const leaseReadIndex = (state: RaftState, now: number): LogIndex | undefined =>
   leaseValid(state, now) ? state.commit : undefined;
 
-/** Whether the applied state holds everything that the group has committed. */
+/** True if the lease is valid and all committed entries are applied. */
 export const canReadLocally = (state: RaftState, now: number): boolean =>
   state.applied >= state.commit && leaseValid(state, now);
 
-/**
- * Whether this member owes its vote to a leader it has heard, or may have heard before a restart.
- */
+/** True if this peer must refuse votes, because a leader's lease may depend on it. */
 export function isPromised(state: RaftState | Draft, now: number): boolean {
   if (!state.config.checkQuorum) return false;
   if (isQuiet(state, now)) return true;
@@ -72,9 +70,9 @@ export function isPromised(state: RaftState | Draft, now: number): boolean {
 }
 
 /**
- * Whether the restart is too recent for any vote, its own for itself included. The only voter of a
- * group is not bound; but until the change that made it that is known to be committed, it may have
- * promised itself to the leader that this change removes, and that leads until then.
+ * True in the quiet period after a restart, when the peer neither votes nor campaigns. A sole voter
+ * is exempt, but only once its configuration is known to be committed. Until then, the leader that
+ * the change removes may still hold a lease on this peer's promise.
  */
 export function isQuiet(state: RaftState | Draft, now: number): boolean {
   if (now >= state.quietUntilMs || !state.config.checkQuorum) return false;
@@ -82,7 +80,7 @@ export function isQuiet(state: RaftState | Draft, now: number): boolean {
   return index > state.commit || !isSoleVoter(configuration, state.config.id);
 }
 
-/** Whether the promise of this member forbids a vote for the sender of `request`. */
+/** True if the promise forbids this vote. A transfer overrides it, unless it is out of date. */
 export function promiseForbids(turn: Turn, request: VoteRequest): boolean {
   const { draft, now } = turn;
   if (!isPromised(draft, now)) return false;

@@ -1,7 +1,7 @@
 /**
- * The log of one group as a value: a persistent vector of entries in chunks of 64, aligned to their
- * index. Appending copies at most one chunk of references; cutting off either end copies at most
- * one chunk and the list of chunks. Older logs stay as they were.
+ * The in-memory Raft log: a persistent vector of entries in chunks of 64, aligned to their index.
+ * Appending copies at most one chunk of references; truncating or compacting copies at most one
+ * chunk and the list of chunks. Earlier versions of the log are not changed.
  */
 import type { LogIndex, Term } from "../base/ids.ts";
 import type { Entry } from "./types.ts";
@@ -10,35 +10,32 @@ import { plusIndex } from "../base/ids.ts";
 
 /** Entries `base + 1` to `last`. Build and read it only by the functions of this file. */
 export interface Log {
-  /**
-   * The last entry that is not in the log any more: everything up to it is in the state machine. 0
-   * for none.
-   */
+  /** The index of the last compacted entry; 0 if there is none. */
   readonly base: LogIndex;
   readonly baseTerm: Term;
-  /** The last entry; `base` where the log is empty. */
+  /** The index of the last entry; `base` if the log is empty. */
   readonly last: LogIndex;
   readonly lastTerm: Term;
-  /** Number of the first chunk in `chunks`. Chunk n holds what the log has of [64 n, 64 n + 64). */
+  /** The number of the first chunk in `chunks`. Chunk n covers the indexes [64 n, 64 n + 64). */
   readonly firstChunk: number;
-  /** Complete at their end; the first may lack entries at its front. */
+  /** Full chunks, except that the first may lack entries at its front. */
   readonly chunks: readonly (readonly Entry[])[];
-  /** The chunk behind `chunks`, which takes the next entry. */
+  /** The incomplete chunk after `chunks`, which takes the next entry. */
   readonly tail: readonly Entry[];
-  /** What all entries count for. */
+  /** The sum of `entrySize` over all entries. */
   readonly bytes: number;
 }
 
 const CHUNK = 64;
 const chunkOf = (index: number): number => Math.floor(index / CHUNK);
 
-/** What an entry costs beside its data, in bytes, wherever sizes of entries are limited. */
+/** The bytes that size limits charge for an entry, in addition to its data. */
 export const ENTRY_OVERHEAD_BYTES = 16;
 
-/** What `entry` counts for in limits, in bytes. */
+/** The size of `entry` for limits, in bytes. */
 export const entrySize = (entry: Entry): number => entry.data.length + ENTRY_OVERHEAD_BYTES;
 
-/** The empty log behind `base`. */
+/** An empty log whose first entry will follow `base`. */
 export function emptyLog(base: LogIndex, baseTerm: Term): Log {
   return {
     base,
@@ -52,7 +49,7 @@ export function emptyLog(base: LogIndex, baseTerm: Term): Log {
   };
 }
 
-/** `log` with `entries` behind its last one. */
+/** `log` with `entries` appended. */
 export function append(log: Log, entries: readonly Entry[]): Log {
   const count = entries.length;
   if (count === 0) return log;
@@ -84,7 +81,7 @@ export function append(log: Log, entries: readonly Entry[]): Log {
   };
 }
 
-/** What the entries `first` to `last` count for. */
+/** The total size of the entries `first` to `last`. */
 function bytesOf(log: Log, first: LogIndex, last: LogIndex): number {
   let bytes = 0;
   for (let index = first; index <= last; index = plusIndex(index, 1)) {
@@ -93,7 +90,7 @@ function bytesOf(log: Log, first: LogIndex, last: LogIndex): number {
   return bytes;
 }
 
-/** `log` without the entries behind `index`. */
+/** `log` without the entries after `index`. */
 export function truncateAfter(log: Log, index: LogIndex): Log {
   if (index >= log.last) return log;
   assert(index >= log.base, "only what is in the log is truncated");
@@ -133,10 +130,7 @@ export function compactTo(log: Log, index: LogIndex): Log {
   };
 }
 
-/**
- * The term of the entry at `index`; undefined where the log does not know it (never 0 for
- * "unknown").
- */
+/** The term of the entry at `index`; undefined (never 0) outside [`base`, `last`]. */
 export function termAt(log: Log, index: LogIndex): Term | undefined {
   if (index === log.last) return log.lastTerm;
   if (index === log.base) return log.baseTerm;
@@ -170,8 +164,9 @@ export function slice(
 }
 
 /**
- * The largest index up to `index` whose term is at most `term`: where a log that has (index, term)
- * can at best agree with this one. Below the base of the log where only a snapshot can tell.
+ * The largest index up to `index` whose term is at most `term`. A log that contains (index, term)
+ * cannot match this one beyond it. The result is below `base` if the search reaches compacted
+ * entries.
  */
 export function agreementBefore(log: Log, index: LogIndex, term: Term): LogIndex {
   let at = index < log.last ? index : log.last;

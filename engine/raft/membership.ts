@@ -1,6 +1,6 @@
 /**
- * Changing who belongs (thesis, chapter 4): one change at a time, each in force from the moment it
- * is in the log; changes of more than one voter through a joint configuration.
+ * Membership changes (thesis, chapter 4). One change runs at a time, and takes effect as soon as it
+ * is in the log. A change of several peers goes through a joint configuration.
  */
 import type { LogIndex, PeerId } from "../base/ids.ts";
 import type { Draft } from "./state.ts";
@@ -28,9 +28,9 @@ export function onProposeChange(turn: Turn, change: ConfigurationChange): void {
   } else if (draft.transfer !== undefined) {
     effects.push({ type: "proposal_dropped", reason: "transferring" });
   } else if (draft.commit < draft.termStart || draft.applied < current.index) {
-    // The last change must be committed, and by this leader: before an entry of its own term is, a
-    // leader cannot know (the correction of 2015 to section 4.1). That it is applied as well lets
-    // the state machine judge the next change by its own state.
+    // The previous change must be committed, and so must an entry of this leader's term (the 2015
+    // correction to section 4.1). It must also be applied, so that the state machine can validate
+    // the next change against its own state.
     effects.push({ type: "proposal_dropped", reason: "change_in_progress" });
   } else {
     const next = changed(current.configuration, change);
@@ -46,9 +46,9 @@ export function onProposeChange(turn: Turn, change: ConfigurationChange): void {
 }
 
 /**
- * Whether a quorum of `next` can get by entries what it lacks. A change is in force from the moment
- * it is in the log, so who needs a snapshot to acknowledge it may wait for ever: snapshots are of
- * what is applied, and do not know new members yet.
+ * True if a quorum of `next` can catch up from the log. A change takes effect when it is appended,
+ * so a quorum that needs a snapshot to acknowledge it could wait forever: snapshots hold applied
+ * state, which does not list the new peers yet.
  */
 function canCommit(draft: Draft, next: Configuration): boolean {
   const { config, durable, log, peers } = draft;
@@ -60,10 +60,9 @@ function canCommit(draft: Draft, next: Configuration): boolean {
 }
 
 /**
- * Whether a quorum of `next` was heard within an election timeout. Whoever proposes the change has
- * older news than the leader: where a learner falls silent on its way to be the second voter, the
- * group that made it one could never commit anything again, the way back included. Of whom nothing
- * is known yet nothing is held against.
+ * True if a quorum of `next` was heard from within an election timeout. The proposer's information
+ * is older than the leader's. If a learner fails just before it becomes the second voter, the group
+ * can never commit again, not even its removal. A new peer counts as active.
  */
 function isHeard({ draft, now }: Turn, next: Configuration): boolean {
   const { config, peers } = draft;
@@ -75,8 +74,8 @@ function isHeard({ draft, now }: Turn, next: Configuration): boolean {
 }
 
 /**
- * Whether some voter of `next` has its data. Who lacks it is sent it by its leader; where all who
- * may lead do, the group is out of service until a learner is promoted (`promoteHeir`).
+ * True if some voter of `next` has not lost its data. Only a leader sends snapshots, so a group
+ * whose voters have all lost theirs is unavailable until a learner is promoted (`promoteHeir`).
  */
 function hasWhole({ draft, now }: Turn, next: Configuration): boolean {
   const { config, dataLost, peers } = draft;
@@ -102,14 +101,14 @@ function appendChange(
   return appendOwn(turn, "configuration", [data]);
 }
 
-/** Whether the last change is committed, and this leader knows it by an entry of its own term. */
+/** True if the last change and an entry of this leader's term are both committed. */
 const isSettled = ({ commit, history, termStart }: Draft): boolean =>
   commit >= inForce(history).index && commit >= termStart;
 
 /**
- * A leader without data and without a voter to hand over to makes a voter of a learner that has its
- * data; a joint configuration is left first. No driver could ask for that: one that applies nothing
- * does not know the members any more.
+ * If the leader and all active voters have lost their data, promotes a learner that has it, after
+ * leaving any joint configuration. The driver cannot propose this: it applies nothing, so it no
+ * longer knows the configuration.
  */
 export function promoteHeir(turn: Turn): void {
   const { draft, now } = turn;
@@ -132,8 +131,8 @@ export function promoteHeir(turn: Turn): void {
 }
 
 /**
- * Leaves a joint configuration that is committed and asks for it, as soon as somebody who stays a
- * voter has its data: until then one that goes may lead, and send it. Returns whether it did.
+ * Leaves a committed joint configuration with `autoLeave`, once an incoming voter has its data.
+ * Until then an outgoing voter may have to lead and send a snapshot. Returns true if it left.
  */
 export function leaveJoint(turn: Turn): boolean {
   const { draft } = turn;
@@ -146,8 +145,8 @@ export function leaveJoint(turn: Turn): boolean {
 }
 
 /**
- * A leader that is no voter any more leads until that is committed (section 4.2.2), and then lets
- * the best of the others campaign at once. Returns whether it has stepped down.
+ * A leader that is no longer a voter leads until that change is committed (section 4.2.2). Then it
+ * tells the most up-to-date voter to campaign at once. Returns true if it stepped down.
  */
 export function resignIfRemoved(turn: Turn): boolean {
   const { draft } = turn;

@@ -1,4 +1,4 @@
-/** What others may ask of a member's state. */
+/** Read-only accessors of a peer's Raft state, for other modules. */
 import type { LogIndex, PeerId, Term } from "../base/ids.ts";
 import type { RaftState } from "./state.ts";
 import type { Configuration, Role } from "./types.ts";
@@ -13,26 +13,24 @@ export const role = (state: RaftState): Role => state.role;
 export const term = (state: RaftState): Term => state.term;
 export const isLeader = (state: RaftState): boolean => state.role === "leader";
 
-/** The leader of the current term, where it is known. */
+/** The leader of the current term, if it is known. */
 export const leader = (state: RaftState): PeerId | undefined =>
   state.leader === 0 ? undefined : state.leader;
 
-/** Whether the leader is handing over, and takes no proposals meanwhile. */
+/** True during a leader transfer, when the leader accepts no proposals. */
 export const isTransferring = (state: RaftState): boolean => state.transfer !== undefined;
 
 /** Highest index known to be committed. */
 export const committed = (state: RaftState): LogIndex => state.commit;
-/** Highest index that the state machine has confirmed. */
+/** Highest index that the state machine has applied. */
 export const applied = (state: RaftState): LogIndex => state.applied;
-/** The first entry still in the log; one behind the last where there is none. */
+/** The first index in the log; the last index plus one if the log is empty. */
 export const firstIndex = (state: RaftState): LogIndex => nextIndex(state.log.base);
-/** What the entries in the log take in memory, about, in bytes. */
+/** The approximate memory size of the log's entries, in bytes. */
 export const logBytes = (state: RaftState): number => state.log.bytes;
 export const lastIndex = (state: RaftState): LogIndex => state.log.last;
 
-/**
- * The term of the entry at `index`, or of the last one forgotten; undefined where it is not known.
- */
+/** The term of a log entry or of the last compacted one; undefined for any other index. */
 export const termAt = (state: RaftState, index: LogIndex): Term | undefined =>
   logs.termAt(state.log, index);
 
@@ -46,23 +44,23 @@ export const configuration = (state: RaftState): Configuration =>
 export const quorumActive = (state: RaftState, nowMs: number): boolean =>
   state.role === "leader" && nowMs - quorumHeardMs(state, nowMs) < state.config.electionMs;
 
-/** Whether the member's data is lost and a snapshot asked for. */
+/** True if this peer has lost its state machine's data and is waiting for a snapshot. */
 export const hasLostData = (state: RaftState): boolean => state.dataLost;
 
-/** What a leader knows of another member. */
+/** A leader's view of another peer. */
 export interface PeerProgress {
   readonly peer: PeerId;
-  /** Durable there and equal to the leader's log up to here. */
+  /** The peer's log is durable and matches the leader's up to this index. */
   readonly matched: LogIndex;
   /** When it was last heard, on the leader's monotonic clock in milliseconds. */
   readonly heardMs: number;
-  /** Least index of the snapshot it is waiting for. */
+  /** The minimum index of the snapshot that it is waiting for. */
   readonly pendingSnapshot: LogIndex | undefined;
-  /** When it last said that it has lost its data, on the same clock. */
+  /** When it last reported that it has lost its data, on the same clock. */
   readonly dataLostMs: number;
 }
 
-/** Leader: all other members in ascending order. Else empty. */
+/** Leader: all other peers in ascending order. Empty in other roles. */
 export function progress(state: RaftState): readonly PeerProgress[] {
   return state.peers.map(
     ({ peer, matched, heardMs, dataLostMs, state: kind, pendingSnapshot }) => ({

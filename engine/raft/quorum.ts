@@ -1,14 +1,8 @@
-/**
- * Majorities, joint or not, as arithmetic: what does the group know when each voter knows this
- * much?
- */
+/** Quorum arithmetic for simple and joint configurations. */
 import type { PeerId } from "../base/ids.ts";
 import type { Configuration } from "./types.ts";
 
-/**
- * The largest value that a majority of `voters` has reached. Infinite for no voters, who have no
- * say.
- */
+/** The largest value that a majority of `voters` has reached; infinite if there are no voters. */
 function majorityValue(voters: readonly PeerId[], valueOf: (voter: PeerId) => number): number {
   const count = voters.length;
   if (count === 0) return Number.POSITIVE_INFINITY;
@@ -46,10 +40,10 @@ export interface Vote {
   readonly granted: boolean;
 }
 
-/** `lost` means that no answer still to come can change it. */
+/** `lost` means that the outstanding responses cannot make a quorum. */
 export type Tally = "won" | "lost" | "pending";
 
-/** How the election stands under `configuration`. */
+/** The result of the election so far under `configuration`. */
 export function tally(configuration: Configuration, votes: readonly Vote[]): Tally {
   const granted = quorumValue(configuration, (voter) => (answer(votes, voter) === true ? 1 : 0));
   if (granted >= 1) return "won";

@@ -1,9 +1,9 @@
 /**
- * Linearizable reads by read index (thesis, section 6.4). The leader notes its commit index, has a
- * quorum confirm that it still leads by a numbered round of heartbeats, and only then answers. A
- * round confirms every read that was noted before it began, and its number is never used again in
- * the term. Before an entry of its own term is committed a leader does not know what is committed,
- * so reads wait for that.
+ * Linearizable reads by read index (thesis, section 6.4). The leader records its commit index,
+ * confirms its leadership with a numbered round of heartbeats to a quorum, and then answers. A
+ * round confirms every read that arrived before it began, and its number is never reused in the
+ * term. Reads wait until an entry of the leader's term is committed, because its commit index may
+ * be stale before that.
  */
 import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
 import type { ForwardedRead, Read, ReadRound, Reads } from "./state.ts";
@@ -23,7 +23,7 @@ const NO_FORWARDED: readonly ForwardedRead[] = [];
 export const noReads = (nextNumber: Ticket): Reads =>
   readsOf(0, NO_READS, NO_ROUNDS, NO_FORWARDED, nextNumber);
 
-/** All reads are made here, so that they have one shape (`docs/design/001-base-and-tree.md`). */
+/** The only constructor of `Reads`, to keep one shape (`docs/design/001-base-and-tree.md`). */
 const readsOf = (
   round: number,
   waiting: readonly Read[],
@@ -55,7 +55,7 @@ export function onRead(turn: Turn, ticket: Ticket, note: Uint8Array): void {
   }
 }
 
-/** A follower asks. */
+/** A follower asks for a read index. */
 export function onReadIndexRequest(turn: Turn, from: PeerId, m: ReadIndexRequest): void {
   const read: Read = { from, ticket: m.ticket, note: m.note };
   if (turn.draft.role === "leader") addWaiting(turn, read);
@@ -67,7 +67,7 @@ function addWaiting(turn: Turn, read: Read): void {
   turn.draft.reads = readsOf(round, [...waiting, read], rounds, forwarded, nextNumber);
 }
 
-/** The leader has answered. Only the leader of this very term can. */
+/** Completes a forwarded read. Only the current term's leader may answer it. */
 export function onReadIndexResponse(turn: Turn, from: PeerId, m: ReadIndexResponse): void {
   const { draft } = turn;
   const { reads } = draft;
@@ -84,9 +84,9 @@ export function onReadIndexResponse(turn: Turn, from: PeerId, m: ReadIndexRespon
 }
 
 /**
- * Begins a round for the reads that wait. One round is under way at a time, so that under load one
- * exchange of heartbeats serves all that came meanwhile; `retry` begins another regardless, for the
- * case that the last one's messages were lost. Returns whether heartbeats must be sent.
+ * Starts a round for the waiting reads. One round runs at a time, so under load one exchange of
+ * heartbeats serves a batch of reads. `retry` starts another anyway, in case the last round's
+ * messages were lost. Returns true if heartbeats must be sent.
  */
 export function beginRound(turn: Turn, retry: boolean): boolean {
   const { draft } = turn;
@@ -120,7 +120,7 @@ export function answerConfirmed(turn: Turn): void {
   draft.reads = readsOf(round, waiting, rounds.slice(done), forwarded, nextNumber);
 }
 
-/** `index` 0: the read must be asked again. */
+/** An `index` of 0 drops the read, and its caller must retry. */
 function answer(turn: Turn, read: Read, index: LogIndex): void {
   const { draft, effects } = turn;
   const { ticket, note } = read;
@@ -133,7 +133,7 @@ function answer(turn: Turn, read: Read, index: LogIndex): void {
   }
 }
 
-/** Gives up every read: the leader that was asked is not known to lead any more. */
+/** Drops all pending reads, because the leader or the term has changed. */
 export function dropReads(turn: Turn): void {
   const { draft, effects } = turn;
   const { reads } = draft;
@@ -145,7 +145,7 @@ export function dropReads(turn: Turn): void {
   draft.reads = noReads(reads.nextNumber);
 }
 
-/** Gives up forwarded reads that the leader has not answered in an election timeout. */
+/** Drops forwarded reads that the leader has not answered within an election timeout. */
 export function expireForwarded(turn: Turn): void {
   const { draft, effects, now } = turn;
   const { reads } = draft;

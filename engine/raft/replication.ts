@@ -1,6 +1,6 @@
 /**
- * The leader's side of replication (sections 5.3 and 5.4): what each member gets next, what its
- * answers say, and what is committed by them.
+ * The leader's side of log replication (sections 5.3 and 5.4): sends entries and heartbeats,
+ * handles the responses, and advances the commit index.
  */
 import type { LogIndex, PeerId } from "../base/ids.ts";
 import type { MutableProgress } from "./progress.ts";
@@ -17,7 +17,7 @@ import { quorumValue } from "./quorum.ts";
 import { sendTimeoutNow } from "./transfer.ts";
 import { editPeer, placeOf, send } from "./turn.ts";
 
-/** Sends every member what it may get now. */
+/** Sends each peer as many entries as its flow control allows. */
 export function flushPeers(turn: Turn): void {
   turn.flush = false;
   const count = turn.draft.peers.length;
@@ -35,9 +35,9 @@ function flushPeer(turn: Turn, at: number): void {
 }
 
 /**
- * Tells the members of a commit index that no entries have brought them. It waits for entries or a
- * tick to travel with: a message of its own to every member, and the answer, would be half of all
- * messages of a lone write, and nobody who wrote waits for them.
+ * Sends an empty append to each peer that has not been sent the commit index. The index normally
+ * waits for the next entries or tick: separate messages and their responses would double the
+ * messages of a single write, whose client does not wait for them.
  */
 export function tellCommit(turn: Turn): void {
   const { draft } = turn;
@@ -47,8 +47,8 @@ export function tellCommit(turn: Turn): void {
 }
 
 /**
- * Sends the member at `at` its next entries, at most `maxBytes` of them (0: none, which still
- * checks that the logs agree). False where only a snapshot can help.
+ * Sends the peer at position `at` its next entries, up to `maxBytes`. With 0 it sends an empty
+ * append, which still checks that the logs match. Returns false if the peer needs a snapshot.
  */
 function sendAppend(turn: Turn, at: number, maxBytes: number): boolean {
   const { draft, now } = turn;
@@ -83,10 +83,7 @@ function sendAppend(turn: Turn, at: number, maxBytes: number): boolean {
 
 const NO_ENTRIES: readonly Entry[] = [];
 
-/**
- * The member needs entries that the log has no more. One that is silent gets no snapshot made for
- * it.
- */
+/** The peer needs compacted entries. No snapshot is generated for an inactive peer. */
 function askForSnapshot(turn: Turn, peer: MutableProgress): void {
   const { draft, now } = turn;
   if (now - peer.heardMs >= draft.config.electionMs) {
@@ -98,9 +95,7 @@ function askForSnapshot(turn: Turn, peer: MutableProgress): void {
   turn.effects.push({ type: "send_snapshot", to: peer.peer, atLeast });
 }
 
-/**
- * Tells every member that this leader lives, and what it may commit of what it is known to hold.
- */
+/** Sends each peer a heartbeat, with the commit index capped at the peer's matched index. */
 export function sendHeartbeats(turn: Turn): void {
   const { draft, now } = turn;
   draft.heartbeatAtMs = now + draft.config.heartbeatMs;
@@ -126,7 +121,7 @@ export function onHeartbeatResponse(turn: Turn, from: PeerId, m: HeartbeatRespon
   peer.round = Math.max(peer.round, m.round);
   peer.waiting = false;
   if (peer.state === "snapshot") return;
-  // What was sent and not answered may be lost: an empty append is refused where it is.
+  // Unacknowledged appends may have been lost. If so, the peer rejects an empty append.
   const isUncertain = peer.state === "probe" || peer.matched < draft.log.last;
   const isStuck = peer.next > draft.log.last || progress.isPaused(peer, draft.config);
   if (isUncertain && isStuck) sendAppend(turn, at, 0);
@@ -153,7 +148,7 @@ export function onAppendResponse(turn: Turn, from: PeerId, m: AppendResponse): v
 /** True if `m` rejects an acknowledged index in a request sent after the acknowledgment came. */
 function hasLostEntries(peer: MutableProgress, m: AppendResponse): boolean {
   if (!m.rejected || m.index === 0 || m.index > peer.matched) return false;
-  // A probe leaves at the instant of the response before it.
+  // A probe is sent at the same instant as the previous response arrives.
   return m.sentAt > peer.heardMs || (peer.state === "probe" && m.sentAt === peer.heardMs);
 }
 
@@ -167,7 +162,7 @@ function onAccepted(turn: Turn, peer: MutableProgress, index: LogIndex): void {
   if (draft.transfer?.to === peer.peer && peer.matched === draft.log.last) sendTimeoutNow(turn);
 }
 
-/** Goes back to the last place where the logs may agree, a term at a time (end of section 5.3). */
+/** Backs up to the last index where the logs may match, a term at a time (end of section 5.3). */
 function onRejected(turn: Turn, peer: MutableProgress, m: AppendResponse): void {
   const isStale =
     peer.state === "snapshot" ||
@@ -180,14 +175,11 @@ function onRejected(turn: Turn, peer: MutableProgress, m: AppendResponse): void 
 
 function noteHeard(peer: MutableProgress, sentAt: number, now: number): void {
   peer.heardMs = now;
-  // An echo from the future is of no clock of ours.
+  // A `sentAt` in the future did not come from this clock, and must not extend the lease.
   if (sentAt > peer.echoedMs && sentAt <= now) peer.echoedMs = sentAt;
 }
 
-/**
- * Commits what a quorum holds durably, if the entry there is of this leader's own term (section
- * 5.4.2).
- */
+/** Commits the highest index durable on a quorum, if it is of the current term (section 5.4.2). */
 export function advanceCommit(turn: Turn): void {
   turn.recount = false;
   const { draft } = turn;
@@ -205,7 +197,7 @@ export function advanceCommit(turn: Turn): void {
   commitTo(turn, index);
 }
 
-/** The connection to `from` broke: what was streamed to it is probably lost. */
+/** The connection to `from` broke, so its inflight appends are probably lost. */
 export function onUnreachable(turn: Turn, from: PeerId): void {
   const at = placeOf(turn, from);
   if (turn.draft.role !== "leader" || at < 0) return;

@@ -1,7 +1,4 @@
-/**
- * Following: how any role ends, and what it means to hear a leader. (Becoming a candidate or a
- * leader is in `election.ts`.)
- */
+/** Transitions to the follower role, and the election timer. For other roles see `election.ts`. */
 import type { PeerId, Term } from "../base/ids.ts";
 import type { Progress } from "./progress.ts";
 import type { Turn } from "./turn.ts";
@@ -16,7 +13,7 @@ export const NOBODY: PeerId = 0 as PeerId;
 export const NO_PEERS: readonly Progress[] = [];
 export const NO_VOTES: readonly Vote[] = [];
 
-/** Follows `leader` (0: whoever will be elected) in `term`. */
+/** Becomes a follower of `leader` (0 if unknown) in `term`. */
 export function becomeFollower(turn: Turn, term: Term, leader: PeerId): void {
   const { draft } = turn;
   assert(term >= draft.term, "the term never falls");
@@ -25,7 +22,7 @@ export function becomeFollower(turn: Turn, term: Term, leader: PeerId): void {
     draft.vote = NOBODY;
     dropHeld(turn);
   }
-  // Another's higher term alone is no reason to wait longer for a leader (Figure 2, followers).
+  // A higher term alone does not reset the election timer (Figure 2, followers).
   const hadLeader = draft.leader !== NOBODY;
   draft.role = "follower";
   draft.leader = leader;
@@ -37,13 +34,13 @@ export function becomeFollower(turn: Turn, term: Term, leader: PeerId): void {
   dropReads(turn);
 }
 
-/** This member's state machine has lost its data. */
+/** Asks the leader for a snapshot, because this peer's state machine has lost its data. */
 export function askForSnapshot(turn: Turn, leader: PeerId): void {
   const { term, applied: index } = turn.draft;
   send(turn, leader, { type: "snapshot_request", term, index });
 }
 
-/** Waits for a new, randomly chosen election timeout (section 5.2). */
+/** Restarts the election timer with a new random timeout (section 5.2). */
 export function drawTimeout(turn: Turn): void {
   const { draft, now } = turn;
   const { electionMs } = draft.config;
@@ -53,14 +50,14 @@ export function drawTimeout(turn: Turn): void {
   draft.electionAtMs = now + draft.timeoutMs;
 }
 
-/** Something that only the leader of the current term can have sent has arrived. */
+/** Handles a message from the current term's leader: resets the timer and renews the promise. */
 export function heardLeader(turn: Turn, leader: PeerId, sentAt: number): void {
   const { draft, now } = turn;
   assert(draft.role !== "leader", "there is one leader in a term");
   assert(draft.leader === NOBODY || draft.leader === leader, "a term has one leader");
   if (draft.role !== "follower" || draft.leader !== leader) {
     becomeFollower(turn, draft.term, leader);
-    // Before any other answer, so that a leader without data does not hand over to this member.
+    // Send this first, so that a leader without data does not transfer to this peer.
     if (draft.dataLost) askForSnapshot(turn, leader);
   }
   draft.electionAtMs = now + draft.timeoutMs;

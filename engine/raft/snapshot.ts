@@ -1,6 +1,7 @@
 /**
- * Snapshots and compaction (section 7): the follower's log is replaced where the leader has
- * forgotten what comes next, and every member forgets what its state machine holds durably.
+ * Snapshots and log compaction (section 7). A follower installs a snapshot if the leader has
+ * compacted the entries that it needs. Each peer compacts entries that its state machine holds
+ * durably.
  */
 import type { LogIndex, PeerId } from "../base/ids.ts";
 import type { Turn } from "./turn.ts";
@@ -18,13 +19,13 @@ import { handOff } from "./transfer.ts";
 import { editPeer, placeOf } from "./turn.ts";
 import { beginWrite, currentHardState, distrust } from "./writing.ts";
 
-/** All data of a snapshot is here: install it, unless the log is as good. */
+/** The leader's snapshot has arrived in full. Installs it, unless the log already covers it. */
 export function onSnapshot(turn: Turn, from: PeerId, m: SnapshotMessage): void {
   const { draft } = turn;
   heardLeader(turn, from, draft.heardTerm === draft.term ? draft.heardSentAt : progress.NEVER_MS);
   const { metadata } = m;
   const { index, term } = metadata;
-  // One at a time; the leader offers again what is still needed then.
+  // One restore at a time. The leader sends another snapshot later if it is still needed.
   if (draft.restoring !== undefined) return;
   if (draft.dataLost && index >= draft.applied) {
     install(turn, metadata);
@@ -36,7 +37,7 @@ export function onSnapshot(turn: Turn, from: PeerId, m: SnapshotMessage): void {
     return;
   }
   if (logs.termAt(draft.log, index) === term) {
-    // Its last entry is in the log, so everything before it is too.
+    // The log has the snapshot's last entry, and so all earlier ones (Log Matching).
     commitTo(turn, index);
     accept(turn, from, index, progress.NEVER_MS);
     return;
@@ -45,7 +46,7 @@ export function onSnapshot(turn: Turn, from: PeerId, m: SnapshotMessage): void {
   accept(turn, from, index, progress.NEVER_MS);
 }
 
-/** What is committed stays so, whoever has sent it. */
+/** Installs a snapshot that no leader has offered. Any sender will do: its state is committed. */
 export function onSnapshotReceived(turn: Turn, metadata: SnapshotMetadata): void {
   const { draft } = turn;
   const { index, term } = metadata;
@@ -53,14 +54,14 @@ export function onSnapshotReceived(turn: Turn, metadata: SnapshotMetadata): void
   const isOfUse = draft.dataLost ? index >= draft.applied : isNews;
   if (!isOfUse || draft.restoring !== undefined) return;
   if (conflictsWithCommitted(draft, metadata)) return;
-  // It leads only because nobody else has the data either.
+  // A peer without data leads only because no other voter had the data.
   if (draft.role === "leader") becomeFollower(turn, draft.term, NOBODY);
   install(turn, metadata);
 }
 
 /**
- * A member that had lost its data may hold entries behind the snapshot, which it has acknowledged:
- * they stay, and are written again together with it.
+ * A peer that has lost its data may have acknowledged entries after the snapshot. They are kept,
+ * and rewritten together with it.
  */
 function install(turn: Turn, metadata: SnapshotMetadata): void {
   const { draft, effects } = turn;
@@ -85,19 +86,19 @@ function install(turn: Turn, metadata: SnapshotMetadata): void {
 const NO_ENTRIES: readonly Entry[] = [];
 
 /**
- * The driver has lost the state machine's data, that of a snapshot that is being installed perhaps.
- * Its log is whole, so all promises stand.
+ * The driver has lost the state machine's data, possibly while installing a snapshot. The log is
+ * intact, so votes and acknowledgments remain valid.
  */
 export function onRequestSnapshot(turn: Turn): void {
   const { draft } = turn;
   if (draft.dataLost) return;
   draft.dataLost = true;
-  // The snapshots that it was sending have ended with its data.
+  // The snapshots that this leader was sending are lost too.
   for (const { peer } of draft.peers) onSnapshotSent(turn, peer, draft.log.base, false);
   if (draft.role === "leader") handOff(turn);
 }
 
-/** A member has lost its data. It replicates on meanwhile: only its state machine stands still. */
+/** A follower has lost its data. Replication to it continues; it only stops applying. */
 export function onSnapshotRequest(turn: Turn, from: PeerId, m: SnapshotRequest): void {
   const { draft, now } = turn;
   const at = placeOf(turn, from);
@@ -108,24 +109,24 @@ export function onSnapshotRequest(turn: Turn, from: PeerId, m: SnapshotRequest):
   turn.effects.push({ type: "send_snapshot", to: from, atLeast: m.index });
 }
 
-/** The transfer of a snapshot has ended. What the member then has, its answers tell. */
+/** Sending a snapshot has ended. The leader probes to learn what the peer now has. */
 export function onSnapshotSent(turn: Turn, from: PeerId, index: LogIndex, ok: boolean): void {
   const { draft } = turn;
   const at = placeOf(turn, from);
   if (draft.role !== "leader" || at < 0 || draft.peers[at]!.state !== "snapshot") return;
   const peer = editPeer(turn, at);
-  // A leader without data has no snapshot to offer, whose answer would tell it that the member has
-  // got some elsewhere, from a split or an earlier leader. It asks with its first entry instead.
+  // A leader without data cannot send a snapshot, whose response would reveal that the peer has
+  // caught up through a split or an earlier leader. It probes with its first entry instead.
   const assumed = draft.dataLost ? draft.log.base : peer.matched;
   progress.becomeProbe(peer, nextIndex(ok ? index : assumed));
-  // Not before the next heartbeat's answer: by then it has installed it, or can take another.
+  // Wait for the next heartbeat response: the peer has then installed it, or can take another.
   peer.waiting = true;
 }
 
-/** Forgets entries up to `index`. */
+/** Compacts the log up to `index`. */
 export function onCompact(turn: Turn, index: LogIndex): void {
   const { draft } = turn;
-  // Nothing that the state machine may still ask for, or that the disk has not got.
+  // Keep entries that are not yet applied or not yet durable.
   const to = minIndex(index, minIndex(draft.applied, draft.durable));
   if (to <= draft.log.base || draft.restoring !== undefined) return;
   draft.log = logs.compactTo(draft.log, to);

@@ -1,4 +1,4 @@
-/** How a member comes into being, how it comes back, and what a crash leaves of it. */
+/** Creates a peer's Raft state: new, after a restart, or when its log is initialized. */
 import type { LogIndex, Term, Ticket } from "../base/ids.ts";
 import type { History } from "./configuration.ts";
 import type { Log } from "./log.ts";
@@ -16,8 +16,8 @@ import { draftOf } from "./state.ts";
 import { withEntry } from "./writing.ts";
 
 /**
- * A member that has never been: its log begins behind `from`, which its state machine holds. With
- * an empty configuration it knows nothing, and waits to be told.
+ * A new peer, whose state machine holds the snapshot `from` and whose log starts after it. With an
+ * empty configuration the peer is uninitialized, and waits for a leader.
  */
 export function start(config: RaftConfig, from: SnapshotMetadata, nowMs: number): RaftState {
   const { index, term, configuration } = from;
@@ -33,8 +33,8 @@ export function start(config: RaftConfig, from: SnapshotMetadata, nowMs: number)
 }
 
 /**
- * A member after a restart. The first step hands out what is committed and not applied. It votes
- * for nobody during its first election timeout, because it may have promised its vote before.
+ * A peer after a restart. Its first step emits the entries that are committed but not applied. It
+ * does not vote during its first election timeout, because a leader's lease may depend on it.
  */
 export function restore(config: RaftConfig, durable: Durable, nowMs: number): RaftState {
   const { hardState, truncated, entries, applied, configuration } = durable;
@@ -55,7 +55,7 @@ export function restore(config: RaftConfig, durable: Durable, nowMs: number): Ra
 export const promisedUntil = ({ quietUntilMs, heardMs, config }: RaftState): number =>
   Math.max(quietUntilMs, heardMs + config.electionMs);
 
-/** A restored member whose promises are known to end at `untilMs`: it votes from then on. */
+/** Ends a restored peer's quiet period at `untilMs`, when its promises are known to expire. */
 export function withPromiseUntil(state: RaftState, untilMs: number): RaftState {
   const draft = draftOf(state);
   draft.quietUntilMs = untilMs;
@@ -63,9 +63,9 @@ export function withPromiseUntil(state: RaftState, untilMs: number): RaftState {
 }
 
 /**
- * The member that `early` becomes when its log begins behind `from`. Without a log it has heard of
- * terms and may have voted. Those writes may still be under way: their tickets stay taken, and
- * nothing is promised before they are durable.
+ * Initializes the log of `early` to start after `from`. An uninitialized peer may already have seen
+ * terms and voted, and those writes may still be in flight. Their tickets stay reserved, and no
+ * vote is sent before they are durable.
  */
 export function begin(
   config: RaftConfig,
@@ -95,7 +95,7 @@ export function begin(
   return draft;
 }
 
-/** `hardState`, once the log is known to begin behind `from`. A vote of an earlier term is void. */
+/** The hard state raised to the term and index of `from`. A vote of an earlier term is cleared. */
 export const atLeast = (
   { term, vote, commit }: HardState,
   from: { readonly index: LogIndex; readonly term: Term },
@@ -106,9 +106,9 @@ export const atLeast = (
 });
 
 /**
- * What a crash certainly leaves of `state`, if the state machine's part is durable up to `applied`
- * (by default, what the log has forgotten). Term, vote and entries whose writes are under way may
- * or may not be found; role, leader, votes, progress, reads, held messages and leases are gone.
+ * The part of `state` that is sure to survive a crash, if the state machine is durable up to
+ * `applied` (by default, the compacted index). Writes in flight may or may not survive. Role,
+ * leader, received votes, progress, reads, held messages and leases are lost.
  */
 export function reboot(state: RaftState, applied: LogIndex = state.log.base): Durable {
   const { log, history } = state;
@@ -180,7 +180,7 @@ function member(
   };
 }
 
-/** Checks a group's settings once, at the door. */
+/** Validates the settings once, when the peer is created. */
 function validate(config: RaftConfig): void {
   assert(config.id > 0, "a member has an id");
   assert(Number.isSafeInteger(config.seed), "the seed is an integer");

@@ -1,10 +1,26 @@
 /**
- * Everything one member of a group knows. A `RaftState` is a value: `step` makes a new one and the
- * old one stays as it was.
+ * The state of one Raft peer. A `RaftState` is immutable: `step` returns a new one.
  *
- * Within one step the new state is a `Draft`, copied whole once and then written by the handlers:
- * a step touches many fields, and one copy of the record costs what a single `withX` would. Nothing
- * that a draft refers to is written, except the `Progress` records copied through `editPeer`.
+ * Invariants, which hold after every step:
+ *
+ * 1. `term` and `commit` never decrease. A peer votes for at most one candidate in a term.
+ * 2. `applied <= handedOut <= commit <= log.last`, and `durable <= written <= log.last`.
+ * 3. Log indexes are consecutive, and terms never decrease along the log.
+ * 4. A committed entry is never truncated, and a leader never truncates its log.
+ * 5. A granted vote, a vote request or an acknowledgment of entries is sent only when the state
+ *    that it reports is durable. Until then it waits in `held`. A new term discards it.
+ * 6. A leader commits an index only if it is durable on a quorum and its entry is of the current
+ *    term. The leader counts itself only up to `durable`.
+ * 7. Entries are applied in order, one page at a time, once committed and durable on this node.
+ * 8. The last configuration in the log is in force, committed or not. A leader appends a change
+ *    only when the previous one and an entry of its own term are committed.
+ * 9. A lease ends before a quorum can elect another leader (`lease.ts`).
+ * 10. A message that contradicts this state is dropped and reported (`contradiction.ts`). It never
+ *     fails an assertion.
+ *
+ * A step copies the state once into a `Draft`, which its handlers modify: it changes many fields,
+ * and each `withX` would cost a whole copy. Objects that the draft refers to are never modified,
+ * except the `Progress` records copied by `editPeer`.
  */
 import type { LogIndex, PeerId, Term, Ticket } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
@@ -18,83 +34,76 @@ export interface RaftState {
   readonly config: RaftConfig;
   readonly role: Role;
   readonly term: Term;
-  /** Whom this member voted for in `term`; 0 for nobody. */
+  /** The candidate that this peer voted for in `term`; 0 if none. */
   readonly vote: PeerId;
-  /** The leader of `term` where it is known; else 0. */
+  /** The leader of `term`; 0 if unknown. */
   readonly leader: PeerId;
 
   readonly log: Log;
   /** Configurations from the base of the log on; the last one is in force. */
   readonly history: History;
-  /** Highest index known to be committed. Never falls. */
+  /** Highest index known to be committed. */
   readonly commit: LogIndex;
-  /** The state machine holds everything up to here. */
+  /** Highest index that the state machine has applied. */
   readonly applied: LogIndex;
-  /**
-   * Handed out for application up to here. No further page leaves before `applied` has reached it.
-   */
+  /** Highest index emitted for applying. The next page waits until `applied` reaches it. */
   readonly handedOut: LogIndex;
 
-  /** The last ticket given out. */
+  /** The ticket of the latest write. */
   readonly ticket: Ticket;
-  /** Everything up to this ticket is durable. */
+  /** All writes up to this ticket are durable. */
   readonly durableTicket: Ticket;
-  /** Writes under way, oldest first. */
+  /** Writes in flight, oldest first. */
   readonly writes: readonly Write[];
-  /**
-   * Entries up to here were handed to the disk; later ones are handed over at the end of the step.
-   */
+  /** Highest index emitted for writing. Later entries are emitted at the end of the step. */
   readonly written: LogIndex;
   /** Entries up to here are durable on this node. */
   readonly durable: LogIndex;
-  /** What the disk was last given. */
+  /** The latest hard state emitted for writing. */
   readonly writtenHardState: HardState;
-  /** What the disk certainly holds. */
+  /** The latest hard state known to be durable. */
   readonly durableHardState: HardState;
-  /** Messages that promise what is not durable yet, oldest first. All are of the current term. */
+  /** Messages that wait for a write to be durable, oldest first. All are of the current term. */
   readonly held: readonly Held[];
-  /** A snapshot that is replacing log and state machine; no part in elections meanwhile. */
+  /** The snapshot being installed. The peer does not campaign meanwhile. */
   readonly restoring: Restoring | undefined;
   /**
-   * The state machine's data is lost, and a snapshot has been asked for. Log and votes are whole,
-   * so the member still replicates and votes; but it applies nothing, and leads only if it must.
+   * The state machine's data is lost, and a snapshot has been requested. Log and hard state are
+   * intact, so the peer still replicates and votes. It applies nothing, and leads only if it must.
    */
   readonly dataLost: boolean;
 
   /** Draws the election timeouts. */
   readonly prng: Prng;
-  /** When a member that is no leader campaigns. */
+  /** When this peer campaigns, unless it is the leader. */
   readonly electionAtMs: number;
-  /** What was drawn from [electionMs, 2 electionMs) for the present wait. */
+  /** The current election timeout, drawn from [electionMs, 2 electionMs). */
   readonly timeoutMs: number;
-  /**
-   * When a leader was last heard. For an election timeout from then no other candidate gets a vote.
-   */
+  /** When a leader was last heard from. This peer refuses votes for `electionMs` after that. */
   readonly heardMs: number;
   /**
-   * The term of that leader, and the latest `sentAt` heard from it: later than a transfer's, the
-   * transfer is off.
+   * That leader's term, and its latest `sentAt`. A transfer with an earlier `sentAt` was aborted.
    */
   readonly heardTerm: Term;
   readonly heardSentAt: number;
-  /**
-   * Until then there is no vote at all: before the restart this node may have promised a leader
-   * anything.
-   */
+  /** The end of the quiet period after a restart, in which this peer does not vote (`lease.ts`). */
   readonly quietUntilMs: number;
-  /** Answers in the current (pre-)election. */
+  /** The responses in the current election or pre-vote. */
   readonly votes: readonly Vote[];
   /** Elections begun since a leader was last heard. */
   readonly campaigns: number;
 
-  /** Leader: every other member, ascending. Else empty. */
+  /** Leader: the progress of every other peer, ascending. Empty in other roles. */
   readonly peers: readonly Progress[];
-  /** Leader: the entry that opened its term. */
+  /** Leader: the index of its no-op entry. */
   readonly termStart: LogIndex;
-  /** Leader: size of the entries behind `commit`, in bytes. */
+  /** Leader: the size of the entries after `commit`, in bytes. */
   readonly uncommittedBytes: number;
   readonly heartbeatAtMs: number;
-  /** Leader: `durable` at its heartbeats, and since when it is that though more is committed. */
+  /**
+   * Leader: detects a stuck disk. `durable` has stayed at `heldUpAt`, below `commit`, since
+   * `heldUpMs`.
+   */
   readonly heldUpAt: LogIndex;
   readonly heldUpMs: number;
   readonly transfer: Transfer | undefined;
@@ -102,7 +111,7 @@ export interface RaftState {
   readonly reads: Reads;
 }
 
-/** One write under way, and what is durable once it is done. */
+/** A write in flight, and what is durable once it completes. */
 export interface Write {
   readonly ticket: Ticket;
   /** Lowered when these entries are truncated meanwhile. */
@@ -110,7 +119,7 @@ export interface Write {
   readonly hardState: HardState;
 }
 
-/** A message that leaves when `ticket` is durable. One to the node itself is handled then. */
+/** A message to send when `ticket` is durable. One addressed to this peer is handled then. */
 export interface Held {
   readonly ticket: Ticket;
   readonly to: PeerId;
@@ -123,40 +132,40 @@ export interface Restoring {
 }
 
 /**
- * A leader's attempt to hand over. From `fencedMs` on it serves no lease read and sends no later
- * `sentAt`.
+ * A leader transfer in progress. From `fencedMs` on, the leader serves no lease read and sends no
+ * later `sentAt`.
  */
 export interface Transfer {
   readonly to: PeerId;
   readonly fencedMs: number;
 }
 
-/** Reads under way (thesis, section 6.4). */
+/** Pending read-index requests (thesis, section 6.4). */
 export interface Reads {
   /** The latest round of this term. */
   readonly round: number;
-  /** Leader: asked for, and in no round yet. */
+  /** Leader: reads that are in no round yet. */
   readonly waiting: readonly Read[];
   /** Leader: rounds that no quorum has confirmed yet, oldest first. */
   readonly rounds: readonly ReadRound[];
-  /** Follower: asked of the leader and not answered. */
+  /** Follower: reads sent to the leader and not yet answered. */
   readonly forwarded: readonly ForwardedRead[];
   /**
-   * The number of the next read that is forwarded. Begins at a random place, so that no answer to
-   * an earlier life of this node matches.
+   * The number of the next forwarded read. It starts at a random value, so that a response to a
+   * request from before a restart matches nothing.
    */
   readonly nextNumber: Ticket;
 }
 
-/** Who wants to know: this node itself, or a follower. */
+/** A read-index request from this peer or from a follower. */
 export interface Read {
   readonly from: PeerId;
   readonly ticket: Ticket;
-  /** Goes back with the answer. */
+  /** Returned with the response. */
   readonly note: Uint8Array;
 }
 
-/** Reads that are answered by `index` once a quorum has confirmed `round`. */
+/** Reads that get the read index `index` once a quorum has confirmed `round`. */
 export interface ReadRound {
   readonly round: number;
   readonly index: LogIndex;
@@ -170,10 +179,10 @@ export interface ForwardedRead {
   readonly expiresMs: number;
 }
 
-/** The state while a step is writing it. */
+/** The mutable copy of the state within a step. */
 export type Draft = { -readonly [K in keyof RaftState]: RaftState[K] };
 
-/** A draft of the step after `state`. */
+/** Copies `state` for a step to modify. */
 export function draftOf(state: RaftState): Draft {
   return {
     config: state.config,
@@ -216,14 +225,14 @@ export function draftOf(state: RaftState): Draft {
   };
 }
 
-/** What a crash leaves of a member, as its owner reads it back. */
+/** A peer's durable state, as the driver reads it back after a restart. */
 export interface Durable {
   readonly hardState: HardState;
-  /** Index and term of the last entry that is not in `entries` any more. */
+  /** The index and term of the last compacted entry. */
   readonly truncated: { readonly index: LogIndex; readonly term: Term };
   /** Consecutive, from `truncated.index + 1` on. */
   readonly entries: readonly Entry[];
-  /** What the state machine holds; at or above `truncated.index`. */
+  /** The state machine's applied index; at or above `truncated.index`. */
   readonly applied: LogIndex;
   /** The configuration in force at `applied`. */
   readonly configuration: Configuration;

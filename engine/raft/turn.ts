@@ -1,7 +1,4 @@
-/**
- * One step under way: the draft of the new state, the effects so far, and what is still to be done
- * before the step ends.
- */
+/** The context of one step: the draft of the new state, the effects so far, and deferred work. */
 import type { PeerId } from "../base/ids.ts";
 import type { MutableProgress } from "./progress.ts";
 import type { Draft, RaftState } from "./state.ts";
@@ -15,16 +12,14 @@ export interface Turn {
   readonly before: RaftState;
   readonly draft: Draft;
   readonly effects: RaftEffect[];
-  /** Messages of this step that wait for the write the step ends with. */
+  /** This step's messages that must wait for its write. */
   readonly held: { readonly to: PeerId; readonly message: RaftMessage }[];
-  /**
-   * Leader: entries or a member's progress changed, so members may have something to get.
-   */
+  /** Leader: the log or a peer's progress changed, so there may be entries to send. */
   flush: boolean;
   /** Leader: acknowledgements or the configuration changed, so the commit index may move. */
   recount: boolean;
   /**
-   * Whether `draft.peers` was made in this step, and which of its records were: bit n for the n-th.
+   * True if this step has copied `draft.peers`. Bit n of `fresh` is set if it has copied record n.
    */
   ownsPeers: boolean;
   fresh: number;
@@ -44,24 +39,24 @@ export function turnOf(before: RaftState, now: number): Turn {
   };
 }
 
-/** Sends now. Only for what promises nothing that a crash could take back. */
+/** Sends at once. Only for messages that stay true if this node crashes. */
 export function send(turn: Turn, to: PeerId, message: RaftMessage): void {
   turn.effects.push({ type: "send", to, message });
 }
 
-/** Sends as soon as everything this step writes is durable. To the node itself: handles it then. */
+/** Sends once this step's write is durable. A message to this peer itself is handled then. */
 export function hold(turn: Turn, to: PeerId, message: RaftMessage): void {
   turn.held.push({ to, message });
 }
 
-/** The place of `peer` in the leader's list, or -1. */
+/** The position of `peer` in the leader's `peers`, or -1. */
 export function placeOf(turn: Turn, peer: PeerId): number {
   const { peers } = turn.draft;
   for (let at = 0; at < peers.length; at++) if (peers[at]!.peer === peer) return at;
   return -1;
 }
 
-/** The record at `at`, which this step may write. */
+/** The progress at position `at`, copied so that this step may modify it. */
 export function editPeer(turn: Turn, at: number): MutableProgress {
   const { draft } = turn;
   if (!turn.ownsPeers) {

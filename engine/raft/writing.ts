@@ -1,6 +1,6 @@
 /**
- * The log of this member and the disk under it. Every change of log, term and vote of one step is
- * one `persist` effect; what promises it to others waits in state until the disk has answered.
+ * Changes the log, and tracks how much of it is durable. All changes to log, term and vote in one
+ * step become one `persist` effect. Messages that depend on it are held until it is durable.
  */
 import type { LogIndex, Ticket } from "../base/ids.ts";
 import type { History } from "./configuration.ts";
@@ -17,7 +17,7 @@ import * as logs from "./log.ts";
 import { newProgress } from "./progress.ts";
 import { send } from "./turn.ts";
 
-/** Appends what this leader itself proposes; returns the index of the first. */
+/** Appends a leader's proposals, and returns the index of the first. */
 export function appendOwn(
   turn: Turn,
   type: Entry["type"],
@@ -39,7 +39,7 @@ export function appendOwn(
   return first;
 }
 
-/** Appends `entries` behind the last one. A configuration among them is in force from here on. */
+/** Appends `entries`. A configuration among them takes effect at once. */
 export function appendEntries(turn: Turn, entries: readonly Entry[]): void {
   const { draft } = turn;
   draft.log = logs.append(draft.log, entries);
@@ -60,7 +60,7 @@ export function withEntry(history: History, entry: Entry): History {
   return [...history, { index: entry.index, configuration: decoded.configuration }];
 }
 
-/** Removes the entries behind `last`, and whatever was in force by them. */
+/** Removes the entries after `last`, and reverts their configurations. */
 export function truncate(turn: Turn, last: LogIndex): void {
   const { draft } = turn;
   assert(draft.role !== "leader", "a leader never removes entries of its log");
@@ -70,7 +70,7 @@ export function truncate(turn: Turn, last: LogIndex): void {
   distrust(turn, last);
 }
 
-/** From here on nothing behind `last` counts as written or durable, whatever write is under way. */
+/** Marks entries after `last` as neither written nor durable, also for writes in flight. */
 export function distrust(turn: Turn, last: LogIndex): void {
   const { draft } = turn;
   draft.written = minIndex(draft.written, last);
@@ -82,7 +82,7 @@ export function distrust(turn: Turn, last: LogIndex): void {
   }));
 }
 
-/** The leader's list of members after a change of the configuration. */
+/** Rebuilds the leader's `peers` after a configuration change. */
 function matchPeers(turn: Turn): void {
   const { draft } = turn;
   const { id } = draft.config;
@@ -90,7 +90,7 @@ function matchPeers(turn: Turn): void {
   for (const peer of members(inForce(draft.history).configuration)) {
     if (peer === id) continue;
     const known = draft.peers.find((progress) => progress.peer === peer);
-    // Probing begins with the newest entry, so that the first answer tells where the logs part.
+    // Probe with the newest entry, so that the first response shows where the logs diverge.
     peers.push(known ?? newProgress(peer, draft.log.last, turn.now));
   }
   draft.peers = peers;
@@ -99,14 +99,12 @@ function matchPeers(turn: Turn): void {
   turn.recount = true;
 }
 
-/**
- * Ends the step for the disk: one write for all that changed, and the messages that wait for it.
- */
+/** Emits the step's one write, and holds the messages that depend on it. */
 export function handOver(turn: Turn): void {
   const { draft, effects } = turn;
   const { written, writtenHardState: old } = draft;
   const hasEntries = draft.log.last > written;
-  // A commit index alone is worth no write: it is known again from the next leader.
+  // The commit index alone needs no write: after a restart the leader sends it again.
   if (hasEntries || draft.term !== old.term || draft.vote !== old.vote) {
     const hardState = currentHardState(turn);
     const isNew = hasEntries
@@ -132,7 +130,7 @@ export function currentHardState(turn: Turn): HardState {
 }
 
 /**
- * Notes a write under a new ticket, after which everything up to `last` and `hardState` is durable.
+ * Registers a write that makes `hardState` and the log up to `last` durable, under a new ticket.
  */
 export function beginWrite(turn: Turn, last: LogIndex, hardState: HardState): Ticket {
   const { draft } = turn;
@@ -156,7 +154,7 @@ function releaseOrHold(turn: Turn): void {
   draft.held = held;
 }
 
-/** The disk has everything up to `ticket`. Returns the messages that waited for it, in order. */
+/** All writes up to `ticket` are durable. Returns the messages that waited for them, in order. */
 export function onDurable(turn: Turn, ticket: Ticket): readonly Held[] {
   const { draft } = turn;
   assert(ticket <= draft.ticket, "only what was handed over becomes durable");
@@ -183,7 +181,7 @@ export function onDurable(turn: Turn, ticket: Ticket): readonly Held[] {
 
 const NO_HELD: readonly Held[] = [];
 
-/** A snapshot has taken the place of the log once it is durable and the state machine has it. */
+/** A restore ends once the snapshot is both durable and applied. */
 export function endRestore(turn: Turn): void {
   const { draft } = turn;
   const { restoring } = draft;
@@ -193,16 +191,13 @@ export function endRestore(turn: Turn): void {
   }
 }
 
-/** Forgets all promises under way: they were made in a term that is over. */
+/** Discards the held messages, because their term is over. */
 export function dropHeld(turn: Turn): void {
   turn.held.length = 0;
   if (turn.draft.held.length > 0) turn.draft.held = NO_HELD;
 }
 
-/**
- * Whether `later` says all that `earlier` says: accepted appends are acknowledged by the last of
- * them.
- */
+/** True if `later` makes `earlier` redundant: acknowledgments of appends are cumulative. */
 export function supersedes(later: Held | undefined, earlier: Held): boolean {
   if (later === undefined || later.to !== earlier.to) return false;
   const a: RaftMessage = earlier.message;

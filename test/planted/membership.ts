@@ -100,7 +100,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
       {
         file: "engine/raft/election.ts",
         find: `  if (!isCurrent(turn, from, m) || !mayCampaign(turn)) return;
-  // A leader never chooses a member that is on its way out.
+  // A leader never transfers to a peer that is being removed.
   if (isVoter(inForce(draft.history).configuration, draft.config.id)) campaign(turn, m.sentAt);`,
         replace:
           '  if (isCurrent(turn, from, m) && draft.role === "follower") campaign(turn, m.sentAt);',
