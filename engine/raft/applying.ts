@@ -32,6 +32,9 @@ export function isApplyDue(state: RaftState | Draft): boolean {
 /** Emits the next page, once the previous one has been applied. */
 export function handOutPage(turn: Turn): void {
   const { draft } = turn;
+  assert(draft.applied <= draft.handedOut, "only entries that were handed out are applied");
+  assert(draft.handedOut <= draft.commit, "only committed entries are handed out");
+  assert(draft.commit <= draft.log.last, "the commit index is within the log");
   if (!isApplyDue(draft)) return;
   const to = minIndex(draft.commit, draft.durable);
   const entries = slice(draft.log, nextIndex(draft.applied), to, draft.config.maxApplyBytes);

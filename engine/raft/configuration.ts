@@ -46,7 +46,8 @@ export function changed(
   configuration: Configuration,
   change: ConfigurationChange,
 ): Configuration | undefined {
-  if (isJoint(configuration)) return change.changes.length === 0 ? left(configuration) : undefined;
+  if (isJoint(configuration))
+    return change.changes.length === 0 ? afterJoint(configuration) : undefined;
   if (change.changes.length === 0) return undefined;
   const voters = new Set(configuration.voters);
   const learners = new Set(configuration.learners);
@@ -78,7 +79,7 @@ export function changed(
 }
 
 /** The configuration after leaving the joint one. */
-function left(configuration: Configuration): Configuration {
+function afterJoint(configuration: Configuration): Configuration {
   const learners = [...configuration.learners, ...configuration.learnersNext];
   return { ...NO_MEMBERS, voters: configuration.voters, learners: ascending(learners) };
 }
@@ -109,7 +110,7 @@ export function rolledBack(history: History, last: LogIndex): History {
 }
 
 /** The history after the log is compacted up to `base`. */
-export function forgotten(history: History, base: LogIndex): History {
+export function compacted(history: History, base: LogIndex): History {
   let first = 0;
   while (first + 1 < history.length && history[first + 1]!.index <= base) first += 1;
   return first === 0 ? history : history.slice(first);

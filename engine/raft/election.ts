@@ -133,7 +133,7 @@ export function onVoteRequest(turn: Turn, from: PeerId, m: VoteRequest): void {
   }
   if (m.term > draft.term && !pre) becomeFollower(turn, m.term, NOBODY);
   const isFree = pre ? m.term > draft.term : m.term === draft.term && isVoteFree(draft, from);
-  if (!isFree || !isLogAsGood(draft, m) || isOutranked(turn, m)) {
+  if (!isFree || !isUpToDate(draft, m) || isOutranked(turn, m)) {
     // A candidate outside this peer's configuration learns its term only from refusals, and is
     // refused again if this peer campaigns before it retries. A new timeout gives it a chance.
     if (isUnknownCandidate(draft, from, m)) drawTimeout(turn);
@@ -154,10 +154,10 @@ function isVoteFree(draft: Draft, candidate: PeerId): boolean {
 }
 
 const isUnknownCandidate = (draft: Draft, from: PeerId, m: VoteRequest): boolean =>
-  draft.role === "candidate" && isLogAsGood(draft, m) && !voters(draft).includes(from);
+  draft.role === "candidate" && isUpToDate(draft, m) && !voters(draft).includes(from);
 
 /** The election restriction (section 5.4.1): a later last term, or the same and no shorter. */
-function isLogAsGood(draft: Draft, m: VoteRequest): boolean {
+function isUpToDate(draft: Draft, m: VoteRequest): boolean {
   const { last, lastTerm } = draft.log;
   return m.lastTerm > lastTerm || (m.lastTerm === lastTerm && m.lastIndex >= last);
 }

@@ -37,9 +37,9 @@ export function onProposeChange(turn: Turn, change: ConfigurationChange): void {
     if (next === undefined) effects.push({ type: "proposal_dropped", reason: "invalid_change" });
     else if (!canCommit(draft, next)) {
       effects.push({ type: "proposal_dropped", reason: "quorum_behind" });
-    } else if (!isHeard(turn, next)) {
+    } else if (!isQuorumActive(turn, next)) {
       effects.push({ type: "proposal_dropped", reason: "quorum_silent" });
-    } else if (!hasWhole(turn, next)) {
+    } else if (!someVoterHasData(turn, next)) {
       effects.push({ type: "proposal_dropped", reason: "voters_lacking" });
     } else propose(turn, change, next);
   }
@@ -64,7 +64,7 @@ function canCommit(draft: Draft, next: Configuration): boolean {
  * is older than the leader's. If a learner fails just before it becomes the second voter, the group
  * can never commit again, not even its removal. A new peer counts as active.
  */
-function isHeard({ draft, now }: Turn, next: Configuration): boolean {
+function isQuorumActive({ draft, now }: Turn, next: Configuration): boolean {
   const { config, peers } = draft;
   const heardMs = quorumValue(next, (voter) => {
     if (voter === config.id) return now;
@@ -77,14 +77,14 @@ function isHeard({ draft, now }: Turn, next: Configuration): boolean {
  * True if some voter of `next` has not lost its data. Only a leader sends snapshots, so a group
  * whose voters have all lost theirs is unavailable until a learner is promoted (`promoteHeir`).
  */
-function hasWhole({ draft, now }: Turn, next: Configuration): boolean {
+function someVoterHasData({ draft, now }: Turn, next: Configuration): boolean {
   const { config, dataLost, peers } = draft;
-  const isWhole = (voter: PeerId): boolean => {
+  const hasData = (voter: PeerId): boolean => {
     if (voter === config.id) return !dataLost;
     const known = peers.find(({ peer }) => peer === voter);
     return known === undefined || !hasLostData(known, now, config.electionMs);
   };
-  return next.voters.some(isWhole);
+  return next.voters.some(hasData);
 }
 
 function propose(turn: Turn, change: ConfigurationChange, configuration: Configuration): void {
@@ -102,7 +102,7 @@ function appendChange(
 }
 
 /** True if the last change and an entry of this leader's term are both committed. */
-const isSettled = ({ commit, history, termStart }: Draft): boolean =>
+const isChangeCommitted = ({ commit, history, termStart }: Draft): boolean =>
   commit >= inForce(history).index && commit >= termStart;
 
 /**
@@ -112,20 +112,20 @@ const isSettled = ({ commit, history, termStart }: Draft): boolean =>
  */
 export function promoteHeir(turn: Turn): void {
   const { draft, now } = turn;
-  if (!draft.dataLost || draft.transfer !== undefined || !isSettled(draft)) return;
+  if (!draft.dataLost || draft.transfer !== undefined || !isChangeCommitted(draft)) return;
   const { electionMs } = draft.config;
   const { configuration } = inForce(draft.history);
-  const isWhole = (peer: Progress): boolean =>
+  const hasData = (peer: Progress): boolean =>
     now - peer.heardMs < electionMs && !hasLostData(peer, now, electionMs);
-  const whole = draft.peers.filter(isWhole);
-  if (whole.some(({ peer }) => isVoter(configuration, peer))) return;
-  const heir = whole.find(({ matched }) => matched >= draft.commit);
-  if (heir === undefined) return;
+  const withData = draft.peers.filter(hasData);
+  if (withData.some(({ peer }) => isVoter(configuration, peer))) return;
+  const successor = withData.find(({ matched }) => matched >= draft.commit);
+  if (successor === undefined) return;
   const change: ConfigurationChange = isJoint(configuration)
     ? LEAVE
-    : { changes: [{ type: "add_voter", peer: heir.peer }], context: EMPTY_BYTES };
+    : { changes: [{ type: "add_voter", peer: successor.peer }], context: EMPTY_BYTES };
   const next = changed(configuration, change);
-  if (next !== undefined && canCommit(draft, next) && isHeard(turn, next)) {
+  if (next !== undefined && canCommit(draft, next) && isQuorumActive(turn, next)) {
     appendChange(turn, change, next);
   }
 }
@@ -137,9 +137,10 @@ export function promoteHeir(turn: Turn): void {
 export function leaveJoint(turn: Turn): boolean {
   const { draft } = turn;
   const { configuration } = inForce(draft.history);
-  if (!isJoint(configuration) || !configuration.autoLeave || !isSettled(draft)) return false;
+  if (!isJoint(configuration) || !configuration.autoLeave || !isChangeCommitted(draft))
+    return false;
   const next = changed(configuration, LEAVE);
-  if (next === undefined || !hasWhole(turn, next)) return false;
+  if (next === undefined || !someVoterHasData(turn, next)) return false;
   appendChange(turn, LEAVE, next);
   return true;
 }
@@ -152,22 +153,22 @@ export function resignIfRemoved(turn: Turn): boolean {
   const { draft } = turn;
   const { index, configuration } = inForce(draft.history);
   if (draft.commit < index || isVoter(configuration, draft.config.id)) return false;
-  const heir = heirOf(turn, configuration);
+  const successor = successorOf(turn, configuration);
   const { term } = draft;
   const sentAt = sendStamp(draft, turn.now);
-  if (heir !== NOBODY) send(turn, heir, { type: "timeout_now", term, sentAt });
+  if (successor !== NOBODY) send(turn, successor, { type: "timeout_now", term, sentAt });
   becomeFollower(turn, term, NOBODY);
   return true;
 }
 
-function heirOf(turn: Turn, configuration: Configuration): PeerId {
+function successorOf(turn: Turn, configuration: Configuration): PeerId {
   const { peers, commit } = turn.draft;
-  let heir = NOBODY;
+  let successor = NOBODY;
   let best = commit - 1;
   for (const { peer, matched } of peers) {
     if (matched <= best || !configuration.voters.includes(peer)) continue;
-    heir = peer;
+    successor = peer;
     best = matched;
   }
-  return heir;
+  return successor;
 }

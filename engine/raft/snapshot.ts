@@ -9,7 +9,7 @@ import type { Entry, SnapshotMessage, SnapshotMetadata, SnapshotRequest } from "
 import { assert } from "../base/assert.ts";
 import { maxIndex, minIndex, nextIndex } from "../base/ids.ts";
 import { commitTo } from "./applying.ts";
-import { forgotten } from "./configuration.ts";
+import { compacted } from "./configuration.ts";
 import { conflictsWithCommitted } from "./contradiction.ts";
 import { accept } from "./following.ts";
 import * as logs from "./log.ts";
@@ -17,7 +17,7 @@ import * as progress from "./progress.ts";
 import { becomeFollower, heardLeader, NOBODY } from "./roles.ts";
 import { handOff } from "./transfer.ts";
 import { editPeer, placeOf } from "./turn.ts";
-import { beginWrite, currentHardState, distrust } from "./writing.ts";
+import { beginWrite, currentHardState, markUnwrittenAfter } from "./writing.ts";
 
 /** The leader's snapshot has arrived in full. Installs it, unless the log already covers it. */
 export function onSnapshot(turn: Turn, from: PeerId, m: SnapshotMessage): void {
@@ -73,7 +73,7 @@ function install(turn: Turn, metadata: SnapshotMetadata): void {
   draft.history = [{ index, configuration }, ...later];
   draft.commit = maxIndex(draft.commit, index);
   draft.dataLost = false;
-  distrust(turn, draft.applied);
+  markUnwrittenAfter(turn, draft.applied);
   const hardState = currentHardState(turn);
   const { last } = draft.log;
   const ticket = beginWrite(turn, last, hardState);
@@ -130,5 +130,5 @@ export function onCompact(turn: Turn, index: LogIndex): void {
   const to = minIndex(index, minIndex(draft.applied, draft.durable));
   if (to <= draft.log.base || draft.restoring !== undefined) return;
   draft.log = logs.compactTo(draft.log, to);
-  draft.history = forgotten(draft.history, to);
+  draft.history = compacted(draft.history, to);
 }

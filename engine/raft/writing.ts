@@ -67,11 +67,11 @@ export function truncate(turn: Turn, last: LogIndex): void {
   assert(last >= draft.commit, "a committed entry is never removed");
   draft.log = logs.truncateAfter(draft.log, last);
   draft.history = rolledBack(draft.history, last);
-  distrust(turn, last);
+  markUnwrittenAfter(turn, last);
 }
 
 /** Marks entries after `last` as neither written nor durable, also for writes in flight. */
-export function distrust(turn: Turn, last: LogIndex): void {
+export function markUnwrittenAfter(turn: Turn, last: LogIndex): void {
   const { draft } = turn;
   draft.written = minIndex(draft.written, last);
   draft.durable = minIndex(draft.durable, last);
@@ -120,6 +120,8 @@ export function handOver(turn: Turn): void {
       entries: hasEntries ? logs.slice(draft.log, nextIndex(written), draft.log.last) : NO_ENTRIES,
     });
   }
+  assert(draft.durable <= draft.written, "only written entries are durable");
+  assert(draft.written === draft.log.last, "a step emits all new entries for writing");
   if (turn.held.length > 0) releaseOrHold(turn);
 }
 

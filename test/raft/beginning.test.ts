@@ -1,4 +1,4 @@
-/** A member that was heard of before its log begins, as that of a region before its split. */
+/** A peer that receives messages before its log is initialized, as before a split is applied. */
 import { equal, is } from "uvu/assert";
 import { LogIndex, Term } from "../../engine/base/ids.ts";
 import { begin } from "../../engine/raft/start.ts";
@@ -10,7 +10,7 @@ const test = suite("raft: the beginning of a log");
 
 const FROM = { index: LogIndex(5), term: Term(5), configuration: votersOf(1, 2, 3) };
 
-/** Becomes a member with a log, while the write of its vote for member 2 is still under way. */
+/** Initializes the peer's log while the write of its vote for peer 2 is still in flight. */
 function begun(term: number): Member {
   const early = newMember({ configuration: votersOf() });
   early.receive(2, askVote(term, [5, 5]));
@@ -18,10 +18,10 @@ function begun(term: number): Member {
   return new Member(begin(early.state.config, early.state, FROM, early.now), early.now);
 }
 
-test("a vote that was being written is promised when it is durable, and not before", () => {
+test("a vote in flight at initialization is sent when it is durable, and not before", () => {
   const member = begun(6);
   equal([member.state.term, member.state.vote], [6, 2]);
-  // Past the time in which a restarted member is quiet.
+  // Past the quiet period after a restart.
   member.now += 3000;
   member.receive(2, askVote(6, [5, 5]));
   equal(member.sent("vote_response"), []);
@@ -29,7 +29,7 @@ test("a vote that was being written is promised when it is durable, and not befo
   equal(member.sent("vote_response"), [{ ...vote(6), to: 2 }]);
 });
 
-test("what becomes durable late takes no later write with it", () => {
+test("a write from before the initialization does not make a later write durable", () => {
   const member = begun(6);
   member.now += 3000;
   member.receive(3, askVote(7, [5, 5]));
@@ -40,7 +40,7 @@ test("what becomes durable late takes no later write with it", () => {
   equal(member.sent("vote_response"), [{ ...vote(7), to: 3 }]);
 });
 
-test("a crash leaves the beginning of the log, whatever the early writes were", () => {
+test("the start of the log survives a crash, regardless of earlier writes", () => {
   const member = begun(3);
   equal([member.state.term, member.state.vote], [5, 0]);
   member.input({ type: "persisted", ticket: ticket(1) });

@@ -1,4 +1,4 @@
-/** Historical bugs of Raft implementations that the other suites do not name, each as a rule. */
+/** Known bugs of other Raft implementations that the other suites do not cover. */
 import { equal, is, ok } from "uvu/assert";
 import { LogIndex, Term } from "../../engine/base/ids.ts";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
@@ -25,7 +25,7 @@ test("R01: an entry of an earlier term is never committed by counting its replic
   is(leader.state.commit, 0);
 });
 
-test("R03: a new leader counts by the last configuration in its log, not by the last one applied", () => {
+test("R03: a new leader uses the last configuration in its log, not the last one applied", () => {
   const five = votersOf(1, 2, 3, 4, 5);
   const change = { changes: [], context: EMPTY_BYTES };
   const data = encodeConfigurationEntry({ change, configuration: five }, createWire());
@@ -42,7 +42,7 @@ test("R03: a new leader counts by the last configuration in its log, not by the 
   is(again.state.role, "candidate");
 });
 
-test("R04: truncating two configurations in two steps returns to the first, not to nothing", () => {
+test("R04: truncating two configuration entries in two steps restores the one before them", () => {
   const change = { changes: [], context: EMPTY_BYTES };
   const wire = createWire();
   const member = memberWith({ id: 2 });
@@ -59,7 +59,7 @@ test("R04: truncating two configurations in two steps returns to the first, not 
   equal(inForce(member.state.history).configuration, votersOf(1, 2, 3));
 });
 
-test("R16: pages of what is committed are contiguous, whatever their size, and commit never falls", () => {
+test("R16: pages of committed entries are contiguous at any size, and commit never decreases", () => {
   const lines = Array.from({ length: 20 }, (_, at): talk.Line => [1, `entry ${at}`]);
   const member = memberWith({ log: lines, commit: 12, config: { maxApplyBytes: 50 } });
   member.tick(0);
@@ -84,7 +84,7 @@ test("R16: pages of what is committed are contiguous, whatever their size, and c
   }
 });
 
-test("R16: one page at a time: the next follows the confirmation of the last", () => {
+test("R16: the next page is emitted only after the previous one is applied", () => {
   const lines: talk.Line[] = [
     [1, "a"],
     [1, "b"],
@@ -106,7 +106,7 @@ test("R17: the only voter neither commits nor applies what is not durable", () =
   is(leader.took("apply")[0]?.entries[0]?.index, 2);
 });
 
-test("R17: a quorum of others may commit first, but the leader applies only what it holds durably", () => {
+test("R17: followers may form the quorum first, but the leader applies only its durable entries", () => {
   const leader = leaderWith();
   leader.propose("a");
   for (const peer of [2, 3]) leader.receive(peer, accepted(1, 2));
@@ -128,7 +128,7 @@ test("R17: a quorum of others may commit first, but the leader applies only what
   );
 });
 
-test("R17: a leader counts itself only for what it holds durably", () => {
+test("R17: a leader counts itself only up to its durable index", () => {
   const leader = leaderWith();
   leader.propose("a");
   leader.receive(2, accepted(1, 2));
@@ -137,7 +137,7 @@ test("R17: a leader counts itself only for what it holds durably", () => {
   is(leader.state.commit, 2);
 });
 
-test("R17: a page ends with what is durable, even where more is committed", () => {
+test("R17: a page ends at the durable index, even if more is committed", () => {
   const lines: talk.Line[] = [
     [1, "a"],
     [1, "b"],
@@ -155,7 +155,7 @@ test("R17: a page ends with what is durable, even where more is committed", () =
   );
 });
 
-test("R18: nobody invents a term for a forgotten entry: a leader sends a snapshot instead", () => {
+test("R18: a leader sends a snapshot if the previous entry is compacted, and never guesses its term", () => {
   const leader = leaderWith({
     log: [
       [1, "a"],
@@ -187,7 +187,7 @@ test("R18: an entry that a follower lacks matches no previous term, not even 0",
   is(member.state.commit, 0);
 });
 
-test("R21: a follower confirms what it has checked, not what its log happens to hold", () => {
+test("R21: a follower acknowledges the entries that the append verified, not its last index", () => {
   const member = memberWith({
     log: [
       [1, "a"],
@@ -200,7 +200,7 @@ test("R21: a follower confirms what it has checked, not what its log happens to 
   is(member.sent("append_response")[0]?.index, 1);
 });
 
-test("R21: nothing behind what was checked is committed by the leader's commit index", () => {
+test("R21: the leader's commit index commits nothing beyond the verified entries", () => {
   const member = memberWith({
     log: [
       [1, "a"],
@@ -212,7 +212,7 @@ test("R21: nothing behind what was checked is committed by the leader's commit i
   is(member.state.commit, 1);
 });
 
-test("an acknowledgement waits for the write of the very entries, also when they came before", () => {
+test("the acknowledgement of a repeated append also waits until its entries are durable", () => {
   const member = memberWith();
   member.receive(2, append(1, [0, 0], [[1, "a"]]));
   member.receive(2, append(1, [0, 0], [[1, "a"]]));
@@ -221,7 +221,7 @@ test("an acknowledgement waits for the write of the very entries, also when they
   is(member.sent("append_response").at(-1)?.index, 1);
 });
 
-test("a write that was overtaken by a truncation makes nothing durable that is not in the log", () => {
+test("a write that completes after a truncation does not make the truncated indexes durable", () => {
   const member = memberWith();
   member.receive(
     2,
@@ -245,7 +245,7 @@ test("a write that was overtaken by a truncation makes nothing durable that is n
   is(member.sent("append_response").at(-1)?.term, 2);
 });
 
-test("a promise of an earlier term is not kept when its write is done: the term is over", () => {
+test("a held message of an earlier term is not sent when its write completes", () => {
   const member = memberWith();
   member.receive(2, talk.askVote(1, [0, 0]));
   member.receive(3, talk.askVote(2, [0, 0]));

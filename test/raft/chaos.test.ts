@@ -5,7 +5,7 @@ import type { ChaosOptions, Event } from "./chaos.ts";
 
 const test = suite("raft: random lives");
 
-/** `FC_SEED` and `FC_RUNS` search elsewhere, and longer. */
+/** `FC_SEED` and `FC_RUNS` set the seed and the number of runs. */
 const seed = Number(process.env["FC_SEED"] ?? 2014);
 const numRuns = Number(process.env["FC_RUNS"] ?? 12);
 
@@ -41,15 +41,15 @@ test("five voters without pre-vote are safe, and recover", () => {
   holds({ voters: 5, members: 5, membership: false, config: { ...small, preVote: false } });
 });
 
-test("a group whose members come and go is safe, and recovers", () => {
+test("a group with membership changes is safe, and recovers", () => {
   holds({ voters: 3, members: 5, membership: true, config: small });
 });
 
-test("a group that trusts no clock is safe, and recovers", () => {
+test("a group without leases is safe, and recovers", () => {
   holds({ voters: 3, members: 4, membership: true, config: { ...small, checkQuorum: false } });
 });
 
-test("members that lose their data, one or two of three, are safe, and get it again", () => {
+test("a group is safe and recovers when one or two of three peers lose their data", () => {
   holds({ voters: 3, members: 3, membership: false, losses: true, config: small });
 });
 

@@ -1,4 +1,4 @@
-/** Random lives of a group: each pair of numbers is one thing that happens. */
+/** Random runs of a group: each pair of numbers selects one event. */
 import type { PeerId } from "../../engine/base/ids.ts";
 import type { MemberChange } from "../../engine/raft/types.ts";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
@@ -8,10 +8,10 @@ import type { ClusterOptions } from "./cluster.ts";
 import { Invariants } from "./invariants.ts";
 
 export interface ChaosOptions extends ClusterOptions {
-  /** Members in all; those that are no voters at first begin empty and outside. */
+  /** The number of peers. Those that are not initial voters start empty, outside the group. */
   readonly members: number;
   readonly membership: boolean;
-  /** Whether members lose their data, never so many that none has it. */
+  /** Whether peers lose their data. At least one always keeps it. */
   readonly losses?: boolean;
 }
 
@@ -101,7 +101,7 @@ export class Chaos {
     this.group.input(peer, { type: "read", ticket: ticket(number) });
   }
 
-  /** A read must see everything that was committed before it was asked for. */
+  /** A read must see everything that was committed before it was requested. */
   private noteReads(): void {
     for (const [peer, member] of this.group.members) {
       const from = this.seen.get(peer) ?? 0;
@@ -118,7 +118,7 @@ export class Chaos {
   private crashOrRestart(peer: number, rest: number): void {
     const { crashed, pending } = this.group.member(peer);
     if (crashed) {
-      // The clock's origin means nothing, and is another after a restart.
+      // The monotonic clock's origin is arbitrary, and changes at a restart.
       const clock = this.clocks.get(id(peer))!;
       this.clocks.set(id(peer), { offset: rest % 5000, rate: clock.rate });
       this.group.restart(peer);
@@ -131,7 +131,7 @@ export class Chaos {
   private lose(peer: number): void {
     const { group } = this;
     const { disk, pending } = group.member(peer);
-    // Somebody else must still have what is lost here: the log may be without it.
+    // Another peer must still have the data, because the log may have been compacted.
     const held = [...group.members].some(
       ([other, { disk: theirs }]) =>
         other !== peer && !theirs.lost && theirs.applied >= disk.applied,

@@ -1,7 +1,6 @@
 /**
- * A group in memory for tests: members, the disk of each as `persist` and `restore` effects leave
- * it, and the messages under way. Nothing happens by itself; a test delivers, drops, repeats,
- * crashes and lets time pass.
+ * An in-memory Raft group: its peers, their disks, and the messages in flight. Nothing happens by
+ * itself. A test delivers, drops or repeats messages, crashes peers and advances time.
  */
 import { LogIndex, PeerId, Term, Ticket } from "../../engine/base/ids.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
@@ -24,7 +23,7 @@ import { step } from "../../engine/raft/step.ts";
 
 export const id = (value: number): PeerId => PeerId(value);
 
-/** A message under way. */
+/** A message in flight. */
 export interface Packet {
   readonly from: PeerId;
   readonly to: PeerId;
@@ -46,12 +45,12 @@ export interface Disk {
 export interface Member {
   state: RaftState;
   readonly disk: Disk;
-  /** Writes handed over and not done. */
+  /** Writes that were emitted and have not completed. */
   pending: Extract<RaftEffect, { type: "persist" | "restore" }>[];
   /** Pages handed out and not applied. */
   pages: Extract<RaftEffect, { type: "apply" }>[];
   crashed: boolean;
-  /** What the driver was told, newest last. */
+  /** The effects so far, newest last. */
   told: RaftEffect[];
 }
 
@@ -102,7 +101,7 @@ export class Cluster {
   now = 0;
   /** Every entry ever applied anywhere, by index: the one history all must share. */
   readonly history: Map<number, Entry> = new Map();
-  /** The monotonic clock of a member at a moment of true time. */
+  /** A peer's monotonic clock at a given true time. */
   clock: (peer: PeerId, now: number) => number = (_, now) => now;
   /** Called after every step. */
   onStep: (peer: PeerId, before: RaftState, after: RaftState) => void = () => {};
@@ -123,7 +122,7 @@ export class Cluster {
     }
   }
 
-  /** A new member, by default one that knows nothing. */
+  /** Adds a peer, by default an uninitialized one. */
   add(
     peer: PeerId,
     from: SnapshotMetadata = { index: LogIndex(0), term: Term(0), configuration: NO_MEMBERS },
@@ -178,7 +177,7 @@ export class Cluster {
     if (effect.type === "send") {
       this.network.push({ from: peer, to: effect.to, message: this.coded(effect.message) });
     } else if (effect.type === "persist" || effect.type === "restore") {
-      // The state machine is replaced: a page still waiting has no place in it any more.
+      // The restore replaces the state machine, so a waiting page is void.
       if (effect.type === "restore") member.pages = [];
       member.pending.push(effect);
     } else if (effect.type === "apply") {
@@ -188,7 +187,7 @@ export class Cluster {
     } else if (effect.type === "contradiction") throw new Error(effect.cause);
   }
 
-  /** The data of a snapshot is what all members share, so its metadata alone travels. */
+  /** All peers share one applied history, so only the snapshot's metadata is sent. */
   private sendSnapshot(
     from: PeerId,
     { disk, state }: Member,
@@ -198,7 +197,7 @@ export class Cluster {
     const term = query.termAt(state, index);
     if (term === undefined) throw new Error("there is no such snapshot");
     this.snapshots.push({ from, to, index });
-    // It is asked for again, of a leader that has its data or has come as far by then.
+    // The snapshot is requested again, when the leader has its data or has applied enough.
     if (disk.lost || index < atLeast) return;
     const metadata = { index, term, configuration: disk.configuration };
     this.network.push({ from, to, message: { type: "snapshot", term: state.term, metadata } });
@@ -220,7 +219,7 @@ export class Cluster {
     }
   }
 
-  /** Writes up to `count` of the waiting writes and says so. */
+  /** Completes up to `count` of the waiting writes, and reports them as persisted. */
   persist(peer: number, count: number = Number.POSITIVE_INFINITY): void {
     const member = this.member(peer);
     const done = member.pending.splice(0, count);
@@ -243,13 +242,13 @@ export class Cluster {
     this.input(peer, { type: "request_snapshot" });
   }
 
-  /** The disk has everything, but nobody has heard of it. */
+  /** Completes all writes without reporting them. */
   persistUnannounced(peer: number): void {
     const member = this.member(peer);
     for (const effect of member.pending.splice(0)) write(member.disk, effect);
   }
 
-  /** Applies the waiting page and says so. */
+  /** Applies the waiting page, and reports it as applied. */
   apply(peer: number): void {
     const member = this.member(peer);
     const page = member.pages.shift();
@@ -266,7 +265,7 @@ export class Cluster {
     this.input(peer, { type: "applied", index: member.disk.applied });
   }
 
-  /** State-machine safety: nobody ever applies another entry at the same index. */
+  /** State Machine Safety: no two peers apply different entries at the same index. */
   private check(peer: number, entry: Entry): void {
     const known = this.history.get(entry.index);
     if (known === undefined) {
@@ -276,7 +275,7 @@ export class Cluster {
     }
   }
 
-  /** Delivers the packet at `at`; `keep` leaves a copy under way. */
+  /** Delivers the packet at `at`; `keep` leaves a copy in flight. */
   deliver(at = 0, keep = false): void {
     const packet = this.network[at];
     if (packet === undefined) return;
@@ -285,7 +284,7 @@ export class Cluster {
     this.input(packet.to, { type: "received", from: packet.from, message: packet.message });
   }
 
-  /** Delivers everything, and what follows from it, until nothing is under way. */
+  /** Delivers messages until none is in flight. */
   settle(isLost: (packet: Packet) => boolean = () => false): void {
     for (let steps = 0; this.network.length > 0; steps++) {
       if (steps > 100_000) throw new Error("the network never becomes quiet");
@@ -334,7 +333,7 @@ export class Cluster {
     this.input(peer, { type: "tick" });
   }
 
-  /** Has `peer` elected, whoever led. */
+  /** Makes `peer` the leader. */
   elect(peer: number): void {
     for (let round = 0; round < 20 && !query.isLeader(this.state(peer)); round++) {
       this.now += 1000;

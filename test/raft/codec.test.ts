@@ -99,7 +99,7 @@ function through(tuple: unknown): unknown {
   return decoded.value;
 }
 
-test("every message comes back from the wire as it was", () => {
+test("every message survives encoding and decoding", () => {
   fc.assert(
     fc.property(message, (m) => {
       equal(codec.messageFromTuple(through(codec.messageToTuple(m))), m);
@@ -108,7 +108,7 @@ test("every message comes back from the wire as it was", () => {
   );
 });
 
-test("entries, hard states, snapshots and configuration entries come back as they were", () => {
+test("entries, hard states, snapshots and configuration entries survive encoding and decoding", () => {
   fc.assert(
     fc.property(entry, metadata, term, count, (one, snapshot, someTerm, number) => {
       equal(codec.entryFromTuple(through(codec.entryToTuple(one))), one);
@@ -131,7 +131,7 @@ test("entries, hard states, snapshots and configuration entries come back as the
   );
 });
 
-test("whatever bytes arrive, the reader answers with a message that can be sent again, or with undefined", () => {
+test("arbitrary bytes decode to a message that can be encoded again, or to undefined", () => {
   const isHarmless = (value: unknown): void => {
     const m = codec.messageFromTuple(value);
     if (m === undefined) return;
@@ -150,7 +150,7 @@ test("whatever bytes arrive, the reader answers with a message that can be sent 
   );
 });
 
-test("peers out of order, twice, or 0 are no configuration", () => {
+test("a configuration with unsorted, duplicate or zero peer ids is rejected", () => {
   for (const voters of [
     [2, 1],
     [1, 1],
@@ -161,7 +161,7 @@ test("peers out of order, twice, or 0 are no configuration", () => {
   }
 });
 
-test("the bytes of an append and of a configuration entry are these", () => {
+test("an append and a configuration entry encode to their golden bytes", () => {
   const append: RaftMessage = {
     type: "append_request",
     term: Term(3),

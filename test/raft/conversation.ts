@@ -1,4 +1,4 @@
-/** One member in conversation with a test, which plays all the others, the disk and the clock. */
+/** One peer under test. The test plays the other peers, the disk and the clock. */
 import { LogIndex, PeerId, Term, Ticket } from "../../engine/base/ids.ts";
 import type { Durable, RaftState } from "../../engine/raft/state.ts";
 import type {
@@ -23,7 +23,7 @@ export type Line = readonly [term: number, text: string];
 export class Member {
   state: RaftState;
   now: number;
-  /** Effects since the last look, oldest first. */
+  /** Effects since the last `look`, oldest first. */
   effects: RaftEffect[] = [];
 
   constructor(state: RaftState, now: number) {
@@ -42,7 +42,7 @@ export class Member {
     return this.input({ type: "received", from: PeerId(from), message });
   }
 
-  /** Everything handed to the disk is durable, everything handed out is applied. */
+  /** Completes all writes and applies all pages. */
   finish(): this {
     for (;;) {
       const { ticket, durableTicket, handedOut, applied } = this.state;
@@ -80,7 +80,7 @@ export class Member {
     >[];
   }
 
-  /** Comes back after a crash with what was durable. */
+  /** The peer after a crash and a restart from its durable state. */
   restarted(): Member {
     const durable = reboot(this.state);
     return new Member(restore(this.state.config, durable, this.now), this.now);
@@ -114,7 +114,7 @@ interface MemberOptions {
   readonly config?: Partial<RaftConfig>;
 }
 
-/** A member of a group of three (unless said otherwise) whose restart is long ago. */
+/** A peer, by default of a group of three, whose quiet period is over. */
 export function memberWith(options: MemberOptions = {}): Member {
   const { log = [], commit = 0, config = {} } = options;
   const hardState: HardState = {
@@ -135,7 +135,7 @@ export function memberWith(options: MemberOptions = {}): Member {
   return member;
 }
 
-/** A member that has never been. */
+/** A newly created peer. */
 export function newMember(options: MemberOptions = {}): Member {
   const configuration = options.configuration ?? votersOf(1, 2, 3);
   const settings = configFor(PeerId(options.id ?? 1), 7, { preVote: false, ...options.config });
@@ -171,7 +171,7 @@ export function settledLeader(configuration: Configuration = votersOf(1, 2, 3)):
   return leader;
 }
 
-/** Entries behind `previous`. */
+/** Entries after `previous`. */
 export function entriesOf(previous: number, lines: readonly Line[]): Entry[] {
   return lines.map(([term, text], at) => ({
     index: LogIndex(previous + 1 + at),

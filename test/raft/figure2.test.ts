@@ -1,4 +1,4 @@
-/** Figure 2 of the Raft paper, a test a sentence. */
+/** Figure 2 of the Raft paper, one test for each rule. */
 import { equal, is, ok } from "uvu/assert";
 import { step } from "../../engine/raft/step.ts";
 import { suite } from "../harness.ts";
@@ -24,7 +24,7 @@ test("Figure 2, state: term, vote and log are updated on stable storage before r
   is(member.sent("append_response").length, 1);
 });
 
-test("Figure 2, state: a leader begins with next behind its last entry and match at 0", () => {
+test("Figure 2, state: a leader begins with next after its last entry and match at 0", () => {
   const leader = leaderWith({ log: [[1, "a"]] });
   for (const { next, matched } of leader.state.peers) {
     is(matched, 0);
@@ -43,7 +43,7 @@ test("Figure 2, RequestVote 1: a request of an earlier term is refused", () => {
   is(answer?.term, 3);
 });
 
-test("Figure 2, RequestVote 2: a free vote goes to a candidate whose log is as good", () => {
+test("Figure 2, RequestVote 2: an unused vote goes to a candidate whose log is up to date", () => {
   const member = memberWith({ log: [[1, "a"]] });
   member.receive(2, askVote(2, [1, 1]));
   member.finish();
@@ -103,7 +103,7 @@ test("Figure 2, AppendEntries 3: an entry that conflicts is removed with all tha
   is(member.terms(), "12");
 });
 
-test("Figure 2, AppendEntries 3: entries that agree are kept, and those behind them too", () => {
+test("Figure 2, AppendEntries 3: matching entries are kept, and so are those after them", () => {
   const member = memberWith({
     log: [
       [1, "a"],
@@ -166,7 +166,7 @@ test("Figure 2, AppendEntries 5: the commit index is the lesser of the leader's 
 
 // Rules for servers
 
-test("Figure 2, all servers: what is committed is applied in the order of the log", () => {
+test("Figure 2, all servers: committed entries are applied in log order", () => {
   const member = memberWith({
     log: [
       [1, "a"],
@@ -190,7 +190,7 @@ test("Figure 2, all servers: a later term in any message makes a follower of tha
   ];
   for (const message of messages) {
     for (const member of [memberWith(), leaderWith()]) {
-      // Nobody was heard for long: no promise stands against the candidate.
+      // No leader was heard from recently, so no promise forbids the vote.
       member.now += 2000;
       member.receive(2, message);
       is(member.state.term, 9);
@@ -223,7 +223,7 @@ test("Figure 2, followers: an election timeout without a leader's message or a v
   is(voted.state.role, "follower");
 });
 
-test("Figure 2, followers: a vote that is refused does not put off the election", () => {
+test("Figure 2, followers: a refused vote does not reset the election timer", () => {
   const member = memberWith({ log: [[3, "a"]] });
   const { electionAtMs } = member.state;
   member.receive(2, askVote(4, [1, 2]));
@@ -271,7 +271,7 @@ test("Figure 2, candidates: another election timeout begins another election", (
   is(member.state.term, 2);
 });
 
-test("Figure 2, leaders: upon election every other member hears of it at once, and then periodically", () => {
+test("Figure 2, leaders: a leader contacts every peer upon election, and then periodically", () => {
   const member = memberWith();
   member.input({ type: "campaign" });
   member.finish();
@@ -334,7 +334,7 @@ test("Figure 2, leaders: inconsistency lowers next, and the append is tried agai
   is(retry?.previousIndex, 1);
 });
 
-test("Figure 2, leaders: what a majority holds is committed if it is of the leader's own term", () => {
+test("Figure 2, leaders: an entry on a majority is committed if it is of the leader's term", () => {
   const leader = leaderWith({
     log: [
       [1, "a"],
@@ -347,7 +347,7 @@ test("Figure 2, leaders: what a majority holds is committed if it is of the lead
   is(leader.state.commit, 3);
 });
 
-test("Figure 3: of a seeded group's leaders there is never more than one a term, and the logs agree", () => {
+test("Figure 3: a seeded group has at most one leader in a term, and its logs match", () => {
   const group = new Cluster({ voters: 5, codec: true });
   group.run(3000);
   const [leader] = group.leaders();
@@ -356,7 +356,7 @@ test("Figure 3: of a seeded group's leaders there is never more than one a term,
   for (const peer of [1, 2, 3, 4, 5]) is(group.log(peer), "a b");
 });
 
-test("a step leaves the state it was given as it was", () => {
+test("a step does not modify its input state", () => {
   const leader = leaderWith();
   const before = leader.state;
   const copy = structuredClone(before);

@@ -1,6 +1,6 @@
 /**
- * Conversations of whole groups as text. A transcript is read by people when it changes: look at
- * the difference before rewriting it with `UPDATE=1`.
+ * Golden transcripts of whole groups. Review the difference before you rewrite a transcript with
+ * `UPDATE=1`.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -22,7 +22,7 @@ const test = suite("raft: transcripts");
 /** Compiled tests run from `dist/test/raft`; transcripts lie in the sources. */
 const folder = fileURLToPath(new URL("../../../test/golden/", import.meta.url));
 
-/** A group that writes down what happens to it. */
+/** A group that records its inputs and effects. */
 class Transcript {
   readonly group: Cluster;
   private readonly lines: string[] = [];
@@ -84,7 +84,7 @@ class Transcript {
     this.lines.push("");
   }
 
-  /** Compares with the transcript on record. */
+  /** Compares with the golden transcript. */
   check(): void {
     const file = `${folder}raft-${this.name}.txt`;
     const text = `${this.lines.join("\n").trimEnd()}\n`;

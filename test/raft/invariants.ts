@@ -1,4 +1,4 @@
-/** Raft's safety as checks of a whole group after every step; each throws a sentence. */
+/** Checks Raft's safety properties on a whole group after every step, and throws on a violation. */
 import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { Cluster } from "./cluster.ts";
@@ -11,7 +11,7 @@ export class Invariants {
   private readonly entries = new Map<string, string>();
   private readonly committed = new Map<number, number>();
   private readonly votes = new Map<PeerId, { term: number; vote: number }>();
-  /** The highest index that anybody knows to be committed. */
+  /** The highest commit index of any peer. */
   maxCommitted = 0;
   private readonly group: Cluster;
 
@@ -105,7 +105,7 @@ export class Invariants {
     this.votes.set(peer, { term, vote });
   }
 
-  /** At most one member may serve reads alone, and it knows everything that is committed. */
+  /** At most one peer may serve lease reads, and it has every committed entry. */
   private leases(): void {
     let holder: PeerId | undefined;
     for (const [peer, { state, crashed }] of this.group.members) {

@@ -1,4 +1,4 @@
-/** Time as evidence of leadership: promises, leases and transfers. */
+/** Leases, the promises not to vote that they rest on, and leader transfer. */
 import { equal, is, ok } from "uvu/assert";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { LogIndex, Term } from "../../engine/base/ids.ts";
@@ -39,7 +39,7 @@ test("C01: a lease counts from when the message was sent, not from when its echo
   ok(!holds(leader));
 });
 
-test("C01: however long a leader was stopped, its lease has run out when it goes on", () => {
+test("C01: a leader's lease expires while the leader is paused", () => {
   const leader = settledLeader();
   leader.tick(100);
   leader.receive(2, echo(1, 5100));
@@ -74,7 +74,7 @@ test("an echo from the future extends no lease", () => {
   ok(!holds(leader));
 });
 
-test("without check-quorum there are no leases, for nobody promises anything", () => {
+test("without check-quorum there are no leases, because followers never withhold votes", () => {
   const leader = leaderWith({ config: { checkQuorum: false } });
   leader.receive(2, accepted(1, 1, 5000));
   leader.finish();
@@ -91,7 +91,7 @@ test("a promise outlives the term in which it was given", () => {
   is(member.state.term, 7);
 });
 
-test("R23: after a restart a member votes for nobody during one election timeout, and then does", () => {
+test("R23: after a restart a peer does not vote for one election timeout, and then does", () => {
   const member = memberWith({ term: 1 }).restarted();
   member.tick(999);
   member.receive(3, askVote(2, [9, 9]));
@@ -105,7 +105,7 @@ test("R23: after a restart a member votes for nobody during one election timeout
   is(member.sent("vote_response")[0]?.granted, true);
 });
 
-test("R23: nor does it campaign for itself in that time, unless it is the only voter", () => {
+test("R23: a restarted peer does not campaign in its quiet period, unless it is the only voter", () => {
   const member = memberWith().restarted();
   member.input({ type: "campaign" });
   is(member.state.term, 0);
@@ -115,7 +115,7 @@ test("R23: nor does it campaign for itself in that time, unless it is the only v
   is(alone.state.role, "leader");
 });
 
-test("R23: the only voter keeps quiet as well while the leader that its change removes may lead", () => {
+test("R23: the only voter keeps its quiet period while the removed leader may still lead", () => {
   const member = memberWith({ id: 2, configuration: votersOf(1, 2) });
   const data = encodeConfigurationEntry(
     { change: { changes: [], context: EMPTY_BYTES }, configuration: votersOf(2) },
@@ -144,14 +144,14 @@ test("R23: a group that lost power as a whole elects a leader within a few elect
   is(group.leaders().length, 1);
 });
 
-test("a member that was never in a group before has promised nothing", () => {
+test("a newly created peer has no quiet period", () => {
   const member = newMember();
   member.receive(2, askVote(1, [0, 0]));
   member.finish();
   is(member.sent("vote_response")[0]?.granted, true);
 });
 
-test("a campaign ordered from outside does not break a promise", () => {
+test("a campaign that the driver requests does not break a promise", () => {
   const member = memberWith();
   member.receive(2, heartbeat(1));
   member.input({ type: "campaign" });
@@ -161,7 +161,7 @@ test("a campaign ordered from outside does not break a promise", () => {
 
 // Transfer (thesis, section 3.10)
 
-test("thesis 3.10: a leader that hands over takes no proposals and serves no lease read", () => {
+test("thesis 3.10: during a transfer the leader takes no proposals and serves no lease read", () => {
   const leader = settledLeader();
   leader.tick(100);
   leader.receive(2, echo(1, 5100));
@@ -182,7 +182,7 @@ test("thesis 3.10: the target is brought up to date before it is told to campaig
   is(leader.sent("timeout_now")[0]?.to, 3);
 });
 
-test("thesis 3.10: the target campaigns at once, without pre-vote, and is heard in spite of the leader", () => {
+test("thesis 3.10: the target campaigns at once, without pre-vote, and overrides the promises", () => {
   const group = new Cluster();
   group.run(3000);
   const [leader] = group.leaders();
@@ -192,7 +192,7 @@ test("thesis 3.10: the target campaigns at once, without pre-vote, and is heard 
   equal(group.leaders(), [target]);
 });
 
-test("thesis 3.10: a transfer that takes an election timeout is given up", () => {
+test("thesis 3.10: a transfer is aborted after an election timeout", () => {
   const leader = settledLeader();
   leader.input({ type: "transfer_leader", to: id(3) });
   for (let i = 0; i < 10; i++) {
@@ -205,7 +205,7 @@ test("thesis 3.10: a transfer that takes an election timeout is given up", () =>
   is(leader.took("proposed").length, 1);
 });
 
-test("leadership is handed to no learner, no stranger and not to the leader itself", () => {
+test("a leader does not transfer to a learner, to a non-member or to itself", () => {
   const configuration = { ...votersOf(1, 2, 3), learners: [id(4)] };
   for (const to of [1, 4, 9]) {
     const leader = leaderWith({ configuration });
@@ -214,14 +214,14 @@ test("leadership is handed to no learner, no stranger and not to the leader itse
   }
 });
 
-test("R12: a member that is no voter of the configuration in force does not campaign when told to", () => {
+test("R12: a peer that is no voter of the configuration in force ignores TimeoutNow", () => {
   const member = memberWith({ configuration: votersOf(2, 3) });
   member.receive(2, heartbeat(1, 0, 10));
   member.receive(2, { type: "timeout_now", term: Term(1), sentAt: 10 });
   is(member.state.role, "follower");
 });
 
-test("R12: nor does one that an entry in its log removes, committed or not", () => {
+test("R12: a peer that an entry in its log removes ignores TimeoutNow, committed or not", () => {
   const change = { changes: [], context: EMPTY_BYTES };
   const data = encodeConfigurationEntry({ change, configuration: votersOf(2, 3) }, createWire());
   const entry = { index: LogIndex(1), term: Term(1), type: "configuration" as const, data };
@@ -241,7 +241,7 @@ test("C04: during a transfer the leader's messages carry the moment at which its
   ok(leader.sent("heartbeat_request").every(({ sentAt }) => sentAt === 5100));
 });
 
-test("C04: a voter that has heard the leader after a transfer ended does not honour a late copy of it", () => {
+test("C04: a voter that has heard from the leader after an aborted transfer refuses its late vote request", () => {
   const member = memberWith();
   member.receive(2, heartbeat(1, 0, 100));
   member.receive(3, askVote(2, [0, 0], { transfer: 99 }));
@@ -251,7 +251,7 @@ test("C04: a voter that has heard the leader after a transfer ended does not hon
   is(member.sent("vote_response")[0]?.granted, true);
 });
 
-test("C04: nor does the target campaign on a late copy", () => {
+test("C04: the target ignores a late TimeoutNow of an aborted transfer", () => {
   const member = memberWith();
   member.receive(2, heartbeat(1, 0, 100));
   member.receive(2, { type: "timeout_now", term: Term(1), sentAt: 99 });

@@ -18,12 +18,12 @@ test("thesis 6.2, R07: a leader that hears no quorum for an election timeout ste
   is(leader.state.role, "follower");
 });
 
-test("R07: members that see one another only over one of them elect a leader that commits", () => {
+test("R07: peers that are connected only through one hub elect a leader that commits", () => {
   const group = new Cluster({ voters: 5 });
   group.run(3000);
   const [old] = group.leaders();
   const hub = old === 1 ? 2 : 1;
-  // The old leader and everyone else see the hub, and nobody else.
+  // Every peer, including the old leader, reaches only the hub.
   const isLost = ({ from, to }: { from: number; to: number }): boolean =>
     from !== hub && to !== hub;
   group.run(10_000, isLost);
@@ -44,7 +44,7 @@ test("R07: a chain of three keeps a leader for as long as it holds", () => {
   is(group.state(2).term, term);
 });
 
-test("thesis 9.6: a member cut off does not raise its term, and disturbs nobody when it returns", () => {
+test("thesis 9.6: a partitioned peer does not raise its term, or disrupt the group when it returns", () => {
   const group = new Cluster();
   group.run(3000);
   const [leader] = group.leaders();
@@ -99,8 +99,8 @@ test("R09: a learner that has not heard of its promotion votes when asked", () =
   is(member.sent("vote_response")[0]?.granted, true);
 });
 
-test("a candidate that hears nobody does not keep the others from leading, whatever they drew", () => {
-  // It asks anew before anybody's timeout is over, and never hears of its votes.
+test("a candidate that receives nothing does not prevent an election, whatever the timeouts", () => {
+  // It retries before any other peer's timeout ends, and never receives its votes.
   for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
     const member = memberWith({ config: { seed } });
     const drawn = new Set<number>();
@@ -141,7 +141,7 @@ test("between equal logs the higher priority leads: it refuses, and campaigns it
   is(member.state.role, "candidate");
 });
 
-test("priority yields to a longer log, and to anyone once its owner has failed", () => {
+test("priority yields to a longer log, and to any candidate after one failed campaign", () => {
   const member = memberWith({ config: { priority: 5 } });
   member.receive(2, askVote(1, [1, 1], { priority: 1 }));
   member.finish();

@@ -16,7 +16,7 @@ const entry = (index: number, term: number): Entry => ({
   data: EMPTY_BYTES,
 });
 
-/** The same log as an array, in the most obvious way. */
+/** A reference model of the log: a plain array. */
 interface Model {
   readonly base: number;
   readonly baseTerm: number;
@@ -34,7 +34,7 @@ function same(log: Log, model: Model): void {
   if (model.base > 0) is(logs.termAt(log, LogIndex(model.base - 1)), undefined);
 }
 
-test("after any appends, truncations and compactions the log is what an array would be, and so are all older logs", () => {
+test("after any appends, truncations and compactions, the log and its older versions match an array", () => {
   const operation = fc.record({
     kind: fc.constantFrom("append", "append", "truncate", "compact"),
     amount: fc.nat({ max: 150 }),
@@ -87,7 +87,7 @@ test("a slice holds as much as fits in its bytes, and at least one entry", () =>
   is(logs.slice(log, LogIndex(1), LogIndex(3), 1).length, 1);
 });
 
-test("where two logs can agree at best is found by term, as by trying every index", () => {
+test("agreementBefore matches a search of every index", () => {
   const terms = fc.array(fc.nat({ max: 3 }), { maxLength: 12 });
   fc.assert(
     fc.property(
@@ -112,7 +112,7 @@ test("where two logs can agree at best is found by term, as by trying every inde
   );
 });
 
-test("holes, falling terms and truncation of what is not there are broken programs", () => {
+test("gaps, decreasing terms and truncation outside the log fail assertions", () => {
   const log = logs.append(logs.emptyLog(LogIndex(4), Term(2)), [entry(5, 2)]);
   throws(() => logs.append(log, [entry(7, 2)]));
   throws(() => logs.append(log, [entry(6, 1)]));

@@ -45,7 +45,7 @@ test("a member without data asks its leader at every heartbeat, naming what it h
   }
 });
 
-test("it is handed nothing to apply, and still acknowledges entries", () => {
+test("a member without data applies nothing, and still acknowledges entries", () => {
   const member = follower();
   member.input({ type: "request_snapshot" });
   member.receive(2, append(1, [5, 1], [[1, "f"]], 6));
@@ -57,7 +57,7 @@ test("it is handed nothing to apply, and still acknowledges entries", () => {
   is(member.state.commit, 6);
 });
 
-test("a snapshot at what it has applied replaces the data and keeps the entries behind", () => {
+test("a snapshot at the applied index replaces the data and keeps the later entries", () => {
   const member = follower();
   member.input({ type: "request_snapshot" });
   const metadata = { ...at(3, 1), configuration };
@@ -77,7 +77,7 @@ test("a snapshot at what it has applied replaces the data and keeps the entries 
   );
 });
 
-test("a snapshot that is here is taken without being offered, but only by who needs it", () => {
+test("a received snapshot is installed without an offer, but only by a member that needs it", () => {
   const received = { type: "snapshot_received", metadata: { ...at(3, 1), configuration } } as const;
   const member = follower();
   member.input(received);
@@ -95,7 +95,7 @@ test("a snapshot that is here is taken without being offered, but only by who ne
   is(late.took("restore").length, 1);
 });
 
-test("a leader without data steps down to take a snapshot that is here", () => {
+test("a leader without data steps down to install a received snapshot", () => {
   const leader = leaderWith({ log: [[1, "a"]] });
   leader.receive(3, accepted(2, 2));
   leader.finish();
@@ -108,7 +108,7 @@ test("a leader without data steps down to take a snapshot that is here", () => {
   is(leader.state.role, "follower");
 });
 
-test("a snapshot before what it has applied is not enough", () => {
+test("a snapshot below the applied index is not installed", () => {
   const member = follower();
   member.input({ type: "request_snapshot" });
   const metadata = { ...at(2, 1), configuration };
@@ -134,7 +134,7 @@ test("a member that loses its data again while a snapshot is installed asks for 
   is(member.took("restore").length, 1);
 });
 
-test("its leader has a snapshot sent, and does not hand over to it", () => {
+test("a leader sends a snapshot to a member without data, and does not transfer to it", () => {
   const leader = leaderWith({ log: [[1, "a"]] });
   for (const peer of [2, 3]) leader.receive(peer, accepted(2, 2));
   leader.finish();
@@ -149,7 +149,7 @@ test("its leader has a snapshot sent, and does not hand over to it", () => {
   is(leader.state.transfer?.to, 2);
 });
 
-test("a leader without data hands over, first of all to who has the whole log", () => {
+test("a leader without data transfers its leadership, preferably to a voter with the whole log", () => {
   const leader = leaderWith({ log: [[1, "a"]] });
   leader.receive(3, accepted(2, 2));
   leader.finish();
@@ -158,7 +158,7 @@ test("a leader without data hands over, first of all to who has the whole log", 
   equal(leader.sent("timeout_now")[0]?.to, 3);
 });
 
-test("a leader without data finds a member that has come by its own, and hands over", () => {
+test("a leader without data finds a member that got its data elsewhere, and transfers to it", () => {
   const leader = leaderWith({ log: [[1, "a"]] });
   leader.receive(2, accepted(2, 2));
   leader.finish();
@@ -170,7 +170,7 @@ test("a leader without data finds a member that has come by its own, and hands o
   is(leader.took("send_snapshot")[0]?.to, 3);
   leader.input({ type: "snapshot_sent", peer: PeerId(3), index: LogIndex(0), ok: false });
   equal(leader.sent("append_request"), [], "not more often than heartbeats");
-  // Meanwhile its store has applied the split that makes it.
+  // Meanwhile its store has applied the split that creates it.
   leader.receive(3, echo(2, 0));
   const [probe] = leader.sent("append_request");
   equal([probe?.to, probe?.previousIndex], [3, 1]);
@@ -193,7 +193,7 @@ test("a leader that loses its data while it sends a snapshot probes the receiver
   equal([probe?.to, probe?.previousIndex], [3, 1]);
 });
 
-test("a leader without data hands over to a voter that is to go, where nobody else has any", () => {
+test("a leader without data transfers to an outgoing voter if no other voter has the data", () => {
   const configuration = { ...votersOf(1), outgoing: [1, 2].map(id), autoLeave: true };
   const leader = leaderWith({ configuration, log: [[1, "a"]] });
   // The configuration is not committed yet: else it would have been left.
@@ -203,7 +203,7 @@ test("a leader without data hands over to a voter that is to go, where nobody el
   is(leader.state.transfer?.to, 2);
 });
 
-/** A leader without data, after so many heartbeats that all members have answered. */
+/** A leader without data, after enough heartbeats for all members to have responded. */
 function afterLoss(members: Configuration, dataLost: readonly number[], beats: number): Member {
   const leader = leaderWith({ configuration: members, log: [[1, "a"]] });
   leader.input({ type: "request_snapshot" });
@@ -222,24 +222,24 @@ function afterLoss(members: Configuration, dataLost: readonly number[], beats: n
 const votersAt = ({ state }: Member): readonly number[] =>
   inForce(state.history).configuration.voters;
 
-test("where no voter has its data, a learner that has is promoted and handed over to", () => {
+test("if no voter has its data, a learner that has is promoted and becomes the transfer's target", () => {
   const leader = afterLoss({ ...votersOf(1), learners: [2, 3].map(id) }, [2], 3);
   equal(votersAt(leader), [1, 3]);
   is(leader.state.transfer?.to, 3);
 });
 
-test("a joint configuration without data is left for that first", () => {
+test("a joint configuration without data is left before a learner is promoted", () => {
   const joint = { ...votersOf(1), outgoing: [1, 2].map(id), learners: [id(3)], autoLeave: true };
   equal(votersAt(afterLoss(joint, [2], 4)), [1, 3]);
 });
 
-test("no learner is promoted while a voter has its data, or none has", () => {
+test("no learner is promoted if a voter has its data, or if no learner has", () => {
   const members = { ...votersOf(1, 2), learners: [id(3)] };
   equal(votersAt(afterLoss(members, [], 30)), [1, 2]);
   equal(votersAt(afterLoss(members, [2, 3], 30)), [1, 2]);
 });
 
-test("a member without data is elected only where its log is the better one", () => {
+test("a member without data is elected only if its log is more up to date", () => {
   const member = memberWith({ log: [[1, "a"]], config: { priority: 5 } });
   member.tick(5000);
   member.input({ type: "request_snapshot" });
@@ -252,7 +252,7 @@ test("a member without data is elected only where its log is the better one", ()
   is(other.sent("vote_response")[0]?.granted, false);
 });
 
-test("a group whose leader and a follower have lost their data has it again from the third", () => {
+test("a leader and a follower that have lost their data get it from the third member", () => {
   const group = new Cluster();
   group.elect(1);
   for (let i = 0; i < 5; i++) group.propose(1, `${i}`);

@@ -158,7 +158,7 @@ test("thesis 4.2.2, Figure 4.6: a server that only an uncommitted entry removes 
   equal(query.configuration(group.state(1)), votersOf(1));
 });
 
-test("thesis 4.2.2: once it knows its removal to be committed a server never campaigns", () => {
+test("thesis 4.2.2: a server that knows that its removal is committed never campaigns", () => {
   const configuration = votersOf(2, 3);
   const removed = memberWith({ configuration });
   removed.tick(10_000);
@@ -207,7 +207,7 @@ test("thesis 4.3: while joint, a decision needs a majority of the old voters as 
   is(candidate.state.role, "leader");
 });
 
-test("thesis 4.3: the leader that finds a committed joint configuration leaves it, whoever began it", () => {
+test("thesis 4.3: a leader leaves a committed joint configuration that an earlier leader began", () => {
   const joint = { ...votersOf(1, 2, 4), outgoing: [1, 2, 3].map(id), autoLeave: true };
   const leader = leaderWith({ configuration: joint });
   is(leader.state.log.last, 1);
@@ -215,7 +215,7 @@ test("thesis 4.3: the leader that finds a committed joint configuration leaves i
   equal(force(leader), votersOf(1, 2, 4));
 });
 
-test("thesis 4.3: a voter that is demoted votes until the joint configuration is left, and then learns", () => {
+test("thesis 4.3: a demoted voter votes until the joint configuration is left, and is then a learner", () => {
   const leader = settledLeader();
   leader.input(change(learn(3), add(4)));
   const { voters, outgoing, learners, learnersNext } = force(leader);
@@ -238,7 +238,7 @@ test("thesis 4.3: a joint configuration survives a crash and a snapshot (R10)", 
   equal(force(member), joint);
 });
 
-test("changes that change nothing, name a peer twice, or leave nobody to vote are refused", () => {
+test("changes that have no effect, name a peer twice, or leave no voter are refused", () => {
   for (const changes of [
     [add(3)],
     [learn(4), add(4)],
@@ -271,7 +271,7 @@ test("a change that could only be committed by way of a snapshot is refused", ()
 
 test("a change is refused while a quorum of its configuration is silent, and taken once it is heard", () => {
   const leader = settledLeader({ ...votersOf(1), learners: [id(2), id(3)] });
-  // Two has fallen silent: as the second of two voters it would stop the group for good.
+  // Peer 2 is unresponsive: as the second of two voters it would block the group forever.
   leader.tick(1000);
   leader.receive(3, accepted(1, 1));
   leader.look();
@@ -283,7 +283,7 @@ test("a change is refused while a quorum of its configuration is silent, and tak
   equal(force(leader).voters, [1, 2]);
 });
 
-test("a silent member is no obstacle where the others are a quorum: it may be replaced", () => {
+test("an unresponsive member can be replaced if the others are a quorum", () => {
   const leader = settledLeader({ ...votersOf(1, 2, 3), learners: [id(4)] });
   for (let i = 0; i < 2; i++) {
     leader.tick(500);
@@ -331,7 +331,7 @@ test("a member that knows of no configuration never campaigns", () => {
   is(member.state.term, 0);
 });
 
-test("R22: a member that knows nothing yet votes, and its vote survives a crash", () => {
+test("R22: an uninitialized member votes, and its vote survives a crash", () => {
   const member = talk.newMember({ configuration: NO_MEMBERS });
   member.receive(2, askVote(1, [0, 0]));
   const [persist] = member.look().filter(({ type }) => type === "persist");

@@ -1,4 +1,4 @@
-/** Section 5 of the Raft paper, a test a rule. */
+/** Section 5 of the Raft paper, one test for each rule. */
 import { equal, is, ok } from "uvu/assert";
 import { suite } from "../harness.ts";
 import { Cluster, votersOf } from "./cluster.ts";
@@ -10,7 +10,7 @@ const { append, askVote, accepted, heartbeat, leaderWith, memberWith, newMember,
 
 // 5.1 Basics
 
-test("5.1: a server without the leader's trust refuses proposals", () => {
+test("5.1: a server that is not the leader refuses proposals", () => {
   const member = memberWith();
   member.propose("a");
   equal(member.took("proposal_dropped")[0]?.reason, "not_leader");
@@ -46,7 +46,7 @@ test("5.2: a candidate that is refused by a majority follows again, and waits", 
   ok(member.state.electionAtMs > member.now);
 });
 
-test("5.2: one server has one vote, however often it answers", () => {
+test("5.2: a server's vote counts once, even if its response is repeated", () => {
   const member = memberWith({ configuration: votersOf(1, 2, 3, 4, 5) });
   member.input({ type: "campaign" });
   member.finish();
@@ -72,7 +72,7 @@ test("5.2: election timeouts are drawn from a range, so that few servers campaig
   ok(drawn.size > 150);
 });
 
-test("5.2: an election that nobody wins is followed by another with another timeout", () => {
+test("5.2: a split vote is followed by another election with a new timeout", () => {
   const member = memberWith();
   const timeouts = new Set<number>();
   for (let round = 0; round < 10; round++) {
@@ -93,7 +93,7 @@ test("5.2: a candidate's own vote counts only when it is durable", () => {
 
 // 5.3 Log replication
 
-test("5.3: commands go to all followers at once, beside the leader's own write", () => {
+test("5.3: entries go to all followers in parallel with the leader's own write", () => {
   const leader = leaderWith();
   for (const peer of [2, 3]) leader.receive(peer, accepted(1, 1));
   leader.look();
@@ -112,7 +112,7 @@ test("5.3: an unacknowledged append is repeated for as long as it takes", () => 
   }
 });
 
-test("5.3: what is committed is made known with the next messages, and then applied by followers", () => {
+test("5.3: the commit index travels with the next messages, and followers then apply", () => {
   const group = new Cluster();
   group.elect(1);
   group.propose(1, "a");
@@ -125,7 +125,7 @@ test("5.3: what is committed is made known with the next messages, and then appl
   for (const peer of [1, 2, 3]) is(group.log(peer), "a b");
 });
 
-test("5.3: each member is told of a commit index once, by whatever leaves first", () => {
+test("5.3: each member is sent a commit index once, with the first message that can carry it", () => {
   const leader = leaderWith();
   leader.propose("a");
   leader.finish();
@@ -142,7 +142,7 @@ test("5.3: each member is told of a commit index once, by whatever leaves first"
   is(leader.state, before, "and then there is nothing to do");
 });
 
-test("5.3: a member whose answer is out is told of a commit index behind what it was sent", () => {
+test("5.3: a member with appends in flight is sent the commit index after them", () => {
   const leader = leaderWith();
   leader.propose("a");
   leader.finish();
@@ -210,7 +210,7 @@ for (const [name, terms] of Object.entries(FOLLOWERS)) {
   });
 }
 
-test("5.3: back-off takes a round a term, not a round an entry, from either side", () => {
+test("5.3: back-off takes one round trip per term, not per entry, from either side", () => {
   const long = (term: number, count: number): Line[] =>
     Array.from({ length: count }, () => [term, "x"]);
   const leader = leaderWith({ log: [[1, "a"], ...long(4, 500)], term: 4 });
@@ -314,7 +314,7 @@ test("5.5: a crash before the write is done leaves no trace of it", () => {
 
 // 5.6 Timing and availability
 
-test("5.6: a restarted server replays what it knows to be committed", () => {
+test("5.6: a restarted server replays the entries up to its stored commit index", () => {
   const member = memberWith({
     log: [
       [1, "a"],

@@ -19,7 +19,7 @@ const joint: fc.Arbitrary<Configuration> = fc
   .record({ voters: peers(5, 1), outgoing: peers(5) })
   .map(({ voters, outgoing }) => ({ ...configurations.NO_MEMBERS, voters, outgoing }));
 
-/** The dumb version: tries every value anyone has reached, and counts heads. */
+/** The reference model: tries every value that a voter has reached, and counts the voters. */
 function dumbQuorum(configuration: Configuration, values: ReadonlyMap<number, number>): number {
   const reached = (voters: readonly PeerId[], value: number): boolean =>
     voters.length === 0 ||
@@ -36,7 +36,7 @@ const values: fc.Arbitrary<Map<number, number>> = fc
   .array(fc.nat({ max: 9 }), { minLength: 7, maxLength: 7 })
   .map((list) => new Map(list.map((value, at) => [at + 1, value])));
 
-test("what a quorum has reached is what a dumb count of heads finds", () => {
+test("quorumValue matches a brute-force count", () => {
   fc.assert(
     fc.property(joint, values, (configuration, map) => {
       is(
@@ -72,7 +72,7 @@ const change: fc.Arbitrary<MemberChange> = fc.record({
   peer: fc.integer({ min: 1, max: 6 }).map(PeerId),
 });
 
-/** All sets of voters that can decide alone. */
+/** All sets of voters that are a quorum. */
 function quorums({ voters, outgoing }: Configuration): PeerId[][] {
   const all = [1, 2, 3, 4, 5, 6].map(PeerId);
   const sets = Array.from({ length: 64 }, (_, bits) =>

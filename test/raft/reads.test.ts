@@ -61,7 +61,7 @@ test("reads that come while a round is under way share the next one", () => {
   is(leader.took("read_ready").length, 4);
 });
 
-test("thesis 6.4: a follower asks the leader, and gets an index of its own term's leader only", () => {
+test("thesis 6.4: a follower forwards a read, and accepts an index only from its term's leader", () => {
   const member = memberWith();
   member.input({ type: "read", ticket: ticket(1) });
   is(member.took("read_dropped").length, 1);
@@ -86,7 +86,7 @@ test("thesis 6.4: a follower asks the leader, and gets an index of its own term'
   is(member.took("read_ready").length, 0);
 });
 
-test("R14: after a restart no answer to an earlier life is taken for one's own", () => {
+test("R14: a response to a read from before a restart matches no new read", () => {
   const numbers = [1, 2].map((seed) => {
     const member = memberWith({ config: { seed } });
     member.receive(2, heartbeat(1));
@@ -96,7 +96,7 @@ test("R14: after a restart no answer to an earlier life is taken for one's own",
   ok(Math.abs(numbers[0]! - numbers[1]!) > 1000);
 });
 
-test("reads under way are dropped when leadership is lost, changes, or does not answer", () => {
+test("pending reads are dropped when the leader steps down, changes, or does not answer", () => {
   const leader = settledLeader();
   leader.input({ type: "read", ticket: ticket(1) });
   leader.receive(3, {

@@ -1,4 +1,4 @@
-/** Sections 7 and 8 of the Raft paper, a test a rule, and flow control. */
+/** Sections 7 and 8 of the Raft paper, one test for each rule, and flow control. */
 import { equal, is, ok } from "uvu/assert";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { LogIndex, PeerId, Term } from "../../engine/base/ids.ts";
@@ -12,7 +12,7 @@ const { append, accepted, leaderWith, memberWith } = talk;
 
 // 7 Log compaction
 
-test("7: entries in the state machine may be forgotten; term and place of the last are kept", () => {
+test("7: applied entries can be compacted, and the index and term of the last are kept", () => {
   const member = memberWith({
     log: [
       [1, "a"],
@@ -31,7 +31,7 @@ test("7: entries in the state machine may be forgotten; term and place of the la
   is(member.sent("append_response").at(-1)?.rejected, false);
 });
 
-test("7: what the state machine does not hold is not forgotten", () => {
+test("7: unapplied entries are not compacted", () => {
   const member = memberWith({
     log: [
       [1, "a"],
@@ -45,7 +45,7 @@ test("7: what the state machine does not hold is not forgotten", () => {
   is(member.state.log.base, 1);
 });
 
-test("7: a follower that needs forgotten entries is sent a snapshot", () => {
+test("7: a follower that needs compacted entries is sent a snapshot", () => {
   const leader = leaderWith({
     log: [
       [1, "a"],
@@ -115,7 +115,7 @@ test("7: a member takes no part in elections while a snapshot replaces its state
   is(member.state.role, "follower");
 });
 
-test("7: a snapshot that arrives again, or an older one, takes nothing back", () => {
+test("7: a repeated or older snapshot does not roll the state back", () => {
   const member = memberWith();
   const offer = { type: "snapshot" as const, term: Term(2), metadata };
   member.receive(2, offer);
@@ -130,7 +130,7 @@ test("7: a snapshot that arrives again, or an older one, takes nothing back", ()
   is(member.sent("append_response")[0]?.index, 5);
 });
 
-test("7: after a snapshot a follower is streamed to again, also when its transfer failed", () => {
+test("7: replication resumes after a snapshot, also if sending it failed", () => {
   const group = new Cluster();
   group.elect(1);
   group.crash(3);
@@ -151,7 +151,7 @@ test("7: after a snapshot a follower is streamed to again, also when its transfe
 
 // 8 Client interaction
 
-test("8: a leader begins its term with an empty entry, whose commitment tells what is committed", () => {
+test("8: a leader begins its term with a no-op entry, which establishes the commit index", () => {
   const leader = leaderWith({ log: [[1, "a"]] });
   const last = leader.state.log;
   is(last.last, 2);
@@ -161,7 +161,7 @@ test("8: a leader begins its term with an empty entry, whose commitment tells wh
   is(leader.state.commit, 2);
 });
 
-test("8: proposals beyond the limit of what is not committed are refused", () => {
+test("8: proposals beyond the limit of uncommitted bytes are refused", () => {
   const leader = leaderWith({ config: { maxUncommittedBytes: 100 } });
   leader.propose("x".repeat(100));
   equal(leader.took("proposed").length, 1);

@@ -1,4 +1,4 @@
-/** A leader whose own disk takes nothing, while the disks of others do. */
+/** A leader whose disk completes no writes, while the followers' disks do. */
 import { equal, is } from "uvu/assert";
 import { suite } from "../harness.ts";
 import { accepted, echo, settledLeader, ticket } from "./conversation.ts";
@@ -6,7 +6,7 @@ import type { Member } from "./conversation.ts";
 
 const test = suite("raft: stuck disk");
 
-/** Lets heartbeats pass, which all answer; gives whom the leader tells to campaign. */
+/** Runs heartbeats that all followers answer, and returns the targets of `TimeoutNow`. */
 function tellsToCampaign(leader: Member, heartbeats: number): (number | undefined)[] {
   const told: (number | undefined)[] = [];
   for (let i = 0; i < heartbeats; i++) {
@@ -17,7 +17,7 @@ function tellsToCampaign(leader: Member, heartbeats: number): (number | undefine
   return told.filter((peer) => peer !== undefined);
 }
 
-test("a leader that cannot make durable what others have hands over within two election timeouts", () => {
+test("a leader with a stuck disk transfers its leadership within two election timeouts", () => {
   const leader = settledLeader();
   leader.propose("a");
   for (const peer of [2, 3]) leader.receive(peer, accepted(1, 2));
@@ -27,7 +27,7 @@ test("a leader that cannot make durable what others have hands over within two e
   is(first, 2);
 });
 
-test("a disk that is slower than the others' but moves is no reason", () => {
+test("a slow disk that makes progress causes no transfer", () => {
   const leader = settledLeader();
   for (let i = 0; i < 30; i++) {
     leader.propose(`${i}`);
@@ -38,13 +38,13 @@ test("a disk that is slower than the others' but moves is no reason", () => {
   }
 });
 
-test("a leader whose followers do not have it either waits for them", () => {
+test("a leader does not transfer if its followers have not written the entries either", () => {
   const leader = settledLeader();
   leader.propose("a");
   equal(tellsToCampaign(leader, 30), []);
 });
 
-test("a leader that has handed over in vain tries again", () => {
+test("a leader with a stuck disk retries a failed transfer", () => {
   const leader = settledLeader();
   leader.propose("a");
   for (const peer of [2, 3]) leader.receive(peer, accepted(1, 2));
