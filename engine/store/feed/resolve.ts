@@ -77,9 +77,16 @@ export function onLeadershipConfirmed(turn: FeedTurn, region: RegionId, ts: Time
   const confirmed = { index, ts: boundInMemory(concurrency, { start, end }, ts) };
   setRegionFeed(turn, { ...feed, confirmed });
   for (const subscription of activeOf(feed)) {
+    if (subscription.request.allowsIdle && isHeldByLock(subscription)) continue;
     const bound = boundInMemory(concurrency, subscription.range, ts);
     setSubscription(turn, { ...subscription, confirmed: { index, ts: bound } });
   }
+}
+
+/** One transaction can hold thousands of watches, and no round can advance those. */
+function isHeldByLock({ locks, resolvedTs }: Subscription): boolean {
+  const first = tree.first(locks);
+  return first.valid && first.value.bound <= resolvedTs;
 }
 
 /** Ends the round of `region` if its index is applied. All events must have been handled. */
