@@ -77,6 +77,6 @@ async function startWatches(client: TxnClient, count: number): Promise<() => Pro
     batches.push(async () => void (await Promise.all([write(), ended])));
   }
   return async () => {
-    await Promise.all(batches.map((stop) => stop()));
+    for (const stop of batches) await stop();
   };
 }

@@ -83,6 +83,8 @@ function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Pr
     }
     const subscription = all.get(`${requestId}/${regionId}`);
     if (subscription === undefined) return [6, `an event of region ${regionId} follows its error`];
+    if (subscription.isIdle && event?.case === "entries" && event.value.entries.length > 0)
+      return [3, `${subscription.delivery.what} has had rows queued while it counted as idle`];
     subscription.isIdle = event?.case === "idle";
     if (subscription.isIdle && (!subscription.isInitialized || subscription.prewrites.size > 0))
       return [5, `${subscription.delivery.what} is idle during its scan, or with a lock`];
