@@ -1,12 +1,12 @@
-/** What the owner of a storage says when the disk refuses writes that it may take later. */
+/** The rate-limited warning for a failed disk write that will be retried. */
 import type { LogEffect } from "../base/log.ts";
 import type { Now } from "../base/time.ts";
 import type { TreeEffect } from "./lsm/types.ts";
 
-/** A full disk refuses everything many times a second: said once in so many milliseconds. */
+/** The minimum interval between warnings. On a full disk, writes fail many times a second. */
 const COMPLAIN_EVERY_MS = 10_000;
 
-/** Says so unless it was said a short while ago, at `saidAt`; when it was said last. */
+/** Logs the warning unless the last one, at `warnedAt`, is recent. Returns the new `warnedAt`. */
 export function complain(
   { now, effects }: { readonly now: Now; readonly effects: { push(effect: LogEffect): unknown } },
   saidAt: number,

@@ -1,13 +1,13 @@
-/** What `open` says of a directory it cannot use, and the reading of whole files. */
+/** The errors with which `open` refuses a directory, and an exact read that reports them. */
 import type { DiskReader, FileName } from "./disk.ts";
 
-/** Bad or unreadable bytes, with their place. */
+/** Corrupt or unreadable bytes, with their file and offset. */
 export interface Damage {
   readonly ok: false;
   readonly reason: "corrupt" | "unreadable";
   readonly file: FileName;
   readonly offset: number;
-  /** A sentence for people. */
+  /** A human-readable explanation. */
   readonly detail: string;
 }
 

@@ -1,4 +1,4 @@
-/** One line for every input, effect and operation of this room, for traces and golden tests. */
+/** One line for every input, effect and operation of this module, for traces and golden tests. */
 import { unreachable } from "../base/assert.ts";
 import type { DiskOperation } from "./disk.ts";
 import { describeTreeEffect, describeTreeInput } from "./lsm/describe.ts";

@@ -17,9 +17,7 @@ export type FileName = string;
 export type DiskOperation =
   /** Makes an empty file, or empties an existing one. */
   | { readonly type: "create"; readonly file: FileName }
-  /**
-   * Writes behind the end; or from `at` on, where the file has nothing but zeros. Keeps `bytes`.
-   */
+  /** Writes at the end, or at `at`, where the file has only preallocated zeros. Keeps `bytes`. */
   | {
       readonly type: "append";
       readonly file: FileName;
@@ -44,20 +42,20 @@ export type DiskOperation =
 export interface WriteEffect {
   readonly type: "write";
   readonly lane: Lane;
-  /** Of one counter for both lanes. */
+  /** Both lanes share one ticket counter. */
   readonly ticket: Ticket;
   readonly operations: readonly DiskOperation[];
 }
 
 /**
- * `no_space` never comes from a sync: what a sync cannot write for want of room is lost like any
- * other, an `io_error`. After `io_error` from a `sync` nothing written to that file since the last
- * sync may be trusted. The page cache may have dropped it, or may keep it and never write it, also
- * for a later process and a later sync.
+ * A sync never fails with `no_space`: data that it cannot write for lack of space is lost, which is
+ * an `io_error`. After a failed `sync`, nothing written to that file since the last successful one
+ * can be trusted. The page cache may have dropped it, or may keep it and never write it, even for a
+ * later process and a later sync.
  */
 export type DiskFailure = "no_space" | "io_error" | "missing";
 
-/** The log must not wait behind tables. */
+/** Each lane is its own write queue, so that the log never waits for a table write. */
 export type Lane = "log" | "table";
 
 export type DiskInput =
@@ -75,7 +73,7 @@ export type DiskInput =
  */
 export interface ReadEffect {
   readonly type: "read";
-  /** Of a counter of their own. */
+  /** Reads have their own ticket counter. */
   readonly ticket: Ticket;
   readonly file: FileName;
   readonly offset: number;
@@ -86,22 +84,22 @@ export interface ReadInput {
   readonly type: "read_done";
   readonly ticket: Ticket;
   readonly result: DiskRead;
-  /** The disk has taken at least so many microseconds. */
+  /** A lower bound on the read's latency, in microseconds. */
   readonly waitedUs: number;
 }
 
-/** `pending` comes only from `table/disk-reads.ts`: the bytes have been ordered. */
+/** `pending` comes only from `table/disk-reads.ts`: an asynchronous read is needed first. */
 export type ReadFailure = DiskFailure | "pending";
 
 /**
- * A failed read is a statement about the file: it is `missing`, or its medium does not give its
- * bytes (`io_error`). What says nothing of the data ends the process.
+ * A failed read describes the file: it is `missing`, or the device cannot return its bytes
+ * (`io_error`). An error that says nothing about the data ends the process instead.
  */
 export type DiskRead =
   | { readonly ok: true; readonly bytes: Uint8Array }
   | { readonly ok: false; readonly reason: ReadFailure };
 
-/** `length` bytes are there now. */
+/** On success, `length` bytes were read into the buffer. */
 export type DiskFill =
   | { readonly ok: true; readonly length: number }
   | { readonly ok: false; readonly reason: ReadFailure };
@@ -110,7 +108,7 @@ export type DiskFill =
 export interface DiskReader {
   /**
    * Set by the encryption layer. A node must then append only to files that it has created since
-   * it started, and never write other bytes where it has cut some off.
+   * it started, and never write different bytes after a truncation.
    */
   readonly isEncrypted?: boolean;
   /** Set only by the disks of schedules up to release 0.3.0: `open` leaves out `tails.ts`. */
@@ -124,8 +122,8 @@ export interface DiskReader {
    * them.
    */
   read(file: FileName, offset: number, length: number): DiskRead;
-  /** As `read`, into the first `length` bytes of `into`, which is of the caller and kept by it. */
+  /** As `read`, into the first `length` bytes of the caller's buffer `into` (borrowed). */
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill;
-  /** Bytes of room. Others may share it. */
+  /** Free space in bytes. Other programs may share it. */
   free(): number;
 }

@@ -1,7 +1,7 @@
-/** The numbers by which files and log entries know the column families. */
+/** The numbers of the column families in files and log entries. */
 import type { ColumnFamily } from "./types.ts";
 
-/** A family's number is its place. DO NOT CHANGE: it is part of several formats. */
+/** A family's number is its index. DO NOT CHANGE: it is part of several formats. */
 const NUMBERED: readonly ColumnFamily[] = ["default", "lock", "write"];
 
 export const familyNumber = (cf: ColumnFamily): number => NUMBERED.indexOf(cf);

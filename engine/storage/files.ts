@@ -12,14 +12,14 @@ const numbered = (kind: FileKind, number: number): FileName =>
 export const segmentFile = (number: number): FileName => numbered("log", number);
 export const manifestFile = (number: number): FileName => numbered("manifest", number);
 
-/** What a file is called until it is whole. */
+/** The name of a file until it is complete. */
 export const temporary = (file: FileName): FileName => `${file}${TEMPORARY}`;
 
-/** What the file would be called if it were whole; undefined where it is called that. */
+/** The final name of a temporary file; undefined if the file is not temporary. */
 export const finalName = (file: FileName): FileName | undefined =>
   file.endsWith(TEMPORARY) ? file.slice(0, -TEMPORARY.length) : undefined;
 
-/** Whether the file is of a version of this program that kept data in checkpoints. */
+/** Whether the file is a checkpoint, from a format that predates tables. */
 export const isCheckpoint = (file: FileName): boolean => /^checkpoint-[0-9]{16}$/.test(file);
 
 /** The number in the name of a file of this kind, or undefined. */

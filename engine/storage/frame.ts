@@ -1,8 +1,7 @@
 /**
- * What all files of a store have in common: a header that says whose file this is, and frames that
- * prove themselves. A checksum is bound to the file (its header's checksum is the seed), to the
- * place in the file and to a sequence number, so a block that was written elsewhere, or before,
- * never passes. Integers are big-endian.
+ * The file header and checksummed frames that log segments and manifests share. A frame's checksums
+ * are bound to its file (the header's checksum is their seed), its offset and its sequence number,
+ * so a misdirected or stale write fails the check. Integers are big-endian.
  *
  * ```
  * header, 56 bytes                              frame, 28 bytes and the payload
@@ -60,10 +59,7 @@ export interface FileHeader {
 
 export type HeaderResult =
   | { readonly ok: true; readonly header: FileHeader; readonly seed: number }
-  /**
-   * `offset` is where the damage lies. `version`: whole, but of a version this program does not
-   * know.
-   */
+  /** `offset` locates the fault. `version`: the file has a format version that this build lacks. */
   | {
       readonly ok: false;
       readonly reason: "short" | "damaged" | "version";
@@ -77,15 +73,15 @@ export type FrameResult =
       readonly sequence: number;
       /** A view of the file's bytes. */
       readonly payload: Uint8Array;
-      /** Offset behind the frame. */
+      /** Offset after the frame. */
       readonly end: number;
       /** The frame's own checksum, which the next segment's header repeats. */
       readonly crc: number;
     }
   | { readonly type: "end" }
-  /** The frame's header is not to be trusted, so its end is not known. */
+  /** The frame's header is invalid, so its end is unknown. */
   | { readonly type: "damaged_header" }
-  /** The frame ends (or would end) at `end`, and its payload is not what was written. */
+  /** The frame ends, or would end, at `end`. Its payload is truncated or fails its checksum. */
   | { readonly type: "damaged_payload"; readonly sequence: number; readonly end: number };
 
 /** The last write to a file, as recovery has read it. */
@@ -98,7 +94,7 @@ export interface Tail {
 
 const MAGIC = { log: "RUTILEL", manifest: "RUTILEM" } as const;
 
-/** The header's bytes; its seed is `seedOf` them. */
+/** Encodes a header. `seedOf` the result is the file's checksum seed. */
 export function encodeHeader(header: FileHeader): Uint8Array {
   const bytes = new Uint8Array(HEADER_BYTES);
   const magic = MAGIC[header.kind];
@@ -124,7 +120,7 @@ export function decodeHeader(kind: FileHeader["kind"], bytes: Uint8Array): Heade
   const magic = MAGIC[kind];
   if (bytes.length > magic.length) {
     const version = bytes[7]!;
-    // A torn header holds zeros where nothing was written: 0 is the version of nothing.
+    // Version 0 is no format: a torn header has zeros where nothing was written.
     const known = FORMAT_VERSIONS[kind];
     const newest = kind === "log" ? known + LATEST_LEVEL - BASE_LEVEL : known;
     if (startsWith(bytes, magic) && (version < known || version > newest) && version !== 0) {
@@ -198,7 +194,7 @@ export function readFrame(seed: number, bytes: Uint8Array, offset: number): Fram
   return { type: "frame", sequence, payload, end, crc: readU32(bytes, offset) };
 }
 
-/** Where the zeros begin that a log segment may end in. Its last frame can reach into them. */
+/** The offset of a log segment's trailing zeros. Its last frame can extend into them. */
 export function dataEnd({ level = BASE_LEVEL }: FileHeader, bytes: Uint8Array): number {
   let end = bytes.length;
   if (allows(level, "log_preallocation")) while (end > HEADER_BYTES && bytes[end - 1] === 0) end--;
@@ -206,8 +202,8 @@ export function dataEnd({ level = BASE_LEVEL }: FileHeader, bytes: Uint8Array): 
 }
 
 /**
- * The first place at or behind `from` where a frame of this file starts. A payload cannot feign one
- * by chance or by design: the seed depends on a random number and on all that was logged before.
+ * The first offset >= `from` at which a frame of this file starts. A payload cannot imitate one, by
+ * chance or by design: the seed depends on a random number and on all that was logged before.
  */
 export function findFrame(seed: number, bytes: Uint8Array, from: number): number | undefined {
   for (let offset = from; offset + FRAME_BYTES <= bytes.length; offset++) {
@@ -218,7 +214,7 @@ export function findFrame(seed: number, bytes: Uint8Array, from: number): number
 
 function isFrameHeader(seed: number, bytes: Uint8Array, offset: number): boolean {
   if (offset + FRAME_BYTES > bytes.length) return false;
-  // The place is the cheapest test, and fails nearly always in a scan.
+  // The offset is the cheapest check, and nearly always fails in a scan.
   if (readSafeU64(bytes, offset + 16) !== offset) return false;
   if (readSafeU64(bytes, offset + 8) === undefined) return false;
   return crc32(bytes, offset + 4, offset + FRAME_BYTES, seed) === readU32(bytes, offset);

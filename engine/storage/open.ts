@@ -1,11 +1,10 @@
 /**
- * Opens a store's directory: reads the manifest and the log, judges whether they belong together,
- * looks for the tables that they name, and says what must be repaired before anything else is
- * written.
+ * Recovery. It replays the manifest and the log, checks that they belong together and that their
+ * tables exist, and returns the repairs that must precede any other write.
  *
- * The repairs end with a sync even where nothing is broken: a process that was killed leaves bytes
- * that are in the files and not on the disk, and what was recovered from them must not be lost
- * later. A sync does not suffice for the last write (`tails.ts`).
+ * The repairs include a sync even if nothing is broken. A killed process leaves bytes that are only
+ * in the page cache, and what was recovered from them must not be lost later. A sync does not
+ * suffice for the last write (`tails.ts`).
  */
 import { LogIndex, Ticket } from "../base/ids.ts";
 import { idKey } from "../base/big-endian.ts";
@@ -110,7 +109,7 @@ export function open(
   };
 }
 
-/** How far a group's data is there without the log. */
+/** A group's applied index in the manifest. */
 type AppliedIndex = (region: RecoveredGroup["region"]) => LogIndex;
 
 const repairing = (
@@ -146,7 +145,7 @@ interface Files {
   readonly drafts: readonly FileName[];
 }
 
-/** Ours among the files of the directory, each list ascending. */
+/** The store's files in the directory, by kind, each list ascending. */
 function filesOf(reader: DiskReader): Files {
   const segments: number[] = [];
   const manifests: number[] = [];
@@ -166,7 +165,7 @@ function filesOf(reader: DiskReader): Files {
   return { segments, manifests, tables, checkpoints, drafts };
 }
 
-/** All tables that must be there, by number. */
+/** All tables that the manifest or a `restore` record refers to, by number. */
 function tablesNamed(
   facts: Facts,
   groups: readonly RecoveredGroup[],
@@ -180,7 +179,7 @@ function tablesNamed(
   return named;
 }
 
-/** Tables that are not there, or not as long as they were written. */
+/** Tables that are missing or have the wrong size. */
 function unusableTables(
   reader: DiskReader,
   named: ReadonlyMap<number, TableMeta>,
@@ -213,13 +212,13 @@ function checkManifest(replay: Replay, read: ManifestReplay | undefined): Damage
   return corrupt(...endOf(replay), detail);
 }
 
-/** The last segment and its end: where a log that is too short should have gone on. */
+/** The last segment and its size: the location reported for a log that is too short. */
 function endOf(replay: Replay): [FileName, number] {
   const last = replay.segments[replay.segments.length - 1];
   return last === undefined ? [segmentFile(1), 0] : [segmentFile(last.number), last.size];
 }
 
-/** A sentence where the log of a group does not go on from what is known otherwise. */
+/** An error message if a group's log has a gap, or begins after its flushed apply state. */
 function checkGroup(group: ReplayedGroup, applied: LogIndex): string | undefined {
   const { region, base, truncated, begun } = group.log;
   if (base !== truncated.index) {
@@ -284,7 +283,7 @@ function repairs(
   return operations;
 }
 
-/** A torn write cannot be told from damage to a write that was synced, so each cut is reported. */
+/** A torn write looks like corruption of a synced one, so every truncation logs a warning. */
 function cutTails(replay: Replay, read: ManifestReplay | undefined): LogEffect[] {
   const ends: [FileName, number][] = replay.torn ? [endOf(replay)] : [];
   if (read?.manifest.torn === true)
@@ -313,7 +312,7 @@ function recoveredGroups(
   return [...plain, ...restored.map(({ group }) => group)];
 }
 
-/** Copies what it keeps, so that the bytes of whole segments can go. */
+/** Copies what it keeps, so that the buffers of whole segments can be freed. */
 function recoveredGroup(replayed: ReplayedGroup, applied: number): RecoveredGroup {
   const { log, restored } = replayed;
   const newer = restored !== undefined && restored.metadata.index > applied;

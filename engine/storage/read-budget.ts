@@ -7,7 +7,7 @@
  * - A range cursor over `scanFamily` *stops* at any entry. What it returned is correct, and the
  *   next slice continues at `stoppedAt`.
  * - Any other cursor is *interrupted*, and only inside a long run of tombstones. What the reader
- *   derived from it is void. The next slice repeats the read and seeks past `skipped`.
+ *   derived from it is invalid. The next slice repeats the read and seeks past `skipped`.
  */
 import type { Key } from "../base/bytes.ts";
 import type { ColumnFamily } from "./types.ts";

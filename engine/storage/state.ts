@@ -1,7 +1,4 @@
-/**
- * The state of the storage machine: two lanes beside each other, the shared log and the tables, and
- * the memtable, which is of both.
- */
+/** The state of the storage machine: the shared Raft log, the memtable and the LSM tree. */
 import { Ticket, nextTicket } from "../base/ids.ts";
 import type { Wire } from "../base/wire.ts";
 import { emptyLog } from "./log/state.ts";
@@ -19,11 +16,11 @@ export interface StorageState {
   readonly wire: Wire;
   /** Undefined until `identify`. */
   readonly identity: Identity | undefined;
-  /** The disk has refused a write that the store cannot do without: nothing is written any more. */
+  /** A log or manifest write has failed fatally. Nothing is written any more. */
   readonly closed: boolean;
-  /** What was recovered is durable. Until then the table lane and the jobs wait. */
+  /** Whether the recovered state is durable. Until then, the table lane and the jobs wait. */
   readonly opened: boolean;
-  /** Of the next effect, be it a write of either lane or a job. */
+  /** The ticket of the next write, in either lane, or of the next job. */
   readonly nextTicket: Ticket;
   /** The newest source. Its owner edits it. */
   readonly memtable: Memtable;
@@ -44,7 +41,7 @@ export const initial = (config: StorageConfig, wire: Wire): StorageState => ({
   tree: shaped(emptyTree()),
 });
 
-/** A number for the table that is to be received, and the state that has given it away. */
+/** Reserves a number for a table that is about to be received. */
 export function reserve(state: StorageState): {
   readonly state: StorageState;
   readonly number: number;
@@ -53,7 +50,7 @@ export function reserve(state: StorageState): {
   return { state: withTree(state, { ...state.tree, nextNumber: number + 1 }), number };
 }
 
-/** Everything that can be read: what a view or a workspace begins with. */
+/** All sources, from which a view or a workspace is created. */
 export const stackOf = ({ memtable, tree }: StorageState): Stack => ({
   memtable,
   layers: tree.layers,
@@ -61,8 +58,8 @@ export const stackOf = ({ memtable, tree }: StorageState): Stack => ({
 });
 
 /**
- * `memtable` in place of the one that it was made from. Written out in full, as the next one: a
- * spread costs ten times more.
+ * Replaces the memtable with an edited one. The `with` functions list all fields, because a spread
+ * is ten times slower.
  */
 export function withMemtable(state: StorageState, memtable: Memtable): StorageState {
   if (state.memtable === memtable) return state;
@@ -79,7 +76,7 @@ export function withMemtable(state: StorageState, memtable: Memtable): StorageSt
   };
 }
 
-/** Another state of the log; where `ticket` is given, it has been used. */
+/** Replaces the log's state. A given `ticket` is marked as used. */
 export function withLog(state: StorageState, log: LogState, ticket?: Ticket): StorageState {
   return {
     config: state.config,
@@ -94,7 +91,7 @@ export function withLog(state: StorageState, log: LogState, ticket?: Ticket): St
   };
 }
 
-/** Another state of the tree; where `ticket` is given, it has been used. */
+/** Replaces the tree's state. A given `ticket` is marked as used. */
 export const withTree = (state: StorageState, tree: TreeState, ticket?: Ticket): StorageState => ({
   config: state.config,
   wire: state.wire,

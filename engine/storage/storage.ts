@@ -1,12 +1,15 @@
 /**
- * The storage machine: two lanes of writes, of which the log's never waits for the tables'. In each
- * at most one write is under way. The lanes know of each other only through completions: an edit of
- * the manifest waits for the batch of the log that it presupposes, and the log is compacted up to
- * what edits have made durable.
+ * The storage state machine: a shared Raft log and an LSM tree, which write in separate lanes.
+ * `log/lane.ts` and `lsm/work.ts` list the invariants of each. These hold between them:
  *
- * A write for which there is no room is tried again when there may be some. After any other failure
- * of a write of the log or the manifest nothing is written again: the page cache may have dropped
- * what the disk refused.
+ * 1. Each lane has at most one write in flight, and the log never waits for the table lane.
+ * 2. The Raft log is the only write-ahead log. The tables hold each region up to its apply state in
+ *    the manifest, and the log holds the later entries, or a snapshot that replaces them.
+ * 3. A version edit is written only after the log batch that it depends on is durable.
+ * 4. The log is compacted only up to what durable version edits cover.
+ * 5. After `open`, no batch, job or edit starts until the repairs are durable.
+ * 6. A batch or edit that fails for lack of space is retried. After any other failure of a log or
+ *    manifest write, nothing is written again, because the page cache may have dropped the data.
  */
 import { assert } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
@@ -28,7 +31,7 @@ export interface Step {
 const NO_EFFECTS: readonly StorageEffect[] = Object.freeze([]);
 
 export function step(state: StorageState, input: StorageInput): Step {
-  // What comes of writes and jobs that were under way is of no use any more.
+  // After a fatal failure, ignore all inputs, including completions of earlier writes and jobs.
   if (state.closed) return { state, effects: NO_EFFECTS };
   const effects: StorageEffect[] = [];
   const entered = enter(state, input, effects);
@@ -91,7 +94,7 @@ function onWriteFailed(
   return { ...state, closed: true };
 }
 
-/** Begins what can begin in both lanes. */
+/** Starts the work that is due in both lanes. */
 function proceed(state: StorageState, effects: StorageEffect[]): StorageState {
   const { nextTicket: ticket } = state;
   const write = nextLogWrite(state);

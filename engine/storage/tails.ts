@@ -37,12 +37,12 @@ export function tailRepairs(
   return operations;
 }
 
-/** What common file systems allocate at a time. */
+/** The allocation unit of common file systems. */
 const BLOCK_BYTES = 4096;
 
 /**
- * On a full disk the only room for the next segment is what `tailRepairs` frees. An empty batch
- * takes it for that segment at once, before a flush or another program can.
+ * On a full disk, the only space for the next segment is what `tailRepairs` frees. An empty batch
+ * claims it for that segment at once, before a flush or another program can.
  */
 export function claimingRoom(state: StorageState, reader: DiskReader): StorageState {
   const { config, log } = state;

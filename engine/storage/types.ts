@@ -1,9 +1,9 @@
 /**
- * What a store (or a placement driver's member) keeps on its disk, as its owner sees it: one shared
- * Raft log for all groups, and tables of the applied state that let the log be short.
+ * The interface of the storage module to its owner, a store or a PD member. It keeps one shared
+ * Raft log for all groups, and the applied state in tables, which lets the log be truncated.
  *
- * The core of this room is `step(state, input)`. All records handed over between two completions
- * of the disk are written by one append and made durable by one sync, whatever groups they are of.
+ * The entry point is `step(state, input)` in `storage.ts`. All records logged while one write is in
+ * flight share the next append and sync, whatever their groups.
  */
 import type { Key } from "../base/bytes.ts";
 import type { LogIndex, RegionId, StoreId, Term, Ticket } from "../base/ids.ts";
@@ -13,7 +13,7 @@ import type { DiskFailure, DiskInput, FileName, WriteEffect } from "./disk.ts";
 import type { ApplyState, LsmConfig, Stack, TreeEffect, TreeInput } from "./lsm/types.ts";
 import type { TableDamage, TableMeta } from "./table/types.ts";
 
-/** One fact about one group, in the order in which facts became true. */
+/** A change to one Raft group's durable state. Records are logged in the order of the changes. */
 export type LogRecord =
   /** Entries replace everything from the first one's index on. */
   | {
@@ -23,8 +23,7 @@ export type LogRecord =
       readonly entries: readonly Entry[];
     }
   /**
-   * Entries up to `index` may be forgotten, and a snapshot up to there: an apply state that was
-   * `flushed` holds their effects.
+   * Discards the entries, and any snapshot, up to `index`. A `flushed` apply state must cover them.
    */
   | {
       readonly type: "compact";
@@ -33,8 +32,8 @@ export type LogRecord =
       readonly term: Term;
     }
   /**
-   * The group is new and its log begins behind `index`: its data comes from another group's (a
-   * split). Nothing to a group that has begun.
+   * Starts the log of a new group after `index`. Its data comes from another group, by a split. It
+   * has no effect on a group that has begun.
    */
   | {
       readonly type: "begin";
@@ -54,24 +53,24 @@ export type LogRecord =
       readonly chunks: readonly Uint8Array[];
       readonly tables: readonly TableMeta[];
     }
-  /** The replica is gone; `meta` is what its owner must remember of it (a tombstone). */
+  /** The replica was destroyed. `meta` is its tombstone: what the owner must remember of it. */
   | { readonly type: "destroy"; readonly region: RegionId; readonly meta: Uint8Array };
 
-/** Whose directory this is. Written when it is made, checked whenever it is opened. */
+/** The directory's cluster and store. Written at creation, and checked at every open. */
 export interface Identity {
   readonly cluster: bigint;
   /** The store's id, or the placement member's. */
   readonly store: StoreId;
 }
 
-/** What a `restore` record has said. */
+/** The contents of a `restore` record. */
 export interface Restored {
   readonly metadata: SnapshotMetadata;
   readonly chunks: readonly Uint8Array[];
   readonly tables: readonly TableMeta[];
 }
 
-/** What one group left behind, newest facts only. */
+/** The latest state of one group, as recovered from the log. */
 export interface RecoveredGroup {
   readonly region: RegionId;
   readonly hardState: HardState;
@@ -81,7 +80,7 @@ export interface RecoveredGroup {
   readonly entries: readonly Entry[];
   /** A snapshot newer than the group's apply state. */
   readonly restored: Restored | undefined;
-  /** Set where the replica was destroyed, and nothing but hard states of a next one came after. */
+  /** Set if the replica was destroyed, and only hard states of a new replica have followed. */
   readonly tombstone: Uint8Array | undefined;
 }
 
@@ -90,11 +89,11 @@ export interface Recovered {
   readonly identity: Identity | undefined;
   /** All durable tables under an empty memtable. */
   readonly stack: Stack;
-  /** How far they hold each group, ascending by region: the log goes on from there. */
+  /** What the tables cover of each group, ascending by region. Applying resumes from there. */
   readonly applyStates: readonly ApplyState[];
-  /** Replicas whose data is damaged, and was not replaced since. */
+  /** Replicas whose data is corrupt and has not been replaced yet. */
   readonly quarantined: readonly RegionId[];
-  /** Tables that are missing or not as long as they were written. */
+  /** Tables that are missing or have the wrong size. */
   readonly damage: readonly TableDamage[];
   /** Groups without `restored` first, then those with it in the order of their restores. */
   readonly groups: readonly RecoveredGroup[];
@@ -106,14 +105,14 @@ export type OpenResult<State> =
       readonly state: State;
       readonly recovered: Recovered;
       /**
-       * Repairs (a torn tail cut off, leftovers removed, everything synced): perform these before
-       * anything else. `opened` is among them, or follows.
+       * Repairs, which truncate a torn tail, delete leftover files and sync. Perform them before
+       * anything else. `opened` is among them, or follows their completion.
        */
       readonly effects: readonly StorageEffect[];
     }
   | {
       readonly ok: false;
-      /** `unreadable`: the disk does not answer, or the format is of another version. */
+      /** `unreadable`: a read has failed, or the format version is unknown. */
       readonly reason: "corrupt" | "unreadable";
       readonly file: FileName;
       readonly offset: number;
@@ -125,7 +124,7 @@ export type StorageInput =
   | {
       readonly type: "identify";
       readonly identity: Identity;
-      /** 32 random bits: with them nobody can foresee the checksums in this directory. */
+      /** 32 random bits, which make the checksums in this directory unpredictable. */
       readonly salt: number;
       readonly ticket: Ticket;
     }
@@ -134,8 +133,8 @@ export type StorageInput =
    */
   | { readonly type: "log"; readonly ticket: Ticket; readonly records: readonly LogRecord[] }
   /**
-   * The owner has no more inputs at this moment: write what is waiting, or as soon as the write
-   * under way is done.
+   * The owner has no more inputs for now. Pending records are written at once, or as soon as the
+   * write in flight completes.
    */
   | { readonly type: "turn_ended" }
   | TreeInput
@@ -146,18 +145,21 @@ export type StorageEffect =
   /** Only from `open`: one warning for each tail that it cuts off. */
   | LogEffect
   /**
-   * What `open` recovered is durable. The owner must not act on it before: a process that was
-   * killed leaves unsynced bytes which a loss of power would still take away.
+   * The recovered state is durable. The owner must not act on it earlier: a killed process leaves
+   * unsynced bytes, which a power loss could still destroy.
    */
   | { readonly type: "opened" }
   /** All `log` and `identify` inputs up to and including this ticket are durable. */
   | { readonly type: "durable"; readonly ticket: Ticket }
   | TreeEffect
-  /** The disk refused. After this nothing is written any more. Nothing durable is lost. */
+  /** A write has failed fatally, and nothing is written after it. Nothing durable is lost. */
   | { readonly type: "failed"; readonly reason: DiskFailure; readonly file: FileName };
 
 export interface StorageConfig {
-  /** Set by `open`, from the disk: a manifest that may be torn is then replaced instead of cut. */
+  /**
+   * Set by `open`, from the disk: a manifest that may be torn is then replaced instead of
+   * truncated.
+   */
   readonly isEncrypted?: true;
   /** Size in bytes at which a log segment is closed and the next one opened. */
   readonly segmentBytes: number;

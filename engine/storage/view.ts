@@ -1,6 +1,6 @@
 /**
- * Reading the key-value state as it was at one instant. Whoever holds a view may keep it for the
- * step it was taken in; beyond that its tables must be pinned.
+ * A read-only snapshot of the key-value state. A view is valid during the step in which it was
+ * taken. To use it longer, pin its tables (`lsm/pin.ts`).
  */
 import type { Key } from "../base/bytes.ts";
 import type { ColumnFamily } from "./types.ts";
@@ -9,10 +9,10 @@ export interface KvView {
   /** The value, or undefined where there is none. Values are never changed. */
   get(cf: ColumnFamily, key: Key): Uint8Array | undefined;
   /**
-   * The first entry whose key is `prefix`, its filter key (`filter-key.ts`), and something behind
-   * it that is >= `rest`: cheaper than a cursor where nobody walks on. Sources are asked from new
-   * to old. If the first that has such an entry is a memtable and the entry `settles` the
-   * question, what older sources have is not asked for: the caller knows that it would not matter.
+   * The first entry whose key is the filter key `prefix` (`table/filter-key.ts`) followed by a
+   * suffix >= `rest`. It is cheaper than a cursor for a single entry. Sources are searched newest
+   * first. If the first match is in a memtable and `settles` accepts its value, older sources are
+   * skipped: the caller thereby states that they cannot matter.
    */
   first(
     cf: ColumnFamily,
@@ -20,19 +20,19 @@ export interface KvView {
     rest: Key,
     settles?: (value: Uint8Array) => boolean,
   ): KvVersion | undefined;
-  /** A cursor that stands nowhere yet and never leaves `bounds`. */
+  /** An unpositioned cursor that never leaves `bounds`. */
   cursor(cf: ColumnFamily, bounds: Bounds): KvCursor;
 }
 
 /** An entry among those of one filter key. */
 export interface KvVersion {
-  /** What its key has behind the filter key. */
+  /** Its key without the filter key. */
   readonly rest: Key;
   /** Perhaps a view of a cached block: copy what outlives the step. */
   readonly value: Uint8Array;
 }
 
-/** What `KvView.first` answers, found by a cursor. */
+/** Implements `KvView.first` with a cursor. */
 export function firstByCursor(cursor: KvCursor, prefix: Key, rest: Key): KvVersion | undefined {
   cursor.seek((prefix + rest) as Key);
   if (!cursor.valid || !cursor.key.startsWith(prefix)) return undefined;
@@ -44,16 +44,13 @@ export interface Bounds {
   readonly lower: Key;
   /** Exclusive; empty: no bound. */
   readonly upper: Key;
-  /**
-   * Only keys whose filter key is this one are wanted (`filter-key.ts`): tables that have none of
-   * them are not looked into.
-   */
+  /** Only keys with this filter key are wanted, so tables are skipped by their Bloom filters. */
   readonly filterKey?: Key;
 }
 
-/** A place in a view. Values may be views of cached blocks: copy what outlives the step. */
+/** A cursor over a view. Values may be views of cached blocks: copy what outlives the step. */
 export interface KvCursor {
-  /** Whether it stands at an entry; only then `key`, `value` may be read and a step be made. */
+  /** Whether the cursor is at an entry. `key`, `value`, `next` and `previous` require it. */
   readonly valid: boolean;
   readonly key: Key;
   readonly value: Uint8Array;

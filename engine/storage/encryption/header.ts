@@ -1,7 +1,7 @@
 /**
- * The header of an encrypted file. It travels with the file, so no list of files can get out of
- * step with the directory. A file without a valid header counts as plain; if it is not, its own
- * checksums report the damage.
+ * The header of an encrypted file. It is part of the file, so there is no separate file dictionary
+ * to keep consistent with the directory. A file without a valid header counts as plain; if it is
+ * not, its own checksums report the damage.
  *
  * ```
  *  0  8  "RUTILEE", version 1
@@ -19,8 +19,8 @@ export const ENCRYPTION_HEADER_BYTES = 36;
 const MAGIC = keyToBytes("RUTILEE\x01" as Key);
 
 /**
- * Only files with these names are encrypted, and searched for headers. A directory also holds what
- * is not its node's to read, such as the directories of other stores.
+ * Only files with these names are encrypted and checked for headers. A directory may also hold
+ * entries that the node must not read, such as the directories of other stores.
  */
 export const isDataFile = (file: FileName): boolean =>
   /^(log|manifest|table|catalog)-\d+(\.tmp)?$/.test(file);

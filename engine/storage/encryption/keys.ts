@@ -1,6 +1,6 @@
 /**
- * The life of a directory's keys. A data key is durable before any file names it. It is dropped
- * only at a start, when no job can be about to use it, and only if no file names it.
+ * Creates, rotates and drops a directory's data keys. A key is durable before any file uses it. It
+ * is dropped only at startup, when no job can be about to use it, and only if no file uses it.
  */
 import { readU64 } from "../../base/big-endian.ts";
 import type { DiskOperation, DiskReader, FileName } from "../disk.ts";
@@ -86,7 +86,7 @@ export function openKeys(
     const operations = [sync, { type: "remove", file: DICTIONARY } as const, sync];
     return { ...opened, ring: undefined, operations };
   }
-  // Whoever has the previous master key may have a copy of the current data key.
+  // The previous master key may have leaked, and the current data key with it, so rotate that.
   const pruned = { keys: kept, current: usedPreviousKey ? undefined : found.current };
   const ring = withNewKey(pruned, config, cipher, nowMs) ?? pruned;
   const { masterKey } = config;

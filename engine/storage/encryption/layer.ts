@@ -2,7 +2,7 @@
  * Encryption below the disk port: translates a node's operations into those on the real files, and
  * decrypts what it reads. Files are encrypted in counter mode, each under a random IV.
  *
- * No part of a key stream may encrypt two contents. After a crash nobody knows how much of a
+ * No part of a key stream may encrypt two contents. After a crash it is unknown how much of a
  * file's stream has reached the medium, so only the layer that created a file appends to it. For
  * the same reason a log segment's preallocated zeros are stored as zeros.
  */
@@ -107,7 +107,7 @@ export class EncryptionLayer implements DiskReader {
     if (header === "short") return PLAIN_LAYOUT;
     if (header === "plain") return this.#remember(file, header);
     if (typeof header === "string") return header;
-    // A start has checked all headers, so this one was copied here from another directory.
+    // Startup checked all headers, so a file with an unknown key came from another directory.
     const key = this.ring.keys.find(({ id }) => id === header.keyId);
     return key === undefined ? "io_error" : this.#remember(file, { key, iv: header.iv });
   }
@@ -250,8 +250,8 @@ function zerosFrom(bytes: Uint8Array): number {
 const isZeros = (bytes: Uint8Array): boolean => zerosFrom(bytes) === 0;
 
 /**
- * Where the zeros that end a stored segment are no longer ciphertext. The last frame may end in
- * zeros by chance, so this follows the sizes of the frames.
+ * The offset at which a segment's ciphertext ends and its preallocated zeros begin. The last frame
+ * may end in zeros by chance, so this follows the sizes of the frames.
  */
 function writtenEnd(stored: Uint8Array, plain: Uint8Array): number {
   const end = zerosFrom(stored);

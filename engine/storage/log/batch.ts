@@ -1,9 +1,9 @@
 /**
- * Builds the next write of the log: everything that waits becomes one batch, framed and appended
- * by one operation and made durable by one sync.
+ * Builds the log's next write. All pending records become one batch, which is one frame, one append
+ * and one sync.
  *
- * The batch is the unit of a crash. It is the only thing of the log that is not synced, so a hole
- * or a tear can be innocent only in the last batch of the last segment.
+ * A batch is atomic in a crash. At most one is unsynced, so only the last batch of the last segment
+ * can be torn; an invalid batch anywhere else is corruption.
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
@@ -24,14 +24,14 @@ export interface BatchWrite {
   readonly log: LogState;
   /** The last one is the sync. */
   readonly operations: readonly DiskOperation[];
-  /** To be written before that sync, if there is room. */
+  /** Preallocation, to be written before that sync if the disk has space. */
   readonly zeros: DiskOperation | undefined;
 }
 
 /** Only batches of up to this share of `preallocateBytes` gain more than the zeros cost. */
 const SMALL_BATCH = 1 / 8;
 
-/** Takes everything that waits. Where the segment is full, a new one is made durable before. */
+/** Takes all pending records. If the segment is full, it first creates and syncs a new one. */
 export function nextBatch(state: StorageState): BatchWrite {
   const operations: DiskOperation[] = [];
   const log = needsSegment(state) ? withSegment(state, operations) : state.log;
@@ -40,7 +40,7 @@ export function nextBatch(state: StorageState): BatchWrite {
   for (const record of log.pending) {
     if (record.type === "compact") {
       const { region, index } = record;
-      // One that comes after its replica was replaced finds nothing to do.
+      // A `compact` that arrives after a snapshot has replaced the replica has no effect.
       const allowed = maxIndex(durableIndex(state, region), book.truncatedAt(region));
       assert(index <= allowed, () => `group ${region}: compacted too far`);
     }
@@ -100,7 +100,7 @@ function zerosBehind(
 
 const NOTHING: LogState["pending"] = [];
 
-/** How far the group's data is durable without the log. */
+/** The group's applied index in the manifest. */
 const durableIndex = ({ tree: { applyStates } }: StorageState, region: RegionId): LogIndex =>
   tree.get(applyStates, idKey(region))?.applied ?? LogIndex(0);
 
@@ -110,7 +110,7 @@ function needsSegment({ log, config }: StorageState): boolean {
   return current === undefined || current.size >= config.segmentBytes;
 }
 
-/** A new last segment, whose header and name are durable before anything is written behind it. */
+/** Starts a new segment. Its header and directory entry are synced before its first batch. */
 function withSegment({ log, identity }: StorageState, operations: DiskOperation[]): LogState {
   assert(identity !== undefined, "a segment belongs to someone");
   const last = log.segments[log.segments.length - 1];

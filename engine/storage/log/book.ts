@@ -1,6 +1,6 @@
 /**
- * Enters records into the groups' memory and counts, for each segment, the groups that still need
- * it. Edits fresh copies only; the trees and arrays it was made from stay as they are.
+ * Applies a batch's records to the in-memory index of each group, and counts for each segment the
+ * groups that still need it. It edits copies, and leaves its input unchanged.
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
@@ -16,9 +16,7 @@ export class Book {
   readonly #before: Tree<GroupLog>;
   readonly #edit: Edit<GroupLog>;
   readonly #segments: readonly Segment[];
-  /**
-   * Of each segment, how many more groups hold it than before. Most batches change nothing of it.
-   */
+  /** The change in each segment's number of holders. Most batches change none. */
   #change: Map<number, number> | undefined;
 
   constructor(groups: Tree<GroupLog>, segments: readonly Segment[]) {
@@ -41,7 +39,7 @@ export class Book {
     else this.#edit.set(idKey(record.region), judged.group);
   }
 
-  /** Up to here the group holds nothing as it is. */
+  /** The group's truncated index. */
   truncatedAt(region: RegionId): LogIndex {
     return this.#group(region).truncated.index;
   }
@@ -54,7 +52,7 @@ export class Book {
     return this.#current;
   }
 
-  /** Says again, in the last segment, all that would be lost with the segments before `oldest`. */
+  /** Returns and enters records that rewrite the metadata in the segments before `oldest`. */
   repeat(oldest: number): readonly LogRecord[] {
     const records: LogRecord[] = [];
     for (const [key] of tree.entries(this.#before)) {
@@ -76,7 +74,7 @@ export class Book {
     }));
   }
 
-  /** Ends the book: the groups after this batch. */
+  /** The groups after this batch. The edit must not be used afterwards. */
   groups(): Tree<GroupLog> {
     return this.#edit.done();
   }

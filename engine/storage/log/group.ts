@@ -1,8 +1,9 @@
 /**
- * What the log remembers of one group besides the bytes on disk: its newest facts, which entries
- * lie in which segment, and so which segments it still needs. The same rules judge records on
- * their way to disk, where breaking one is a wrong program, and on their way back, where it is
- * damage.
+ * The log's in-memory index of one Raft group: its hard state, its truncated state, and which
+ * segment holds which entries. These determine the segments that it still needs.
+ *
+ * The same rules validate a record when it is written, where a violation is a bug, and when it is
+ * replayed, where a violation is corruption.
  */
 import { unreachable } from "../../base/assert.ts";
 import { LogIndex, PeerId, Term, maxIndex, previousIndex } from "../../base/ids.ts";
@@ -17,7 +18,7 @@ export interface Span {
   readonly segment: number;
 }
 
-/** Index and term of the last entry that the log does not hold any more. */
+/** Index and term of the last entry that has been compacted away. */
 export interface Truncated {
   readonly index: LogIndex;
   readonly term: Term;
@@ -27,7 +28,7 @@ export interface GroupLog {
   readonly region: RegionId;
   readonly hardState: HardState;
   readonly truncated: Truncated;
-  /** Up to here no apply state is needed: the group began there. */
+  /** The index of the group's `begin` record. Truncation up to it needs no flushed apply state. */
   readonly begun: LogIndex;
   /**
    * Index before the first entry. Differs from `truncated.index` only while it is not `anchored`.
@@ -37,9 +38,9 @@ export interface GroupLog {
   readonly last: LogIndex;
   /** Ascending and contiguous. */
   readonly spans: readonly Span[];
-  /** A snapshot that no apply state is known to hold yet. */
+  /** A snapshot that no flushed apply state is known to cover yet. */
   readonly snapshot: { readonly index: LogIndex; readonly segment: number } | undefined;
-  /** Set where the replica was destroyed, and nothing but hard states came after. */
+  /** Set if the replica was destroyed, and only hard states have followed. */
   readonly tombstone: Uint8Array | undefined;
   /**
    * The segments with the newest hard state, and with the newest truncation or tombstone; 0 where
@@ -48,21 +49,23 @@ export interface GroupLog {
   readonly hardStateIn: number;
   readonly truncatedIn: number;
   /**
-   * False while a log is read whose first segments were removed: entries may be missing that later
-   * records truncate or replace. In the end `base` must be `truncated.index` all the same.
+   * False during the replay of a log whose first segments were deleted: entries may be missing that
+   * later records truncate or replace. After the replay, `base` must equal `truncated.index`.
    */
   readonly anchored: boolean;
 }
 
 export type Judged =
   | { readonly ok: true; readonly group: GroupLog }
-  /** `detail` is a sentence about the record. */
+  /** `detail` says why the record is invalid. */
   | { readonly ok: false; readonly detail: string };
 
 export const NO_HARD_STATE: HardState = { term: Term(0), vote: PeerId(0), commit: LogIndex(0) };
 const NOTHING_TRUNCATED: Truncated = { index: LogIndex(0), term: Term(0) };
 
-/** The same group in the one shape of all (`docs/design/001-base-and-tree.md`). */
+/**
+ * Copies the group with a fixed field order, for one V8 shape (docs/design/001-base-and-tree.md).
+ */
 const shaped = (group: GroupLog): GroupLog => ({
   region: group.region,
   hardState: group.hardState,
@@ -78,7 +81,7 @@ const shaped = (group: GroupLog): GroupLog => ({
   anchored: group.anchored,
 });
 
-/** A group of which nothing is known. */
+/** The state of a group without records. */
 export function unknownGroup(region: RegionId, anchored: boolean): GroupLog {
   return {
     region,
@@ -135,7 +138,7 @@ function judge(group: GroupLog, record: LogRecord, segment: number): Judged {
   }
 }
 
-/** Records that say again what would be lost with the segments before `oldest`. */
+/** Records that rewrite the group's metadata that lies in the segments before `oldest`. */
 export function repetition(group: GroupLog, oldest: number): LogRecord[] {
   const { region, hardState, truncated, tombstone } = group;
   const records: LogRecord[] = [];
@@ -182,7 +185,7 @@ function appended(
   if (first <= group.truncated.index) {
     return wrong(group, `entry ${first} is written over the truncated ${group.truncated.index}`);
   }
-  // The first entries read, or read again from further back, say themselves where they start.
+  // Without an anchor, the first entries replayed, or entries from further back, set the base.
   const goesOn = group.anchored || (group.spans.length > 0 && first > group.base);
   if (goesOn && first > group.last + 1) {
     return wrong(group, `entries ${group.last + 1} to ${first - 1} are missing`);
@@ -217,7 +220,7 @@ const spanOf = (first: LogIndex, last: LogIndex, segment: number): Span => ({
   segment,
 });
 
-/** Everything from the new span on is replaced by it. */
+/** Adds a span, which replaces all entries from its first index on. */
 function withSpan(spans: readonly Span[], added: Span): readonly Span[] {
   const kept: Span[] = [];
   for (const span of spans) {
@@ -233,7 +236,7 @@ function withSpan(spans: readonly Span[], added: Span): readonly Span[] {
   return kept;
 }
 
-/** Said again at every replay of the split, so it changes nothing where the group has gone on. */
+/** Every replay of the split logs `begin` again, so it has no effect on a group that has begun. */
 function began(group: GroupLog, truncated: Truncated, segment: number): Judged {
   if (group.begun >= truncated.index || group.truncated.index >= truncated.index) {
     return { ok: true, group };
@@ -252,7 +255,7 @@ function began(group: GroupLog, truncated: Truncated, segment: number): Judged {
       last: maxIndex(group.last, base),
       tombstone: undefined,
       truncatedIn: segment,
-      // Where this is a repetition, entries between it and the next ones may be missing here.
+      // If this record is a rewrite, entries between it and the next ones may be missing.
       anchored: group.anchored || (group.spans.length > 0 && base === truncated.index),
     },
   };

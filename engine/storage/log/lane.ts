@@ -1,7 +1,21 @@
 /**
- * The lane of the log: group commit. At any time one write is under way; what arrives meanwhile
- * waits and goes out with the next one. Nothing is reported durable before the write that holds it
- * has been synced.
+ * The shared Raft log of all groups, which is also the LSM tree's write-ahead log. Writes use group
+ * commit: records that arrive while a write is in flight form the next batch. The log maintains
+ * these invariants:
+ *
+ * 1. At most one write is in flight, and a batch is one append and one sync. Only the last batch of
+ *    the last segment can therefore be torn (`replay.ts`).
+ * 2. A ticket is reported `durable` only after its batch is synced. Tickets ascend.
+ * 3. Segment numbers and batch sequence numbers are consecutive. Each segment's header repeats the
+ *    checksum of the batch before it.
+ * 4. A segment's header and directory entry are synced before its first batch is written.
+ * 5. Nothing is written after a torn tail. Recovery, and the retry of a failed write, first
+ *    truncate it and sync the truncation.
+ * 6. A group's entries are contiguous, and begin right after its truncated index (`group.ts`).
+ * 7. A group is compacted only up to its flushed apply state, or up to its truncated index.
+ * 8. A segment is deleted only when no group has entries or a snapshot in it, and a durable batch
+ *    has rewritten the hard states, truncated states and tombstones that it holds.
+ * 9. Segments are deleted oldest first, each with a directory sync, so a crash leaves no gap.
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
@@ -12,13 +26,13 @@ import { nextBatch } from "./batch.ts";
 import { isRefused, withQueue, withWriting } from "./state.ts";
 import type { LogState, LogWriting, RecordsWriting } from "./state.ts";
 
-/** A write of the lane: `log` is its state while that is under way. */
+/** A write's operations, and the log's state while it is in flight. */
 export interface LogWrite {
   readonly log: LogState;
   readonly operations: readonly DiskOperation[];
 }
 
-/** Keeps the records for the next write. */
+/** Queues the records for the next batch. */
 export function enqueue(log: LogState, records: readonly LogRecord[], ticket: Ticket): LogState {
   const { pending, pendingTicket } = log;
   assert(pendingTicket === undefined || ticket > pendingTicket, "tickets of the log ascend");
@@ -26,14 +40,14 @@ export function enqueue(log: LogState, records: readonly LogRecord[], ticket: Ti
   return withQueue(log, all, ticket, log.due);
 }
 
-/** What waits may go out now. */
+/** Allows the pending records to be written. */
 export function endTurn(log: LogState): LogState {
   const { pending, pendingTicket, due } = log;
   if (due || pendingTicket === undefined) return log;
   return withQueue(log, pending, pendingTicket, true);
 }
 
-/** The write under way is done. */
+/** The write in flight has completed. */
 export function finishLog(log: LogState, effects: StorageEffect[]): LogState {
   const { writing } = log;
   assert(writing !== undefined, "a write is under way");
@@ -55,8 +69,8 @@ export function finishLog(log: LogState, effects: StorageEffect[]): LogState {
 }
 
 /**
- * The next write, if none is under way and there is something to write. The removal of segments
- * goes first: the records may need their room.
+ * The next write, if one is due and none is in flight. Obsolete segments are deleted first, because
+ * the records may need their space.
  */
 export function nextLogWrite(state: StorageState): LogWrite | undefined {
   const { log, nextTicket: ticket } = state;
@@ -81,9 +95,9 @@ export function nextLogWrite(state: StorageState): LogWrite | undefined {
 }
 
 /**
- * The last write of a clean stop: an empty batch, so that recovery takes damage to the batch before
- * it for corruption. It may follow only when the write under way has succeeded. Records that wait
- * are left out: nobody was told that they are durable.
+ * The last write of a clean shutdown: an empty batch, so that recovery treats an invalid batch
+ * before it as corruption and not as a torn write. It may be written only after the write in flight
+ * has succeeded. Pending records are left out, since they were never reported durable.
  */
 export function closingBatch(state: StorageState): readonly DiskOperation[] | undefined {
   const { log } = state;
@@ -99,20 +113,20 @@ function endOf({ segments }: LogState): RecordsWriting["behind"] {
 }
 
 /**
- * The disk has no room for the write under way. It waits, and with it everything behind: for
- * all others this is a disk that takes very long. Undefined if it cannot be repeated.
+ * The write in flight has failed for lack of space. It waits for a retry, and later records queue
+ * behind it, so the owner sees only a slow disk. Undefined if the write cannot be retried.
  */
 export function refuseLog(log: LogState, file: FileName): LogState | undefined {
   const { writing } = log;
   if (writing === undefined || writing.type === "removal") return undefined;
-  // A copy-on-write file system needs room for a rewrite. No removal precedes it, so all can
-  // repeat.
+  // A copy-on-write file system needs space for a rewrite. No deletion precedes the rewrite, so all
+  // repairs can be repeated.
   const rewrites = (one: DiskOperation): boolean => one.type === "append" && one.file === file;
   if (writing.type === "repairs" && !writing.operations.some(rewrites)) return undefined;
   return withWriting(log, { ...writing, stage: "refused" });
 }
 
-/** There may be room now. */
+/** Makes a write that failed for lack of space due again. */
 export function retryLog(log: LogState): LogState {
   const { writing } = log;
   if (writing === undefined || writing.type === "removal" || writing.stage !== "refused")
@@ -121,8 +135,8 @@ export function retryLog(log: LogState): LogState {
 }
 
 /**
- * The refused write once more. What it has left behind the end of the segment goes first, durably:
- * nothing may ever be written behind a torn tail. One that begins a segment begins it anew.
+ * Retries the failed write, after durably truncating what it has left (invariant 5). A write that
+ * starts a segment creates the file again.
  */
 function repeated(log: LogState, ticket: Ticket): LogWrite | undefined {
   const { writing } = log;
@@ -141,7 +155,7 @@ function repeated(log: LogState, ticket: Ticket): LogWrite | undefined {
   return { log: withWriting(log, next), operations: [...cut, ...operations] };
 }
 
-/** One after another and each durably, so that what remains after a crash is without gaps. */
+/** Deletes the obsolete segments (invariant 9). */
 function removal(log: LogState): DiskOperation[] {
   const operations: DiskOperation[] = [];
   for (const segment of log.segments) {

@@ -48,10 +48,10 @@ export interface Batch {
 /** The tag of each record on disk. DO NOT CHANGE. */
 const TAGS = { append: 1, compact: 2, restore: 3, destroy: 4, begin: 5 } as const;
 
-/** Above this many bytes of snapshots a buffer for them is not worth keeping. */
+/** A batch with more snapshot bytes uses a temporary buffer, so that `kept` stays small. */
 const LARGE_BYTES = 1 << 20;
 
-/** The bytes are lent: the next value that `kept` encodes overwrites them. */
+/** The result is valid only until `kept` encodes another value. */
 export function encodeBatch(batch: Batch, kept: Wire): Uint8Array {
   let snapshotBytes = 0;
   for (const record of batch.records) {
@@ -62,7 +62,7 @@ export function encodeBatch(batch: Batch, kept: Wire): Uint8Array {
   return wire.encodeBriefly([batch.oldest, batch.records.map(recordToTuple)]);
 }
 
-/** The batch in `payload`, of which the byte strings in it are views. */
+/** Decodes a batch. Its byte strings are views of `payload`. */
 export const decodeBatch = (payload: Uint8Array, wire: Wire): Decoded<Batch> =>
   wire.decodeWith(payload, readBatch);
 

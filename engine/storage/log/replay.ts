@@ -1,8 +1,7 @@
 /**
- * Reads the log back: every segment from the first to the last, every batch, every record, under
- * the rules by which they were written. Only the tail of the last segment may be damaged, and only
- * where nothing follows: that is what a crash leaves of the one batch that was not synced. All
- * other damage is corruption.
+ * Replays the log: all segments in order, with each record validated by the rules under which it
+ * was written. An invalid batch is accepted only at the end of the last segment, with nothing after
+ * it, where a crash can tear the one unsynced batch. Anywhere else it is corruption.
  */
 import type { RegionId } from "../../base/ids.ts";
 import type { Wire } from "../../base/wire.ts";
@@ -25,16 +24,16 @@ export interface ReplayedGroup {
   /** Contiguous from `log.base + 1`. Their data are views of whole segments. */
   entries: Entry[];
   restored: RecoveredGroup["restored"];
-  /** Counts restores, so that they can be put in the order of the log. */
+  /** The value of `Replay.restores` at its last restore, for sorting restores in log order. */
   restoredAt: number;
 }
 
-/** The whole log, read. */
+/** The result of a replay. */
 export interface Replay {
   readonly wire: Wire;
   identity: Identity | undefined;
   readonly groups: Map<RegionId, ReplayedGroup>;
-  /** Numbers and sizes of the segments, without the cut tail. */
+  /** Numbers and sizes of the segments, without a torn tail. */
   readonly segments: { readonly number: number; readonly size: number }[];
   oldest: number;
   sequence: number;
@@ -42,13 +41,13 @@ export interface Replay {
   seed: number;
   level: FeatureLevel;
   restores: number;
-  /** A tail of the last segment, from its `size` on, that must be cut off. */
+  /** Whether the last segment has a torn tail, which must be truncated at its `size`. */
   torn: boolean;
-  /** Of the last of `segments`. */
+  /** The last write to the last of `segments`. */
   tail: Tail;
-  /** A last segment that was being made: it holds nothing. */
+  /** A last segment whose creation was interrupted. It holds no batch. */
   leftover: FileName | undefined;
-  /** Whether the first segment is there, so that all facts are known from their beginning. */
+  /** Whether segment 1 still exists, so that every group's history is complete. */
   fromStart: boolean;
 }
 
@@ -103,7 +102,7 @@ function replaySegment(
   const head = decodeHeader("log", bytes);
   if (!head.ok) {
     if (head.reason === "version") return unreadable(file, head.offset, head.detail);
-    // The header is durable before anything is written behind it.
+    // The header is synced before the first batch, so only an empty segment can have a torn one.
     const unfinished = isLast && bytes.length <= HEADER_BYTES;
     if (!unfinished || (number !== 1 && replay.segments.length === 0)) {
       return corrupt(file, head.offset, head.detail);
@@ -138,7 +137,7 @@ function replaySegment(
   return undefined;
 }
 
-/** Returns the offset behind the last good batch. Only zeros follow `written`. */
+/** Returns the offset after the last valid batch. Only zeros follow `written`. */
 function replayBatches(
   replay: Replay,
   number: number,
@@ -175,7 +174,7 @@ function replayBatches(
   }
 }
 
-/** Enters the records of a batch; a sentence where they cannot be true. */
+/** Applies the records of a batch. Returns an error message if one is invalid. */
 function replayBatch(replay: Replay, segment: number, payload: Uint8Array): string | undefined {
   const decoded = decodeBatch(payload, replay.wire);
   if (!decoded.ok) return `the batch has a valid checksum but cannot be decoded: ${decoded.reason}`;
@@ -198,7 +197,7 @@ function replayBatch(replay: Replay, segment: number, payload: Uint8Array): stri
   return undefined;
 }
 
-/** Brings the contents of `group` in line with `log`, which `record` has made of it. */
+/** Updates the group's entries and snapshot for `record`. `log` is its index after the record. */
 function enter(replay: Replay, group: ReplayedGroup, log: GroupLog, record: LogRecord): void {
   const { base } = group.log;
   group.log = log;

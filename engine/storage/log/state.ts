@@ -1,4 +1,4 @@
-/** What the log lane remembers: what waits, what is being written, segments and groups. */
+/** The state of the log: pending records, the write in flight, the segments and the groups. */
 import type { Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
@@ -11,9 +11,9 @@ export interface LogState {
   /** Records that no write has taken yet, and the newest ticket among them. */
   readonly pending: readonly LogRecord[];
   readonly pendingTicket: Ticket | undefined;
-  /** A turn has ended since records began to wait. */
+  /** Whether a turn has ended since the first pending record, so that a batch may be written. */
   readonly due: boolean;
-  /** The one write of this lane under way. */
+  /** The log lane's single write in flight. */
   readonly writing: LogWriting | undefined;
   /** Ascending; the last one is written to. Empty until the first write. */
   readonly segments: readonly Segment[];
@@ -35,18 +35,18 @@ export interface LogState {
 export interface Segment {
   readonly number: number;
   readonly file: FileName;
-  /** In bytes, with what is being written. */
+  /** In bytes, including the write in flight. */
   readonly size: number;
   /** How many groups have entries or a snapshot in it. */
   readonly holders: number;
-  /** Set by `open` on a nearly full disk: the most that the next segment first takes with zeros. */
+  /** Set by `open` on a nearly full disk: the limit of the next segment's first preallocation. */
   readonly roomBytes?: number;
 }
 
 export type LogWriting =
   RepairsWriting | RecordsWriting | { readonly type: "removal"; readonly ticket: Ticket };
 
-/** `refused`: the disk had no room. `again`: it may have some now. */
+/** `refused`: the disk had no space. `again`: a retry is due. */
 type Stage = "under_way" | "refused" | "again";
 
 /** Repairs after `open`, of all files. */
@@ -57,19 +57,19 @@ export interface RepairsWriting {
   readonly stage: Stage;
 }
 
-/** Records are being written, or wait because the disk had no room for them. */
+/** A batch that is being written, or waits for a retry because the disk was full. */
 export interface RecordsWriting {
   readonly type: "records";
   readonly ticket: Ticket;
   /** The newest ticket that they complete. */
   readonly durable: Ticket | undefined;
   readonly operations: readonly DiskOperation[];
-  /** The segment they go to and its size before; undefined where they begin one. */
+  /** The segment's file and size before the batch; undefined if the batch starts a segment. */
   readonly behind: { readonly file: FileName; readonly size: number } | undefined;
   readonly stage: Stage;
 }
 
-/** Whether the log waits for room on the disk. */
+/** Whether the log waits for disk space. */
 export const isRefused = ({ writing }: LogState): boolean =>
   writing !== undefined && writing.type !== "removal" && writing.stage !== "under_way";
 
@@ -88,7 +88,7 @@ export const emptyLog = (): LogState => ({
   groups: tree.empty(),
 });
 
-/** The batch that holds all that has been handed in until now. */
+/** The sequence number of the batch that holds, or will hold, the last record logged so far. */
 export const sequenceOfNow = ({ pendingTicket, sequence }: LogState): number =>
   pendingTicket === undefined ? sequence : sequence + 1;
 
@@ -96,10 +96,7 @@ export const sequenceOfNow = ({ pendingTicket, sequence }: LogState): number =>
 export const durableSequence = ({ writing, sequence }: LogState): number =>
   writing?.type === "records" ? sequence - 1 : sequence;
 
-/**
- * What waits for the next write. Written out in full, as the next one: a spread costs ten times
- * more.
- */
+/** Replaces the queue. This and `withWriting` list all fields: a spread is ten times slower. */
 export function withQueue(
   log: LogState,
   pending: readonly LogRecord[],
@@ -122,7 +119,7 @@ export function withQueue(
   };
 }
 
-/** A write begins or (undefined) has ended. */
+/** Sets the write in flight, or clears it with `undefined`. */
 export function withWriting(log: LogState, writing: LogWriting | undefined): LogState {
   return {
     pending: log.pending,

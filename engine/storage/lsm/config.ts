@@ -1,4 +1,4 @@
-/** The figures of a tree that is not configured otherwise. */
+/** The default settings of the LSM tree. */
 import type { LsmConfig } from "./types.ts";
 
 const MIB = 1 << 20;

@@ -5,13 +5,13 @@ import { rangeTombstonesWithin, coverAll, NO_RANGE_TOMBSTONES, unite } from "./r
 import type { Stack } from "./types.ts";
 
 /**
- * Whether who reads `stack` may see what `damage` has made unknown, in a part of its span, [start,
- * end). Of a table that is not in the stack nothing is hidden.
+ * Whether a reader of `stack` can reach `part` of the corrupt range. If the table is not in the
+ * stack, no range tombstone is taken to cover it.
  */
 export const isExposed = (stack: Stack, damage: TableDamage, part: KeyRange): boolean =>
   !coverAll(rangeTombstonesAbove(stack, damage, part), part);
 
-/** What sources that are newer than the damaged table range-delete, in and around [start, end). */
+/** The range tombstones of sources newer than the corrupt table. Some may lie outside the range. */
 function rangeTombstonesAbove(
   { memtable, layers, version }: Stack,
   { cf, table: number }: TableDamage,

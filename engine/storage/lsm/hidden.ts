@@ -13,10 +13,7 @@ function isHidden(table: TableMeta, rangeTombstones: readonly KeyRange[]): boole
   return tombstone !== undefined && liesWithin(table, tombstone);
 }
 
-/**
- * The tables of `version` that lie wholly inside a range of `rangeTombstones`, which are of newer
- * ones.
- */
+/** The tables of `version` that lie entirely within one of the newer `rangeTombstones`. */
 export function tablesWithin(
   version: Version,
   cf: ColumnFamily,
@@ -31,7 +28,7 @@ export function tablesWithin(
   );
 }
 
-/** Tables that newer ones of the version hide wholly. */
+/** The tables that range tombstones of newer tables in the version cover entirely. */
 export function hidden(
   version: Version,
   cf: ColumnFamily,
@@ -57,9 +54,9 @@ export function hidden(
 }
 
 /**
- * The range tombstones in `hull` of tables above `level` that are not `merged`, where `level` is
- * the lowest that a merge reads. Any of them is either newer than a run of the merge or has no key
- * in common with it, so it hides nothing that should be seen.
+ * The range tombstones in `hull` of the tables above `level` that are not `merged`, where `level`
+ * is the compaction's lowest input level. Each is either newer than an input run or disjoint from
+ * it, so it covers no live entry.
  */
 export function coveredAbove(
   version: Version,

@@ -1,6 +1,5 @@
 /**
- * What the owner says of its tree, entered into the state. What follows from it is begun
- * afterwards, in `work.ts`.
+ * Applies the owner's inputs to the LSM state. `work.ts` then starts the work that they make due.
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
@@ -18,7 +17,7 @@ import { waitingTables, withoutStaged } from "./staged.ts";
 import type { ApplyState, TreeInput } from "./types.ts";
 import { beginBuild } from "./work.ts";
 
-/** The state after `input`. Adds what is to be said to `effects`. */
+/** Returns the state after `input`, and appends to `effects`. */
 export function enterTreeInput(
   state: StorageState,
   input: TreeInput,
@@ -96,7 +95,7 @@ function freeze(
     ...tree,
     layers: [layer, ...tree.layers],
     borders,
-    // A replica that is gone takes its damage with it.
+    // A destroyed replica needs no quarantine.
     condemned: new Map([...tree.condemned].filter(([region]) => alive.has(region))),
     stalled: false,
     settled: false,
@@ -127,13 +126,14 @@ function quarantine(
   { region, start, end }: Extract<TreeInput, { readonly type: "quarantine" }>,
 ): TreeState {
   const condemned = { ...tree, condemned: new Map(tree.condemned).set(region, { start, end }) };
-  // Else compactions get past the damage when this is durable.
+  // A new quarantine lets compactions skip the corruption only once it is durable (`afterEdit`).
   return tree.quarantined.has(region) ? readAgain(condemned) : condemned;
 }
 
 /**
- * What still waits to be written of these tables is left undone. Whoever gives up one transfer
- * after another, as the disk is slow, would else keep it busy with them for ever.
+ * Drops the queued writes of these tables and schedules their files for deletion. Otherwise a
+ * sender that keeps abandoning transfers because the disk is slow would keep that disk busy for
+ * ever.
  */
 function discard(tree: TreeState, numbers: readonly number[], effects: StorageEffect[]): TreeState {
   const names = new Set(numbers.map(tableFile));
@@ -185,7 +185,7 @@ function begun(
 
 function release(tree: TreeState, ticket: Ticket): TreeState {
   const extraction = tree.extractions.find((other) => other.ticket === ticket);
-  // One that failed is gone already.
+  // A failed extraction has already been removed.
   if (extraction === undefined) return tree;
   const { job } = extraction;
   if (job !== undefined && job.made === undefined) {

@@ -1,4 +1,6 @@
-/** What has become of writes in the table lane. */
+/**
+ * Handles completed and failed writes of the table lane: version edits, deletions, received files.
+ */
 import { assert, unreachable } from "../../base/assert.ts";
 import type { StorageEffect } from "../types.ts";
 import { tableNumber } from "../table/file.ts";
@@ -14,7 +16,7 @@ import { readAgain, type TreeState, type TreeWriting } from "./state.ts";
 
 type EditWriting = Extract<TreeWriting, { readonly type: "edit" }>;
 
-/** The write under way is done. */
+/** The write in flight has completed. */
 export function finishTreeWrite(state: StorageState, effects: StorageEffect[]): StorageState {
   const { writing } = state.tree;
   assert(writing !== undefined, "a write is under way");
@@ -35,9 +37,9 @@ export function finishTreeWrite(state: StorageState, effects: StorageEffect[]): 
 }
 
 /**
- * The disk has refused the write under way; undefined where the store cannot go on. A full disk
- * loses nothing: what failed is done again later. After another failure of the manifest it is not
- * known what is durable.
+ * The write in flight has failed. Returns undefined if the store must stop. A full disk loses
+ * nothing, because the write is retried later. After any other failure of a manifest write, it is
+ * unknown what is durable.
  */
 export function failTreeWrite(
   state: StorageState,
@@ -52,7 +54,7 @@ export function failTreeWrite(
     reason === "missing" ? now.undeleted : [...now.undeleted, { file, isDue: false }];
   switch (writing.type) {
     case "removal": {
-      // The files before `file` are gone.
+      // The files before `file` were deleted.
       const at = writing.numbers.indexOf(tableNumber(file) ?? 0);
       const done = new Set(at < 0 ? writing.numbers : writing.numbers.slice(0, at + 1));
 
@@ -91,23 +93,23 @@ export function failTreeWrite(
   }
 }
 
-/** Whether only the manifest before could not be removed. */
+/** Whether the rewrite succeeded, and only the deletion of the previous manifest failed. */
 const isDone = ({ rewrites, manifest }: EditWriting, file: FileName): boolean =>
   rewrites && file === manifestFile(manifest.number - 1);
 
-/** Whether the manifest that counts is still the one before. */
+/** Whether the failure left the previous manifest current. */
 const isHarmless = ({ rewrites, manifest }: EditWriting, file: FileName): boolean =>
   !rewrites || file === temporary(manifestFile(manifest.number));
 
 function withoutEdit(now: TreeState, { rewrites }: EditWriting, manifestBytes: number): TreeState {
   const { manifest } = now;
   if (manifest === undefined) return { ...now, stalled: true };
-  // Room may be too short for all of it, and enough for an edit.
+  // The disk may have no space for a rewrite but enough for an append, so postpone the rewrite.
   if (rewrites) return { ...now, stalled: true, rewriteBytes: manifest.size + manifestBytes };
   return { ...now, stalled: true, manifest: { ...manifest, torn: true } };
 }
 
-/** `writing` is durable: it is true from now on. */
+/** Installs a version edit that has become durable. */
 function afterEdit(
   { config }: StorageState,
   before: TreeState,
@@ -127,7 +129,7 @@ function afterEdit(
     debt: debtOf(facts.version, config.lsm),
     settled: false,
   };
-  // Nobody reads any more where replicas have been found damaged.
+  // Compactions can now skip corrupt blocks in the newly quarantined ranges.
   const now = edit.quarantined.length > 0 ? readAgain(next) : next;
   switch (purpose.type) {
     case "layer":
@@ -148,7 +150,7 @@ function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
   assert(layer !== undefined, "the edit was of a layer");
   const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
   effects.push({ type: "flushed", applyStates });
-  // What could not be read may be hidden now.
+  // New range tombstones may cover blocks that compactions could not read.
   const rangeTombstones = layer.type === "ingested" || hasRangeTombstones(layer.memtable);
   const staged = layer.type === "ingested" ? layer.staged : undefined;
   const next: TreeState = {

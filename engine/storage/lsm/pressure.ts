@@ -1,21 +1,21 @@
-/** How far the tree is behind what it is given, for those who decide how much more to let in. */
+/** How far flushes and compactions are behind. The store's flow control uses it to stall writes. */
 import { isRefused } from "../log/state.ts";
 import type { StorageState } from "../state.ts";
 
 export interface Pressure {
-  /** Frozen memtables and ingested tables that are not part of the tree yet. */
+  /** Immutable memtables and ingested tables that are not in level 0 yet. */
   readonly layers: number;
   /** Bytes of the memtable. */
   readonly memtableBytes: number;
-  /** Bytes of frozen ones. */
+  /** Bytes of the immutable memtables. */
   readonly frozenBytes: number;
-  /** Tables of level 0 over one key, at most. */
+  /** The maximum number of level 0 tables that overlap one key. */
   readonly levelZero: number;
-  /** Bytes of levels 0 and 1 that should have gone down. */
+  /** Bytes of levels 0 and 1 that are overdue for compaction. */
   readonly debtBytes: number;
-  /** The disk has refused, and nothing is flushed or compacted until it is tried again. */
+  /** A table or manifest write has failed. Flushes and compactions wait for a retry. */
   readonly stalled: boolean;
-  /** The disk has no room for the log, which waits until it is tried again. */
+  /** The disk has no space for the log, which waits for a retry. */
   readonly blocked: boolean;
 }
 
@@ -35,7 +35,7 @@ export function pressure({ memtable, tree, log }: StorageState): Pressure {
   };
 }
 
-/** Whether the disk has refused something that a `retry` would try again. */
+/** Whether a failed write or deletion is waiting for a `retry` input. */
 export function awaitsRetry(state: StorageState): boolean {
   const { stalled, blocked } = pressure(state);
   return stalled || blocked || state.tree.undeleted.length > 0;

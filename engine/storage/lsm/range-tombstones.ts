@@ -32,13 +32,13 @@ export function isRangeDeletedIn(rangeTombstones: readonly KeyRange[], key: Key)
   return tombstone !== undefined && (tombstone.end === EMPTY_KEY || key < tombstone.end);
 }
 
-/** The range that `key` would lie in, if it lies in one: the last that starts at or before it. */
+/** The last range that starts at or before `key`: the only one that can contain it. */
 export const rangeTombstoneAt = (
   rangeTombstones: readonly KeyRange[],
   key: Key,
 ): KeyRange | undefined => rangeTombstones[lastFrom(rangeTombstones, key)];
 
-/** `rangeTombstones` and [start, end), one range where they meet. */
+/** Adds [start, end), merging it with the ranges that it overlaps or touches. */
 export function withRangeTombstone(rangeTombstones: Tree<Key>, start: Key, end: Key): Tree<Key> {
   if (end !== EMPTY_KEY && start >= end) return rangeTombstones;
   const edit = tree.edit(rangeTombstones);
@@ -58,7 +58,7 @@ export function withRangeTombstone(rangeTombstones: Tree<Key>, start: Key, end: 
   return edit.done();
 }
 
-/** The ranges that meet `bounds`, ascending. */
+/** The ranges that overlap `bounds`, ascending. */
 export function rangeTombstonesWithin(
   rangeTombstones: Tree<Key>,
   { lower, upper }: Bounds,
@@ -76,7 +76,7 @@ export function rangeTombstonesWithin(
   return within;
 }
 
-/** All that is in `a` or in `b`, ascending; ranges that meet have become one. */
+/** The union of `a` and `b`, ascending. Overlapping and adjacent ranges are merged. */
 export function unite(a: readonly KeyRange[], b: readonly KeyRange[]): readonly KeyRange[] {
   if (a.length + b.length < 2) return a.length === 0 ? b : a;
   const all = [...a, ...b].sort((x, y) => (x.start < y.start ? -1 : x.start > y.start ? 1 : 0));
@@ -94,10 +94,7 @@ export function unite(a: readonly KeyRange[], b: readonly KeyRange[]): readonly 
   return united;
 }
 
-/**
- * Looks up keys in a set of ranges, quickly where one key is near the one before: it remembers the
- * last range that begins at or before it.
- */
+/** Looks up keys in a set of ranges. It caches its position, so nearby keys need no search. */
 export class RangeTombstoneFinder {
   private readonly rangeTombstones: readonly KeyRange[];
   private at = -1;
@@ -120,7 +117,7 @@ export class RangeTombstoneFinder {
     return tombstone;
   }
 
-  /** The range that begins before `key` and reaches it or ends there; empty: the end of all. */
+  /** The range with start < `key` <= end. An empty `key` means the end of the key space. */
   coveringBefore(key: Key): KeyRange | undefined {
     const { rangeTombstones } = this;
     if (key === EMPTY_KEY) {
@@ -134,7 +131,7 @@ export class RangeTombstoneFinder {
   }
 }
 
-/** Whether a range that ends at `end` meets one that starts at `start`, or nearly. */
+/** Whether a range that ends at `end` overlaps or touches one that starts at `start`. */
 const reaches = (end: Key, start: Key): boolean => end === EMPTY_KEY || end >= start;
 
 const furthest = (a: Key, b: Key): Key =>

@@ -1,4 +1,4 @@
-/** The tree as a directory has it. */
+/** Builds the LSM state at startup, from the manifest and the directory listing. */
 import { debtOf } from "./compaction/debt.ts";
 import type { Facts } from "./manifest/edit.ts";
 import type { ManifestFile } from "./manifest/manifest.ts";
@@ -6,11 +6,11 @@ import { emptyTree } from "./state.ts";
 import type { TreeState } from "./state.ts";
 import type { LsmConfig } from "./types.ts";
 
-/** Numbers of tables, as a directory shows them. */
+/** The table numbers that recovery has found. */
 interface TablesFound {
-  /** All that are there or should be: they are not given again. */
+  /** Tables that exist or are referenced. Their numbers are not reused. */
   readonly numbers: readonly number[];
-  /** Those that cannot be read: no compaction takes them. */
+  /** Unreadable tables. No compaction picks them. */
   readonly damaged: readonly number[];
 }
 
@@ -27,7 +27,7 @@ export function recoveredTree(
     ...facts,
     nextNumber,
     staging: facts.staged,
-    // A torn tail is cut off by the repairs.
+    // The repairs at startup truncate a torn tail.
     manifest: manifest === undefined ? undefined : { ...manifest, torn: false },
     condemned: new Map([...facts.quarantined].map((region) => [region, undefined])),
     damaged: new Set(damaged),

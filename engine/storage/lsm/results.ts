@@ -1,11 +1,11 @@
-/** What has become of jobs. */
+/** Handles completed and failed jobs. */
 import { fail } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { StorageEffect } from "../types.ts";
 import type { Build, Extraction, TreeState } from "./state.ts";
 import type { JobFailure, JobResult } from "./types.ts";
 
-/** The job of this ticket has made its tables, and they are durable. */
+/** The job with this ticket has finished, and its tables are durable. */
 export function onJobDone(
   tree: TreeState,
   ticket: Ticket,
@@ -49,8 +49,8 @@ export function onJobDone(
 }
 
 /**
- * The job of this ticket could not be done. What it has written is not trusted, and removed;
- * compactions and flushes are tried again when there is hope.
+ * The job with this ticket has failed, and its output is deleted. A flush or compaction is tried
+ * again after `retry` or `freeze`, or, after corruption, once the corrupt range can be skipped.
  */
 export function onJobFailed(
   tree: TreeState,

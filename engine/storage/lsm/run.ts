@@ -1,6 +1,6 @@
 /**
- * Runs: tables of one family, disjoint and ascending, which together are one source. A level is a
- * run; so is a single table.
+ * Sorted runs: disjoint, ascending tables of one family, which form one source. Each level from 1
+ * on is a run, and so is a single table.
  */
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
@@ -22,7 +22,7 @@ export const meets = (table: TableMeta, start: Key, end: Key): boolean =>
 export const spans = (table: TableMeta, key: Key): boolean =>
   table.smallest <= key && !endsBefore(table, key);
 
-/** The index, of those from `from` on and before `to`, of the first table not before `key`. */
+/** The first index in [from, to) whose table does not end before `key`; else `to`. */
 export function firstReaching(
   run: Run,
   key: Key,
@@ -39,10 +39,7 @@ export function firstReaching(
   return low;
 }
 
-/**
- * The index, of those from `from` on and before `to`, of the first table that begins at `key` or
- * behind.
- */
+/** The first index in [from, to) whose table starts at or after `key`; else `to`. */
 export function firstFrom(run: Run, key: Key, from: number = 0, to: number = run.length): number {
   let low = from;
   let high = to;

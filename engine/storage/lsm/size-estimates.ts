@@ -20,21 +20,21 @@ import { endOf, liesWithin } from "./version.ts";
 /** The size of adjacent entries of one source, all in [start, end); an empty end is no bound. */
 export interface SizeEstimate {
   readonly cf: ColumnFamily;
-  /** A key, or only the beginning of one. */
+  /** A key, or a prefix of one. */
   readonly start: Key;
   readonly end: Key;
-  /** What they take in tables, or will. */
+  /** Their size in tables; for a memtable, after its flush. */
   readonly bytes: number;
   readonly entries: number;
 }
 
-/** About what an entry takes in a memtable beyond what it will in a table. */
+/** Approximate overhead of an entry in a memtable, compared with a table. */
 const MEMORY_BYTES = 100;
 
 /**
- * What lies in `range`, in size estimates of about `grain` bytes at most. Adjacent ranges have
- * together what both have as one. Tables that reach out of the range, or are larger than `grain`,
- * are opened; what is damaged there is noted in `tables`, and left out.
+ * Estimates the data in `range`, in pieces of at most about `grain` bytes. The estimates of
+ * adjacent ranges add up to that of their union. Tables that extend beyond the range or exceed
+ * `grain` are opened. Corrupt ones are recorded in `tables` and left out.
  */
 export function estimateSizes(
   stack: Stack,
@@ -67,7 +67,7 @@ export const mayHaveAny = (stack: Stack, cf: ColumnFamily, range: KeyRange): boo
       : source.length > 0,
   );
 
-/** The sources of a family, newest first; of tables only those that meet the range. */
+/** The sources of a family, newest first; of tables only those that overlap the range. */
 function* sourcesOf(
   { memtable, layers, version }: Stack,
   cf: ColumnFamily,
@@ -140,7 +140,7 @@ function ofTable(
     }
     const index = tables.partition(whole, part)?.index;
     if (index === undefined) continue;
-    // A block belongs to where it begins, and the first one to where the table does.
+    // A block counts for the range in which it starts; the first starts where the table does.
     const from = isWhole ? 0 : Math.max(0, index.find(range.start));
     const to = isOpenEnded || part < last ? index.count : Math.max(0, index.find(range.end));
     const { offsets } = index;

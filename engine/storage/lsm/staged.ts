@@ -11,7 +11,7 @@ import type { IngestionId, StagedTables } from "./types.ts";
 export const isSameIngestion = (a: IngestionId, b: IngestionId): boolean =>
   a.id === b.id && a.region === b.region && a.term === b.term;
 
-/** Those that are durable, and neither ingested nor given up. */
+/** The staged tables that are durable, and neither ingested nor abandoned. */
 export const waitingTables = ({ staged, staging, layers }: TreeState): readonly StagedTables[] =>
   staged.filter(
     (one) =>
@@ -27,7 +27,7 @@ export const withoutStaged = (tree: TreeState, staged: StagedTables): TreeState 
   staging: tree.staging.filter((one) => one !== staged),
 });
 
-/** `edit` is durable. Reports what it has staged, and returns the tables that it has given up. */
+/** `edit` is durable. Reports what it has staged, and returns the tables that it has abandoned. */
 export function onStagingEdit(
   before: TreeState,
   { staged, added }: ManifestEdit,

@@ -1,6 +1,5 @@
 /**
- * What the table lane remembers: the sources below the memtable, what the manifest says, and the
- * work under way.
+ * The state of the LSM tree: the sources below the memtable, the manifest, and the work in flight.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
@@ -23,46 +22,46 @@ import type {
   StagedTables,
 } from "./types.ts";
 
-/** The facts are those that the manifest durably says, but for `nextNumber`, which is ahead. */
+/** The inherited fields equal the durable manifest, except `nextNumber`, which runs ahead. */
 export interface TreeState extends Facts {
   /** Newest first. The last one is the next to become part of level 0. */
   readonly layers: readonly Layer[];
   /** Undefined before the first edit. */
   readonly manifest: ManifestFile | undefined;
   /**
-   * Replicas that are to be remembered as damaged, and the ranges that are theirs; in time
-   * `quarantined` follows. After a start the ranges are unknown until the owner names them.
+   * The replicas that should be quarantined, with their ranges. `quarantined` follows with the next
+   * edit. After a restart, a range is unknown until the owner reports it again.
    */
   readonly condemned: ReadonlyMap<RegionId, KeyRange | undefined>;
-  /** How far the oldest layer has come. */
+  /** The progress of the oldest layer's flush. */
   readonly flush: Flush;
   /** Compactions that run, or whose result waits for its edit. */
   readonly compactions: readonly RunningCompaction[];
   readonly extractions: readonly Extraction[];
   readonly builds: readonly Build[];
-  /** Of the regions at the last freeze. */
+  /** The region boundaries at the last freeze. */
   readonly borders: readonly Key[];
   /** What `staged` is to become (`staged.ts`). */
   readonly staging: readonly StagedTables[];
-  /** Writes of received tables that wait. */
+  /** Queued writes of tables that are being received. */
   readonly files: readonly FilesRequest[];
-  /** Tables that nothing names any more; their files go when no job reads them. */
+  /** Obsolete tables. Their files are deleted once no job or pinned snapshot reads them. */
   readonly doomed: readonly number[];
   /** Obsolete files that the disk has refused to remove. `retry` makes them due again. */
   readonly undeleted: readonly { readonly file: FileName; readonly isDue: boolean }[];
   /** Snapshots that suspended reads still use. The files of their tables are kept. */
   readonly pinned: readonly Pin[];
-  /** The one write of this lane under way. */
+  /** The table lane's single write in flight. */
   readonly writing: TreeWriting | undefined;
-  /** The disk has refused: jobs and edits wait for `retry` or a `freeze`. */
+  /** A write has failed. Flushes, compactions and edits wait for `retry` or `freeze`. */
   readonly stalled: boolean;
-  /** A rewriting of the manifest has failed; it is tried again when it has grown by as much. */
+  /** After a failed manifest rewrite: the manifest size at which it is tried again. */
   readonly rewriteBytes: number;
   /** How far compactions are behind. Follows from the version. */
   readonly debt: Debt;
   /** Nothing was found to compact, and nothing has changed since. */
   readonly settled: boolean;
-  /** Nobody has written for a while: there is time to tidy up. Until the next layer. */
+  /** There have been no writes for a while, so idle compactions may run. The next layer ends it. */
   readonly resting: boolean;
   /** Tables marked for a purge, in order. */
   readonly toPurge: readonly TableMeta[];
@@ -71,14 +70,14 @@ export interface TreeState extends Facts {
   /** A merge is due, and waits because of `maxMergeBytes`. */
   readonly lacksSpace: boolean;
   /**
-   * Tables that a compaction could not read. They are left alone until what they miss is replaced,
-   * or nobody reads it any more.
+   * Tables that a compaction could not read. They are not picked again until a range tombstone or a
+   * quarantine may cover the corruption (`retryDamaged`).
    */
   readonly damaged: ReadonlySet<number>;
   readonly filters: { readonly [F in ColumnFamily]: CompactionFilter };
 }
 
-/** `idle`: nothing was begun. `ready`: the tables are durable and wait for their edit. */
+/** `idle`: no flush has started. `ready`: the tables are durable and wait for their edit. */
 export type Flush =
   | { readonly type: "idle" }
   | {
@@ -96,22 +95,22 @@ export interface RunningCompaction {
   readonly numbers: number;
   /** Set when the job is done. */
   readonly result: JobResult | undefined;
-  /** Whether ranges were deleted or given up since: the next one may leap what this cannot read. */
+  /** Whether ranges were deleted or quarantined since it began, so a retry may skip corruption. */
   readonly overtaken: boolean;
 }
 
 export interface Extraction {
-  /** The owner's. */
+  /** The owner's ticket. */
   readonly ticket: Ticket;
   readonly region: RegionId;
   readonly start: Key;
   readonly end: Key;
   readonly roomBytes: number;
   readonly reuses: boolean;
-  /** Layers that have to be flushed before. */
+  /** The number of layers that must be flushed first. */
   readonly layersBefore: number;
   readonly job: ExtractionJob | undefined;
-  /** Nobody waits for it any more. */
+  /** The owner no longer needs the result. */
   readonly released: boolean;
 }
 
@@ -131,7 +130,7 @@ export interface ExtractionJob {
 }
 
 export interface Build {
-  /** The owner's. */
+  /** The owner's ticket. */
   readonly ticket: Ticket;
   readonly job: Ticket;
   /** The staging file that it reads. */
@@ -141,7 +140,7 @@ export interface Build {
 }
 
 export interface FilesRequest {
-  /** The owner's. */
+  /** The owner's ticket. */
   readonly ticket: Ticket;
   readonly operations: readonly DiskOperation[];
 }
@@ -156,7 +155,7 @@ export type TreeWriting =
       readonly edit: ManifestEdit;
       /** The manifest once it is written. */
       readonly manifest: ManifestFile;
-      /** Whether a new file is made of it. */
+      /** Whether the edit rewrites the manifest into a new file. */
       readonly rewrites: boolean;
       /** What the edit carries out. */
       readonly purpose: EditPurpose;
@@ -166,12 +165,14 @@ export type EditPurpose =
   /** The oldest layer becomes part of level 0. */
   | { readonly type: "layer" }
   | { readonly type: "compaction"; readonly ticket: Ticket }
-  /** A table changes its level, or nothing but facts is said. */
+  /** A trivial move, a drop, or a change of metadata only. */
   | { readonly type: "other" };
 
 const IDLE: Flush = Object.freeze({ type: "idle" });
 
-/** The same state in the one shape of all (`docs/design/001-base-and-tree.md`). */
+/**
+ * Copies the state with a fixed field order, for one V8 shape (docs/design/001-base-and-tree.md).
+ */
 export const shaped = (tree: TreeState): TreeState => ({
   version: tree.version,
   applyStates: tree.applyStates,
@@ -235,8 +236,8 @@ export const emptyTree = (): TreeState => ({
 });
 
 /**
- * Less of what compactions could not read matters now: all are tried again, also those that run
- * already, where they meet it.
+ * Called when a new range tombstone or quarantine may cover corruption. Corrupt tables can be
+ * picked again, and so can those on which a running compaction is about to fail.
  */
 export const readAgain = (tree: TreeState): TreeState => ({
   ...tree,
@@ -245,7 +246,7 @@ export const readAgain = (tree: TreeState): TreeState => ({
   settled: false,
 });
 
-/** Whether there is certainly nothing that could begin. Asked after every input. */
+/** True only if no work can start. Called after every input, so it must be cheap. */
 export const isIdle = (now: TreeState): boolean =>
   now.writing !== undefined
     ? now.layers.length === 0 && now.extractions.length === 0

@@ -1,6 +1,6 @@
 /**
- * What the LSM tree asks for and is told. A job is plain data: all but a flush can be handed to
- * another thread.
+ * The types of the LSM tree: its sources, jobs, inputs, effects and settings. A job is plain data,
+ * and all but a flush can be sent to another thread.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { TableDamage, TableMeta, TableOptions } from "../table/types.ts";
@@ -17,20 +17,22 @@ import type { Pin } from "./pin.ts";
 
 type OfFamily<T> = { readonly [F in ColumnFamily]: T };
 
-/** The newest source, or one that was. A value: frozen by keeping it. */
+/**
+ * The active memtable, or an immutable one. It is a persistent value, so freezing copies nothing.
+ */
 export interface Memtable {
-  /** Where its values lie in `arena`. */
+  /** For each key, the slot of its value in `arena`. */
   readonly entries: OfFamily<Tree<Slot>>;
-  /** Disjoint and not adjacent: the end of each range at its start; an empty end is no bound. */
+  /** Maps start to end. Ranges are disjoint and not adjacent; an empty end is no bound. */
   readonly rangeTombstones: OfFamily<Tree<Key>>;
-  /** About what it occupies in memory. */
+  /** Approximate memory. */
   readonly bytes: number;
   /** Whether anything other than single locks was deleted. */
   readonly hasDeletes: boolean;
   readonly arena: Arena;
-  /** Asked before `entries` are. */
+  /** Checked before `entries` are searched. */
   readonly bloomFilters: { readonly [F in Exclude<ColumnFamily, "write">]: BloomFilter };
-  /** Asked instead of the entries of `write`, where its moment is this memtable's. */
+  /** The hash index of `write`. Valid only while its `generation` equals this memtable's. */
   readonly newest: Newest;
   readonly moment: number;
 }
@@ -43,14 +45,14 @@ export interface ApplyState {
   readonly meta: Uint8Array;
 }
 
-/** A source between the memtable and level 0. */
+/** A source between the memtable and level 0: an immutable memtable, or ingested tables. */
 export type Layer =
   | {
       readonly type: "memtable";
       readonly memtable: Memtable;
-      /** Of every group, as of the freeze. */
+      /** The apply state of every region at the freeze. */
       readonly applyStates: readonly ApplyState[];
-      /** The log batch that must be durable before the apply states may be. */
+      /** The log batch that must be durable before the apply states are written to the manifest. */
       readonly sequence: number;
     }
   | {
@@ -62,14 +64,14 @@ export type Layer =
       readonly staged?: StagedTables | undefined;
     };
 
-/** Names an ingestion: the leader of `term` has given it the number `id`. */
+/** Identifies an ingestion: the leader of `term` has assigned it `id`. */
 export interface IngestionId {
   readonly region: RegionId;
   readonly term: Term;
   readonly id: number;
 }
 
-/** Tables that the manifest keeps for a log entry that may come. Nobody reads them until then. */
+/** Tables that the manifest keeps for a log entry that may ingest them. Reads do not see them. */
 export interface StagedTables extends IngestionId {
   readonly tables: readonly TableMeta[];
 }
@@ -77,9 +79,9 @@ export interface StagedTables extends IngestionId {
 /** For each family its levels: 0 newest first and perhaps overlapping, others ascending. */
 export type Levels = OfFamily<readonly (readonly TableMeta[])[]>;
 
-/** What is asked of a level after every edit. The last may have thousands of tables. */
+/** Cached totals of a level. They are needed after every edit, and a level may have many tables. */
 export interface LevelSum {
-  /** Of all its tables. */
+  /** Total size of its tables. */
   readonly bytes: number;
   /** Those of its tables that have range tombstones. */
   readonly withRangeTombstones: readonly TableMeta[];
@@ -88,7 +90,7 @@ export interface LevelSum {
 /** The durable tables at one instant. Made by `versionOf` and `withTables`. */
 export interface Version {
   readonly levels: Levels;
-  /** Of the same levels. */
+  /** The totals of each level. */
   readonly sums: OfFamily<readonly LevelSum[]>;
 }
 
@@ -103,7 +105,7 @@ export interface Stack {
 export type Job = FlushJob | CompactionJob | ExtractJob | BuildJob;
 
 interface JobCommon {
-  /** Numbers of the tables it makes: from here, fewer than `numbers`. */
+  /** The job's tables get numbers in [firstNumber, firstNumber + numbers). */
   readonly firstNumber: number;
   readonly numbers: number;
   readonly options: TableOptions;
@@ -111,11 +113,11 @@ interface JobCommon {
   readonly tableBytes: number;
   /** Bytes of one slice. */
   readonly sliceBytes: number;
-  /** Bytes a second it may write; 0 for no limit. Its driver waits between slices. */
+  /** Write rate limit; 0 for none. The driver enforces it by pausing between slices. */
   readonly bytesPerSecond: number;
 }
 
-/** Writes a frozen memtable: at most one table a family and `tableBytes`. */
+/** Flushes an immutable memtable: at most one table per family, plus one per `tableBytes`. */
 export interface FlushJob extends JobCommon {
   readonly type: "flush";
   readonly memtable: Memtable;
@@ -129,17 +131,15 @@ export interface CompactionJob extends JobCommon {
   readonly runs: readonly (readonly TableMeta[])[];
   readonly fromLevel: number;
   readonly toLevel: number;
-  /**
-   * No table below holds any of these keys: tombstones and range tombstones have done their work.
-   */
+  /** No lower table overlaps the input, so tombstones and range tombstones are dropped. */
   readonly bottom: boolean;
-  /** Ascending: no table reaches over one of these. */
+  /** Ascending keys at which output tables end. */
   readonly cuts: readonly Key[];
-  /** Ascending: a table that is not small ends at these. */
+  /** Ascending region boundaries. An output table ends at one unless it is still small. */
   readonly borders?: readonly Key[];
   /**
-   * Ascending and disjoint: here tables above hide everything, so nothing is read or kept. That is
-   * how damage goes whose region has been replaced.
+   * Ascending, disjoint ranges under newer range tombstones, which are neither read nor kept. This
+   * removes the corrupt blocks of a region that a snapshot has replaced.
    */
   readonly covered: readonly KeyRange[];
   /** Ascending and disjoint: no replica reads here, so unreadable blocks are left out. */
@@ -156,10 +156,10 @@ export interface Overlaps {
   readonly older: readonly (readonly TableMeta[])[];
 }
 
-/** What a compaction may leave out besides what is overwritten. */
+/** What a compaction may drop besides overwritten entries. */
 export type CompactionFilter =
   | { readonly type: "none" }
-  /** Versions that nobody who reads at `safePoint` or later can see, as `GarbageFilter` judges. */
+  /** MVCC versions that no read at or after `safePoint` can see, as `GarbageFilter` decides. */
   | {
       readonly type: "garbage";
       readonly safePoint: bigint;
@@ -167,8 +167,8 @@ export type CompactionFilter =
     };
 
 /**
- * Copies [start, end) as the tables have it into new ones. A family without `reused` gets at least
- * one, and its tables together range-delete the range.
+ * Copies [start, end) into new tables, for a region snapshot. A family without `reused` gets at
+ * least one table, and the range tombstones of its tables together cover the range.
  */
 export interface ExtractJob extends JobCommon {
   readonly type: "extract";
@@ -201,28 +201,28 @@ export interface JobResult {
   readonly writtenBytes: number;
 }
 
-/** Why a job could not be done. The disk's refusals come back as `no_space` or `io_error`. */
+/** Why a job has failed. Failed writes are `no_space` or `io_error`. */
 export interface JobFailure {
   readonly reason: "no_space" | "io_error" | "missing" | "corrupt";
   readonly file: FileName;
   readonly offset: number;
   readonly detail: string;
-  /** Where a table it read is to blame: the keys that cannot be known. */
+  /** Set if an input table is corrupt or unreadable. */
   readonly damage: TableDamage | undefined;
 }
 
-/** What a job generator returns: give it back as `job_done` or `job_failed`. */
+/** The result of a job generator. The driver reports it as `job_done` or `job_failed`. */
 export type JobOutcome =
   | { readonly ok: true; readonly result: JobResult }
   | { readonly ok: false; readonly failure: JobFailure };
 
-/** What the owner says of its tree. Part of `StorageInput`. */
+/** The inputs of the LSM tree. Part of `StorageInput`. */
 export type TreeInput =
   /**
-   * The memtable becomes a layer with these apply states: of all groups there are, ascending by
-   * region, those of destroyed ones that must be remembered with `applied` 0. An apply state that
-   * is not among them is forgotten. Apply states alone are fine where the memtable is empty.
-   * `borders` ascend: compactions prefer to end their tables there.
+   * Makes the memtable immutable, as a layer with these apply states. They list every region in
+   * ascending order, with `applied` 0 for a destroyed one that must be remembered. The manifest
+   * forgets a region that is not listed. The memtable may be empty. `borders` are the ascending
+   * region boundaries, at which compactions prefer to end their tables.
    */
   | {
       readonly type: "freeze";
@@ -230,8 +230,8 @@ export type TreeInput =
       readonly borders?: readonly Key[];
     }
   /**
-   * These tables go on top. Their files are durable, and named by `staged` or by a `restore` record
-   * that has been logged. The memtable has just been frozen.
+   * Adds these tables as the newest layer. Their files are durable, and are listed in `staged` or
+   * in a logged `restore` record. The memtable must have just been frozen.
    */
   | {
       readonly type: "ingest";
@@ -239,7 +239,7 @@ export type TreeInput =
       readonly applyState: ApplyState;
       readonly staged?: StagedTables | undefined;
     }
-  /** Answered by `built`. The ticket is the owner's, and so are the tables. */
+  /** Answered by `built`. The owner chooses the ticket, and owns the resulting tables. */
   | {
       readonly type: "build";
       readonly ticket: Ticket;
@@ -251,8 +251,8 @@ export type TreeInput =
   /** Delete tables for which `staged` has been reported. */
   | { readonly type: "unstage"; readonly staged: StagedTables }
   /**
-   * Make tables of [start, end) (an empty end is no bound) as it is when all that is frozen now has
-   * been flushed. Answered by `extracted` or `extract_failed`. The ticket is the owner's.
+   * Copies [start, end) (an empty end is no bound) into tables, once all current layers have been
+   * flushed. Answered by `extracted` or `extract_failed`. The owner chooses the ticket.
    */
   | {
       readonly type: "extract";
@@ -265,11 +265,11 @@ export type TreeInput =
       /** The result may name tables of the tree. They are kept until the release. */
       readonly reuses?: boolean;
     }
-  /** The extracted files, or their making, are not needed any more. */
+  /** The owner no longer needs the extraction or its files. */
   | { readonly type: "release"; readonly ticket: Ticket }
   /**
-   * Perform these on the tables that are being received, in order with the like. Answered by
-   * `files_written`, `files_failed` or `files_dropped`. The ticket is the owner's.
+   * Writes to tables that are being received. Requests run in order. Answered by `files_written`,
+   * `files_failed` or `files_dropped`. The owner chooses the ticket.
    */
   | {
       readonly type: "files";
@@ -281,8 +281,8 @@ export type TreeInput =
   | { readonly type: "job_done"; readonly ticket: Ticket; readonly result: JobResult }
   | { readonly type: "job_failed"; readonly ticket: Ticket; readonly failure: JobFailure }
   /**
-   * Remember durably that this replica's data, [start, end), is damaged. Its next `ingest` forgets
-   * it. Nobody reads there until then, and compactions leave out what they cannot read.
+   * Records durably that this replica's data, [start, end), is corrupt. Until the replica ingests a
+   * snapshot, the range is not read, and compactions skip its unreadable blocks.
    */
   | {
       readonly type: "quarantine";
@@ -290,29 +290,26 @@ export type TreeInput =
       readonly start: Key;
       readonly end: Key;
     }
-  /** What compactions of this family that begin from now on leave out. */
+  /** Sets the filter for this family's future compactions. */
   | { readonly type: "filter"; readonly cf: ColumnFamily; readonly filter: CompactionFilter }
-  /** Nobody has written for a while: compactions may do what only readers gain by. */
+  /** There have been no writes for a while, so compactions that only speed up reads may run. */
   | { readonly type: "rest" }
   /** Marks a table with many obsolete entries for a purge. */
   | { readonly type: "purge"; readonly table: TableMeta }
   /** From now on no merge begins whose input is larger: its output might not fit on the disk. */
   | { readonly type: "limit_merges"; readonly bytes: number }
-  /** Try again what the disk has refused: there may be room now. */
+  /** Retries failed writes and deletions, because the disk may have space now. */
   | { readonly type: "retry" }
   /** Replaces the snapshots whose files must be kept for readers. */
   | { readonly type: "pin"; readonly pins: readonly Pin[] };
 
-/** What the tree asks of its owner and tells it. Part of `StorageEffect`. */
+/** The effects of the LSM tree. Part of `StorageEffect`. */
 export type TreeEffect =
   /** Run it; then input `job_done` or `job_failed`. */
   | { readonly type: "job"; readonly ticket: Ticket; readonly job: Job }
   /** These apply states are durable: the log may be compacted up to them. */
   | { readonly type: "flushed"; readonly applyStates: readonly ApplyState[] }
-  /**
-   * Of overlapping tables the newer comes first. `applyState` says of which index of the region
-   * they are.
-   */
+  /** Of overlapping tables, the newer comes first. `applyState` has their applied index. */
   | {
       readonly type: "extracted";
       readonly ticket: Ticket;
@@ -334,38 +331,38 @@ export type TreeEffect =
       readonly reason: DiskFailure;
       readonly file: FileName;
     }
-  /** A table's file is about to go: forget it. */
+  /** A table's file is about to be deleted, so the owner must evict it from the cache. */
   | { readonly type: "removed"; readonly number: number }
   /**
-   * A compaction cannot read what nothing newer hides, and leaves the table alone. Whose data that
-   * is has to be replaced: until then the levels above it only grow.
+   * A compaction has found corruption that no range tombstone covers, and will avoid the table. The
+   * owner must replace the affected replicas. Until then, the levels above the table only grow.
    */
   | { readonly type: "damaged"; readonly damage: TableDamage }
   /**
-   * The disk refuses (it is full, perhaps): tables wait until `retry` or the next `freeze`, the log
-   * until `retry`. Nothing is lost, and reads go on.
+   * A write has failed, for example on a full disk. Table writes wait for `retry` or the next
+   * `freeze`, and the log for `retry`. Nothing is lost, and reads continue.
    */
   | { readonly type: "stalled"; readonly reason: JobFailure["reason"]; readonly file: FileName };
 
-/** How the tree is kept. Sizes in bytes. */
+/** The settings of the LSM tree. Sizes are in bytes. */
 export interface LsmConfig {
   readonly table: TableOptions;
   /** Size at which a table is closed and the next one begun. */
   readonly tableBytes: number;
-  /** So many tables over one key make level 0 worth compacting. */
+  /** Level 0 is compacted when this many of its tables overlap one key. */
   readonly levelZeroTables: number;
-  /** Bytes of level 0 that make it worth compacting, and that level 1 should hold at most. */
+  /** The size at which level 0 is compacted, and the target size of level 1. */
   readonly levelBytes: number;
-  /** How much more the last level holds than those between it and level 0 together. */
+  /** The target ratio of the last level's size to that of all levels between it and level 0. */
   readonly levelGrowth: number;
-  /** Compactions at once. */
+  /** The maximum number of concurrent compactions. */
   readonly compactions: number;
-  /** What a compaction may write in a second while there is no debt; 0 for no limit. */
+  /** A compaction's write rate limit while there is no debt; 0 for no limit. */
   readonly bytesPerSecond: number;
-  /** Each so many bytes of debt let a compaction write as much again. */
+  /** The rate limit grows by `bytesPerSecond` for each this many bytes of debt. */
   readonly debtBytes: number;
   /** Tables of this level and those below are compressed; 7 for none. */
   readonly compressFrom: number;
-  /** Size at which the manifest is written anew, unless so much of it is needed. */
+  /** The size at which the manifest is rewritten, unless too little of it is obsolete. */
   readonly manifestBytes: number;
 }

@@ -1,4 +1,4 @@
-/** The durable tables at one instant, and what follows from an edit. */
+/** Versions: the set of durable tables in each level, and how a version edit changes it. */
 import { EMPTY_KEY, keyAfter } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
@@ -12,13 +12,13 @@ import type { Levels, LevelSum, Version } from "./types.ts";
 /** Levels of a family: 0 and the runs below it. */
 export const LEVELS = 7;
 
-/** A table and its place. */
+/** A table and its level. */
 export interface Placed {
   readonly level: number;
   readonly table: TableMeta;
 }
 
-/** Which table leaves, and from where. */
+/** A table that an edit removes, and its level. */
 export interface Leaving {
   readonly cf: ColumnFamily;
   readonly level: number;
@@ -45,7 +45,7 @@ export const totalBytes = (tables: readonly TableMeta[]): number =>
 export const endOf = ({ largest, largestExclusive }: TableMeta): Key =>
   largestExclusive ? largest : keyAfter(largest);
 
-/** The range that holds all of these tables, of which there is one at least. */
+/** The smallest range that contains all of these tables. There must be at least one. */
 export function hullOf(tables: readonly TableMeta[]): KeyRange {
   let { smallest: start } = tables[0]!;
   let end = endOf(tables[0]!);
@@ -74,7 +74,7 @@ const NO_SUM: LevelSum = Object.freeze({ bytes: 0, withRangeTombstones: Object.f
 
 const sumOf = (tables: readonly TableMeta[]): LevelSum => withSum(NO_SUM, [], tables);
 
-/** Of a level that `left` has left and `fresh` has entered. */
+/** A level's totals after `left` are removed and `fresh` are added. */
 function withSum(
   { bytes, withRangeTombstones }: LevelSum,
   left: readonly TableMeta[],
@@ -104,8 +104,8 @@ export const sumAt = (version: Version, cf: ColumnFamily, level: number): LevelS
   version.sums[cf][level] ?? NO_SUM;
 
 /**
- * `version` without `removed` and with `added` (those of level 0 newest first, on top); a sentence
- * where that cannot be.
+ * `version` without `removed` and with `added`. Level 0 tables are given newest first, and go on
+ * top. Returns an error message if a removed table is missing, or if tables of a run would overlap.
  */
 export function withTables(
   version: Version,
@@ -151,7 +151,7 @@ function parted(run: Run, numbers: Set<number>): { kept: TableMeta[]; left: read
   return { kept: kept.concat(run.slice(i)), left };
 }
 
-/** Both as one ascending run; undefined where tables overlap. */
+/** Inserts `fresh` into the run `kept`; undefined if tables overlap. */
 function merged(kept: TableMeta[], fresh: readonly TableMeta[]): Run | undefined {
   for (const table of fresh) {
     const at = firstFrom(kept, table.smallest);

@@ -1,6 +1,23 @@
 /**
- * What the tree begins of itself: jobs, and the one write of the table lane. Flushes go before
- * compactions, for memory waits for them; one of them runs at a time, since layers leave in order.
+ * The LSM tree's scheduler: it starts jobs, and the writes of the table lane. Flushes start before
+ * compactions, because they free memory. The tree maintains these invariants:
+ *
+ * 1. Sources are ordered by age: the memtable, the layers, level 0, then levels 1 to 6. For any
+ *    key, a higher source has the newer entry, so entries need no sequence numbers.
+ * 2. The tables of each level from 1 on are sorted and disjoint (`version.ts`).
+ * 3. Layers enter level 0 oldest first, each in one version edit with its apply states. At most one
+ *    flush runs, and it is that of the oldest layer.
+ * 4. A layer's edit is written only after the log batch of its freeze is durable, so the manifest's
+ *    applied indexes are never ahead of the durable log.
+ * 5. A table's file and directory entry are synced before an edit refers to it.
+ * 6. The table lane has at most one write in flight, and the version changes only when an edit is
+ *    durable. Compactions are picked only while no write is in flight.
+ * 7. Running compactions share no input table, and a purge runs alone.
+ * 8. A file is deleted only when neither the durable manifest, a job nor a pinned snapshot needs
+ *    it.
+ * 9. A job's table numbers are reserved before it starts, so no two tables share a number.
+ * 10. A compaction skips a corrupt block only under a newer range tombstone or a durable
+ *    quarantine.
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
@@ -33,15 +50,15 @@ import type { ExtractJob, Job, JobFailure, LsmConfig, TreeInput } from "./types.
 import { rangesMeet, totalBytes } from "./version.ts";
 import { overlappingTables } from "./compaction/purge.ts";
 
-/** Files removed by one write. */
+/** The maximum number of files that one write deletes. */
 const REMOVALS = 64;
-/** Tables of a run beside those that its bytes ask for. */
+/** Table numbers that a job reserves beyond what its input size requires. */
 const SPARE_NUMBERS = 2;
 
 /** A table that is not written is built in one step, and should fit one snapshot chunk. */
 const UNWRITTEN_TABLE_BYTES = 768 << 10;
 
-/** Begins whatever can begin. */
+/** Starts all work that is due. */
 export function beginTreeWork(state: StorageState, effects: StorageEffect[]): StorageState {
   let next = beginFlush(state, effects);
   next = beginExtraction(next, effects);
@@ -108,7 +125,7 @@ function beginExtraction(state: StorageState, effects: StorageEffect[]): Storage
     type: "extract",
     ...commonOf(state, numbers),
     ...(isUnwritten && { isUnwritten, tableBytes }),
-    // As most of what it reads is written, so that it takes no more room.
+    // Use the last level's compression, like most of the input, so that the copy is no larger.
     options: optionsAt(lsm, LAST),
     start: next.start,
     end: next.end,
@@ -156,7 +173,7 @@ function runsWithin(
   });
 }
 
-/** What is picked from a version that is about to change could not be done. */
+/** Requires that no edit is in flight, which could invalidate the pick (invariant 6). */
 function beginCompaction(state: StorageState, effects: StorageEffect[]): StorageState {
   const { tree: now, config } = state;
   const { compactions, damaged, pointers, resting, version } = now;
@@ -238,11 +255,11 @@ function lsmOf({ config: { lsm }, log, tree: { version } }: StorageState): LsmCo
   return { ...lsm, tableBytes: tableBytesAt(lsm, bytes) };
 }
 
-/** How a table of this level is written: what will be read for long is worth compressing. */
+/** The table options for a level. Only long-lived data is worth compressing. */
 const optionsAt = ({ table, compressFrom }: LsmConfig, level: number): TableOptions =>
   level < compressFrom ? table : { ...table, compression: "lz4" };
 
-/** What every job is given; its numbers are `numbers` from the next one on. */
+/** The fields that all jobs share. The job gets the next `numbers` table numbers. */
 function commonOf(
   state: StorageState,
   numbers: number,
@@ -274,7 +291,7 @@ function beginJob(
   return withTree(state, { ...state.tree, ...changes, nextNumber }, ticket);
 }
 
-/** Removals make room, so they go first; then edits; then what the owner receives. */
+/** Deletions go first, because they free space. Then come edits, and then received files. */
 function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState {
   const { tree: now, nextTicket: ticket } = state;
   const numbers = removable(now);
@@ -306,7 +323,7 @@ function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState
   return beginLane(state, { type: "files", ticket, request }, operations, effects);
 }
 
-/** Some of the files that can go: those that no job reads. */
+/** Up to `REMOVALS` obsolete tables that no job or pinned snapshot reads. */
 function removable(now: TreeState): readonly number[] {
   const { doomed, compactions, extractions, builds } = now;
   if (doomed.length === 0) return doomed;

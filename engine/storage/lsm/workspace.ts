@@ -1,6 +1,6 @@
 /**
- * The key-value state while one step changes it. Changes of the step share an edit of the memtable;
- * asking for a snapshot closes it, so that the snapshot stays what it is.
+ * The key-value state during one step. The step's changes share one memtable edit. Taking a
+ * snapshot closes the edit, so that later changes do not affect the snapshot.
  */
 import type { Key } from "../../base/bytes.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -17,9 +17,9 @@ import { stackView } from "./reading/view.ts";
 export class Workspace {
   private stack: Stack;
   private readonly tables: TableReader;
-  /** Of the changes since the last snapshot, if there are any. */
+  /** The changes since the last snapshot, if there are any. */
   private edit: MemtableEdit | undefined;
-  /** Of `stack`, once somebody has asked. */
+  /** The cached view of `stack`. */
   private view: KvView | undefined;
 
   constructor(stack: Stack, tables: TableReader) {
@@ -58,19 +58,19 @@ export class Workspace {
     }
   }
 
-  /** This instant. Costs next to nothing where nothing changed since the last one. */
+  /** A view of the current state. It is reused if nothing has changed since the last call. */
   snapshot(): KvView {
     this.close();
     return (this.view ??= stackView(this.stack, this.tables));
   }
 
-  /** The sources of this instant, which later changes leave as they are. */
+  /** The current sources. Later changes do not affect them. */
   current(): Stack {
     this.close();
     return this.stack;
   }
 
-  /** Whether a part of what `damage` has made unknown may be seen (`exposure.ts`). */
+  /** Whether reads can reach `part` of a corrupt range (`exposure.ts`). */
   isExposed(damage: TableDamage, part: KeyRange): boolean {
     this.close();
     return isExposed(this.stack, damage, part);

@@ -1,7 +1,7 @@
 /**
- * Data blocks, read: finding a key in one, and laying out a group of its entries for a cursor. The
- * format: `block.ts`. A block has passed its checksum when it comes here; what its numbers say is
- * checked all the same before it is followed.
+ * Reads data blocks (format: `block.ts`): point lookups, and decoding one restart group for a
+ * cursor. A block has passed its checksum before it gets here, but its offsets and sizes are still
+ * checked before they are followed.
  */
 import { readU32 } from "../../base/big-endian.ts";
 import { EMPTY_BYTES, keyFromRange } from "../../base/bytes.ts";
@@ -11,12 +11,12 @@ import type { Resident } from "./eviction.ts";
 import type { Copies } from "./copies.ts";
 import type { EntryHead } from "./entry-head.ts";
 
-/** What a search in a block came to where it did not find an entry. */
+/** Results of a search in a block that found no entry. */
 export const ABSENT = -1;
 export const CORRUPT = -2;
 
 /**
- * About what a block takes in memory besides its bytes: this object, a typed array and its buffer
+ * Approximate memory of a block besides its bytes: this object, a typed array and its buffer
  * (measured: about 430 bytes).
  */
 const BLOCK_OVERHEAD = 430;
@@ -25,26 +25,26 @@ const CACHE_LINE_BYTES = 64;
 /** A larger block ends in a long value, which a scan may never look at. */
 const PREFETCH_BYTES = 8 << 10;
 
-/** What a block with an array of so many bytes takes in memory. */
+/** Memory charged to the cache for a block whose array has this many bytes. */
 export const blockWeight = (bytes: number): number => bytes + BLOCK_OVERHEAD;
 
-/** An unsealed block, and what the cache has to know of it. */
+/** A verified, decompressed data block, with its cache bookkeeping. */
 export class Block implements Resident {
   readonly bytes: Uint8Array;
   /** Where the values end. */
   readonly valuesEnd: number;
-  /** Count of restarts. Group `g` is the entries from restart `g` up to the next. */
+  /** Number of restart points. Group `g` is the entries from restart point `g` up to the next. */
   readonly groups: number;
   readonly table: number;
   readonly ordinal: number;
   readonly weight: number;
   chances = 0;
   place = -1;
-  /** How often something of it was copied for somebody outside the cache. */
+  /** How often the block or one of its values was copied for a reader. */
   copies = 0;
   /** While it is cached: the list that has it at `ordinal`. */
   siblings: (Block | undefined)[] | undefined = undefined;
-  /** Of `bytes`, from the first `view` on. Their getters leave compiled code. */
+  /** Cached from `bytes` at the first `view`, because their getters call into the V8 runtime. */
   private buffer: ArrayBufferLike | undefined = undefined;
   private byteOffset = 0;
 
@@ -64,7 +64,7 @@ export class Block implements Resident {
     this.groups = groups;
   }
 
-  /** The same block in an array that `copies` makes. */
+  /** A copy of the block, allocated from `copies`. */
   copied(copies: Copies): Block {
     const { table, ordinal, bytes, valuesEnd, groups } = this;
     return new Block(table, ordinal, copies.of(bytes, 0, valuesEnd), valuesEnd, groups);
@@ -78,8 +78,8 @@ export class Block implements Resident {
   }
 
   /**
-   * Loads the block into the processor's cache. These loads overlap, whereas a scan waits for the
-   * memory at each value. The result has no meaning; a caller must store it, or they are dropped.
+   * Loads the block into the CPU cache. These loads overlap, whereas a scan would stall at each
+   * value. The result has no meaning, but the caller must store it, or V8 removes the loads.
    */
   prefetch(): number {
     const { bytes } = this;
@@ -122,8 +122,8 @@ export class Block implements Resident {
   }
 
   /**
-   * Looks for `key`. Where it is found `head` is at it: the offset of its value, which lies within
-   * the block. Else a negative number that says why.
+   * Looks up `key`. If it is found, `head` describes its entry and the result is the offset of its
+   * value, which lies within the block. Otherwise the result is `ABSENT` or `CORRUPT`.
    */
   find(key: Key, head: EntryHead): number {
     const group = this.groupOf(key, head);
@@ -131,12 +131,12 @@ export class Block implements Resident {
     const { bytes } = this;
     const end = this.headEnd(group);
     let value = this.valueStart(group);
-    // Entries up to here are less than the key and agree with it in `matched` bytes.
+    // All entries so far are less than the key, and the last shares `matched` bytes with it.
     let matched = 0;
     for (let at = this.headStart(group); at < end; at = head.keyEnd) {
       if (!head.read(bytes, at, end)) return CORRUPT;
-      // One that shares more is less for the reason that the one before was; one that shares less
-      // has grown where the one before agreed with the key.
+      // An entry that shares more than `matched` bytes with its predecessor is also less than the
+      // key. One that shares fewer is greater.
       if (head.shared < matched) return ABSENT;
       if (head.shared === matched) {
         const order = head.compare(bytes, key, matched);
@@ -182,8 +182,8 @@ export class Block implements Resident {
 }
 
 /**
- * The block in `part` (kept), data block `ordinal` of table `table`; undefined where its restarts
- * are not in their places. Uses `head`.
+ * Decodes `part` (kept) as data block `ordinal` of table `table`. Returns undefined if its restart
+ * points are invalid. Uses `head`.
  */
 export function decodeBlock(
   table: number,
@@ -211,7 +211,7 @@ export function decodeBlock(
   return block;
 }
 
-/** Numbers of one entry in a group. */
+/** Each entry of a group takes `STRIDE` numbers; the constants below are their positions. */
 const STRIDE = 5;
 const SHARED = 0;
 const KEY_START = 1;
@@ -221,8 +221,8 @@ const VALUE_START = 3;
 const VALUE_END = 4;
 
 /**
- * Where the entries of one group are. Used again for group after group. Keys are put together only
- * when they are asked for.
+ * The offsets of the entries of one restart group. A cursor reuses one instance for all groups.
+ * Keys are assembled only on demand.
  */
 export class Group {
   count = 0;
@@ -256,7 +256,7 @@ export class Group {
     const start = places[at + KEY_START]!;
     const length = shared + places[at + KEY_END]! - start;
     if (shared === 0) return keyFromRange(bytes, start, start + length);
-    // What is shared stands in entries before: each has some of it, the first has the rest.
+    // Collect the shared prefix from earlier entries, going back at most to the restart point.
     const key = new Uint8Array(length);
     for (let k = shared; k < length; k++) key[k] = bytes[start + k - shared]!;
     while (shared > 0) {
@@ -294,7 +294,7 @@ export class Group {
     return value === valueEnd;
   }
 
-  /** The first entry of the group that was read last from `key` on; `count` where all are below. */
+  /** The first entry >= `key` in the current group; `count` if there is none. */
   lowerBound(key: Key, head: EntryHead): number {
     const { bytes, places } = this;
     let matched = 0;
@@ -311,7 +311,7 @@ export class Group {
     return this.count;
   }
 
-  /** Whether the key of entry `i` is above the one before, and shares with it all it can. */
+  /** Whether key `i` is greater than its predecessor, and shares the longest possible prefix. */
   private ascends(i: number): boolean {
     const { places, bytes } = this;
     let at = STRIDE * i;
@@ -322,7 +322,7 @@ export class Group {
     at -= STRIDE;
     const before = places[at + SHARED]! + places[at + KEY_END]! - places[at + KEY_START]!;
     if (shared >= before) return shared === before;
-    // The byte in which they differ may stand in an entry further back.
+    // The predecessor's first differing byte may be stored in an earlier entry.
     while (places[at + SHARED]! > shared) at -= STRIDE;
     return bytes[places[at + KEY_START]! + shared - places[at + SHARED]!]! < bytes[start]!;
   }

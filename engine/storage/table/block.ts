@@ -1,8 +1,8 @@
 /**
- * Data blocks, written: entries in ascending order, each key without the bytes it shares with the
- * one before. At a *restart* a key is whole, so that a reader can search among the restarts and
- * has only the entries of one group to walk through. Keys and values lie apart: whoever searches
- * touches a fifth of the memory, and misses the processor's caches so much less.
+ * Builds data blocks. Entries ascend, and each key omits the prefix that it shares with the
+ * previous one. A restart point stores its whole key, so a reader can binary-search the restart
+ * points and then scan one group. Entry heads (sizes and keys) are stored apart from values: a
+ * search touches a fifth of the memory, and has fewer CPU cache misses.
  *
  * ```
  * block                                         head of an entry
@@ -13,8 +13,8 @@
  *  values
  * ```
  *
- * A restart shares nothing; any other key shares as much as it can, which readers rely on. Integers
- * are big-endian. How a block is sealed: `seal.ts`.
+ * A restart point shares nothing. Any other key shares the longest possible prefix, which readers
+ * rely on. Integers are big-endian. `seal.ts` adds compression and the checksum.
  */
 import { assert } from "../../base/assert.ts";
 import { writeU32 } from "../../base/big-endian.ts";
@@ -30,7 +30,7 @@ export const RESTART_BYTES = 8;
 
 /** Below this size a loop copies faster than a call. */
 const SMALL_COPY = 24;
-/** Room that heads and values have at first. */
+/** Initial capacity of the buffers for heads and values. */
 const FIRST_ROOM = 512;
 
 export class BlockBuilder {
@@ -40,7 +40,7 @@ export class BlockBuilder {
   private values: Uint8Array = new Uint8Array(FIRST_ROOM);
   private valuesEnd = 0;
   private finished: Uint8Array = EMPTY_BYTES;
-  /** Two for each: places of the head among the heads, of the value among the values. */
+  /** Two numbers per restart point: its offset in `heads`, and in `values`. */
   private readonly restarts: number[] = [];
   private sinceRestart = 0;
   private lastKey: Key = EMPTY_KEY;
@@ -54,12 +54,12 @@ export class BlockBuilder {
     return this.headsEnd === 0;
   }
 
-  /** Bytes of the block if it ended here. */
+  /** Size of the block if it were finished now. */
   get size(): number {
     return RESTARTS_AT + 4 * this.restarts.length + this.headsEnd + this.valuesEnd;
   }
 
-  /** `key` is greater than those before; the caller sees to it. Borrows `entry`. */
+  /** The caller ensures that keys ascend. Borrows `entry`. */
   add(key: Key, entry: Entry): void {
     const isRestart = this.headsEnd === 0 || this.sinceRestart === this.restartInterval;
     if (isRestart) {
@@ -80,7 +80,7 @@ export class BlockBuilder {
     this.lastKey = key;
   }
 
-  /** The block, good until the next one is finished; the builder begins a new one. */
+  /** Returns the block, which is valid until the next `finish`, and starts a new one. */
   finish(): Uint8Array {
     const { headsEnd, valuesEnd, restarts, size } = this;
     if (this.finished.length < size) this.finished = grown(this.finished, 0, size);
@@ -110,14 +110,14 @@ export class BlockBuilder {
   }
 }
 
-/** A longer array with the first `end` bytes of this one, for `needed` and more. */
+/** A larger array of at least `needed` bytes that starts with `bytes[0, end)`. */
 export function grown(bytes: Uint8Array, end: number, needed: number): Uint8Array {
   const longer = new Uint8Array(Math.max(needed, 2 * bytes.length));
   longer.set(bytes.subarray(0, end));
   return longer;
 }
 
-/** How many bytes at their starts two keys have in common. */
+/** Length of the common prefix of two keys. */
 export function sharedLength(a: Key, b: Key): number {
   const most = Math.min(a.length, b.length);
   let length = 0;

@@ -7,7 +7,7 @@ import type { TableIndex } from "./index-block.ts";
 import type { Flaw, OpenTable } from "./open-table.ts";
 import type { TableMeta } from "./types.ts";
 
-/** Opens tables, and is told what is wrong with them. */
+/** Opens tables and partitions, and records the corruption that a cursor finds. */
 export interface Tables {
   readonly disk: DiskReader;
   readonly isPending: boolean;
@@ -19,7 +19,7 @@ export interface Tables {
 
 export abstract class TableBlocks<T extends Tables> implements BlockSource {
   protected readonly tables: T;
-  /** The one that the cursor is in. */
+  /** The cursor's current partition. */
   protected partition: OpenTable | undefined;
   private readonly meta: TableMeta;
   private table: OpenTable | undefined;

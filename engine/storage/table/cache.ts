@@ -1,7 +1,7 @@
 /**
- * What is remembered of the tables on the disk: open ones (index and filter) and their blocks, in
- * a bounded number of bytes. All reading of tables goes through here, and what reads meet that
- * cannot be trusted is noted here. What is remembered decides when a read ends, never its result.
+ * The table and block cache: open tables (index and filter) and their data blocks, within one byte
+ * limit. All table reads go through it, and it records the corruption that they find. What is
+ * cached affects when a read completes, never its result.
  */
 import { type Key, keyFromRange } from "../../base/bytes.ts";
 import type { DiskReader } from "../disk.ts";
@@ -33,28 +33,28 @@ import type { ReadAhead } from "./stream.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
 
-/** So many copies of or from a block; then it is shared. */
+/** After this many copies from a block, readers get views of it instead. */
 const SHARED_FROM = 4;
 /** After this many consecutive blocks, a scan no longer evicts others from the cache. */
 const LONG_SCAN_BLOCKS = 16;
-/** An asynchronous read of a footer takes this much with it: mostly all that opens the table. */
+/** An asynchronous footer read fetches this much, usually enough to open the table. */
 const TAIL_BYTES = 8 << 10;
 /**
- * What `get` finds in a block that is on its way. It ends the lookup, so no older table is read in
- * vain. In place of a long value it lets a scan go on to order the next.
+ * What `get` returns while its block is being read. It ends the lookup, so that no older table is
+ * read needlessly. As a placeholder for a long value, it lets a scan go on to request the next one.
  */
 const PENDING_VALUE = new Uint8Array(8);
 
 export class TableCache {
-  /** Blocks that were there when they were looked for. */
+  /** Block cache hits. */
   hits = 0;
-  /** Blocks that had to be read. */
+  /** Block cache misses. */
   misses = 0;
-  /** What is cached here. For reading whole files, which are not. */
+  /** The disk under the cache. Also used for uncached reads of whole files. */
   readonly disk: DiskReader;
   /** The same, for readers that must not block. */
   readonly reads: DiskReads;
-  /** Whether the last table or block that could not be read is only on its way. */
+  /** Whether the last failed read of a table or block is merely pending. */
   isPending = false;
   private readonly capacityBytes: number;
   private readonly tables: Map<number, OpenTable> = new Map();
@@ -63,7 +63,7 @@ export class TableCache {
   private readonly hash: KeyHash = new KeyHash();
   private readonly spares: Spares = new Spares();
   private readonly copies: Copies = new Copies();
-  /** What `hash` is of: one key is looked for in many tables, one after another. */
+  /** The input of `hash`. A lookup probes many tables with one key, and hashes it once. */
   private hashedKey: Key | undefined;
   private hashedLength = 0;
   private damage: TableDamage[] = [];
@@ -79,8 +79,8 @@ export class TableCache {
   }
 
   /**
-   * The table's entry for `key`: the caller may keep it. Range tombstones are not looked at.
-   * Undefined too where damage keeps it from being known, which is noted.
+   * The table's entry for `key`, which the caller may keep. Ignores range tombstones. Also
+   * undefined if the block is corrupt or unreadable, which is recorded for `takeDamage`.
    */
   get(meta: TableMeta, key: Key): Entry | undefined {
     const whole = this.table(meta);
@@ -134,7 +134,7 @@ export class TableCache {
       : this.copies.of(block.bytes, value, value + valueSize);
   }
 
-  /** A cursor that stands nowhere yet. What it gives may be kept. */
+  /** An unpositioned cursor. The caller may keep its entries. */
   cursor(meta: TableMeta): EntryCursor {
     return new TableCursor(new CachedBlocks(this, meta));
   }
@@ -149,14 +149,14 @@ export class TableCache {
   }
 
   /**
-   * A cursor for going through the table once: its blocks are not remembered, and an entry is good
-   * until the cursor moves. `ahead` is of one cursor at a time.
+   * A cursor for one pass over the table. Its blocks are not cached, and an entry is valid only
+   * until the cursor moves. Only one cursor at a time may use `ahead`.
    */
   stream(meta: TableMeta, ahead: ReadAhead): EntryCursor {
     return new TableCursor(new StreamedBlocks(this, meta, ahead));
   }
 
-  /** False where the table has no key whose filter key this is. */
+  /** False if the table certainly has no key with this filter key. */
   mayContain(meta: TableMeta, filterKey: Key): boolean {
     const whole = this.table(meta);
     if (whole === undefined) return false;
@@ -168,25 +168,25 @@ export class TableCache {
     return table !== undefined && this.passes(table, filterKey, filterKey.length);
   }
 
-  /** The table's file is gone, or about to go. */
+  /** Evicts a table whose file has been deleted, or is about to be. */
   forget(number: number): void {
     const table = this.tables.get(number);
     if (table !== undefined) this.drop(table);
   }
 
-  /** Forgets all tables and blocks. */
+  /** Evicts all tables and blocks. */
   clear(): void {
     for (const table of this.tables.values()) this.drop(table);
   }
 
-  /** The damage that reads have met since the last call. */
+  /** Returns and clears the corruption that reads have found since the last call. */
   takeDamage(): readonly TableDamage[] {
     const { damage } = this;
     this.damage = [];
     return damage;
   }
 
-  /** The table, opened where it is not. Undefined where that fails, which is noted. */
+  /** Returns the table, opening it if necessary. Undefined on a failure, which is recorded. */
   table(meta: TableMeta): OpenTable | undefined {
     const known = this.tables.get(meta.number);
     if (known !== undefined) return known.touch();
@@ -223,8 +223,8 @@ export class TableCache {
   }
 
   /**
-   * A block of a partition, good until the cache is asked for another. Undefined where it cannot
-   * be read, which is noted.
+   * A block of a partition, valid until the next block is requested from the cache. Undefined on a
+   * failure, which is recorded.
    */
   block(table: OpenTable, ordinal: number): Block | undefined {
     const known = table.blocks[ordinal];
@@ -242,21 +242,21 @@ export class TableCache {
       return undefined;
     }
     const block = read.value;
-    // What was compressed lies elsewhere now.
+    // A compressed block was decompressed into a new array, so `room` is free.
     if (block.bytes !== room) this.spares.give(room);
     this.remember(table, block);
     return block;
   }
 
-  /** As `block`, good for ever. */
+  /** As `block`, but the result stays valid. */
   copied(table: OpenTable, ordinal: number): Block | undefined {
     const block = this.block(table, ordinal);
     return block === undefined || this.isShared(block) ? block : block.copied(this.copies);
   }
 
   /**
-   * Whether views of the block may leave the cache. One that is wanted again and again will stay:
-   * copying from it would cost more than to leave it to the collector one day.
+   * Whether readers may get views of the block. A hot block will stay cached, so copying from it
+   * would cost more than leaving its buffer to the garbage collector after its eviction.
    */
   private isShared(block: Block): boolean {
     if (block.copies >= SHARED_FROM) return true;
@@ -264,18 +264,18 @@ export class TableCache {
     return false;
   }
 
-  /** What is read next may lie where this block did, unless somebody has a view of it. */
+  /** Recycles the buffer of an evicted block, unless a reader may hold a view of it. */
   private reuse(block: Block): void {
     if (block.copies < SHARED_FROM) this.spares.give(block.bytes);
   }
 
-  /** Notes what is wrong with a block of the table. */
+  /** Records a failed read of a block or partition. A pending read only sets `isPending`. */
   noteFlaw(table: OpenTable, ordinal: number, flaw: Flaw): void {
     this.isPending = flaw === PENDING;
     if (!this.isPending) this.note(table.damageAt(ordinal, flaw));
   }
 
-  /** Notes that a block which passed its checksum is not in order. */
+  /** Records a block that passed its checksum but whose entries are out of order. */
   noteDisorder(table: OpenTable, ordinal: number): void {
     const offset = table.index.offsets[ordinal]!;
     const detail = "the entries of the block are out of order";
@@ -293,7 +293,7 @@ export class TableCache {
     return filterHas(filter, table.filterSize, this.hash);
   }
 
-  /** Once, however often it is met. */
+  /** Records each corrupt offset of a table once. */
   private note(damage: TableDamage): void {
     const isKnown = this.damage.some(
       ({ table, offset }) => table === damage.table && offset === damage.offset,
@@ -301,7 +301,7 @@ export class TableCache {
     if (!isKnown) this.damage.push(damage);
   }
 
-  /** An array for a block of so many bytes; what it drives out leaves now. */
+  /** A buffer for a block of `size` bytes. Evicts first, so that a victim's buffer is reused. */
   private roomFor(size: number): Uint8Array {
     this.shrink(blockWeight(roomOf(size)));
     return this.spares.take(size);
@@ -309,14 +309,14 @@ export class TableCache {
 
   private remember(table: OpenTable, block: Block): void {
     this.shrink(block.weight);
-    // A cursor may outlive the place of its table; and there may be less room than this in all.
+    // The table may have been evicted under its cursor, or the cache may be too small.
     if (table.place < 0 || this.ring.weight + block.weight > this.capacityBytes) return;
     table.blocks[block.ordinal] = block;
     block.siblings = table.blocks;
     this.ring.add(block);
   }
 
-  /** Drops things until there is room for `weight` more, or nothing left. */
+  /** Evicts until `weight` more bytes fit, or the cache is empty. */
   private shrink(weight: number): void {
     while (this.ring.weight > 0 && this.ring.weight + weight > this.capacityBytes) {
       const victim = this.ring.victim();
@@ -340,7 +340,7 @@ export class TableCache {
   }
 }
 
-/** One table's blocks as a cursor asks for them. */
+/** Supplies a cursor with one table's blocks from the cache. */
 class CachedBlocks extends TableBlocks<TableCache> {
   override block(ordinal: number): Block | undefined {
     return this.tables.copied(this.used(), ordinal);

@@ -1,11 +1,11 @@
 /**
- * What leaves the cache: copies, as the cache reads new blocks where dropped ones were. They lie
- * one behind the other in chunks, since an array of its own for each costs more than to fill it.
- * Who keeps one keeps its chunk.
+ * Allocates the copies that the cache returns to readers. They are needed because the cache reuses
+ * the buffers of evicted blocks. Copies are packed into chunks, since allocating an array costs
+ * more than filling it. A retained copy keeps its whole chunk alive.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 
-/** Bytes of a chunk: of the first, and at most. */
+/** Size of the first chunk, and the maximum size. */
 const FIRST_CHUNK = 4 << 10;
 const CHUNK_BYTES = 32 << 10;
 /** A copy above this size gets an array of its own. */
@@ -15,7 +15,7 @@ const FEW = 32;
 
 export class Copies {
   private chunk: Uint8Array = EMPTY_BYTES;
-  /** Of `chunk`, whose getter is a call out of compiled code. */
+  /** Cached from `chunk`, because the getter calls into the V8 runtime. */
   private buffer: ArrayBufferLike = EMPTY_BYTES.buffer;
   private filled = 0;
 

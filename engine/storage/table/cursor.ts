@@ -1,4 +1,4 @@
-/** A place in one table, and walking from entry to entry both ways, a group at a time. */
+/** A bidirectional cursor over one table. It decodes one restart group at a time. */
 import { assert } from "../../base/assert.ts";
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
@@ -9,17 +9,17 @@ import type { TableIndex } from "./index-block.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, EntryCursor, Sink } from "./types.ts";
 
-/** A table's blocks, wherever they come from. */
+/** Supplies a cursor with a table's blocks, and records failed reads. */
 export interface BlockSource {
-  /** After a failure: true if the bytes are only on their way. */
+  /** After a failure: true if the read is merely pending. */
   readonly isPending?: boolean;
-  /** Enters the partition of `key`, or the last. Undefined where it cannot be opened: noted. */
+  /** Enters the partition of `key`, or the last without a key. Undefined if the read fails. */
   index(key: Key | undefined): TableIndex | undefined;
   /** The same for the next or previous partition. Undefined too where there is none. */
   neighbour(step: 1 | -1): TableIndex | undefined;
-  /** Undefined where the block cannot be read: noted. */
+  /** Undefined if the read fails. */
   block(ordinal: number): Block | undefined;
-  /** Notes that a block that was read is not in order. */
+  /** Records that a block's entries are out of order. */
   corrupt(ordinal: number): void;
 }
 
@@ -34,7 +34,7 @@ export class TableCursor implements EntryCursor {
   private block: Block | undefined;
   private ordinal = 0;
   private groupNumber = 0;
-  /** Place in the group, `group.count` or -1 in passing. */
+  /** Index in the group; briefly `group.count` or -1 while the cursor changes groups. */
   private at = 0;
   private isValid = false;
   private madeKey: Key | undefined;
@@ -95,7 +95,7 @@ export class TableCursor implements EntryCursor {
     this.settleBackward();
   }
 
-  /** Follows the heads directly. Only the group in which it stops is laid out. */
+  /** Parses the entry heads directly. Only the group in which it stops is decoded. */
   drain(sink: Sink, bound: Key): void {
     const { group, head, key } = this;
     sink.setKey(key);
@@ -150,7 +150,7 @@ export class TableCursor implements EntryCursor {
     return true;
   }
 
-  /** From behind a group to the first entry of the next. */
+  /** If the cursor is past the end of its group, moves it to the first entry of the next. */
   private settleForward(): void {
     const { group } = this;
     if (this.at === group.count) {
@@ -164,7 +164,9 @@ export class TableCursor implements EntryCursor {
     this.isValid = true;
   }
 
-  /** From before a group to the last entry of the one before. */
+  /**
+   * If the cursor is before the start of its group, moves it to the previous group's last entry.
+   */
   private settleBackward(): void {
     const { group } = this;
     if (this.at < 0) {

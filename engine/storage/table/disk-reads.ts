@@ -1,8 +1,9 @@
 /**
  * Reads that do not block the step (docs/design/032-disk-reads.md). A reader runs as an *attempt*.
- * While the disk is slow, a read inside it orders its bytes and fails as `pending`. The attempt
- * goes on, to order what else it lacks, but its result is void. Its *waiter* holds all bytes that
- * it has ordered until an attempt succeeds, so it makes progress with a block cache of any size.
+ * While the disk is slow, a read inside an attempt issues an asynchronous read and fails as
+ * `pending`. The attempt goes on, to request whatever else it lacks, but its result is discarded.
+ * Its *waiter* holds all requested bytes until an attempt succeeds, so it makes progress with a
+ * block cache of any size.
  */
 import { assert } from "../../base/assert.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
@@ -18,12 +19,12 @@ export const MAX_HELD_BYTES: number = 32 << 20;
  */
 const HOLDERS_BYTES = 1.5 * MAX_HELD_BYTES;
 const RESERVE_BYTES = 0.5 * MAX_HELD_BYTES;
-/** Beyond this, one attempt orders no more. */
+/** Beyond this, one attempt requests no more. */
 const MAX_ATTEMPT_BYTES = 2 << 20;
 /** Each extent of a sequential read is this many times the last, up to `MAX_AHEAD_BYTES`. */
 const AHEAD_GROWTH = 8;
 const MAX_AHEAD_BYTES = 256 << 10;
-/** From this extent of a sequential read on, the next is ordered before it is needed. */
+/** From this extent of a sequential read on, the next is requested before it is needed. */
 const PREFETCH_FROM = 2;
 /** The extents of read-ahead that a waiter keeps from one successful attempt to the next. */
 const MAX_KEPT_AHEAD = 16;
@@ -124,7 +125,7 @@ export class DiskReads implements DiskReader {
     }
   }
 
-  /** True if another attempt would be void. */
+  /** True if another attempt would still lack bytes. */
   isWaiting(kind: WaiterKind, id: number): boolean {
     const waiter = this.#find(kind, id);
     return waiter !== undefined && this.#waits(waiter);
@@ -178,7 +179,7 @@ export class DiskReads implements DiskReader {
     return woken;
   }
 
-  /** The next reads will lie in this range: an attempt orders it at once. */
+  /** The next reads will lie in this range: an attempt requests it at once. */
   expect(file: FileName, start: number, end: number): void {
     if (!this.#defers() || this.#covering(file, end - 1) !== undefined) return;
     if (this.#hasRoom(MAX_HELD_BYTES)) this.#hold(this.#order(file, start, end, 0));
@@ -238,7 +239,7 @@ export class DiskReads implements DiskReader {
     if (this.#lastReadUs !== undefined) this.latency.observeBlocking(this.#lastReadUs(), bytes);
   }
 
-  /** Copies [start, end) from extents, and orders what is missing. Undefined: the read blocks. */
+  /** Copies [start, end) from extents, and requests what is missing. Undefined: the read blocks. */
   #gather(file: FileName, start: number, end: number, into: Uint8Array): DiskFill | undefined {
     let isComplete = true;
     for (let at = start; at < end;) {
@@ -292,7 +293,9 @@ export class DiskReads implements DiskReader {
     return this.#admit(this.#waiter, this.heldBytes);
   }
 
-  /** Whether the waiter may order more while `bytes` are held. It takes the reserve if it must. */
+  /**
+   * Whether the waiter may request more while `bytes` are held. It takes the reserve if it must.
+   */
   #admit(waiter: Waiter | undefined, bytes: number): boolean {
     if (waiter === undefined || waiter.held.size === 0) return bytes < MAX_HELD_BYTES;
     if (bytes < HOLDERS_BYTES) return true;
@@ -308,7 +311,7 @@ export class DiskReads implements DiskReader {
     return PENDING;
   }
 
-  /** Orders [start, end), and more if it continues an extent of the same waiter. */
+  /** Requests [start, end), and more if it continues an extent of the same waiter. */
   #orderAhead(file: FileName, start: number, end: number): Extent<Waiter> {
     const waiter = this.#running();
     if (waiter.held.size === 0 || !this.#hasRoom(MAX_HELD_BYTES))

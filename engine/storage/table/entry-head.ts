@@ -1,28 +1,28 @@
 /**
- * Reading the head of one entry of a block where it lies, without making anything. Blocks have
- * passed their checksum; still nothing is read beyond `limit`, whatever the sizes say.
+ * Parses the head of a block entry in place, without allocating. The block has passed its checksum,
+ * but a head that extends beyond `limit` is still rejected.
  */
 import type { Key } from "../../base/bytes.ts";
 
-/** No size: its varint has more than two bytes. */
+/** Marks a size whose varint has more than two bytes. */
 const LONG = -1;
 
-/** What one head says. Used again for entry after entry. */
+/** The fields of one head. A reader reuses one instance for all entries. */
 export class EntryHead {
-  /** Bytes of the key that are those of the entry before. */
+  /** Length of the prefix that the key shares with the previous one. */
   shared = 0;
   /** The rest of the key, from `keyStart` to `keyEnd`, where the next head starts. */
   keyStart = 0;
   keyEnd = 0;
   isTombstone = false;
   valueSize = 0;
-  /** What `compare` found to be equal, in bytes from the start of the key. */
+  /** Length of the common prefix that the last `compare` found. */
   matched = 0;
   private at = 0;
 
   /** Reads the head at `offset`. False where it does not end by `limit`. */
   read(bytes: Uint8Array, offset: number, limit: number): boolean {
-    // Nearly all sizes of keys are below 128; bytes that are missing fail in the last line.
+    // Fast path: nearly all key sizes are below 128. A truncated head fails the last comparison.
     const shared = bytes[offset]!;
     const unshared = bytes[offset + 1]!;
     let size = bytes[offset + 2]!;
@@ -43,9 +43,9 @@ export class EntryHead {
   }
 
   /**
-   * Compares the entry's key with `key` from byte `from` on, before which they are known to be
-   * equal and which is where the entry's own bytes begin. Negative, zero or positive as the entry's
-   * is less, equal or greater.
+   * Compares the entry's key with `key`, starting at byte `from`. The first `from` bytes must be
+   * equal, and the entry's stored suffix must begin there. The result is negative, zero or positive
+   * as the entry's key is less, equal or greater.
    */
   compare(bytes: Uint8Array, key: Key, from: number): number {
     const { keyStart, keyEnd } = this;
@@ -71,7 +71,7 @@ export class EntryHead {
     this.keyEnd = this.at + unshared;
     this.isTombstone = size === 0;
     this.valueSize = size === 0 ? 0 : size - 1;
-    // Not so where any of them is not a number.
+    // The first comparison fails if any varint was malformed (NaN).
     return this.keyEnd + this.shared + this.valueSize >= 0 && this.keyEnd <= limit;
   }
 
@@ -80,7 +80,7 @@ export class EntryHead {
     let unit = 1;
     for (let i = 0; i < 8; i++) {
       const byte = bytes[this.at++];
-      // Not a number: no comparison with a limit holds.
+      // NaN fails every comparison with a limit.
       if (byte === undefined) return Number.NaN;
       value += (byte & 0x7f) * unit;
       if (byte < 0x80) return value;

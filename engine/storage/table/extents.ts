@@ -33,7 +33,7 @@ export class Extents<Holder> {
     return this.#byFile.get(file) ?? [];
   }
 
-  /** Orders a read. The extent lives until it is complete and has no holder. */
+  /** Issues a read. The extent lives until it is complete and has no holder. */
   add(file: FileName, start: number, end: number, sequence: number): Extent<Holder> {
     assert(start >= 0 && start < end, "an extent has bytes");
     const holders = new Set<Holder>();
@@ -48,7 +48,7 @@ export class Extents<Holder> {
     return extent;
   }
 
-  /** The reads that were ordered since the last call. */
+  /** The reads that were issued since the last call. */
   takeEffects(): readonly ReadEffect[] {
     const effects = this.#effects;
     if (effects.length === 0) return NO_EFFECTS;

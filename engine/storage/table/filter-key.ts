@@ -1,4 +1,6 @@
-/** What the filters of tables know a key by, and with them whoever looks for one. */
+/**
+ * Filter keys: the prefix of a key that Bloom filters store, as with RocksDB's prefix extractor.
+ */
 import type { Key } from "../../base/bytes.ts";
 import type { ColumnFamily } from "../types.ts";
 
@@ -6,9 +8,8 @@ import type { ColumnFamily } from "../types.ts";
 const VERSION_BYTES = 8;
 
 /**
- * How many of a key's first bytes a table's filter knows it by. All versions of a user's key in the
- * `write` family share one entry, for a reader looks for any of them; elsewhere keys are looked up
- * whole.
+ * Length of a key's filter key. In the `write` family it omits the timestamp, because a reader
+ * looks for any version of a user key. The other families use the whole key.
  */
 export const filterKeyLength = (cf: ColumnFamily, key: Key): number =>
   filterKeyBytes(cf, key.length);
@@ -17,10 +18,10 @@ export const filterKeyLength = (cf: ColumnFamily, key: Key): number =>
 export const filterKeyBytes = (cf: ColumnFamily, length: number): number =>
   cf === "write" && length > VERSION_BYTES ? length - VERSION_BYTES : length;
 
-/** What a table's filter knows a key by. */
+/** The prefix of `key` that a table's Bloom filter stores. */
 export const filterKey = (cf: ColumnFamily, key: Key): Key =>
   key.slice(0, filterKeyLength(cf, key)) as Key;
 
-/** Behind every key that a table's filter knows by `filterKey`. */
+/** An exclusive upper bound of all keys that have this filter key. */
 export const afterFilterKey = (filterKey: Key): Key =>
   `${filterKey}${"\xff".repeat(VERSION_BYTES)}\0` as Key;

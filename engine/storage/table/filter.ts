@@ -1,7 +1,7 @@
 /**
- * A table's filter: says of most keys that the table lacks that it lacks them, and never of one
- * that it has. A Bloom filter in lines of 64 bytes: the first half of a key's hash chooses the
- * line, the second the bits in it, so that one look costs one miss of the processor's cache.
+ * A table's Bloom filter, which has no false negatives. It is divided into lines of 64 bytes. The
+ * first half of a key's hash selects the line and the second half the bits in it, so a lookup costs
+ * one CPU cache miss.
  *
  * ```
  *  64 × lines   bits; bit n of a line is bit n % 8 (from the low end) of its byte n / 8
@@ -15,7 +15,7 @@ export const LINE_BYTES = 64;
 const LINE_BITS = 8 * LINE_BYTES;
 const TWO_32 = 2 ** 32;
 const MAX_PROBES = 16;
-/** Keys that a builder has room for at first. */
+/** Initial capacity of a builder, in keys. */
 const FIRST_KEYS = 64;
 
 const FACTOR_1 = 0xcc9e2d51 | 0;
@@ -24,9 +24,7 @@ const FACTOR_3 = 0xc2b2ae35 | 0;
 /** 2^32 divided by the golden ratio: multiples of it spread evenly. */
 const GOLDEN = 0x9e3779b9 | 0;
 
-/**
- * The 64-bit hash of a key, in two signed halves. Part of the format. Used again for key after key.
- */
+/** The 64-bit hash of a key, in two signed halves. Part of the format. Instances are reused. */
 export class KeyHash {
   line = 0;
   bits = 0;
@@ -71,14 +69,12 @@ export class FilterBuilder {
     this.bitsPerKey = bitsPerKey;
   }
 
-  /** Bytes of the filter if it ended here. */
+  /** Size of the filter if it were finished now. */
   get size(): number {
     return this.lines * LINE_BYTES + 1;
   }
 
-  /**
-   * Adds the filter key that is the first `length` bytes of `key`. The same as the last one is one.
-   */
+  /** Adds the first `length` bytes of `key`. Consecutive duplicates are added once. */
   add(key: Key, length: number): void {
     const { hash, count } = this;
     hash.of(key, length);
@@ -99,10 +95,10 @@ export class FilterBuilder {
     this.count += 1;
   }
 
-  /** The filter of what was added since the last one. */
+  /** Returns the filter of the keys added since the last call. */
   finish(): Uint8Array {
     const { lines, hashes } = this;
-    // Bits times ln 2 would be best without lines; within them, a little fewer.
+    // The optimum for a plain Bloom filter is bits × ln 2; with lines it is a little lower.
     const probes = Math.min(Math.max(Math.floor(this.bitsPerKey * 0.62), 1), MAX_PROBES);
     const filter = new Uint8Array(lines * LINE_BYTES + 1);
     filter[lines * LINE_BYTES] = probes;
@@ -124,7 +120,7 @@ export function isFilter(filter: Uint8Array, size: number): boolean {
   return size > LINE_BYTES && size % LINE_BYTES === 1 && probes >= 1 && probes <= MAX_PROBES;
 }
 
-/** False where no key of this hash is in the table. */
+/** False if the table certainly has no key with this hash. */
 export function filterHas(filter: Uint8Array, size: number, hash: KeyHash): boolean {
   const last = size - 1;
   return lineHas(filter, lineOf(hash.line, last / LINE_BYTES), hash.bits, filter[last]!);

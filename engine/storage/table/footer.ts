@@ -1,6 +1,6 @@
 /**
- * The last bytes of a table: where everything lies, and what kind of file this is. All parts lie
- * one behind the other from the start of the file, so their sizes are enough.
+ * A table's footer, which identifies the format and locates the other parts. The parts are
+ * contiguous from the start of the file, so their sizes are enough.
  *
  * ```
  * table                          footer, 40 bytes
@@ -15,9 +15,9 @@
  *                                39  1  version: 2 with partitions, else 1
  * ```
  *
- * The number is that of the store that wrote the table; one that received the file knows it by
- * another. The XXH32 of its eight bytes is the table's seed, of which all checksums are made.
- * Integers are big-endian.
+ * The number was assigned by the store that wrote the table; a store that receives the file gives
+ * it another. The XXH32 of the number's eight bytes is the table's seed, from which the checksums
+ * of all blocks start. Integers are big-endian.
  */
 import { assert } from "../../base/assert.ts";
 import { readSafeU64, readU32, writeSafeU64, writeU32 } from "../../base/big-endian.ts";

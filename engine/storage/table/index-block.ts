@@ -1,5 +1,5 @@
 /**
- * A table's index: for each data block where it lies and a key that parts it from the block before.
+ * A table's index block: the size and the separator key of each data block.
  *
  * ```
  * index, one for each data block, in their order
@@ -9,9 +9,9 @@
  *          rest of the start
  * ```
  *
- * The *start* of a block is the shortest key above all keys before the block that begins its first
- * key; that of the first block is its first key. So a block's keys lie in [its start, next start).
- * The first data block lies at offset 0, each other behind the one before.
+ * A block's separator, its *start*, is the shortest prefix of its first key that is greater than
+ * all keys before the block. The first block's start is its first key. A block's keys therefore lie
+ * in [its start, next start). Data blocks are contiguous from offset 0.
  */
 import { EMPTY_KEY, keyFromRange } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
@@ -44,21 +44,21 @@ export class IndexBuilder {
   }
 }
 
-/** The start of a block between the last key before it and its first key. */
+/** The separator between a block's `first` key and the `last` key before it. */
 export const blockStart = (last: Key, first: Key): Key =>
   first.slice(0, sharedLength(last, first) + 1) as Key;
 
 /**
- * An index as it is kept in memory: in one buffer, as there is a start for every few KiB of all
- * data that is in use, and a string for each would take three times as much.
+ * A decoded index. It uses one buffer, because there is a start key for every few KiB of data, and
+ * a string for each would take three times the memory.
  */
 export class TableIndex {
-  /** Offset of each data block, and behind the last one the end of it. */
+  /** Offset of each data block, followed by the end of the last. */
   readonly offsets: Uint32Array;
   readonly count: number;
-  /** What all starts have in common. */
+  /** The common prefix of all start keys. */
   private readonly prefix: Key;
-  /** The starts without it, one behind the other, and where each begins and the last one ends. */
+  /** The start keys without the prefix, concatenated. `places` has their offsets and the end. */
   private readonly rests: Uint8Array;
   private readonly places: Uint32Array;
 
@@ -70,19 +70,19 @@ export class TableIndex {
     this.places = places;
   }
 
-  /** About what it takes in memory, in bytes. */
+  /** Approximate memory, in bytes. */
   get weight(): number {
     return this.prefix.length + this.rests.length + 8 * this.count;
   }
 
-  /** The start of a block; undefined behind the last one. */
+  /** The start key of a block; undefined past the last block. */
   start(ordinal: number): Key | undefined {
     const { prefix, rests, places } = this;
     if (ordinal >= this.count) return undefined;
     return (prefix + keyFromRange(rests, places[ordinal]!, places[ordinal + 1]!)) as Key;
   }
 
-  /** The block in which `key` is if it is in the table; -1 where it is before all blocks. */
+  /** The only block that can contain `key`; -1 if the key is before all blocks. */
   find(key: Key): number {
     const { prefix, count } = this;
     if (!key.startsWith(prefix)) return key < prefix ? -1 : count - 1;
@@ -111,7 +111,7 @@ export class TableIndex {
 }
 
 /**
- * Reads the index of data blocks that fill [from, dataSize); undefined where it is none. Borrows
+ * Reads the index of data blocks that fill [from, dataSize); undefined if it is malformed. Borrows
  * `bytes`. A first pass finds the size of the result, because each buffer costs more than a pass.
  */
 export function decodeIndex(
@@ -163,11 +163,11 @@ function isBelow(bytes: Uint8Array, a: number, aEnd: number, b: number, bEnd: nu
   return false;
 }
 
-/** One entry of an encoded index after another. */
+/** Iterates over the entries of an encoded index. */
 class IndexEntry {
   shared = 0;
   blockSize = 0;
-  /** Where the rest of its start lies. */
+  /** The range of the unshared part of its start key. */
   start = 0;
   end = 0;
   private readonly bytes: Uint8Array;

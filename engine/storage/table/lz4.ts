@@ -1,5 +1,5 @@
 /**
- * The LZ4 block format: sequences of literals and of copies of what stands up to 64 KiB before.
+ * The LZ4 block format: sequences of literals and matches (copies from up to 64 KiB back).
  *
  * ```
  * sequence
@@ -20,30 +20,27 @@ const MATCH_MARGIN = 12;
 const MAX_DISTANCE = 0xffff;
 const HASH_BITS = 13;
 const HASH_FACTOR = 0x9e3779b1 | 0;
-/** After each 2^6 places without a copy, the step between tries grows by one. */
+/** After every 2^6 positions without a match, the search step grows by one. */
 const SKIP_SHIFT = 6;
-/** Places are small integers. */
+/** Positions stay below this, so that V8 keeps them as small integers. */
 const LAST_PLACE = 2 ** 30;
 
 /** A block of this size never compresses to more than this. */
 export const lz4Bound = (size: number): number => size + Math.ceil(size / 255) + 16;
 
-/** The greatest size that `size` bytes of LZ4 can stand for: each byte of a length adds 255. */
+/** Upper bound on the decompressed size: each length byte adds at most 255. */
 export const lz4MostFrom = (size: number): number => 255 * size;
 
 export class Lz4Compressor {
   /**
-   * The place behind which each hash was last seen, counted on through all blocks: up to `before`
-   * it was in an earlier one. To range tombstone them for each would cost more than a small block
-   * does.
+   * For each hash, the position at which it was last seen, plus one. Positions count on across
+   * blocks, so values up to `before` are stale. Clearing the array for each block would cost more
+   * than compressing a small one.
    */
   private readonly places: Int32Array = new Int32Array(1 << HASH_BITS);
   private before = 0;
 
-  /**
-   * Writes `source` compressed to the start of `target`, which has `lz4Bound` bytes; returns how
-   * many it took.
-   */
+  /** Compresses `source` into `target`, which has `lz4Bound` bytes. Returns the compressed size. */
   compress(source: Uint8Array, target: Uint8Array): number {
     const { places } = this;
     if (this.before + source.length >= LAST_PLACE) {
@@ -138,7 +135,7 @@ function sameWord(bytes: Uint8Array, a: number, b: number): boolean {
   );
 }
 
-/** How far the bytes at `candidate` and `at` agree; the last bytes of all are left out. */
+/** Length of the match between `candidate` and `at`, excluding the final literals. */
 function matchLength(bytes: Uint8Array, candidate: number, at: number): number {
   const most = bytes.length - LAST_LITERALS - at;
   let length = MIN_MATCH;
@@ -146,7 +143,7 @@ function matchLength(bytes: Uint8Array, candidate: number, at: number): number {
   return length;
 }
 
-/** Token, count and literals of a sequence whose copy has `copyRest` bytes more than 4. */
+/** Writes the token and literals of a sequence whose match has `4 + copyRest` bytes. */
 function writeLiterals(
   source: Uint8Array,
   start: number,

@@ -1,4 +1,4 @@
-/** Opening a table: footer, filter, index and properties, each proved before it is believed. */
+/** Opens a table: reads and validates its footer, filter, index and properties. */
 import { keyAfter } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { DiskReader, FileName, ReadFailure } from "../disk.ts";
@@ -17,31 +17,31 @@ import type { Properties } from "./properties.ts";
 import { unseal } from "./seal.ts";
 import type { TableDamage, TableMeta } from "./types.ts";
 
-/** Where and why the bytes of a table cannot be trusted. */
+/** The offset and cause of a failed read: corruption or an I/O error. */
 export type Flaw = Pick<TableDamage, "offset" | "reason" | "detail">;
 
 export type Checked<T> =
   { readonly ok: true; readonly value: T } | { readonly ok: false; readonly flaw: Flaw };
 
-/** What a table says besides its data blocks. With partitions, it has an index of them. */
+/** A table's metadata blocks. In a partitioned table, `index` lists the partitions. */
 export interface TableParts extends Partition {
-  /** Of the checksums of all its blocks. */
+  /** The checksum seed of its blocks. */
   readonly seed: number;
   /** The offset of each partition, and the end of the last. */
   readonly directory: Uint32Array | undefined;
   readonly properties: Properties;
 }
 
-/** About what an open table takes in memory besides what it holds. */
+/** Approximate memory of an open table besides its index and filter. */
 const TABLE_OVERHEAD = 1300;
-/** Of a block, whether it is remembered or not: its place in an array. */
+/** Memory of a block's slot in `blocks`, whether or not the block is cached. */
 const BLOCK_PLACE = 8;
 /** An index and filter serve many blocks, so they outlast a block by this factor in the cache. */
 const INDEX_CHANCES = 8;
 
 /**
- * An open table or partition, and what is remembered below it: blocks, or partitions. A table
- * without partitions is its own only one.
+ * An open table or partition, with its cached blocks or partitions. An unpartitioned table acts as
+ * its own single partition.
  */
 export class OpenTable implements Resident {
   readonly meta: TableMeta;
@@ -53,7 +53,7 @@ export class OpenTable implements Resident {
   readonly directory: Uint32Array | undefined;
   readonly blocks: (Block | undefined)[];
   readonly partitions: (OpenTable | undefined)[];
-  /** Of a partition: its table, and its place there. */
+  /** For a partition: its table, and its `ordinal` in that table. */
   readonly parent: OpenTable | undefined;
   readonly ordinal: number;
   readonly weight: number;
@@ -98,7 +98,7 @@ export class OpenTable implements Resident {
     return this.directory === undefined ? 0 : Math.max(this.index.find(key), 0);
   }
 
-  /** The damage that makes a block or a partition below this unknown. */
+  /** Describes the key range that is lost with block or partition `ordinal`. */
   damageAt(ordinal: number, flaw: Flaw): TableDamage {
     const damage = damageOf(this.meta, flaw, this.index, ordinal);
     const end = this.index.start(ordinal + 1) ?? this.parent?.index.start(this.ordinal + 1);
@@ -110,7 +110,7 @@ export class OpenTable implements Resident {
 export const partitionSize = ({ directory }: OpenTable, ordinal: number): number =>
   directory![ordinal + 1]! - directory![ordinal]!;
 
-/** Reads a partition of a table that has some, through `room` (borrowed) where it is given. */
+/** Reads a partition of a partitioned table, using `room` (borrowed) as the buffer. */
 export function readPartition(
   disk: DiskReader,
   table: OpenTable,
@@ -153,7 +153,7 @@ export function readParts(disk: DiskReader, number: number, fileSize: number): C
   const filterAt = dataSize + partitionsSize;
   const indexAt = filterAt + filterSize;
   const propertiesAt = indexAt + indexSize;
-  // All three are read before any is checked, so that an attempt orders them at once.
+  // All three are read before any is checked, so that an attempt requests them at once.
   const filter = filterSize === 0 ? NO_FILTER : readPart(disk, file, filterAt, filterSize, seed);
   const indexPart = readPart(disk, file, indexAt, indexSize, seed);
   const propertiesPart = readPart(disk, file, propertiesAt, propertiesSize, seed);
@@ -184,14 +184,14 @@ export function readParts(disk: DiskReader, number: number, fileSize: number): C
   return { ok: true, value };
 }
 
-/** As `readParts`, of the table that `meta` names and no other. */
+/** As `readParts`, and checks that the table's properties match `meta`. */
 export function readPartsOf(disk: DiskReader, meta: TableMeta): Checked<TableParts> {
   const parts = readParts(disk, meta.number, meta.size);
   if (!parts.ok || areOf(parts.value.properties, meta)) return parts;
   return flawed(meta.size - FOOTER_BYTES, "the table's properties do not match the manifest");
 }
 
-/** Reads data block `ordinal`, into `room` (kept) where it is given. */
+/** Reads data block `ordinal` into `room` (kept). */
 export function readBlock(
   disk: DiskReader,
   table: OpenTable,
@@ -217,7 +217,7 @@ function fill(
   return read.length === size ? undefined : flawed(offset, "the file ends too early");
 }
 
-/** Data block `ordinal`, whose bytes as they lie in the file begin `sealed` (kept). */
+/** Verifies and decodes data block `ordinal`, whose on-disk bytes begin `sealed` (kept). */
 export function openBlock(
   table: OpenTable,
   ordinal: number,
@@ -237,7 +237,9 @@ export function openBlock(
 export const sealedSize = ({ offsets }: TableIndex, ordinal: number): number =>
   offsets[ordinal + 1]! - offsets[ordinal]!;
 
-/** The damage that makes data block `ordinal` of a table unknown, or with none the whole table. */
+/**
+ * Describes the key range lost with data block `ordinal`; without `index`, with the whole table.
+ */
 export function damageOf(
   meta: TableMeta,
   flaw: Flaw,
@@ -264,7 +266,7 @@ export const flawed = (offset: number, detail: string): Checked<never> => ({
   flaw: { offset, reason: "corrupt", detail },
 });
 
-/** No damage: the bytes have not arrived yet (`disk-reads.ts`). */
+/** Not corruption: the read has not completed yet (`disk-reads.ts`). */
 export const PENDING: Flaw = { offset: 0, reason: "unreadable", detail: "the read is pending" };
 
 const unreadable = (offset: number, reason: ReadFailure): Checked<never> => ({

@@ -1,6 +1,6 @@
 /**
- * A table's properties: what the manifest says of it, repeated in the file, so that a file found in
- * another's place is not taken for it, and can be read without a manifest.
+ * A table's properties block, which repeats its manifest entry. It detects a file under the wrong
+ * name, and lets a table be read without a manifest.
  *
  * ```
  * properties                                           key
@@ -23,7 +23,7 @@ import type { KeyRange } from "../../base/range.ts";
 import { familyNumber, familyOf } from "../family.ts";
 import type { TableMeta } from "./types.ts";
 
-/** What a table says of itself. */
+/** The part of `TableMeta` that the table's file stores. */
 export type Properties = Pick<
   TableMeta,
   "cf" | "entries" | "tombstones" | "rangeTombstones" | "smallest" | "largest" | "largestExclusive"
@@ -46,7 +46,7 @@ export function encodeProperties(properties: Properties): Uint8Array {
   return bytes;
 }
 
-/** Reads `bytes[0, size)`; undefined where they are no properties. */
+/** Decodes `bytes[0, size)`; undefined if they are malformed. */
 export function decodeProperties(bytes: Uint8Array, size: number): Properties | undefined {
   const reader = new Reader(bytes, size);
   const cf = familyOf(reader.byte());
@@ -71,7 +71,7 @@ export function decodeProperties(bytes: Uint8Array, size: number): Properties | 
   };
 }
 
-/** Whether a table that says `properties` of itself is the one that `meta` names. */
+/** Whether a table's properties match its manifest entry. */
 export function areOf(properties: Properties, meta: TableMeta): boolean {
   return (
     properties.cf === meta.cf &&
@@ -93,7 +93,7 @@ const keySize = (key: Key): number => 4 + key.length;
 const writeSizedKey = (key: Key, target: Uint8Array, offset: number): number =>
   writeKey(key, target, writeU32(key.length, target, offset));
 
-/** Reads one thing after another; from the first that is missing on, `failed`. */
+/** Reads consecutive fields. `failed` is set from the first truncated or invalid one on. */
 class Reader {
   failed = false;
   private at = 0;

@@ -1,5 +1,6 @@
 /**
- * Sealed blocks: how every block of a table (data, filter, index, properties) lies in its file.
+ * The block trailer. Every block of a table (data, filter, index, properties) is *sealed*: it is
+ * optionally compressed, and followed by its codec and checksum.
  *
  * ```
  * stored                                        compressed
@@ -9,9 +10,8 @@
  *                                                4  XXH32 of all before
  * ```
  *
- * A checksum's seed is that of the table (`footer.ts`) XOR the offset of the block in its file, so
- * a block that was written for another table or another place does not pass. Integers are
- * big-endian.
+ * The checksum's seed is the table's seed (`footer.ts`) XOR the block's file offset, so a block
+ * that was written for another table or offset fails the check. Integers are big-endian.
  */
 import { readU32, writeU32 } from "../../base/big-endian.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -20,7 +20,7 @@ import { grown } from "./block.ts";
 import { Lz4Compressor, lz4Bound, lz4Decompress, lz4MostFrom } from "./lz4.ts";
 import type { TableOptions } from "./types.ts";
 
-/** Bytes that a stored block takes beyond its own. */
+/** Size of the trailer. */
 export const SEAL_BYTES = 5;
 
 const STORED = 0;
@@ -44,8 +44,8 @@ export class Sealer {
   }
 
   /**
-   * `block` (borrowed) as it lies at `offset`; good until the next one is sealed. It is compressed
-   * where the options say so and that saves an eighth.
+   * Encodes `block` (borrowed) for file offset `offset`. The result is valid until the next call.
+   * The block is compressed if the options ask for it and that saves more than an eighth.
    */
   seal(block: Uint8Array, offset: number): Uint8Array {
     const size = this.compress(block);
@@ -61,7 +61,7 @@ export class Sealer {
     return sealed.subarray(0, end);
   }
 
-  /** Size of the compressed form, left in `scratch`; `Infinity` where blocks are only stored. */
+  /** Compresses into `scratch` and returns the size; `Infinity` if compression is off. */
   private compress(block: Uint8Array): number {
     if (this.compressor === undefined) return Infinity;
     const bound = 4 + lz4Bound(block.length);
@@ -87,7 +87,7 @@ export function unseal(
   if (codec === STORED) return { ok: true, bytes, size };
   if (codec !== COMPRESSED) return { ok: false, detail: `codec ${codec} of blocks is unknown` };
   const rawSize = size < 4 ? Infinity : readU32(bytes, 0);
-  // Before so much memory is asked for.
+  // Reject an impossible size before allocating it.
   if (rawSize > lz4MostFrom(size))
     return { ok: false, detail: "a compressed block has an invalid size" };
   const raw = new Uint8Array(rawSize);

@@ -1,22 +1,22 @@
 /**
- * The memory of blocks that the cache has dropped, kept for those that it reads next. A full cache
- * would else leave an array to the collector with every miss, which comes for them only when many
- * megabytes lie there, and leaves holes where they were.
+ * A pool of the buffers of evicted blocks, reused for the next reads. Without it, a full cache
+ * would leave one array to the garbage collector at every miss. Those are freed only after many
+ * megabytes have accumulated, and they fragment memory.
  */
 import { assert } from "../../base/assert.ts";
 
-/** Sizes are multiples of this: blocks are about as large as each other, not just as large. */
+/** Sizes are rounded up to a multiple of this, because blocks differ slightly in size. */
 const GRAIN = 256;
 /** Larger ones are rare, and not worth keeping. */
 const LARGEST = 64 << 10;
-/** Bytes that may lie here at once. */
+/** Maximum total size of the pool. */
 const KEPT_BYTES = 1 << 20;
 
 export class Spares {
   private readonly bySize: Map<number, Uint8Array[]> = new Map();
   private bytes = 0;
 
-  /** At least `size` bytes, with whatever was in them. */
+  /** A buffer of at least `size` bytes. It is not zeroed. */
   take(size: number): Uint8Array {
     const room = roomOf(size);
     const spare = this.bySize.get(room)?.pop();
@@ -25,7 +25,7 @@ export class Spares {
     return spare;
   }
 
-  /** Nobody looks at `array` any more. It has a buffer of its own. */
+  /** Returns `array` to the pool. It must span its whole buffer, and no view may be in use. */
   give(array: Uint8Array): void {
     const { length } = array;
     assert(length === array.buffer.byteLength, "what is given back is a whole buffer");

@@ -1,7 +1,7 @@
 /**
- * A table's blocks for somebody who goes through all of them once: many are read at a time, into
- * the same array again and again, and none is remembered. Left to the collector, what a merge has
- * read lay there by the ten megabytes.
+ * Sequential reads of a table, as in a compaction. Many blocks are read at a time into one reused
+ * buffer, and none is cached. With a new array per read, a compaction left tens of megabytes of
+ * garbage.
  */
 import type { Block } from "./block-reader.ts";
 import { TableBlocks, type Tables } from "./blocks.ts";
@@ -11,14 +11,14 @@ import type { OpenTable } from "./open-table.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { TableMeta } from "./types.ts";
 
-/** Bytes that are asked for at once, unless a block is larger. */
+/** Read-ahead size, unless a block is larger. */
 const AHEAD_BYTES = 64 << 10;
 
-/** Where a stream reads to; for one table after another. Small as long as they are. */
+/** A read-ahead buffer, reused from table to table. It grows on demand. */
 export class ReadAhead {
   bytes: Uint8Array = EMPTY_BYTES;
 
-  /** Makes room for so many bytes. */
+  /** Ensures a capacity of `size` bytes. */
   reserve(size: number): void {
     const { length } = this.bytes;
     if (length >= size) return;
@@ -33,7 +33,7 @@ export class KeptReadAhead extends ReadAhead {
   }
 }
 
-/** A block, and the entries that a cursor makes of it, are good until another one is asked for. */
+/** A block and its entries are valid until the next block is requested. */
 export class StreamedBlocks extends TableBlocks<Tables> {
   private readonly stream: BlockStream;
 
@@ -63,7 +63,7 @@ export class BlockStream {
 
   block(table: OpenTable, ordinal: number): Block | undefined {
     const sealed = this.sealed(table, ordinal);
-    // Where many blocks could not be read at once, perhaps this one can.
+    // If the read-ahead failed, a read of this block alone may still succeed.
     const read =
       sealed === undefined
         ? readBlock(this.tables.disk, table, ordinal, this.head)
@@ -73,7 +73,7 @@ export class BlockStream {
     return undefined;
   }
 
-  /** The bytes of the block as they lie in the file; undefined where they could not be read. */
+  /** The on-disk bytes of the block; undefined if they could not be read. */
   private sealed(table: OpenTable, ordinal: number): Uint8Array | undefined {
     const { ahead } = this;
     const { index } = table;

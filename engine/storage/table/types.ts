@@ -1,23 +1,25 @@
-/** What a sorted table is to those who keep, read and merge it. */
+/**
+ * The types of sorted tables (SSTs): entries, metadata, options, corruption reports and cursors.
+ */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { FileName } from "../disk.ts";
 import type { ColumnFamily } from "../types.ts";
 
-/** A value, or the fact that the key was deleted. */
+/** A value, or a tombstone for a deleted key. */
 export type Entry = Uint8Array | Tombstone;
 export type Tombstone = 0;
 export const TOMBSTONE: Tombstone = 0;
 
-/** One immutable file, as the manifest names it. */
+/** A table's entry in the manifest. The file is immutable. */
 export interface TableMeta {
   /**
-   * The file is `tableFile(number)`. No two tables have it at once; after a crash it may be given
-   * again, if nothing names the table that had it and its file is gone.
+   * The file is `tableFile(number)`. No two tables have the same number at once. After a crash a
+   * number may be reused, if nothing refers to its table and the file is gone.
    */
   readonly number: number;
   readonly cf: ColumnFamily;
-  /** Of the file, in bytes. */
+  /** File size in bytes. */
   readonly size: number;
   /** Values and tombstones. */
   readonly entries: number;
@@ -27,12 +29,12 @@ export interface TableMeta {
   /** The least of all keys and starts of range tombstones. */
   readonly smallest: Key;
   /**
-   * The greatest of all keys and ends of range tombstones; `largestExclusive` where it is such an
-   * end, and an empty one then is no bound.
+   * The greatest of all keys and ends of range tombstones. `largestExclusive` is set if it is such
+   * an end, and an empty key then means no bound.
    */
   readonly largest: Key;
   readonly largestExclusive: boolean;
-  /** Of all bytes of the file; 0 where it was not reckoned, as the table stays in its store. */
+  /** CRC-32 of the whole file; 0 if it was not computed because the table stays on this store. */
   readonly crc32: number;
 }
 
@@ -40,7 +42,7 @@ export interface TableMeta {
 export interface TableOptions {
   /** Uncompressed size at which a block is closed, in bytes. */
   readonly blockBytes: number;
-  /** Entries from one whole key to the next. */
+  /** Entries between restart points. */
   readonly restartInterval: number;
   readonly compression: "none" | "lz4";
   /** Bits of the filter for each filter key; 0 for no filter. */
@@ -49,7 +51,7 @@ export interface TableOptions {
   readonly partitionBlocks?: number | undefined;
 }
 
-/** Bytes of a table that cannot be trusted, and the keys that cannot be known therefore. */
+/** A corrupt or unreadable part of a table, and the key range that is lost with it. */
 export interface TableDamage {
   readonly table: number;
   readonly file: FileName;
@@ -59,20 +61,20 @@ export interface TableDamage {
   /** Exclusive; empty: no bound. */
   readonly end: Key;
   readonly reason: "corrupt" | "unreadable";
-  /** A sentence for people. */
+  /** A human-readable explanation. */
   readonly detail: string;
 }
 
 /**
- * A place among sorted entries, tombstones included. Entries may be views of cached blocks: copy
- * what outlives the step. Where a table's meets damage it stands nowhere, and the damage is noted.
+ * A cursor over sorted entries, tombstones included. Entries may be views of cached blocks, so copy
+ * any that outlive the step. A table cursor that finds corruption records it and becomes invalid.
  */
 export interface EntryCursor {
-  /** Whether it stands at an entry; only then `key`, `entry` may be read and a step be made. */
+  /** Whether the cursor is at an entry. `key`, `entry`, `next` and `previous` require it. */
   readonly valid: boolean;
   readonly key: Key;
   readonly entry: Entry;
-  /** True if it stands nowhere because a block is on its way. It is of no further use then. */
+  /** True if the cursor is invalid because a block read is pending. It cannot be used again. */
   readonly isPending?: boolean;
   /** To the first key >= `key`. */
   seek(key: Key): void;

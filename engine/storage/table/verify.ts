@@ -1,4 +1,4 @@
-/** Proving a whole table: every byte of it, and everything that it says of itself. */
+/** Verifies a whole table: its checksums, key order, index, filter and properties. */
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
@@ -23,7 +23,7 @@ import type { TableDamage, TableMeta } from "./types.ts";
 /** Bytes of one read. */
 const CHUNK = 1 << 20;
 
-/** All damage of the table that `meta` names; empty where every byte of it is as it was written. */
+/** All corruption in the table; empty if it is intact. */
 export function verifyTable(disk: DiskReader, meta: TableMeta): TableDamage[] {
   const whole = (offset: number, detail: string): TableDamage[] => [
     damageOf(meta, { offset, reason: "corrupt", detail }),
@@ -58,7 +58,7 @@ function fileCrc(
   return { ok: true, value: crc };
 }
 
-/** Goes through the data blocks of one table. */
+/** Checks the data blocks of one table. */
 class BlockVerifier {
   private readonly disk: DiskReader;
   private readonly meta: TableMeta;
@@ -108,7 +108,7 @@ class BlockVerifier {
     return { offset: index.offsets[ordinal]!, reason: "corrupt", detail };
   }
 
-  /** What is wrong in a block, if anything is. */
+  /** Describes the first inconsistency in a block, if there is one. */
   private checkEntries(block: Block, ordinal: number): string | undefined {
     const { group, head } = this;
     const start = this.parts.index.start(ordinal)!;
@@ -132,7 +132,7 @@ class BlockVerifier {
     return undefined;
   }
 
-  /** What the properties say that is not so, if anything is. */
+  /** Describes a mismatch between the properties and the entries, if there is one. */
   private checkTotals(): string | undefined {
     const { meta } = this;
     if (this.entries !== meta.entries || this.tombstones !== meta.tombstones) {

@@ -1,7 +1,7 @@
 /** The readers that wait for the disk (`disk-reads.ts`). */
 import type { Extent } from "./extents.ts";
 
-/** Who makes attempts. `store/read-completions.ts` continues each kind. */
+/** The kinds of reader. `store/read-completions.ts` resumes each kind. */
 export type WaiterKind =
   | "read"
   | "write"

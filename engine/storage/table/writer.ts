@@ -1,9 +1,11 @@
 /**
- * Writes a table: entries in ascending order become blocks as they come, and everything that a
- * reader needs to find them follows at the end. Nothing is written by this module; whoever uses it
- * takes the bytes and appends them. They come in chunks of many blocks, since an array of its own
- * for each block costs more than to fill it.
- * The formats: `block.ts`, `filter.ts`, `index-block.ts`, `properties.ts`, `seal.ts`, `footer.ts`.
+ * Builds a table from entries in ascending order: data blocks first, then the filter, index,
+ * properties and footer. It does no I/O; the caller takes the bytes and appends them to the file.
+ * They come in chunks of many blocks, since allocating an array per block costs more than filling
+ * it.
+ *
+ * The formats are in `block.ts`, `filter.ts`, `index-block.ts`, `properties.ts`, `seal.ts` and
+ * `footer.ts`.
  */
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, EMPTY_KEY } from "../../base/bytes.ts";
@@ -22,17 +24,17 @@ import { SEAL_BYTES, Sealer } from "./seal.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, TableMeta, TableOptions } from "./types.ts";
 
-/** Bytes that are handed over as one array: at first, and at most. */
+/** Initial and maximum size of an output chunk. */
 const FIRST_CHUNK = 4 << 10;
 const CHUNK_BYTES = 64 << 10;
 
-/** For the tables of one writer after another; none where the options ask for no filter. */
+/** A filter builder that successive writers can share; undefined if filters are off. */
 export const filterBuilder = ({ filterBits }: TableOptions): FilterBuilder | undefined =>
   filterBits > 0 ? new FilterBuilder(filterBits) : undefined;
 
 /** A finished table. */
 export interface FinishedTable {
-  /** What `take` has not given yet, in order. */
+  /** The remaining bytes of the file, which `take` has not returned, in order. */
   readonly parts: readonly Uint8Array[];
   readonly meta: TableMeta;
 }
@@ -43,40 +45,40 @@ export class TableWriter {
   private readonly blockBytes: number;
   private readonly block: BlockBuilder;
   private readonly partitionBlocks: number;
-  /** Finished partitions and their size; the index of them. */
+  /** The finished partitions, their total size, and the top-level index. */
   private readonly partitions: Uint8Array[] = [];
   private partitionBytes = 0;
   private top: IndexBuilder | undefined;
-  /** Of the partition that is being filled. */
+  /** Start key and offset of the current partition. */
   private first: { readonly start: Key; readonly offset: number } | undefined;
   private blocks = 0;
   private index: IndexBuilder = new IndexBuilder();
   private readonly filter: FilterBuilder | undefined;
-  /** Of the data blocks. */
+  /** Seals the data blocks. */
   private readonly sealer: Sealer;
   private readonly rangeTombstones: KeyRange[] = [];
   private parts: Uint8Array[] = [];
-  /** Where the newest bytes of the file are; those from `taken` on are in no part yet. */
+  /** The current output chunk. The bytes in [taken, filled) are not in `parts` yet. */
   private chunk: Uint8Array = EMPTY_BYTES;
   private taken = 0;
   private filled = 0;
-  /** Of all finished bytes. */
+  /** File offset after the last finished block. */
   private end = 0;
-  /** Of all finished bytes; 0 where nobody wants it. */
+  /** CRC-32 of the bytes up to `end`; 0 unless `hasFileCrc`. */
   private crc = 0;
   private readonly travels: boolean;
   private entries = 0;
   private tombstones = 0;
   private smallest: Key = EMPTY_KEY;
   private lastKey: Key = EMPTY_KEY;
-  /** Of the block that is being filled. */
+  /** Start key of the current block. */
   private start: Key = EMPTY_KEY;
   private isFinished = false;
 
   /**
-   * `filter`, where one is wanted, is empty and of this writer until `finish`. Only of a table that
-   * `travels` is the checksum of the whole file reckoned, which takes as long as a merge's other
-   * work on its bytes: here every block has its own.
+   * `filter` must be empty, and belongs to this writer until `finish`. `hasFileCrc` is for tables
+   * that are sent to another store. The CRC-32 costs as much as a compaction's other work on the
+   * bytes, and local reads rely on the block checksums.
    */
   constructor(
     number: number,
@@ -97,13 +99,13 @@ export class TableWriter {
     this.sealer = new Sealer(tableSeed(number), options.compression);
   }
 
-  /** Bytes of the file if it ended here, about. */
+  /** Approximate file size if the table were finished now. */
   get size(): number {
     const rest = this.block.size + (this.filter?.size ?? 0) + this.index.size + this.partitionBytes;
     return this.end + rest + 4 * SEAL_BYTES + FOOTER_BYTES;
   }
 
-  /** `key` is greater than all before. Borrows `entry`. */
+  /** Keys must ascend. Borrows `entry`. */
   add(key: Key, entry: Entry): void {
     assert(!this.isFinished, "nothing is added to a finished table");
     if (this.entries === 0) {
@@ -122,7 +124,7 @@ export class TableWriter {
     if (this.block.size >= this.blockBytes) this.finishBlock();
   }
 
-  /** A range whose start is not below the end of the one before. */
+  /** Ranges must ascend and be disjoint. */
   addRangeTombstone(range: KeyRange): void {
     assert(!this.isFinished, "nothing is added to a finished table");
     const last = this.rangeTombstones.at(-1);
@@ -140,7 +142,7 @@ export class TableWriter {
     return parts;
   }
 
-  /** Ends the table. It holds something. */
+  /** Finishes the table, which must not be empty. */
   finish(): FinishedTable {
     assert(!this.isFinished, "a table is finished once");
     assert(
@@ -185,7 +187,7 @@ export class TableWriter {
     this.index.add(this.start, this.seal(this.sealer, this.block.finish()));
   }
 
-  /** Size of the sealed block. */
+  /** Seals and appends a block. Returns its size on disk. */
   private seal(sealer: Sealer, block: Uint8Array): number {
     return this.append(sealer.seal(block, this.end));
   }
@@ -201,7 +203,7 @@ export class TableWriter {
     return length;
   }
 
-  /** A longer chunk, or the next one where it would be too long. */
+  /** Grows the chunk, or starts a new one if it would exceed `CHUNK_BYTES`. */
   private makeRoom(length: number): void {
     const { chunk, filled } = this;
     const needed = filled + length;
@@ -217,7 +219,7 @@ export class TableWriter {
     this.filled = 0;
   }
 
-  /** Makes a part of what the chunk has that is in none. */
+  /** Moves the chunk's untaken bytes to `parts`. */
   private part(): void {
     const { chunk, taken, filled } = this;
     if (filled > taken) this.parts.push(chunk.subarray(taken, filled));

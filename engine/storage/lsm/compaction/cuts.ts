@@ -1,7 +1,7 @@
 /**
- * Where the tables of a new run end besides where they are full: at starts of tables of the last
- * level under it, so that later a piece of the run can be merged with the tables under it without
- * a neighbour. What lies between two cuts is large enough that a piece is no mere scrap.
+ * Chooses extra boundaries for a compaction's output tables, at the smallest keys of the tables in
+ * the deepest overlapping level. A later compaction can then merge one piece of the run with the
+ * tables below it, without its neighbours. Cuts are spaced so that no piece is tiny.
  */
 import type { Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
@@ -11,13 +11,10 @@ import { tableOf } from "../run.ts";
 import type { Version } from "../types.ts";
 import { tablesAt, totalBytes } from "../version.ts";
 
-/** The part of a full table that a piece should have at least. */
+/** The minimum size of a piece, as a fraction of a full table. */
 const LEAST_PART = 1 / 8;
 
-/**
- * For a run of about `bytes` in `hull` that is to lie at `level`. `leaving` are tables that will be
- * gone by then.
- */
+/** The cuts for an output of about `bytes` in `hull` at `level`. `leaving` are the input tables. */
 export function cutsFor(
   version: Version,
   cf: ColumnFamily,
@@ -43,7 +40,7 @@ export function cutsFor(
   const cuts: Key[] = [];
   let since = 0;
   for (const { smallest, size } of run) {
-    // Cuts are of use where all runs have them: for one that the others have not there is time.
+    // Prefer a cut that no table of another level straddles. Force one at twice the spacing.
     if (since >= 2 * spacing || (since >= spacing && isShared(smallest))) {
       cuts.push(smallest);
       since = 0;

@@ -1,4 +1,4 @@
-/** How much work the tree has put off, and how fast it is to be done. */
+/** Compaction debt: how far compaction is behind, and the write rate that follows from it. */
 import { COLUMN_FAMILIES } from "../../types.ts";
 import type { TableMeta } from "../../table/types.ts";
 import { LAST, liesOver } from "./descent.ts";
@@ -7,20 +7,21 @@ import { tablesAt } from "../version.ts";
 import type { LsmConfig, Version } from "../types.ts";
 
 export interface Debt {
-  /** The greatest number of tables of level 0 over one key, of all families. */
+  /** The maximum number of level 0 tables that overlap one key, over all families. */
   readonly levelZero: number;
-  /** Of level 0, where it is due, and of level 1 beyond its target: what holds writers back. */
+  /** Bytes of level 0 if it is too deep, plus level 1's excess over its target. Stalls writes. */
   readonly bytes: number;
   /**
-   * All that compactions have before them: levels 0 and 1, and what waits beyond its share of the
-   * last level.
+   * All pending compaction input: levels 0 and 1, plus the bytes of levels 2 to 5 beyond their
+   * share of the last level.
    */
   readonly ahead: number;
 }
 
 /**
- * The greatest number of these tables, newest first, over one key, or a little more: that of rows
- * in which each table lies over one of the row below. There may be thousands that hardly overlap.
+ * The number of sublevels of `tables` (newest first), as in Pebble: each table goes one row above
+ * the highest that it overlaps. This bounds the number of tables over one key. A plain count would
+ * mislead, because there may be thousands that hardly overlap.
  */
 export function depthOf(tables: readonly TableMeta[]): number {
   const rows: TableMeta[][] = [];
@@ -53,6 +54,6 @@ export function debtOf(version: Version, config: LsmConfig): Debt {
   return { levelZero, bytes, ahead };
 }
 
-/** What a compaction may write in a second: as much again for each `debtBytes` ahead of it. */
+/** A compaction's rate limit: the base rate, plus the same again for each `debtBytes` pending. */
 export const paceOf = (debt: Debt, config: LsmConfig): number =>
   config.bytesPerSecond * (1 + Math.floor(debt.ahead / config.debtBytes));

@@ -1,13 +1,13 @@
 /**
- * Where tables can go: levels 1 to 5 are places for runs that wait above the last level. A run goes
- * down as far as nothing lies under it. When one has come to stand in level 1, all places under it
- * are taken, and it is merged with the newest of those runs: with as many as are no larger than
- * what has come together so far, and with the last level when the others weigh enough beside it.
- * Where nobody writes there is time to make one run of all that waits, for those who read.
+ * Tiered compaction: selects the runs that one compaction merges. Levels 1 to 5 hold sorted runs
+ * above the last level, and a run moves down until it overlaps the next level. A run that stays in
+ * level 1 therefore has no free level below it. It is merged with the next run and those that are
+ * no larger than the input so far, or with all levels once the upper ones are large enough relative
+ * to the last. An idle store merges the upper runs into one, to speed up reads.
  *
- * So an entry is written some five times before it rests, whatever lies there already, where a tree
- * whose levels grow by ten writes it ten times for each level. Runs end where the tables under them
- * end (`cuts.ts`), so what is picked is a narrow range of keys and not a whole level.
+ * An entry is thus written about five times, whatever the size of the tree, whereas leveled
+ * compaction with a fanout of ten writes it ten times per level. Table boundaries are aligned
+ * across levels (`cuts.ts`), so a compaction covers a narrow key range and not a whole level.
  */
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
@@ -19,13 +19,13 @@ import type { Run } from "../run.ts";
 import type { Version } from "../types.ts";
 import { LEVELS, endOf, hullOf, tablesAt, totalBytes } from "../version.ts";
 
-/** The last level: whatever gets there stays until something is merged with it. */
+/** The bottommost level. */
 export const LAST: number = LEVELS - 1;
 
-/** How much larger a run may be than what is merged with it only because there is time. */
+/** An idle compaction takes a run of at most this many times the input so far. */
 const IDLE_GROWTH = 8;
 
-/** Tables of one level and of those under it that are to become one run. */
+/** The input of one compaction: overlapping tables of several levels. */
 export interface Gathered {
   /** Newest first. */
   readonly runs: readonly Run[];
@@ -39,7 +39,7 @@ export const rangeOf = (table: TableMeta): KeyRange => ({
   end: endOf(table),
 });
 
-/** The tables of a level below 0 that meet the range. */
+/** The tables of a sorted run that overlap the range. */
 export function meeting(run: Run, { start, end }: KeyRange): Run {
   const first = firstReaching(run, start);
   let behind = first;
@@ -47,13 +47,13 @@ export function meeting(run: Run, { start, end }: KeyRange): Run {
   return run.slice(first, behind);
 }
 
-/** Whether no table of a level below 0 meets the range. */
+/** Whether no table of a sorted run overlaps the range. */
 export function isFree(run: Run, { start, end }: KeyRange): boolean {
   const first = run[firstReaching(run, start)];
   return first === undefined || !begins(first, end);
 }
 
-/** Whether a table of the run meets this one. It is asked of every table, so no range is made. */
+/** Whether the table overlaps the run. Called for every table, so it allocates no range. */
 export function liesOver(table: TableMeta, run: Run): boolean {
   const first = run[firstReaching(run, table.smallest)];
   return first !== undefined && !endsBefore(table, first.smallest);
@@ -61,7 +61,7 @@ export function liesOver(table: TableMeta, run: Run): boolean {
 
 const begins = (table: TableMeta, end: Key): boolean => end === EMPTY_KEY || table.smallest < end;
 
-/** The level down to which nothing under `level` meets the range. */
+/** The deepest level to which the range can move from `level` without overlapping a table. */
 export function deepest(
   version: Version,
   cf: ColumnFamily,
@@ -73,7 +73,7 @@ export function deepest(
   return down;
 }
 
-/** Whether nothing in the range lies under `level`. */
+/** Whether no table below `level` overlaps the range. */
 export const isBottom = (
   version: Version,
   cf: ColumnFamily,
@@ -81,7 +81,7 @@ export const isBottom = (
   range: KeyRange,
 ): boolean => deepest(version, cf, level, range) === LAST;
 
-/** With all that lies under it, level by level down to the last. */
+/** `table` and everything that it overlaps, transitively, down to the last level. */
 export const gatherAll = (
   version: Version,
   cf: ColumnFamily,
@@ -90,8 +90,9 @@ export const gatherAll = (
 ): Gathered => gather(version, cf, level, table, () => true);
 
 /**
- * So that its level is free: with all under it where that outweighs the last level by now, else
- * with the next run and those that are no larger than what has come together.
+ * The input that moves `table` out of its level. It includes all lower levels if the upper runs
+ * have reached 1 / `growth` of the lowest. Otherwise it includes the next run, and further ones
+ * that are no larger than the input so far.
  */
 export function gatherDue(
   version: Version,
@@ -108,7 +109,7 @@ export function gatherDue(
   return gather(version, cf, level, table, (size, so, _, runs) => runs === 1 || size <= so);
 }
 
-/** Because there is time: with runs that are not much larger, but not with the last level. */
+/** The input of an idle compaction: runs that are not much larger, and never the last level. */
 export const gatherIdly = (
   version: Version,
   cf: ColumnFamily,
@@ -118,8 +119,8 @@ export const gatherIdly = (
   gather(version, cf, level, table, (size, so, down) => down < LAST && size <= IDLE_GROWTH * so);
 
 /**
- * With runs under it as long as they join: asked with the size of each, that of all before, its
- * level, and how many there are.
+ * Adds the overlapping runs below `table` while `joins` accepts them. It receives the run's size,
+ * the size of the input so far, the run's level, and the number of runs so far.
  */
 function gather(
   version: Version,

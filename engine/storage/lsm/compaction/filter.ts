@@ -1,6 +1,6 @@
 /**
- * What a compaction leaves out besides what is overwritten. A key that it leaves out becomes a
- * tombstone, so that what lies below does not come to light.
+ * Compaction filters. A filtered value becomes a tombstone, so that an older value of its key in a
+ * lower level does not reappear.
  */
 import { unreachable } from "../../../base/assert.ts";
 import type { Key } from "../../../base/bytes.ts";
@@ -9,16 +9,16 @@ import type { Entry } from "../../table/types.ts";
 import type { CompactionFilter } from "../types.ts";
 import type { KeyspaceSafePoints } from "../../../base/keyspace.ts";
 
-/** Judges the entries of one job, which come in ascending order of keys. */
+/** Filters the entries of one job, which arrive in ascending key order. */
 export interface EntryFilter {
-  /** Whether nobody misses `value`. Borrows it. */
+  /** Whether `value` can be dropped. Borrows it. */
   leavesOut(key: Key, value: Uint8Array): boolean;
 }
 
-/** Makes the filter of one job for a safe point. What versions are, the tree does not know. */
+/** Creates one job's GC filter for a safe point. The tree itself knows nothing of MVCC. */
 export type GarbageFilter = (safePoint: bigint, keyspaces?: KeyspaceSafePoints) => EntryFilter;
 
-/** For trees that keep no versions: the filter that leaves nothing out. */
+/** Keeps every entry. For trees without MVCC data. */
 export const KEEP_VERSIONS: GarbageFilter = () => KEEP;
 
 const KEEP: EntryFilter = { leavesOut: () => false };
@@ -35,6 +35,6 @@ export function filterOf(filter: CompactionFilter, garbage: GarbageFilter): Entr
   }
 }
 
-/** What takes the place of `entry`: itself, or a tombstone. */
+/** Returns `entry`, or a tombstone if the filter drops it. */
 export const filtered = (filter: EntryFilter, key: Key, entry: Entry): Entry =>
   entry !== TOMBSTONE && filter.leavesOut(key, entry) ? TOMBSTONE : entry;

@@ -1,13 +1,15 @@
 /**
- * What to compact next. A function of the version, of what runs, and of the pointers: the same
- * version picks the same work.
+ * The compaction picker. It is a pure function of `Picking`, and tries these in order:
  *
- * What lies wholly inside a range tombstone of something newer goes without being read. Tables that
- * lie over nothing go down, which only the manifest hears of. Then comes what is due, the furthest
- * first: level 0 by the number of its tables over one key or by its bytes, from which goes a table
- * with all that it overlaps there and in level 1; level 1 by whatever stands in it (`descent.ts`),
- * in turn around the keys; and all levels together when they weigh too much beside the last. At
- * rest two tables are enough in level 0, and runs that wait become one.
+ * 1. Drop, unread, the tables that a newer range tombstone covers.
+ * 2. Move down the tables that overlap nothing in the next level (a trivial move).
+ * 3. Compact the due level with the highest score. Level 0 is due by its depth or size; its oldest
+ *    table is merged with all that it overlaps in levels 0 and 1. Level 1 is due whenever it has a
+ *    table (`tiering.ts`), round-robin by key. All levels are due when the upper ones are too large
+ *    relative to the last.
+ * 4. Purge a marked table (`purge.ts`).
+ * 5. If the store is idle, merge the runs above the last level. A depth of two then also makes
+ *    level 0 due.
  */
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
@@ -37,7 +39,7 @@ import { hullOf, rangesMeet, tablesAt, totalBytes } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
 import { deletedRanges, overlapsOf } from "./purge.ts";
 
-/** Tables of several levels that become a run of the lowest of them, or of one below that. */
+/** Merges tables of several levels into one run, in the lowest of those levels or below it. */
 export interface Merge {
   readonly type: "merge";
   readonly cf: ColumnFamily;
@@ -50,7 +52,7 @@ export interface Merge {
   readonly hull: KeyRange;
   readonly bottom: boolean;
   readonly covered: readonly KeyRange[];
-  /** Where tables of the new run end in any case. */
+  /** Keys at which output tables must end (`cuts.ts`). */
   readonly cuts: readonly Key[];
   readonly pointers: readonly Pointer[];
   readonly purge?: Overlaps;
@@ -58,28 +60,28 @@ export interface Merge {
 
 export type Choice =
   | Merge
-  /** Tables change their levels and stay as they are. */
+  /** A trivial move: tables change level without being rewritten. */
   | {
       readonly type: "move";
-      /** With the levels they go to. */
+      /** The tables with their new levels. */
       readonly tables: readonly Placed[];
       readonly leaving: readonly Leaving[];
     }
-  /** Tables in which nothing can be seen any more. */
+  /** Tables that newer range tombstones cover entirely. */
   | { readonly type: "drop"; readonly leaving: readonly Leaving[] };
 
-/** Tables of level 0 over one key that are worth a compaction when there is time. */
+/** The depth at which an idle store compacts level 0. */
 const RESTING_TABLES = 2;
 
 /** All that a choice depends on. */
 export interface Picking {
   readonly version: Version;
   readonly pointers: Pointers;
-  /** Running, or not part of the version yet. */
+  /** Compactions that are running, or whose version edit is not durable yet. */
   readonly running: readonly Merge[];
   /** Tables that cannot be read. */
   readonly damaged: ReadonlySet<number>;
-  /** Nobody has written for a while. */
+  /** There have been no writes for a while. */
   readonly resting: boolean;
   readonly config: LsmConfig;
   readonly toPurge?: readonly TableMeta[];
@@ -87,7 +89,7 @@ export interface Picking {
   readonly maxMergeBytes?: number;
 }
 
-/** The most urgent thing that can be done beside what runs. */
+/** The most urgent compaction that does not conflict with the running ones. */
 export function nextCompaction(picking: Picking): Choice | undefined {
   if (picking.running.some(({ purge }) => purge !== undefined)) return undefined;
   const busy = busyTables(picking.running);
@@ -134,7 +136,7 @@ const fits = ({ maxMergeBytes = Infinity }: Picking, inputs: readonly TableMeta[
 export const busyTables = (running: readonly Merge[]): ReadonlySet<number> =>
   new Set(running.flatMap(({ leaving }) => leaving.map(({ number }) => number)));
 
-/** Tables of one level that lie over nothing go down; those of the lowest level first. */
+/** Trivial moves for the tables of one level that overlap nothing in the next, deepest first. */
 function sinking(
   picking: Picking,
   cf: ColumnFamily,
@@ -161,7 +163,7 @@ function sinking(
   return undefined;
 }
 
-/** What of a table is of use at the bottom. */
+/** Rewrites one table into the last level, which drops its tombstones. */
 const rewriting = (
   { version }: Picking,
   cf: ColumnFamily,
@@ -188,11 +190,11 @@ interface Due {
   readonly cf: ColumnFamily;
   readonly level: number;
   readonly score: number;
-  /** Whether it goes down to the last level. */
+  /** Whether the compaction includes every level down to the last. */
   readonly all: boolean;
 }
 
-/** What is at or over its limits, the furthest first. */
+/** The levels that are at or over their limits, highest score first. */
 function dueLevels(picking: Picking, busy: ReadonlySet<number>): readonly Due[] {
   const { version, config, resting } = picking;
   const due: Due[] = [];
@@ -212,11 +214,11 @@ function dueLevels(picking: Picking, busy: ReadonlySet<number>): readonly Due[] 
     const score = (config.levelGrowth * waiting.reduce((sum, size) => sum + size, 0)) / last;
     if (level > 0 && last > 0 && score >= 1) due.push({ cf, level, score, all: true });
   }
-  // The sort is stable: of equals the one found first stays first.
+  // The sort is stable, so ties are broken deterministically.
   return due.sort((a, b) => b.score - a.score);
 }
 
-/** Of each level what nothing works on. */
+/** For each level, the bytes that no running compaction has as input. */
 function idleBytes({ version, running }: Picking, cf: ColumnFamily): readonly number[] {
   const sizes = version.sums[cf].map(({ bytes }) => bytes);
   for (const { runs, leaving } of running.filter((merge) => merge.cf === cf)) {
@@ -225,7 +227,7 @@ function idleBytes({ version, running }: Picking, cf: ColumnFamily): readonly nu
   return sizes;
 }
 
-/** Runs that wait become one. */
+/** An idle compaction of runs above the last level. */
 function tidying(picking: Picking): Choice | undefined {
   const { version } = picking;
   for (const cf of COLUMN_FAMILIES) {
@@ -240,7 +242,7 @@ function tidying(picking: Picking): Choice | undefined {
   return undefined;
 }
 
-/** The oldest table that is free, with all that it overlaps, directly or through others. */
+/** Picks the oldest available level 0 table, with all that it overlaps transitively. */
 function fromLevelZero(picking: Picking, cf: ColumnFamily): Choice | undefined {
   const newest = tablesAt(picking.version, cf, 0);
   const seen = new Set<number>();
@@ -256,7 +258,7 @@ function fromLevelZero(picking: Picking, cf: ColumnFamily): Choice | undefined {
   return undefined;
 }
 
-/** Newest first, as they were. */
+/** The tables that overlap `seed` transitively, in their original order (newest first). */
 function connected(tables: readonly TableMeta[], seed: TableMeta): readonly TableMeta[] {
   let group: readonly TableMeta[] = [seed];
   for (;;) {
@@ -267,7 +269,7 @@ function connected(tables: readonly TableMeta[], seed: TableMeta): readonly Tabl
   }
 }
 
-/** The first table at or behind the level's pointer that is free, with what lies under it. */
+/** Picks the first available table from the level's compaction pointer on, with runs below it. */
 function fromLevel(
   picking: Picking,
   cf: ColumnFamily,
@@ -289,7 +291,7 @@ function fromLevel(
   return undefined;
 }
 
-/** Tables of level 0 and what they meet in level 1; where that is nothing, as far as they can. */
+/** Merges level 0 tables with those that they overlap in level 1, or lower if there are none. */
 function intoLevelOne(
   picking: Picking,
   cf: ColumnFamily,
@@ -302,7 +304,7 @@ function intoLevelOne(
   if (upper.length === 1 && lower.length === 0 && table !== undefined) {
     const level = deepest(version, cf, 0, hull);
     if (isBlocked(picking, cf, 0, level, hull, upper)) return undefined;
-    // One that is as wide as several columns would make one of them.
+    // Rewrite a table that spans a cut. Moving it would tie the ranges on both sides together.
     const isWide = cutsOf(picking, cf, level, hull, upper).length > 0;
     if (!isWide && (level < LAST || !isSpent(table))) {
       const leaving = [{ cf, level: 0, number: table.number }];
@@ -318,7 +320,7 @@ function intoLevelOne(
   return mergeOf(picking, cf, gathered, []);
 }
 
-/** The merge of what was gathered, unless something of it is in use. */
+/** The merge of these inputs; undefined if they are too large or blocked. */
 function mergeOf(
   picking: Picking,
   cf: ColumnFamily,
@@ -352,7 +354,7 @@ const cutsOf = (
   return cutsFor(version, cf, level, hull, totalBytes(inputs), config.tableBytes, leaving);
 };
 
-/** Whether one of the tables cannot be read, or what runs touches these levels there. */
+/** Whether an input is corrupt, or a running compaction overlaps these levels and this range. */
 const isBlocked = (
   { running, damaged }: Picking,
   cf: ColumnFamily,
@@ -370,6 +372,8 @@ const isBlocked = (
       rangesMeet(other.hull, range),
   );
 
-/** Whether it holds what is of no use at the bottom. */
+/**
+ * Tombstones are useless in the last level, so such a table is rewritten instead of moved there.
+ */
 const isSpent = ({ tombstones, rangeTombstones }: TableMeta): boolean =>
   tombstones > 0 || rangeTombstones.length > 0;

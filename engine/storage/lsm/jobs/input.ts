@@ -1,6 +1,4 @@
-/**
- * One run of tables as a job reads it: forwards, once, and around the damage that does not matter.
- */
+/** A job's input cursor over one run. It makes one forward pass, and skips harmless corruption. */
 import { assert, fail } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
@@ -13,21 +11,21 @@ import { endsBefore, firstReaching } from "../run.ts";
 import type { Run } from "../run.ts";
 
 /**
- * Damage where nobody looks is leapt over. Any other damage ends the run, and is there to be asked
- * for. An entry is good until the next step.
+ * Skips corrupt blocks that lie within `unseen`. Any other corruption ends the run and sets
+ * `damage`. An entry is valid until the cursor moves.
  */
 export class JobInput implements EntryCursor {
-  /** What has ended the run before its time. */
+  /** The corruption that ended the run early. */
   damage: TableDamage | undefined;
   private readonly run: Run;
   private readonly tables: TableCache;
   private readonly unseen: readonly KeyRange[];
   private readonly ahead: ReadAhead = new ReadAhead();
   private at = -1;
-  /** Of the table at `at`, standing at an entry. */
+  /** The cursor of table `at`, while it is valid. */
   private here: EntryCursor | undefined;
 
-  /** `unseen` is what newer sources range-delete, and what belongs to nobody who is in service. */
+  /** `unseen` are the ranges under newer range tombstones, and those of quarantined replicas. */
   constructor(run: Run, tables: TableCache, unseen: readonly KeyRange[]) {
     this.run = run;
     this.tables = tables;
@@ -65,7 +63,7 @@ export class JobInput implements EntryCursor {
     fail("a job reads forwards");
   }
 
-  /** To the first entry from `key` on in table `index` or one behind it. */
+  /** Seeks the first entry >= `key` in table `index` or a later one. */
   private enter(index: number, key: Key): void {
     this.here = undefined;
     const table = this.run[index];
@@ -77,7 +75,7 @@ export class JobInput implements EntryCursor {
     else this.leave(cursor);
   }
 
-  /** `cursor` stands nowhere: at the end of its table, or before damage. */
+  /** Continues after `cursor` became invalid, at the end of its table or at a corrupt block. */
   private leave(cursor: EntryCursor): void {
     this.here = undefined;
     for (;;) {
@@ -90,7 +88,7 @@ export class JobInput implements EntryCursor {
         this.damage = damage;
         return;
       }
-      // Behind the last block there is nothing to leap to: one would meet the same damage again.
+      // Do not seek past the last block: the seek would read the same corrupt block again.
       if (damage.end === EMPTY_KEY || endsBefore(this.run[this.at]!, damage.end)) continue;
       cursor.seek(damage.end);
       if (cursor.valid) {

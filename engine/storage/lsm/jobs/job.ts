@@ -1,11 +1,12 @@
 /**
- * Jobs: what takes long and touches only files that nobody else knows. Each `yield` is a slice of
- * operations, perhaps none, to be performed before the next is asked for. Every file is synced by
- * its last slice and the directory at the end, so that whoever hears of a table may rely on it.
+ * Background jobs: flush, compaction, extraction and build. A job writes only new files that
+ * nothing else refers to. Each `yield` is a slice of disk operations, possibly empty, which the
+ * driver must perform before it resumes the job. A job syncs every file and then the directory, so
+ * the tables in its result are durable.
  *
- * All jobs but `build` are one thing: sources in order of age are merged into new tables. The
- * merged source keeps the newest entry of each key, unless a newer source range-deletes it, and the
- * union of all range tombstones.
+ * All jobs but `build` merge sources, newest first, into new tables. The merge keeps the newest
+ * entry of each key unless a newer range tombstone covers it, and the union of all range
+ * tombstones.
  */
 import { unreachable } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
@@ -44,25 +45,25 @@ import type {
 } from "../types.ts";
 import { isObsolete } from "../compaction/purge.ts";
 
-/** Blocks that a job keeps: one of each run and the parts of its table. */
+/** A job's cache: one block of each run, and the index and filter of its table. */
 const CACHE_BYTES = 4 << 20;
-/** Of an entry besides key and value, when a slice is measured. */
+/** Overhead that each entry adds to the size of a slice, besides its key and value. */
 const ENTRY_BYTES = 16;
 
 const ALL = Object.freeze({ lower: EMPTY_KEY, upper: EMPTY_KEY });
 
 type MergingJob = Exclude<Job, BuildJob>;
 
-/** What becomes the tables of one family. */
+/** The input and options for the output tables of one column family. */
 interface Part {
   readonly cf: ColumnFamily;
   readonly cursor: EntryCursor;
-  /** Where damage shows. */
+  /** The input cursors, which report corruption. */
   readonly inputs: readonly JobInput[];
   readonly from: Key;
-  /** Of the tables to be made. */
+  /** The range tombstones of the output. */
   readonly rangeTombstones: readonly KeyRange[];
-  /** Nothing is under these tables that a tombstone could hide. */
+  /** No older data lies below the output, so tombstones can be dropped. */
   readonly bottom: boolean;
   readonly filter: EntryFilter;
   readonly cuts?: readonly Key[];
@@ -170,7 +171,7 @@ function extractParts(job: ExtractJob, tables: TableCache): readonly Part[] {
   const outside: KeyRange[] = [];
   if (start !== EMPTY_KEY) outside.push({ start: EMPTY_KEY, end: start });
   if (end !== EMPTY_KEY) outside.push({ start: end, end: EMPTY_KEY });
-  // Whoever takes these tables on top has nothing of the range but what is in them.
+  // The tables delete the whole range, so that they replace the receiver's older data.
   const rangeTombstones = [{ start, end }];
   return job.families.map(({ cf, runs, reused }): Part => {
     const { cursor, inputs } = mergeOf(runs, outside, NO_RANGE_TOMBSTONES, tables);
@@ -187,8 +188,8 @@ function extractParts(job: ExtractJob, tables: TableCache): readonly Part[] {
 }
 
 /**
- * One sequence of the runs, newest first; `covered` hides things in all of them, and what cannot be
- * read in `quarantinedRanges` is left out.
+ * Merges the runs, given newest first. Entries in `covered` are dropped from all of them, and
+ * unreadable blocks in `quarantinedRanges` are skipped.
  */
 function mergeOf(
   runs: readonly (readonly TableMeta[])[],
@@ -211,7 +212,7 @@ function mergeOf(
   return { cursor: new MergeCursor(sources), inputs, rangeTombstones };
 }
 
-/** Writes the entries of a part; ends early where it meets damage. */
+/** Writes the entries of a part. Stops early at corruption. */
 function* writePart(
   { cursor, inputs, from, rangeTombstones, bottom, filter, drops }: Part,
   output: JobOutput,
@@ -229,7 +230,7 @@ function* writePart(
       output.add(key, entry);
       work += entry.length;
     } else if (!bottom && deleted?.covering(key) === undefined) {
-      // Where the same table range-deletes the key, a tombstone says nothing more.
+      // A tombstone is redundant if a range tombstone of the output covers its key.
       output.add(key, entry);
     }
     work += ENTRY_BYTES + key.length;

@@ -1,7 +1,7 @@
 /**
- * The tables that a job makes, as operations on their files. A table is closed when it has grown
- * enough, and range tombstones that reach over its end are cut there, so that the tables of a
- * family are disjoint.
+ * Turns a job's output into tables and the disk operations that write them. A table is closed at
+ * its target size. A range tombstone that crosses the boundary is split there, so that the tables
+ * of a family are disjoint.
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
@@ -18,27 +18,27 @@ import type { ExtractJob, Job } from "../types.ts";
 export type OutputPlan = Pick<Job, "type" | "firstNumber" | "numbers" | "options" | "tableBytes"> &
   Pick<ExtractJob, "isUnwritten">;
 
-/** A table ends at a region border once it has this part of its full size. */
+/** A table ends at a region boundary once it has this fraction of its target size. */
 export const BORDER_PART: number = 1 / 4;
 
 export class JobOutput {
-  /** Finished ones, ascending within each family. */
+  /** The finished tables, ascending within each family. */
   readonly tables: TableMeta[] = [];
   writtenBytes = 0;
   private readonly plan: OutputPlan;
   private cuts: readonly Key[] = [];
-  /** Of the first cut that no key has reached. */
+  /** Index of the first cut that no key has reached. */
   private cut = 0;
   private readonly borders: readonly Key[];
   private border = 0;
-  /** One for all tables: it grows to a megabyte and lives too long for small collections. */
+  /** Shared by all tables: it grows to a megabyte, and would survive young-generation GCs. */
   private readonly filter: FilterBuilder | undefined;
   private used = 0;
   private operations: DiskOperation[] = [];
   private cf: ColumnFamily = "default";
-  /** Numbers that later families need. */
+  /** Table numbers reserved for the remaining families. */
   private spared = 0;
-  /** Range tombstones, or what is left of them, that no table of this family has yet. */
+  /** The range tombstones, or their remainders, that are not in a table yet. */
   private rangeTombstones: readonly KeyRange[] = [];
   private writer: TableWriter | undefined;
   private number = 0;
@@ -50,10 +50,7 @@ export class JobOutput {
     this.filter = filterBuilder(plan.options);
   }
 
-  /**
-   * Begins a family; `later` families come after it. No table reaches over one of the ascending
-   * `cuts`.
-   */
+  /** Begins a family, which `later` families follow. Tables end at the ascending `cuts`. */
   begin(
     cf: ColumnFamily,
     rangeTombstones: readonly KeyRange[],
@@ -91,7 +88,7 @@ export class JobOutput {
     if (this.writer !== undefined) this.close(EMPTY_KEY);
   }
 
-  /** What is to be done since the last time. */
+  /** Returns the disk operations since the last call. */
   slice(): readonly DiskOperation[] {
     if (this.writer !== undefined) this.append(this.writer.take());
     const { operations } = this;
@@ -99,7 +96,7 @@ export class JobOutput {
     return this.plan.isUnwritten === true ? [] : operations;
   }
 
-  /** Whether a table may be closed: the last number takes all that is left. */
+  /** Whether a number is left for another table. If not, the current one takes all the rest. */
   private get mayGoOn(): boolean {
     return this.used + this.spared < this.plan.numbers;
   }
@@ -114,7 +111,7 @@ export class JobOutput {
     return new TableWriter(this.number, this.cf, options, this.filter, travels);
   }
 
-  /** Closes the table: what follows begins at `key`, or not at all. */
+  /** Closes the table. The next one begins at `key`; an empty key means that none follows. */
   private close(key: Key): void {
     const { writer } = this;
     assert(writer !== undefined, "a table is open");

@@ -61,7 +61,7 @@ export function encodeSections(all: readonly Section[], offset: number): Uint8Ar
 }
 
 /**
- * The section at `offset`, and the offset behind it; undefined if it is unreadable or corrupt. If
+ * The section at `offset`, and the offset after it; undefined if it is unreadable or corrupt. If
  * it is not of the family `only`, its records are not read.
  */
 export function readSection(
@@ -93,7 +93,7 @@ export function readSection(
   return { cf, records, end };
 }
 
-/** A section does not pass in another place, where a lost write may have left it. */
+/** Binds a section to its offset, so that stale bytes after a lost write fail the checksum. */
 const checksumSeed = (cf: ColumnFamily, offset: number): number =>
   (offset + familyNumber(cf)) >>> 0;
 

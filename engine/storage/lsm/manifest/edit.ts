@@ -1,7 +1,7 @@
 /**
- * What a manifest says, and how one edit changes it.
+ * The state that a manifest records, and the version edits that change it.
  *
- * An edit is msgpack, one frame of the manifest:
+ * An edit is msgpack, in one frame of the manifest:
  *
  * ```
  * edit     [batch, next number, [[level, table], …], [[family, level, number], …],
@@ -39,31 +39,31 @@ import type { ApplyState, StagedTables, Version } from "../types.ts";
 import { LEVELS, allTables, versionOf, withTables } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
 
-/** What a manifest says. */
+/** The state that results from replaying a manifest. */
 export interface Facts {
   readonly version: Version;
   /** By `idKey` of the region. */
   readonly applyStates: Tree<ApplyState>;
   readonly quarantined: ReadonlySet<RegionId>;
   readonly staged: readonly StagedTables[];
-  /** For each family and level, where its next compaction begins to look. */
+  /** For each family and level, the key at which its next compaction starts to search. */
   readonly pointers: Pointers;
-  /** No table has this number or one above it. */
+  /** Greater than every table number in use. */
   readonly nextNumber: number;
-  /** The batch of the log that all of this presupposes. */
+  /** The sequence number of the log batch that must be durable for this state to be valid. */
   readonly batch: number;
 }
 
 export type Pointers = { readonly [F in ColumnFamily]: readonly Key[] };
 
-/** Where the next compaction of a level begins to look. */
+/** A compaction pointer, as in LevelDB: the key at which the level's next compaction starts. */
 export interface Pointer {
   readonly cf: ColumnFamily;
   readonly level: number;
   readonly key: Key;
 }
 
-/** A change of the facts, durable as a whole. */
+/** A version edit. It becomes durable atomically. */
 export interface ManifestEdit {
   readonly batch: number;
   readonly nextNumber: number;
@@ -91,7 +91,7 @@ export function noFacts(): Facts {
   };
 }
 
-/** The facts after `edit`; a sentence where it cannot be true. */
+/** The state after `edit`, or an error message if the edit does not apply. */
 export function applyEdit(facts: Facts, edit: ManifestEdit): Facts | string {
   const version = withTables(facts.version, edit.removed, edit.added);
   if (typeof version === "string") return version;
@@ -115,7 +115,7 @@ export function applyEdit(facts: Facts, edit: ManifestEdit): Facts | string {
   };
 }
 
-/** The edit that makes these facts out of none. */
+/** The edit that builds this state from an empty one. */
 export function editOf(facts: Facts): ManifestEdit {
   return {
     batch: facts.batch,
@@ -160,7 +160,7 @@ const stagedToTuple = ({ region, term, id, tables }: StagedTables): readonly unk
   tables.map(tableToTuple),
 ];
 
-/** The edit in `payload`, of which it keeps nothing. */
+/** Decodes an edit. Borrows `payload`. */
 export const decodeEdit = (payload: Uint8Array, wire: Wire): Decoded<ManifestEdit> =>
   wire.decodeWith(payload, readEdit);
 
@@ -207,7 +207,7 @@ function readApplyState(value: unknown): ApplyState {
     region: readRegion(region),
     applied: expectCount(applied, "applied") as LogIndex,
     appliedTerm: expectCount(term, "applied term") as Term,
-    // What is decoded are views of the whole manifest.
+    // Copied, because a decoded view would keep the whole manifest in memory.
     meta: expectBytes(meta, "meta").slice(),
   };
 }

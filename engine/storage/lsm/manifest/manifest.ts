@@ -1,11 +1,12 @@
 /**
- * The file that says which tables there are: a header and edits, one frame each and each synced by
- * itself, in the frames of the log (`frame.ts`). The sequence number of a frame counts the
- * edits of the store. When the file has grown it is written anew, as one edit, under the next
- * number: first under a temporary name, so there is always exactly one whole manifest, the one with
- * the highest number.
+ * The manifest file: a header and version edits, in the log's frame format (`frame.ts`). Each edit
+ * is one frame and is synced on its own. A frame's sequence number counts the store's edits.
  *
- * One edit is under way at a time, so only the last one of the file can be torn; it is cut off.
+ * A manifest that has grown too large is rewritten as one edit under the next number. The new file
+ * is synced under a temporary name and then renamed, so the manifest with the highest number is
+ * always complete, and is the current one.
+ *
+ * One edit is in flight at a time, so only the last can be torn. Recovery truncates it.
  */
 import { assert } from "../../../base/assert.ts";
 import type { Wire } from "../../../base/wire.ts";
@@ -27,34 +28,34 @@ import type { Identity } from "../../types.ts";
 import { applyEdit, decodeEdit, editOf, encodeEdit, noFacts } from "./edit.ts";
 import type { Facts, ManifestEdit } from "./edit.ts";
 
-/** What must be known of the file to go on with it. */
+/** The state needed to append to the manifest. */
 export interface ManifestFile {
   readonly number: number;
   readonly size: number;
   /** Checksum seed of the file. */
   readonly seed: number;
-  /** Of the last edit. */
+  /** Sequence number of the last edit. */
   readonly sequence: number;
-  /** Bytes of its first edit, which says everything. */
+  /** Size of the first edit, which holds the complete state. */
   readonly baseBytes: number;
-  /** Bytes of an edit that failed may stand behind `size`. */
+  /** Whether bytes of a failed edit may follow `size`. */
   readonly torn: boolean;
 }
 
 export interface ManifestWrite {
   readonly operations: readonly DiskOperation[];
-  /** The file once they are done. */
+  /** The manifest after the operations. */
   readonly manifest: ManifestFile;
 }
 
-/** How much of the file must be obsolete before it is written anew: this many times what is not. */
+/** A manifest is rewritten only once it is this many times the size of its first edit. */
 const GROWTH = 3;
 
-/** Whether the file is worth being written anew. */
+/** Whether the manifest should be rewritten. */
 export const isOvergrown = ({ size, baseBytes }: ManifestFile, manifestBytes: number): boolean =>
   size >= Math.max(manifestBytes, GROWTH * baseBytes);
 
-/** Adds `edit` to the file. What a failed edit has left is cut off before, and durably. */
+/** Appends `edit`. The remains of a failed edit are first truncated, and the truncation synced. */
 export function appendEdit(manifest: ManifestFile, edit: ManifestEdit, wire: Wire): ManifestWrite {
   const file = manifestFile(manifest.number);
   const sequence = manifest.sequence + 1;
@@ -69,8 +70,8 @@ export function appendEdit(manifest: ManifestFile, edit: ManifestEdit, wire: Wir
 }
 
 /**
- * Writes a new file that says what holds after `edit`. `chain` is any checksum of the log: whoever
- * chooses keys does not know it, and so cannot make them look like a frame.
+ * Writes a new manifest with the state after `edit`. `chain` is any checksum of the log. It makes
+ * the checksum seed unpredictable, so that a client cannot craft keys that look like a frame.
  */
 export function rewriteManifest(
   before: ManifestFile | undefined,
@@ -108,7 +109,7 @@ export interface ManifestReplay {
   readonly ok: true;
   readonly identity: Identity;
   readonly facts: Facts;
-  /** Its `torn` says that a tail behind `size` must be cut off. */
+  /** If `torn` is set, the file must be truncated to `size`. */
   readonly manifest: ManifestFile;
   /** Undefined if there is only the first edit, which was synced before the file got its name. */
   readonly tail: Tail | undefined;
@@ -142,7 +143,7 @@ export function replayManifest(
     const frame = readFrame(seed, bytes, at);
     if (frame.type === "end") break;
     if (frame.type !== "frame") {
-      // The first edit was whole before the file got its name.
+      // The first edit cannot be torn: it was synced before the rename.
       if (at > HEADER_BYTES && isTail(seed, bytes, at, frame)) break;
       return corrupt(file, at, "an edit is damaged");
     }
@@ -171,7 +172,7 @@ export function replayManifest(
   return { ok: true, identity: header.identity, facts, manifest, tail };
 }
 
-/** Whether the damaged frame at `at` may be what a crash has left: nothing stands behind it. */
+/** Whether the invalid frame at `at` can be a torn write, because nothing follows it. */
 function isTail(seed: number, bytes: Uint8Array, at: number, frame: FrameResult): boolean {
   if (frame.type === "damaged_header") return findFrame(seed, bytes, at + 1) === undefined;
   return frame.type === "damaged_payload" && frame.end >= bytes.length;

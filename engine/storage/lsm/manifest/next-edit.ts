@@ -1,7 +1,7 @@
 /**
- * Which edit of the manifest is due. One thing an edit: a layer with its apply states, a
- * compaction, a table that changes its level. Replicas to be remembered as damaged ride along with
- * any.
+ * Chooses the next version edit. An edit installs one change: a layer with its apply states, a
+ * compaction's result, or a trivial move or drop. Pending quarantines and changes to the staged
+ * tables are added to any edit.
  */
 import { idKey } from "../../../base/big-endian.ts";
 import { equalBytes } from "../../../base/bytes.ts";
@@ -27,7 +27,7 @@ export interface NextEdit {
   readonly purpose: EditPurpose;
 }
 
-/** The edit for what is done, or undefined. */
+/** The edit for the next finished flush, ingestion or compaction, or for pending metadata. */
 export function nextEdit(state: StorageState): NextEdit | undefined {
   const { tree: now, log } = state;
   const layer = now.layers[now.layers.length - 1];
@@ -46,7 +46,7 @@ export function nextEdit(state: StorageState): NextEdit | undefined {
   return isDue ? { edit: facts, purpose: { type: "other" } } : undefined;
 }
 
-/** The edit that carries out a choice which needs no job. */
+/** The edit for a trivial move or a drop, which need no job. */
 export function choiceEdit(
   now: TreeState,
   choice: Exclude<Choice, { readonly type: "merge" }>,
@@ -58,7 +58,7 @@ export function choiceEdit(
   return { edit: { ...plain, added: choice.tables }, purpose };
 }
 
-/** What becomes of the oldest layer, as soon as it is known. */
+/** The tables of the oldest layer; undefined until its flush has finished. */
 function readyTables({ flush }: TreeState, layer: Layer): readonly TableMeta[] | undefined {
   if (layer.type === "ingested") return layer.tables;
   if (isEmpty(layer.memtable)) return [];
@@ -94,7 +94,7 @@ function isKnown(now: TreeState, { region, applied, appliedTerm, meta }: ApplySt
   return known.appliedTerm === appliedTerm && equalBytes(known.meta, meta);
 }
 
-/** Regions that the manifest knows and `applyStates`, which are all there are, do not. */
+/** The regions in the manifest that are missing from `applyStates`, which is a complete list. */
 function forgotten(now: TreeState, applyStates: readonly ApplyState[]): readonly RegionId[] {
   const named = new Set(applyStates.map(({ region }) => region));
   const gone: RegionId[] = [];
@@ -103,7 +103,7 @@ function forgotten(now: TreeState, applyStates: readonly ApplyState[]): readonly
   return gone;
 }
 
-/** Whether a damaged replica has been replaced, or is gone. */
+/** Whether a quarantined replica has been replaced by a snapshot, or destroyed. */
 function isHealed(region: RegionId, layer: Layer, applyStates: readonly ApplyState[]): boolean {
   const applyState = applyStates.find((other) => other.region === region);
   if (layer.type === "memtable") return (applyState?.applied ?? 0) === 0;
@@ -131,7 +131,7 @@ function compactionEdit(
   };
 }
 
-/** Changes nothing but what rides along. */
+/** An edit with only the pending quarantines and staged tables. */
 const plainEdit = (now: TreeState): ManifestEdit => ({
   batch: now.batch,
   nextNumber: now.nextNumber,

@@ -4,7 +4,7 @@
  * ```
  * table  [number, family, size, entries, tombstones, [[start, end], …], smallest, largest,
  *         largest is exclusive, crc32]                family: 0 default, 1 lock, 2 write
- *                                                     crc32: 0 where it was not reckoned
+ *                                                     crc32: 0 if it was not computed
  * ```
  */
 import { keyToBytes } from "../../../base/bytes.ts";
@@ -36,7 +36,7 @@ export function tableToTuple(meta: TableMeta): readonly unknown[] {
   ];
 }
 
-/** For use within `decodeWith`. Keeps nothing of the bytes that are decoded. */
+/** For use within `decodeWith`. The result has no views of the decoded bytes. */
 export function readTable(value: unknown): TableMeta {
   const tuple = expectTuple(value, 10, "table");
   return {

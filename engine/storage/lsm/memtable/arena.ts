@@ -1,16 +1,16 @@
 /**
- * Where a memtable keeps its values: behind one another in chunks that are only ever appended to,
- * so that snapshots may share them with whoever writes on.
+ * The memtable's arena. Values are packed into append-only chunks, so snapshots can share them with
+ * the writer. A record is:
  *
- *   | size of the value (4) | value | size of the next (4) | ...
+ *   | size of the value (4) | value |
  *
- * and some with their keys, for who comes without knowing whose value it is:
+ * For the hash index (`newest-index.ts`), which stores no keys, the key precedes the value:
  *
- *   | key | size of the key (4) | size of the value (4) | value | ...
+ *   | key | size of the key (4) | size of the value (4) | value |
  *
- * Values come as views of what arrived from the network or was read from the log; to keep those
- * would be to keep all that arrived with them. And a value that is an object of its own costs its
- * memory, and the collector its time: see docs/design/009-lsm.md, "What an entry costs".
+ * Values are copied because they arrive as views of network or log buffers, which they would keep
+ * alive. An object per value would also cost memory and garbage collection time: see
+ * docs/design/009-lsm.md, "What an entry costs".
  */
 import { readU32, writeU32 } from "../../../base/big-endian.ts";
 import { assert } from "../../../base/assert.ts";
@@ -20,26 +20,28 @@ import { TOMBSTONE } from "../../table/types.ts";
 import type { Entry, Sink } from "../../table/types.ts";
 import { filterKeyBytes } from "../../table/filter-key.ts";
 
-/** Mutable, and shared by all memtables that come of one another. */
+/** Mutable, and shared by all versions of a memtable. */
 export interface Arena {
   readonly chunks: Uint8Array[];
-  /** Of each chunk: to ask it for its buffer is a call out of compiled code. */
+  /** The buffer of each chunk, cached because the getter calls into the V8 runtime. */
   readonly buffers: ArrayBufferLike[];
-  /** The chunk that is being filled, and its bytes that are taken. */
+  /** The index of the current chunk, and how many of its bytes are used. */
   filling: number;
   used: number;
 }
 
-/** Where an arena has a value, or `TOMBSTONE`: a small integer, which costs nothing. */
+/**
+ * A value's position in the arena plus one, or `TOMBSTONE`. A small integer needs no allocation.
+ */
 export type Slot = number;
 
 /** Positions count as if all chunks had this size. */
 const CHUNK = 64 * 1024;
 const FIRST_CHUNK = 4 * 1024;
-/** What takes more bytes has a chunk of its own: it would leave too much of another unused. */
+/** A larger record gets its own chunk, because it could waste too much of a shared one. */
 const LARGEST_SHARED = CHUNK / 8;
 const SIZE_BYTES = 4;
-/** The longest key that can be kept: its value begins where positions of its chunk are counted. */
+/** The longest key that can be stored: its value must start in the chunk's first `CHUNK` bytes. */
 export const MAX_KEPT_KEY: number = CHUNK - SIZE_BYTES - 1;
 
 export const newArena = (): Arena => ({
@@ -49,10 +51,10 @@ export const newArena = (): Arena => ({
   used: 0,
 });
 
-/** What a value of this length takes. */
+/** Arena bytes for a value of this length. */
 export const keptBytes = (length: number): number => SIZE_BYTES + length;
 
-/** What the key of a value takes that is kept with it. */
+/** Additional arena bytes for a key that is stored with its value. */
 export const keptKeyBytes = (length: number): number => length + SIZE_BYTES;
 
 /** Copies `value`; the result is never `TOMBSTONE`. */
@@ -70,10 +72,7 @@ export function keepWithKey(arena: Arena, key: Key, value: Uint8Array): Slot {
   return place(arena, position + head, value);
 }
 
-/**
- * Whether the filter key of the key that was kept with the value at `slot` is the first `length`
- * bytes of `key`.
- */
+/** Whether the key stored at `slot` has the first `length` bytes of `key` as its filter key. */
 export function keptBeginsWith(arena: Arena, slot: Slot, key: Key, length: number): boolean {
   const position = slot - 1;
   const chunk = arena.chunks[Math.floor(position / CHUNK)]!;
@@ -87,10 +86,7 @@ export function keptBeginsWith(arena: Arena, slot: Slot, key: Key, length: numbe
   return true;
 }
 
-/**
- * Whether the key that was kept with the value at `slot` comes before `key`, which has the same
- * first `length` bytes.
- */
+/** Whether the key stored at `slot` is less than `key`. Their first `length` bytes are equal. */
 export function keptPrecedes(arena: Arena, slot: Slot, key: Key, length: number): boolean {
   const position = slot - 1;
   const chunk = arena.chunks[Math.floor(position / CHUNK)]!;
@@ -104,7 +100,7 @@ export function keptPrecedes(arena: Arena, slot: Slot, key: Key, length: number)
   return size < key.length;
 }
 
-/** What the key that was kept with the value at `slot` has behind its first `length` bytes. */
+/** The key stored at `slot`, without its first `length` bytes. */
 export function keptRest(arena: Arena, slot: Slot, length: number): Key {
   const position = slot - 1;
   const chunk = arena.chunks[Math.floor(position / CHUNK)]!;
@@ -112,7 +108,7 @@ export function keptRest(arena: Arena, slot: Slot, length: number): Key {
   return keyFromRange(chunk, end - readU32(chunk, end) + length, end);
 }
 
-/** A view of what lies there. */
+/** A view of the value at `slot`, or `TOMBSTONE`. */
 export function entryAt(arena: Arena, slot: Slot): Entry {
   if (slot === TOMBSTONE) return TOMBSTONE;
   const position = slot - 1;
@@ -130,7 +126,7 @@ export function passEntry(arena: Arena, slot: Slot, sink: Sink): boolean {
   return sink.accept(chunk, start, start + readU32(chunk, start - SIZE_BYTES));
 }
 
-/** Writes `value` where there is room for it. */
+/** Writes `value` at an allocated position. */
 function place(arena: Arena, position: number, value: Uint8Array): Slot {
   const chunk = arena.chunks[Math.floor(position / CHUNK)]!;
   const start = position % CHUNK;
@@ -139,7 +135,7 @@ function place(arena: Arena, position: number, value: Uint8Array): Slot {
   return position + 1;
 }
 
-/** Takes `size` bytes of a chunk; returns their position. */
+/** Allocates `size` bytes, and returns their position. */
 function room(arena: Arena, size: number): number {
   if (size > LARGEST_SHARED) return addChunk(arena, size) * CHUNK;
   if (arena.used + size > arena.chunks[arena.filling]!.length) refill(arena, size);

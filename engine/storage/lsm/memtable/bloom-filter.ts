@@ -17,9 +17,7 @@ export const BLOOM_FILTER_BYTES = 12;
 
 export class BloomFilter {
   private readonly hash: KeyHash = new KeyHash();
-  /**
-   * Of every key, two halves each: a Bloom filter that has become too small is made anew of these.
-   */
+  /** Both halves of every key's hash, from which the filter is rebuilt when it grows. */
   private hashes: Int32Array = new Int32Array(2 * FIRST_KEYS);
   private count = 0;
   private lines = linesFor(FIRST_KEYS);
@@ -44,7 +42,7 @@ export class BloomFilter {
     return lineHas(this.filter, lineOf(hash.line, this.lines), hash.bits, PROBES);
   }
 
-  /** Room for twice as many keys. */
+  /** Doubles the capacity. */
   private grow(): void {
     const { hashes, count } = this;
     this.hashes = new Int32Array(2 * hashes.length);

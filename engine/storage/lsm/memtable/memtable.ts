@@ -1,10 +1,10 @@
 /**
- * The newest source. A `Memtable` is a value; a run of changes to it goes through an edit, whose
- * fresh tree nodes are shared until it is done.
+ * The memtable. A `Memtable` is an immutable value. A batch of changes goes through a
+ * `MemtableEdit`, which mutates the tree nodes that it has created until `done`.
  *
- * What is deleted must hide what older sources have. Where they have nothing, nothing is left
- * behind: with nothing under it a memtable is just an ordered map. What was overwritten stays in
- * the arena as long as the memtable, and is counted.
+ * A delete leaves a tombstone only if an older source may have the key, so a memtable with nothing
+ * below it is a plain ordered map. Overwritten values stay in the arena for the memtable's
+ * lifetime, and count towards its size.
  */
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
@@ -31,10 +31,10 @@ import type { Memtable } from "../types.ts";
 
 /** Bytes of an entry besides its key's and value's: slots of the tree, header of the string. */
 const ENTRY_BYTES = 40;
-/** What the heap grows by for each byte that lives on it: much of it waits for the collector. */
+/** Heap growth per live byte, which includes garbage that has not been collected yet. */
 const HEAP_FACTOR = 2;
 
-/** Of a memtable that the index of newest versions does not tell of. */
+/** The `generation` of a memtable for which the index of newest versions is not valid. */
 const NO_MOMENT = -1;
 
 /** What an entry takes on the heap. */
@@ -54,11 +54,11 @@ export function emptyMemtable(): Memtable {
   };
 }
 
-/** Whether there is nothing in it to be written anywhere. */
+/** Whether there is nothing to flush. */
 export const isEmpty = (memtable: Memtable): boolean =>
   sizeOf(memtable.entries) === 0 && !hasRangeTombstones(memtable);
 
-/** Whether it hides ranges of what is under it. */
+/** Whether any column family has a range tombstone. */
 export const hasRangeTombstones = ({ rangeTombstones }: Memtable): boolean =>
   sizeOf(rangeTombstones) > 0;
 
@@ -77,7 +77,7 @@ export class MemtableEdit {
   private hasDeletes: boolean;
   private moment: number;
 
-  /** `older` is what lies under `base`. */
+  /** `older` are the sources below `base`. */
   constructor(base: Memtable, older: Older) {
     this.base = base;
     this.older = older;
@@ -87,7 +87,7 @@ export class MemtableEdit {
     this.moment = base.moment;
   }
 
-  /** What is in the memtable itself; a tombstone also where it range-deletes the key. */
+  /** The memtable's own entry, or a tombstone if one of its range tombstones covers the key. */
   get(cf: ColumnFamily, key: Key): Entry | undefined {
     const edit = this.edits[cf];
     const slot = edit === undefined ? tree.get(this.base.entries[cf], key) : edit.get(key);
@@ -116,7 +116,7 @@ export class MemtableEdit {
   /** Deletes [start, end); an empty end is no bound. */
   deleteRange(cf: ColumnFamily, start: Key, end: Key): void {
     this.hasDeletes = true;
-    // How long the keys are is not asked: that would be a visit to each.
+    // Key lengths are ignored, because summing them would visit every entry.
     const removed = this.edit(cf).removeRange(start, end);
     this.bytes -= removed * heapBytes(EMPTY_KEY);
     if (cf === "write" && removed > 0) this.moment = NO_MOMENT;
@@ -167,7 +167,7 @@ export class MemtableEdit {
     return slot;
   }
 
-  /** Whether the index tells of this edit's memtable still when `key` has changed. */
+  /** Whether the index stays valid for this edit after a change of `key`. */
   private hasIndex(key: Key): boolean {
     if (key.length > MAX_KEPT_KEY) this.moment = NO_MOMENT;
     return this.moment !== NO_MOMENT;
@@ -180,7 +180,7 @@ export class MemtableEdit {
     return (this.edits[cf] = tree.edit(this.base.entries[cf]));
   }
 
-  /** From now on the index tells of this edit's memtable, if it told of the one it began with. */
+  /** Takes over the index for this edit, if it was valid for the base memtable. */
   private takeIndex(): void {
     const { newest, moment } = this.base;
     if (newest.moment === moment) this.moment = newest.moment += 1;

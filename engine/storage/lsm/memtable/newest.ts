@@ -1,14 +1,14 @@
 /**
  * A hash index of the newest version of each key in a memtable's `write` family. In a large
- * memtable a descent through the tree misses the processor's cache on some twenty nodes and
- * strings; the index touches one bucket, and the value with its key before it.
+ * memtable, a tree search has CPU cache misses on some twenty nodes and strings. The index touches
+ * one bucket and one arena record.
  *
  * All versions of a memtable share this index, like their arena. It is valid only for the version
- * whose `moment` equals its own. An edit takes the index over when it begins. Readers of the
+ * whose `generation` equals its own. An edit takes the index over when it begins. Readers of the
  * earlier version then search the tree, as do the versions that a second edit of it produces.
  *
- * It has the smallest key of each filter key that was ever put or deleted. When that is deleted its
- * neighbour is not known: the index is unsure until a smaller key is put, or the same again.
+ * For each filter key, the index has the smallest key that was ever put or deleted. If that key is
+ * deleted, its successor is unknown, so lookups return `UNSURE` until it or a smaller key is put.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
@@ -17,18 +17,18 @@ import { filterKeyLength } from "../../table/filter-key.ts";
 import { keepWithKey, keptBeginsWith, keptPrecedes } from "./arena.ts";
 import type { Arena, Slot } from "./arena.ts";
 
-/** What a filter key takes. */
+/** Approximate memory per filter key. */
 export const NEWEST_BYTES = 16;
 
-/** Told where there is no entry. */
+/** Result: the memtable has no entry. */
 export const NONE = 0;
-/** Told where the tree has to be asked. */
+/** Result: the caller must search the tree. */
 export const UNSURE = -1;
 
 const FIRST_BUCKETS = 32;
-/** Of the buckets. */
+/** The maximum load factor. */
 const MOST_TAKEN = 3 / 4;
-/** Steps to an empty bucket that mean that somebody has chosen keys to collide. */
+/** A longer probe sequence indicates keys that were chosen to collide, and disables the index. */
 const MOST_STEPS = 128;
 const MAX_SLOT = 2 ** 31 - 1;
 
@@ -43,7 +43,7 @@ export class Newest {
    */
   private buckets: Int32Array = new Int32Array(2 * FIRST_BUCKETS);
   private count = 0;
-  /** Whether it has given up, and is unsure of everything. */
+  /** Whether the index is disabled. Every lookup then returns `UNSURE`. */
   private isOverrun = false;
 
   constructor(arena: Arena) {
@@ -61,10 +61,7 @@ export class Newest {
     return this.isOverrun ? UNSURE : Math.max(this.buckets[bucket + 1]!, UNSURE);
   }
 
-  /**
-   * The tree has the value that was kept with its key at `slot`. Returns whether no version of this
-   * key was known.
-   */
+  /** Records a put of `key`, which is stored at `slot`. Returns whether its filter key is new. */
   put(key: Key, slot: Slot): boolean {
     const length = filterKeyLength("write", key);
     const bucket = this.bucketOf(key, length);
@@ -79,7 +76,7 @@ export class Newest {
     return false;
   }
 
-  /** The tree has nothing at `key` any more, or a tombstone. */
+  /** Records that `key` was removed from the tree or replaced by a tombstone. */
   delete(key: Key): void {
     const length = filterKeyLength("write", key);
     const bucket = this.bucketOf(key, length);
@@ -92,7 +89,7 @@ export class Newest {
     else this.buckets[bucket + 1] = -slot;
   }
 
-  /** Where the filter key that is the first `length` bytes of `key` is, or would be. */
+  /** The bucket of the first `length` bytes of `key`, or the empty bucket for them. */
   private bucketOf(key: Key, length: number): number {
     const { arena, buckets, hash } = this;
     hash.of(key, length);
@@ -118,7 +115,7 @@ export class Newest {
     if (2 * this.count > MOST_TAKEN * this.buckets.length) this.grow();
   }
 
-  /** Twice as many buckets. */
+  /** Doubles the number of buckets. */
   private grow(): void {
     const before = this.buckets;
     const buckets = new Int32Array(2 * before.length);

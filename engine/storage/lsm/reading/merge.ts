@@ -1,9 +1,10 @@
 /**
- * One sequence of many: for each key the entry of the newest source that has one, in order, both
- * ways. What a range tombstone of a newer source hides is leapt over, not stepped through.
+ * The merging iterator: for each key, the entry of the newest source that has one, in either
+ * direction. It seeks past ranges that a newer range tombstone covers, instead of stepping through
+ * them.
  *
- * The source that is ahead stays outside the heap of the others: as long as it stays ahead, a step
- * is a step of that source and one comparison.
+ * The current source (`ahead`) stays outside the heap. While it remains current, a step costs one
+ * step of that source and one comparison.
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../../../base/bytes.ts";
@@ -21,16 +22,17 @@ export interface MergeInput {
 
 export class MergeCursor implements EntryCursor {
   private readonly sources: readonly Source[];
-  /** Sources at an entry, but for `ahead`, as a binary heap. */
+  /** The valid sources other than `ahead`, as a binary heap. */
   private readonly heap: Source[] = [];
-  /** The source whose entry this cursor stands at. */
+  /** The source of the current entry. */
   private ahead: Source | undefined;
   /**
-   * Forward, each source stands at its first visible key from here on, and the least is ahead;
-   * backward at its last one up to here, and the greatest is ahead. Of equal keys the newest is.
+   * Going forward, each source is at its first visible key >= the current one, and the least is
+   * `ahead`. Going backward, each is at its last key <= the current one, and the greatest is
+   * `ahead`. The newest source wins a tie.
    */
   private forward = true;
-  /** After `next`: the key that it left. No source has an entry between that and `key`. */
+  /** After `next`: the previous key. No source has an entry between it and `key`. */
   private left: Key | undefined;
   private readonly budget: ReadBudget | undefined;
 
@@ -99,7 +101,7 @@ export class MergeCursor implements EntryCursor {
     this.settle(ahead);
   }
 
-  /** Brings all other sources to the other side of the key of `ahead`. */
+  /** Reverses the direction: moves the other sources to the other side of the current key. */
   private turn(ahead: Source, forward: boolean): void {
     this.forward = forward;
     for (const source of this.sources) {
@@ -108,12 +110,12 @@ export class MergeCursor implements EntryCursor {
     this.gather(ahead);
   }
 
-  /** Fills the heap with all sources but `ahead`; where that is undefined, takes the first out. */
+  /** Rebuilds the heap without `ahead`. If `ahead` is undefined, pops the first source as it. */
   private gather(ahead: Source | undefined): Source | undefined {
     const { heap, sources } = this;
     heap.length = 0;
     for (const source of sources) {
-      // Without one source the merge is void, and further steps would read blocks in vain.
+      // A pending source invalidates the merge, and further steps would read blocks needlessly.
       if (!source.valid && source.cursor.isPending === true) return undefined;
       if (source.valid && source !== ahead) heap.push(source);
     }
@@ -121,7 +123,7 @@ export class MergeCursor implements EntryCursor {
     return ahead ?? this.pop();
   }
 
-  /** Moves older sources on that have the same key. */
+  /** Advances the older sources that are at `key`. */
   private pass(key: Key): void {
     const { heap, forward } = this;
     for (let top = heap[0]; top !== undefined && top.key === key; top = heap[0]) {
@@ -136,7 +138,7 @@ export class MergeCursor implements EntryCursor {
     }
   }
 
-  /** Finds who is ahead after `ahead` has moved. */
+  /** Selects the current source after `ahead` has moved. */
   private settle(ahead: Source): void {
     const { heap } = this;
     const top = heap[0];
@@ -186,10 +188,10 @@ export class MergeCursor implements EntryCursor {
 const lesserBound = (bound: Key, key: Key | undefined): Key =>
   key !== undefined && (bound === EMPTY_KEY || key < bound) ? key : bound;
 
-/** A cursor that shows what newer range tombstones have left of a source, and remembers its key. */
+/** A source's cursor without the entries under newer range tombstones. It caches its key. */
 class Source {
   readonly cursor: EntryCursor;
-  /** Sources that are newer have less. */
+  /** 0 for the newest source. */
   readonly age: number;
   valid = false;
   key: Key = EMPTY_KEY;
@@ -203,7 +205,7 @@ class Source {
     this.hidden = hidden.length === 0 ? undefined : new RangeTombstoneFinder(hidden);
   }
 
-  /** What a range tombstone hides is not even looked at: it may be damaged. */
+  /** Never seeks into a range under a range tombstone, because its blocks may be corrupt. */
   seek(key: Key): void {
     const tombstone = this.hidden?.covering(key);
     this.valid = false;
@@ -237,8 +239,9 @@ class Source {
   }
 
   /**
-   * From the first key at or behind `key` to the last one before it, or the other way round: there
-   * from the last key at or before it to the first one behind, or at it where that was passed.
+   * Reverses the direction at `key`. Turning backward, it moves from the first key >= `key` to the
+   * last one before it. Turning forward, it moves from the last key <= `key` to the next one; an
+   * exhausted source seeks `key`.
    */
   turn(key: Key, forward: boolean): void {
     if (forward) {

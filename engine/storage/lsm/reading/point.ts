@@ -1,6 +1,7 @@
 /**
- * The first entry from a key on that begins in a certain way, as for the newest version of a key
- * that is old enough. A cursor over all sources is made for walking; one answer needs none of that.
+ * Prefix lookups: the first entry with a given prefix from a key on, such as the newest MVCC
+ * version at or below a timestamp. They avoid the cost of building a merging iterator for one
+ * result.
  */
 import type { Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
@@ -18,24 +19,24 @@ import { endsBefore, firstReaching } from "../run.ts";
 import type { TableReader } from "./stack.ts";
 import type { Memtable, Stack } from "../types.ts";
 
-/** Told where deletes may hide entries of older sources: a cursor has to look. */
+/** Result: a tombstone may hide entries of older sources, so the caller must use a cursor. */
 export const HIDDEN = "hidden";
 
 type Settles = (value: Uint8Array) => boolean;
 
-/** Mutable: what was found so far, sources being asked from new to old. */
+/** Accumulates the best entry while the sources are searched, newest first. */
 class Finder {
-  /** What the key of `entry` has behind the prefix. */
+  /** The key of `entry` without the prefix. */
   rest: Key | undefined;
   entry: Entry | undefined;
-  /** Whether an entry was met that a newer source range-deletes: what is behind it may count. */
+  /** Whether a newer range tombstone covers a candidate, so that a later key may be the result. */
   isHidden = false;
-  /** Whether what was found first makes everything older irrelevant. */
+  /** Whether the first entry found makes a search of older sources unnecessary. */
   isSettled = false;
-  /** Of the sources so far, where they have some: they hide entries of those to come. */
+  /** The range tombstones of the sources searched so far. They cover entries of older ones. */
   #trees: Tree<Key>[] | undefined;
   #lists: (readonly KeyRange[])[] | undefined;
-  /** The prefix and where to begin behind it, joined when a source is in the order of keys. */
+  /** `prefix + lowest`, joined only when a tree or table has to be searched. */
   #from: Key | undefined;
   readonly #tables: TableReader;
   readonly #cf: ColumnFamily;
@@ -77,7 +78,7 @@ class Finder {
     }
   }
 
-  /** Tables that are one source: those in which the key's entries may lie, one mostly. */
+  /** Searches the tables of a sorted run that may have the prefix, usually one. */
   run(run: readonly TableMeta[]): void {
     const from = this.#start();
     for (let at = firstReaching(run, from); at < run.length; at++) {
@@ -97,7 +98,7 @@ class Finder {
     this.#met(arena, found.key.slice(this.#prefix.length) as Key, found.value);
   }
 
-  /** A memtable has this. */
+  /** Considers an entry of a memtable. */
   #met(arena: Arena, rest: Key, slot: Slot): void {
     if (!this.#isBetter(rest)) return;
     const entry = entryAt(arena, slot);
@@ -120,7 +121,7 @@ class Finder {
     if (table.rangeTombstones.length > 0) (this.#lists ??= []).push(table.rangeTombstones);
   }
 
-  /** Only the first find can be: what newer sources have counts as well. */
+  /** Only the first entry found can end the search, because newer sources count as well. */
   #isLastWord(entry: Entry): boolean {
     if (this.rest !== undefined || this.isHidden || entry === TOMBSTONE) return false;
     return this.#settles?.(entry) === true;
@@ -140,7 +141,7 @@ class Finder {
 }
 
 /**
- * The first entry whose key is `prefix`, its filter key, and something >= `rest`; undefined where
+ * The first entry whose key is the filter key `prefix` followed by a suffix >= `rest`; undefined if
  * there is none.
  */
 export function firstEntry(
@@ -159,8 +160,8 @@ export function firstEntry(
 }
 
 /**
- * Asks the sources from new to old. Only a memtable can settle the question: it has all that was
- * written in its time, where a table that goes down leaves others of the same time behind.
+ * Searches the sources, newest first. Only a memtable can end the search early, because it has all
+ * writes of its period. Compaction may move a table below others of the same period.
  */
 function search(finder: Finder, { memtable, layers, version }: Stack, cf: ColumnFamily): void {
   finder.memtable(memtable);

@@ -1,4 +1,4 @@
-/** Walking the entries of one source: of a memtable's tree, or of a run of tables. */
+/** Cursors over one source: a memtable, or a sorted run of tables. */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
@@ -23,7 +23,7 @@ export function drainCursor(cursor: EntryCursor, sink: Sink, bound: Key): void {
   cursor.next();
 }
 
-/** A cursor over what a memtable has of one family that stands nowhere yet. */
+/** A cursor over one column family of a memtable. It starts unpositioned. */
 export class MemtableEntries implements EntryCursor {
   private readonly entries: Tree<Slot>;
   private readonly arena: Arena;
@@ -74,20 +74,20 @@ export class MemtableEntries implements EntryCursor {
 }
 
 /**
- * A cursor over those tables of a run that meet `bounds`. One of them is open at a time; those
- * that the filter key rules out are passed over.
+ * A cursor over the tables of a run that overlap `bounds`. It opens one table at a time, and skips
+ * those whose Bloom filter excludes the filter key.
  */
 export class RunEntries implements EntryCursor {
   private readonly run: Run;
   private readonly tables: TableReader;
   private readonly filterKey: Key | undefined;
-  /** The tables are those from `from` on and before `to`. */
+  /** The tables in bounds have the indexes [from, to). */
   private readonly from: number;
   private readonly to: number;
-  /** The table that `open` is of. */
+  /** The index of the table that `open` reads. */
   private at = -1;
   private open: EntryCursor | undefined;
-  /** `open` while it stands at an entry. */
+  /** `open`, while it is valid. */
   private here: EntryCursor | undefined;
 
   constructor(run: Run, tables: TableReader, bounds: Bounds) {
@@ -98,7 +98,7 @@ export class RunEntries implements EntryCursor {
     this.to = bounds.upper === EMPTY_KEY ? run.length : firstFrom(run, bounds.upper, this.from);
   }
 
-  /** Whether no table of the run meets the bounds. */
+  /** Whether no table of the run overlaps the bounds. */
   get isEmpty(): boolean {
     return this.from >= this.to;
   }
@@ -159,7 +159,7 @@ export class RunEntries implements EntryCursor {
     if (!here.valid) this.enterForward(this.at + 1, EMPTY_KEY);
   }
 
-  /** To the first entry from `key` on in table `index` or one behind it. */
+  /** Seeks the first entry >= `key` in table `index` or a later one. */
   private enterForward(index: number, key: Key): void {
     this.here = undefined;
     for (let i = index; i < this.to && !this.isPending; i++) {
@@ -172,7 +172,7 @@ export class RunEntries implements EntryCursor {
     }
   }
 
-  /** To the last entry before `key` in table `index` or one before it. */
+  /** Seeks the last entry < `key` in table `index` or an earlier one. */
   private enterBackward(index: number, key: Key): void {
     this.here = undefined;
     for (let i = index; i >= this.from && !this.isPending; i--) {
@@ -185,7 +185,7 @@ export class RunEntries implements EntryCursor {
     }
   }
 
-  /** A cursor over table `index`, unless nothing wanted is in it. */
+  /** A cursor over table `index`; undefined if its Bloom filter excludes the filter key. */
   private opened(index: number): EntryCursor | undefined {
     if (index === this.at) return this.open;
     const table = this.run[index]!;

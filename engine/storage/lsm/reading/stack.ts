@@ -1,6 +1,6 @@
 /**
- * All sources at one instant, and looking up one key in them: newest first, until an entry or a
- * range tombstone answers.
+ * Point lookups in a stack of sources. They search from the newest source to the oldest, and stop
+ * at the first entry or range tombstone for the key.
  */
 import { fail } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
@@ -17,19 +17,19 @@ import { meets, spans, tableOf } from "../run.ts";
 import type { Memtable, Stack } from "../types.ts";
 import { versionOf } from "../version.ts";
 
-/** Reading tables; what a `TableCache` does. */
+/** The table reads that a lookup needs. `TableCache` implements them. */
 export interface TableReader {
-  /** What the table has at `key`. Range tombstones are not looked at. */
+  /** The table's entry for `key`. Ignores range tombstones. */
   get(table: TableMeta, key: Key): Entry | undefined;
   /** The same for the first entry from `key` on. */
   ceiling(table: TableMeta, key: Key): readonly [Key, Entry] | undefined;
-  /** A cursor over all entries that stands nowhere yet. */
+  /** An unpositioned cursor over all entries. */
   cursor(table: TableMeta): EntryCursor;
   /** False only where no key with this filter key is in the table. */
   mayContain(table: TableMeta, filterKey: Key): boolean;
 }
 
-/** Of a stack that has no tables. */
+/** The reader for a stack without tables. */
 export const NO_TABLES: TableReader = {
   get: () => fail("there is no table"),
   ceiling: () => fail("there is no table"),
@@ -37,7 +37,7 @@ export const NO_TABLES: TableReader = {
   mayContain: () => fail("there is no table"),
 };
 
-/** What lies under a memtable. */
+/** The sources below the memtable. */
 export type Older = Pick<Stack, "layers" | "version">;
 
 /** `memtable` alone. */
@@ -59,7 +59,7 @@ export function lookUp(
   return entry === TOMBSTONE ? undefined : entry;
 }
 
-/** The newest entry for `key` under the memtable; a tombstone also where it is cleared. */
+/** The newest entry for `key` below the memtable; a tombstone if a range tombstone covers it. */
 export function findOlder(
   { layers, version }: Older,
   tables: TableReader,
@@ -138,7 +138,7 @@ function mayContain(memtable: Memtable, cf: ColumnFamily, key: Key): boolean {
   return newest.moment !== moment || newest.find(key, filterKeyLength(cf, key)) !== NONE;
 }
 
-/** The first that answers of tables that may overlap, newest first. */
+/** Looks up `key` in tables that may overlap, newest first. */
 function inTables(
   run: readonly TableMeta[],
   tables: TableReader,

@@ -1,4 +1,4 @@
-/** Reading a stack: what its sources say together, without tombstones. */
+/** The read view of a stack: its sources merged, without deleted keys. */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../../base/range.ts";
@@ -21,7 +21,7 @@ import type { Memtable, Stack } from "../types.ts";
 import { LOOKUP_WORK, type ReadBudget } from "../../read-budget.ts";
 import { BudgetedCursor } from "./budgeted-cursor.ts";
 
-/** What `stack` holds, its tables read through `tables`. */
+/** A view of `stack` that reads its tables through `tables`. */
 export const stackView = (stack: Stack, tables: TableReader, budget?: ReadBudget): KvView =>
   new StackView(stack, tables, budget);
 
@@ -102,7 +102,7 @@ class Sources {
   private readonly cf: ColumnFamily;
   private readonly bounds: Bounds;
   private readonly tables: TableReader;
-  /** Where everything older is gone. */
+  /** The union of the range tombstones of the sources so far. */
   private hidden: readonly KeyRange[] = NO_RANGE_TOMBSTONES;
 
   constructor(cf: ColumnFamily, bounds: Bounds, tables: TableReader) {
@@ -134,7 +134,7 @@ class Sources {
   }
 }
 
-/** A merge within bounds that passes over tombstones. */
+/** A merging iterator that stays within bounds and skips tombstones. */
 class ViewCursor implements KvCursor {
   valid = false;
   key: Key = EMPTY_KEY;
