@@ -5,7 +5,7 @@ import { suite } from "../harness.ts";
 
 const test = suite("complaints of the disk");
 
-test("a disk that refuses everything is complained of at once, and then every ten seconds", () => {
+test("a failed write is logged at once, and then at most every ten seconds", () => {
   const effects: LogEffect[] = [];
   const refusal = { type: "stalled", reason: "no_space", file: "log-1" } as const;
   let saidAt = Number.NEGATIVE_INFINITY;

@@ -40,7 +40,7 @@ function store(cluster = 77n): { image: Image; last: string; lastBatch: number }
   return { image: imageOf(rig.disk), last, lastBatch: image.get(last)!.length };
 }
 
-/** Opens a damaged image that must be refused: what is said of it. */
+/** Opens a corrupt image, which must be refused, and returns the error. */
 function refusal(image: Image): { reason: string; file: string; offset: number; detail: string } {
   const result = open(readerOf(image), CONFIG, wire);
   assert.not(result.ok, "damage must be refused");
@@ -48,7 +48,7 @@ function refusal(image: Image): { reason: string; file: string; offset: number; 
   return result;
 }
 
-test("every flipped bit is refused with file and place, or lies in the last batch, which is cut off", () => {
+test("every flipped bit is reported with file and offset, or truncated with the last batch", () => {
   const { image, last, lastBatch } = store();
   const sound = open(readerOf(image), CONFIG, wire);
   assert.ok(sound.ok && image.size >= 4 && image.has(segment(3)));
@@ -76,7 +76,7 @@ test("every flipped bit is refused with file and place, or lies in the last batc
   assert.ok(cut > 0);
 });
 
-test("a sector of zeros in the middle of the log is a hole, and refused", () => {
+test("a sector of zeros in the middle of the log is corruption", () => {
   const { image } = store();
   for (const number of [1, 2]) {
     const bytes = image.get(segment(number))!.slice();
@@ -88,7 +88,7 @@ test("a sector of zeros in the middle of the log is a hole, and refused", () => 
   }
 });
 
-test("a hole in the last segment is refused where a batch stands behind it", () => {
+test("a hole in the last segment is corruption if a valid batch follows it", () => {
   const { image, last, lastBatch } = store();
   const bytes = image.get(last)!.slice();
   for (let offset = HEADER_BYTES; offset < lastBatch; offset++) bytes[offset] = 0;
@@ -106,13 +106,13 @@ test("a missing segment is named, at the start, in the middle, and at the end", 
     .filter((file) => file.startsWith("log"))
     .reduce((left, file) => withFile(left, file, undefined), image);
   assert.match(refusal(withoutLog).detail, /has no log/);
-  // The manifest knows which batch it presupposes.
+  // The manifest records the batch that it depends on.
   const short = [2, 3, 4, 5, 6].reduce((left, n) => withFile(left, segment(n), undefined), image);
   assert.match(refusal(short).detail, /needs batch/);
   assert.ok(image.has(last));
 });
 
-test("segments that were swapped, cut or come from another store are refused", () => {
+test("swapped, truncated and foreign segments are refused", () => {
   const { image, last } = store();
   const one = image.get(segment(1))!;
   const two = image.get(segment(2))!;
@@ -131,27 +131,27 @@ test("segments that were swapped, cut or come from another store are refused", (
   );
 });
 
-test("a batch that was written to another place, or over a later one, is refused", () => {
+test("a batch at the wrong offset, or written over another, is never replayed", () => {
   const { image, last, lastBatch } = store();
   const bytes = image.get(last)!;
   const batch = bytes.subarray(lastBatch);
   const misplaced = new Uint8Array(bytes.length + batch.length);
   misplaced.set(bytes);
   misplaced.set(batch, bytes.length);
-  // A copy behind the end is not a batch of this place: it is cut off and never replayed.
+  // A copy after the end has the wrong offset, so it is truncated as a torn tail.
   const result = open(readerOf(withFile(image, last, misplaced)), CONFIG, wire);
   assert.ok(result.ok);
   const sound = open(readerOf(image), CONFIG, wire);
   assert.ok(
     result.ok && sound.ok && isDeepStrictEqual(result.recovered.groups, sound.recovered.groups),
   );
-  // A copy over the start of the log is damage with batches behind it.
+  // A copy over the start of the log is corruption, because valid batches follow.
   const over = bytes.slice();
   over.set(batch.subarray(0, lastBatch - HEADER_BYTES), HEADER_BYTES);
   assert.is(refusal(withFile(image, last, over)).file, last);
 });
 
-test("a version that is not known is refused by name", () => {
+test("an unknown format version is refused, and named in the error", () => {
   const { image } = store();
   for (const [file, kind, known] of [
     [segment(2), "log", "2 to 4"],
@@ -175,7 +175,7 @@ test("a directory of checkpoints is refused by name", () => {
   assert.match(detail, "version 1 of the checkpoint format is unknown");
 });
 
-test("a disk that does not answer is told from damage", () => {
+test("a read error is distinguished from corruption", () => {
   const { image } = store();
   const reader = {
     ...readerOf(image),

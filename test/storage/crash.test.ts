@@ -43,7 +43,7 @@ function lastBatch(): { before: Image; after: Image; start: number } {
   return { before, after: imageOf(rig.disk), start: before.get(SEGMENT)!.length };
 }
 
-/** Opens what is left of the last batch: 60 entries where it is whole, 4 where it is cut. */
+/** Opens the image and counts its entries: 60 if the last batch survived, 4 if it was truncated. */
 function entriesLeft(image: Image): number {
   const result = open(readerOf(image), CONFIG, wire);
   assert.ok(result.ok, result.ok ? "" : `${result.file} at ${result.offset}: ${result.detail}`);
@@ -77,7 +77,7 @@ test("whatever subset of its sectors is lost, an unsynced batch is whole or gone
   assert.ok(cases >= 80);
 });
 
-test("a batch torn at any byte, short or filled with zeros, is cut off", () => {
+test("a batch torn at any byte, short or filled with zeros, is truncated", () => {
   const { after, start } = lastBatch();
   const whole = after.get(SEGMENT)!;
   for (let size = start; size < whole.length; size++) {
@@ -90,7 +90,7 @@ test("a batch torn at any byte, short or filled with zeros, is cut off", () => {
   }
 });
 
-test("what is written behind a torn tail survives the next crash (S15)", () => {
+test("a batch written after recovery from a torn tail survives the next crash (S15)", () => {
   const { after, start } = lastBatch();
   const whole = after.get(SEGMENT)!;
   for (let size = start; size < whole.length; size += 97) {
@@ -111,7 +111,7 @@ test("what is written behind a torn tail survives the next crash (S15)", () => {
   }
 });
 
-test("nothing is written behind a torn tail before the cut is synced", () => {
+test("nothing is written after a torn tail until its truncation is synced", () => {
   const { after } = lastBatch();
   const whole = after.get(SEGMENT)!;
   const torn = withFile(after, SEGMENT, whole.slice(0, whole.length - 1));
@@ -159,7 +159,7 @@ const APPLY_STATES = [
   applyStates({ 2: 32, 3: 44, 4: 0, 5: 0 }),
 ];
 
-test("a crash at any point of any write leaves everything acknowledged and no half of a batch", () => {
+test("a crash at any point of any write keeps everything acknowledged, and no partial batch", () => {
   const config = { segmentBytes: 500, sliceBytes: 200, lsm: DEFAULT_LSM };
   const rig = new Rig(config).start();
   const logged: Logged[] = [];
@@ -172,8 +172,7 @@ test("a crash at any point of any write leaves everything acknowledged and no ha
       const disk = rig.disk.clone();
       for (const lane of disk.tracks.waiting) disk.start(random, lane);
       disk.crash(kind, random);
-      // Again while it is being repaired, and once more: what is acknowledged does not depend on
-      // it.
+      // Crash again during the repairs, up to three times. Acknowledged records must survive.
       for (let again = 0; again <= seed % 3; again++) {
         const survivor = new Rig(config, random, disk);
         const { groups, applyStates: read } = survivor.open();

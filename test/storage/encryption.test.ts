@@ -88,7 +88,7 @@ test("any part of a key stream is that of OpenSSL's counter mode, also where the
   }
 });
 
-test("a wrong, missing or damaged key is told apart from the others", () => {
+test("wrong, missing and corrupt keys give different errors", () => {
   const image = imageOf(encryptedDisk("log-0000000000000001"));
   const foreign = imageOf(encryptedDisk("table-1")).get(DICTIONARY);
   for (const [dictionary, config, expected] of [

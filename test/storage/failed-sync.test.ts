@@ -77,7 +77,7 @@ test("a batch or a segment header that a restart finds in the cache survives a l
   assert.ok(found >= 12, `${found} batches were found in the cache`);
 });
 
-test("so does an edit of the manifest", () => {
+test("a version edit that a restart finds in the cache survives a loss of power", () => {
   let found = 0;
   for (let seed = 0; seed < 12; seed++) {
     const rig = started(seed);
@@ -97,7 +97,7 @@ test("so does an edit of the manifest", () => {
   assert.ok(found >= 8, `${found} edits were found in the cache`);
 });
 
-test("a rewrite that finds no room is repeated when there is some", () => {
+test("a rewrite that fails on a full disk is retried when there is space", () => {
   const rig = started(0);
   rig.disk.become({ ...HEALTHY_DISK, spaceFailure: 1 });
   restart(rig, "process");

@@ -1,4 +1,4 @@
-/** The formats byte by byte. A change here is a change of what is on people's disks. */
+/** The formats, byte by byte. A change here changes the on-disk format. */
 import * as assert from "uvu/assert";
 import { Key, hex } from "../../engine/base/bytes.ts";
 import { suite } from "../harness.ts";
@@ -56,7 +56,7 @@ const TABLE = meta(9, "a", "d", {
 
 const golden = (parts: readonly string[]): string => parts.join("");
 
-test("a segment of the log has this shape", () => {
+test("a log segment matches its golden bytes", () => {
   const rig = new Rig().start();
   rig.log(append(2, [entry(1, 1, "one")], hardState(1, 3, 0)), destroy(9, "gone"), begin(4, 5, 5));
   rig.turn();

@@ -56,7 +56,7 @@ test("a range is deleted with its start and without its end, and an empty end is
   assert.equal(range("b", EMPTY_KEY), ["a"]);
 });
 
-test("a value that was handed in may be changed afterwards", () => {
+test("a put copies its value, so the caller may change it afterwards", () => {
   const value = bytes("value");
   const workspace = workspaceWith({ type: "put", cf: "default", key: Key("a"), value });
   value.fill(0);

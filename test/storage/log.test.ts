@@ -42,13 +42,13 @@ test("tickets become durable in order, and only when the write that holds them i
   assert.ok(rig.durable < first);
   rig.write();
   assert.is(rig.durable, first);
-  // What waited went out with the completion, all of it in one write.
+  // The pending records were written as one batch when the previous write completed.
   rig.write();
   assert.is(rig.durable, third);
   assert.ok(second < third);
 });
 
-test("what is durable comes back: entries, newest hard state, truncation", () => {
+test("recovery returns the durable entries, the newest hard state and the truncated state", () => {
   const rig = new Rig().start();
   rig.log(append(2, entriesFrom(1, 5), hardState(1, 1, 0)));
   rig.turn();
@@ -72,7 +72,7 @@ test("what is durable comes back: entries, newest hard state, truncation", () =>
   assert.equal(read, applyStates({ 2: 3 }));
 });
 
-test("a snapshot comes back until an apply state holds it, a tombstone for ever", () => {
+test("a snapshot is recovered until an apply state covers it, and a tombstone always", () => {
   const rig = new Rig().start();
   rig.log(append(2, entriesFrom(1, 5)), restore(3, 20), append(3, entriesFrom(21, 22)));
   rig.log(restore(2, 30), append(4, entriesFrom(1, 2), hardState(1, 1)), destroy(4));
@@ -107,7 +107,7 @@ test("a failed write closes the log for ever", () => {
   assert.is(rig.disk.busy, false);
 });
 
-test("an idle group holds no segment: its facts are said again in a newer one", () => {
+test("an idle group holds no segment: its metadata is rewritten in a newer one", () => {
   const rig = new Rig({ segmentBytes: 400, sliceBytes: 1 << 16, lsm: DEFAULT_LSM }).start();
   rig.log(append(7, [entry(1)], hardState(3, 2, 1)), append(8, [], hardState(5, 1)), destroy(9));
   rig.turn();
@@ -156,7 +156,7 @@ test("a segment stays as long as one group has entries in it", () => {
   assert.is(rig.disk.list().filter((file) => file.startsWith("log")).length, 1);
 });
 
-/** A log of 20 entries on a disk that has room for `bytes` more, to which one more is given. */
+/** A log of 20 entries on a disk with `bytes` of free space, and one more entry being logged. */
 function crowded(segmentBytes: number, bytes: number): Rig {
   const rig = new Rig({ segmentBytes, sliceBytes: 100, lsm: DEFAULT_LSM }).start();
   rig.log(append(2, entriesFrom(1, 20)));
@@ -171,7 +171,7 @@ for (const [what, segmentBytes] of [
   ["in a segment", 1 << 20],
   ["that begin a segment", 200],
 ] as const) {
-  test(`records ${what} for which there is no room wait, and are durable when there is`, () => {
+  test(`records ${what} wait on a full disk, and become durable when there is space`, () => {
     let refused = 0;
     for (let bytes = 0; ; bytes += 7) {
       const rig = crowded(segmentBytes, bytes);
@@ -234,7 +234,7 @@ test("on a full disk, a restarted store first removes the segments that it does 
   assert.ok(rig.disk.list().length < length);
 });
 
-test("what a retry cuts off is cut off durably, before anything stands behind it", () => {
+test("a retry syncs its truncation before it appends", () => {
   const rig = crowded(1 << 20, 30);
   const writes: string[] = [];
   rig.disk.become({ ...rig.disk.model, capacityBytes: 1 << 20 });
@@ -259,7 +259,7 @@ test("a client cannot know the seed of the checksums: it differs from directory 
   assert.is.not(seedOf(7), seedOf(8));
 });
 
-test("a batch that nobody has written is refused with what is wrong in it", () => {
+test("a batch with a valid checksum and invalid content is refused with the cause", () => {
   const wire = createWire();
   const reason = (...records: readonly unknown[]): string => {
     const decoded = decodeBatch(wire.encode([1, records]), wire);
@@ -271,7 +271,7 @@ test("a batch that nobody has written is refused with what is wrong in it", () =
   assert.is(reason([9, 7]), "record: of an unknown type");
 });
 
-test("a wrong record is a wrong program: gaps, truncated places, compaction before a flush", () => {
+test("a gap, an append over truncated entries and a compaction before the flush fail assertions", () => {
   const wrong = (message: RegExp, ...records: LogRecord[]): void => {
     const rig = new Rig().start();
     rig.log(append(2, entriesFrom(1, 5)));
@@ -289,7 +289,7 @@ test("a wrong record is a wrong program: gaps, truncated places, compaction befo
   wrong(/compacted too far/, compact(2, 5));
 });
 
-test("a state that was kept goes its own way: the machine changes none of it", () => {
+test("a step does not mutate the state that it was given", () => {
   const rig = new Rig({ segmentBytes: 500, sliceBytes: 100, lsm: DEFAULT_LSM }).start();
   rig.log(append(2, entriesFrom(1, 3)));
   rig.turn();

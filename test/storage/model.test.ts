@@ -64,7 +64,7 @@ const anyAction: fc.Arbitrary<Action> = fc.record({
   size: fc.integer({ min: 1, max: 6 }),
 });
 
-/** This region comes from a split: its log begins behind an index. */
+/** This region comes from a split, so its log begins after a nonzero index. */
 const CHILD = 6;
 const CHILD_BEGINS = 5;
 
@@ -100,7 +100,7 @@ class Program {
         if (region === CHILD && last === 0) return;
         return this.log(append(region, entriesFrom(last + 1, last + size), hardState(size)));
       case "begin": {
-        // The split is replayed, and says this again, until an apply state holds it.
+        // The split is replayed, and logs `begin` again, until an apply state covers it.
         const child = replayed(this.logged).get(RegionId(CHILD));
         const isReplica = child?.tombstone === undefined && child?.restored === undefined;
         if (!isReplica || this.floor.has(CHILD)) return;
@@ -197,9 +197,7 @@ class Program {
     throw new Error("the apply states are neither the old ones nor the new ones");
   }
 
-  /**
-   * The records that came back: all acknowledged ones, and of the others whole tickets in order.
-   */
+  /** The recovered records: all acknowledged ones, then a prefix of the rest in whole tickets. */
   matchingPrefix(groups: unknown, acknowledged: number): Logged[] {
     for (let count = this.logged.length; count >= 0; count--) {
       const next = this.logged[count];
@@ -212,7 +210,7 @@ class Program {
   }
 }
 
-test("everything acknowledged comes back after any crash, and nothing else but whole newer tickets", () => {
+test("any crash keeps everything acknowledged, plus at most whole newer tickets", () => {
   let crashes = 0;
   let removed = 0;
   fc.assert(
@@ -229,12 +227,12 @@ test("everything acknowledged comes back after any crash, and nothing else but w
     ),
     { includeErrorInReport: true, numRuns: 800 },
   );
-  // The programs must get somewhere: crash often, and fill and give back segments.
+  // Coverage: the programs must crash often, and fill and delete segments.
   assert.ok(crashes > 1000, `${crashes} crashes`);
   assert.ok(removed > 100, `${removed} segments removed`);
 });
 
-test("a store that lives long in a few segments forgets nothing and grows no further", () => {
+test("a long-running store loses nothing, and its number of segments stays bounded", () => {
   const program = new Program(5);
   for (let round = 1; round <= 60; round++) {
     program.do({ kind: "append", region: 2, size: 6 });

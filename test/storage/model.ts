@@ -1,6 +1,5 @@
 /**
- * The naive model of a store's directory: every ticket's records in a list, applied one by one
- * whenever somebody asks. Slow, and obviously right.
+ * The reference model of a store's directory: a list of every ticket's records, replayed on demand.
  */
 import type { LogIndex, RegionId, Ticket } from "../../engine/base/ids.ts";
 import type { ApplyState } from "../../engine/storage/lsm/types.ts";

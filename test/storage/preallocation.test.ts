@@ -55,7 +55,7 @@ test("large batches, and a log below level 3, get no zeros", () => {
     assert.is(disk.size(SEGMENT), state.log.segments[0]?.size);
 });
 
-test("a batch that a power loss tears among the zeros is cut off, and the log goes on", () => {
+test("a batch torn in the preallocated zeros is truncated, and the log continues", () => {
   const outcomes = new Set<number>();
   for (let seed = 1; seed <= 200; seed++) {
     const rig = started(3, seed);
@@ -76,7 +76,7 @@ test("a batch that a power loss tears among the zeros is cut off, and the log go
   assert.equal([outcomes.size, outcomes.has(0), outcomes.has(1)], [2, true, true]);
 });
 
-test("damage before the last batch is refused, although zeros follow that batch", () => {
+test("corruption before the last batch is refused, although zeros follow that batch", () => {
   const rig = started();
   write(rig, 1, 2, 10);
   const lastBatch = rig.state.log.segments[0]!.size;
@@ -89,7 +89,7 @@ test("damage before the last batch is refused, although zeros follow that batch"
   }
 });
 
-test("a batch is written where only its zeros find no room", () => {
+test("a batch is written even if its preallocation does not fit on the disk", () => {
   const rig = started();
   write(rig, 1, 15);
   rig.disk.become({ ...rig.disk.model, capacityBytes: rig.disk.usedBytes + 2000 });

@@ -1,4 +1,4 @@
-/** Short spellings of records, entries and apply states for the tests of this room. */
+/** Constructors of records, entries and apply states for the storage tests. */
 import { Key } from "../../engine/base/bytes.ts";
 import { LogIndex, PeerId, RegionId, Term } from "../../engine/base/ids.ts";
 import type { Entry, HardState } from "../../engine/raft/types.ts";
@@ -37,7 +37,7 @@ export const compact = (region: number, index: number, term = 1): LogRecord => (
   term: Term(term),
 });
 
-/** A group that starts behind this entry, with data it has from elsewhere. */
+/** Begins a group after this index, as a split does. */
 export const begin = (region: number, index: number, term = 1): LogRecord => ({
   type: "begin",
   region: RegionId(region),
@@ -87,7 +87,7 @@ export const applyStates = (applied: Readonly<Record<number, number>>): readonly
     }))
     .sort((a, b) => a.region - b.region);
 
-/** A table's description that names [smallest, largest] and says nothing else of interest. */
+/** Table metadata for [smallest, largest], with defaults in the other fields. */
 export const meta = (
   number: number,
   smallest: string,

@@ -1,6 +1,6 @@
 /**
- * Drives the storage machine against a simulated disk, for the tests of this room: hands inputs in,
- * performs writes when told to, crashes and opens again.
+ * Drives the storage machine against a simulated disk: feeds it inputs, performs its writes on
+ * request, crashes and reopens.
  */
 import { Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
@@ -38,7 +38,7 @@ export class Rig {
   readonly random: Random;
   state!: StorageState;
   recovered!: Recovered;
-  /** Effects other than writes, since the last look. */
+  /** Effects other than writes, since they were last taken. */
   seen: StorageEffect[] = [];
   /** Every input and effect, a line each. */
   transcript: string[] = [];
@@ -91,7 +91,7 @@ export class Rig {
     return ticket;
   }
 
-  /** Nothing is in the memtable: the apply states alone are to become durable. */
+  /** Freezes an empty memtable, so that only the apply states become durable. */
   freeze(applyStates: readonly ApplyState[]): void {
     this.input({ type: "freeze", applyStates });
   }

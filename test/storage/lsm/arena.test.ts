@@ -41,7 +41,7 @@ test("every value stays where it was put, whatever comes after it", () => {
   );
 });
 
-test("a memtable that is written over again and again grows in its account too", () => {
+test("overwritten values count towards a memtable's size", () => {
   let memtable = emptyMemtable();
   for (let round = 0; round < 100; round++) {
     const edit = new MemtableEdit(memtable, stackOfMemtable(memtable));
@@ -53,7 +53,7 @@ test("a memtable that is written over again and again grows in its account too",
   assert.ok(memtable.bytes > 100_000 && memtable.bytes < 101_000, `${memtable.bytes} bytes`);
 });
 
-test("of what is deleted without a trace only the value and the Bloom filter's part stay in the account", () => {
+test("a key deleted without a tombstone leaves only its value and Bloom filter bytes in the size", () => {
   const memtable = emptyMemtable();
   const edit = new MemtableEdit(memtable, stackOfMemtable(memtable));
   for (let i = 0; i < 10; i++) edit.put("lock", Key(`key ${i}`), new Uint8Array(10));

@@ -14,7 +14,7 @@ const anyKey = fc.string({ unit: "binary-ascii", maxLength: 20 }).map((text) => 
 const numbered = (prefix: string, count: number): Key[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}` as Key);
 
-test("a Bloom filter lets every key pass that was added, however often it has grown", () => {
+test("a Bloom filter has no false negatives, however often it has grown", () => {
   fc.assert(
     fc.property(fc.array(anyKey, { maxLength: 400 }), (keys) => {
       const bloomFilter = new BloomFilter();
@@ -27,7 +27,7 @@ test("a Bloom filter lets every key pass that was added, however often it has gr
   );
 });
 
-test("a Bloom filter keeps out all but one in fifty of the keys that were never added", () => {
+test("a Bloom filter's false positive rate is at most one in fifty", () => {
   for (const count of [1, 32, 33, 1000, 20_000]) {
     const bloomFilter = new BloomFilter();
     for (const key of numbered("here/", count)) bloomFilter.add(key);
@@ -36,7 +36,7 @@ test("a Bloom filter keeps out all but one in fifty of the keys that were never 
   }
 });
 
-test("an older memtable finds its keys behind the Bloom filter that younger ones have filled", () => {
+test("an older version of a memtable finds its keys through the shared Bloom filter", () => {
   const first = new MemtableEdit(emptyMemtable(), NOTHING_OLDER);
   const old = numbered("old/", 20);
   for (const key of old) first.put("write", key, new Uint8Array([1]));

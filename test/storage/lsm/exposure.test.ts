@@ -1,4 +1,4 @@
-/** Damage that something newer range-deletes: it is neither met nor held against anybody. */
+/** Corruption under a newer range tombstone is neither read nor reported. */
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
@@ -19,7 +19,7 @@ const range = (start: string, end: string): KeyRange => ({ start: Key(start), en
 const clearing = (number: number, ...rangeTombstones: readonly KeyRange[]): TableMeta =>
   meta(number, rangeTombstones[0]!.start, rangeTombstones.at(-1)!.end, { rangeTombstones });
 
-/** Table 7, of which nothing can be known any more. */
+/** Table 7, which is entirely corrupt. */
 const rotten = meta(7, "a", "x");
 const damage: TableDamage = {
   table: 7,
@@ -39,11 +39,11 @@ function stackOf(
   return { memtable, layers, version: versionOf({ default: runs }) };
 }
 
-/** Whether damage shows in [a, m) and in [m, x). */
+/** Whether the corruption is exposed in [a, m) and in [m, x). */
 const shows = (stack: Stack): readonly boolean[] =>
   [range("a", "m"), range("m", "x")].map((part) => isExposed(stack, damage, part));
 
-test("what newer tables range-delete is not exposed, in their level or above", () => {
+test("corruption under a newer table's range tombstone is not exposed", () => {
   const half = clearing(9, range("a", "m"));
   assert.equal(shows(stackOf([[rotten]])), [true, true]);
   assert.equal(shows(stackOf([[half, rotten]])), [false, true]);
@@ -51,20 +51,20 @@ test("what newer tables range-delete is not exposed, in their level or above", (
   assert.equal(shows(stackOf([[], [half], [rotten]])), [false, true]);
 });
 
-test("what older tables range-delete hides nothing", () => {
+test("an older table's range tombstone does not cover corruption", () => {
   const all = clearing(3, range("a", "z"));
   assert.equal(shows(stackOf([[rotten, all]])), [true, true]);
   assert.equal(shows(stackOf([[rotten], [all]])), [true, true]);
 });
 
-test("range tombstones of several sources hide together what none of them hides alone", () => {
+test("range tombstones of several sources together cover what none covers alone", () => {
   const stack = stackOf([[clearing(9, range("a", "f")), clearing(8, range("f", "m")), rotten]]);
   assert.equal(shows(stack), [false, true]);
   const gap = stackOf([[clearing(9, range("a", "f")), clearing(8, range("g", "m")), rotten]]);
   assert.equal(shows(gap), [true, true]);
 });
 
-test("the memtable and what waits to be flushed hide what is under them", () => {
+test("range tombstones of the active and immutable memtables cover older sources", () => {
   const workspace = new Workspace(stackOf([[rotten]]), new MemoryTables());
   workspace.perform({ type: "delete_range", cf: "default", ...range("m", "x") });
   const memtable = workspace.done();
@@ -73,7 +73,7 @@ test("the memtable and what waits to be flushed hide what is under them", () => 
   assert.equal(shows(stackOf([[rotten]], [frozen])), [true, false]);
 });
 
-test("a table that has just been received hides what is under it, and not itself", () => {
+test("an ingested table's range tombstone covers older sources, and not the table itself", () => {
   const received = (tables: readonly TableMeta[]): Layer => {
     const applyState = { region: 1, applied: 1, appliedTerm: 1, meta: bytes("") } as never;
     return { type: "ingested", tables, applyState, sequence: 1 };
@@ -83,11 +83,11 @@ test("a table that has just been received hides what is under it, and not itself
   assert.equal(shows(stackOf([], [received([half, rotten])])), [true, true]);
 });
 
-test("of a table that is in no source nothing is hidden", () => {
+test("no range tombstone covers a table that is not in the stack", () => {
   assert.equal(shows(stackOf([[clearing(9, range("a", "z"))]])), [true, true]);
 });
 
-test("a scan does not look at what a range tombstone hides, from either end", () => {
+test("a scan in either direction does not read under a range tombstone", () => {
   for (const end of ["d", ""]) {
     const tables = new MemoryTables();
     const old = tables.add("default", [[Key("b"), bytes("old")]], []);

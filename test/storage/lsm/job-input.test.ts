@@ -1,6 +1,4 @@
-/**
- * Damage on the way of a job: what a newer range tombstone hides does not matter, wherever it lies.
- */
+/** Corruption in a job's input is skipped wherever a newer range tombstone covers it. */
 import * as assert from "uvu/assert";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
@@ -37,7 +35,7 @@ function keysOf(input: JobInput): Key[] {
   return keys;
 }
 
-test("hidden damage is leapt over at any place of a table, and the rest of the run is read", () => {
+test("covered corruption is skipped anywhere in a table, and the rest of the run is read", () => {
   const { size } = damagedAt(0).run[0]!;
   for (let offset = 0; offset < size; offset += 7) {
     const { disk, run } = damagedAt(offset);
@@ -54,7 +52,7 @@ test("hidden damage is leapt over at any place of a table, and the rest of the r
   }
 });
 
-test("damage that nothing hides ends the run and is told", () => {
+test("uncovered corruption ends the run and is reported", () => {
   const { disk, run } = damagedAt(10);
   const input = new JobInput(run, new TableCache(disk, 1 << 20), []);
   assert.equal(keysOf(input), []);

@@ -1,7 +1,4 @@
-/**
- * Tables that are arrays, for tests of what reads them. Their cursors insist on being used as the
- * contract says.
- */
+/** Tables backed by arrays, for testing their readers. Their cursors assert the cursor contract. */
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";

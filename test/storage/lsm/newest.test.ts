@@ -23,12 +23,12 @@ const NOTHING: Older = { layers: [], version: versionOf({}) };
 const suffix = (n: number): Key => ("\0".repeat(7) + String.fromCharCode(n)) as Key;
 const at = (user: string, n: number): Key => (user + suffix(n)) as Key;
 
-/** Whether the index tells of `memtable`. */
+/** Whether the index is valid for `memtable`. */
 const isTold = ({ newest, moment }: Memtable): boolean => newest.moment === moment;
 const slotOf = ({ newest }: Memtable, user: string): number =>
   newest.find(user as Key, user.length);
 
-/** Users' keys of which none begins another, as with encoded ones, and few versions. */
+/** User keys of which none is a prefix of another, like encoded keys, and a few versions. */
 const USERS = ["a0", "a1", "b", "c".repeat(9), "d"];
 const VERSIONS = 6;
 const anyVersion = fc
@@ -48,10 +48,10 @@ const anyChange = fc.oneof(
       .map(([a, b]) => ({ type: "range" as const, key: a < b ? a : b, end: a < b ? b : a })),
   },
 );
-/** Changes of one memtable that has come about so far, which are made or given up. */
+/** An edit of any earlier version of the memtable, which is completed or abandoned. */
 const anyEdit = fc.record({
   changes: fc.array(anyChange, { maxLength: 6 }),
-  /** Mostly of the last one. */
+  /** Mostly of the latest version. */
   back: fc.oneof(
     { weight: 5, arbitrary: fc.constant(0) },
     { weight: 1, arbitrary: fc.nat({ max: 3 }) },
@@ -59,7 +59,7 @@ const anyEdit = fc.record({
   isGivenUp: fc.boolean(),
 });
 
-/** What the index says and what the tree says, of every key and version. */
+/** Compares the index with the tree for every key and version. */
 function assertSame(memtable: Memtable, older: Older): void {
   const indexed = stackView({ memtable, ...older }, tables);
   const plain = stackView({ memtable: { ...memtable, moment: Number.NaN }, ...older }, tables);
@@ -85,7 +85,7 @@ const A_TABLE: Older = {
   version: versionOf({ write: [[everywhere]] }),
 };
 
-test("what the index answers is what the tree does, for each memtable that there ever was", () => {
+test("the index agrees with the tree for every version of a memtable", () => {
   fc.assert(
     fc.property(
       fc.array(anyEdit, { minLength: 1, maxLength: 12 }),
@@ -113,7 +113,7 @@ test("what the index answers is what the tree does, for each memtable that there
   );
 });
 
-test("the index tells of the last memtable alone, and of none behind a fork", () => {
+test("the index is valid only for the latest memtable, and not for a second edit of one version", () => {
   const put = (base: Memtable, key: Key): Memtable => {
     const edit = new MemtableEdit(base, NOTHING);
     edit.put("write", key, valueOf(1));
@@ -130,7 +130,7 @@ test("the index tells of the last memtable alone, and of none behind a fork", ()
   assert.equal([isTold(put(second, at("b", 1))), isTold(put(fork, at("b", 1)))], [true, false]);
 });
 
-test("where the newest version is deleted, the index is unsure until a newer one comes", () => {
+test("after the newest version is deleted, the index is unsure until a newer one is put", () => {
   const edit = new MemtableEdit(emptyMemtable(), NOTHING);
   for (const n of [5, 3, 4]) edit.put("write", at("a", n), valueOf(n));
   edit.delete("write", at("a", 5));
@@ -145,7 +145,7 @@ test("where the newest version is deleted, the index is unsure until a newer one
   assert.ok(slotOf(memtable, "a") > 0);
 });
 
-test("ranges without entries and long keys cost the index nothing and all", () => {
+test("an empty range deletion keeps the index valid, and an overlong key invalidates it", () => {
   const edit = new MemtableEdit(emptyMemtable(), NOTHING);
   edit.put("write", at("a", 5), valueOf(1));
   edit.deleteRange("write", "b" as Key, "c" as Key);
@@ -165,7 +165,7 @@ test("ranges without entries and long keys cost the index nothing and all", () =
   assert.equal(view.first("write", "a" as Key, suffix(0))?.value, valueOf(1));
 });
 
-test("an index into which nothing but colliding keys go gives up", () => {
+test("colliding keys disable the index", () => {
   const hash = new KeyHash();
   const colliding: Key[] = [];
   for (let i = 0; colliding.length < 150; i++) {
@@ -185,7 +185,7 @@ test("an index into which nothing but colliding keys go gives up", () => {
   assert.ok(colliding.every((user) => view.first("write", user, suffix(0)) !== undefined));
 });
 
-test("an empty index says that there is nothing", () => {
+test("an empty index reports no entry", () => {
   assert.is(new Newest(newArena()).find("a" as Key, filterKeyLength("lock", "a" as Key)), NONE);
 });
 

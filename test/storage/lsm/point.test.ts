@@ -11,7 +11,7 @@ import { valueOf } from "./stacks.ts";
 
 const test = suite("points of a stack");
 
-test("what settles the question in a memtable is not looked for in older sources, elsewhere it is", () => {
+test("a lookup skips older sources only if a memtable's entry settles it", () => {
   const tables = new MemoryTables();
   const prefix = "k" as Key;
   const rest = (version: number): Key => ("\0".repeat(7) + String.fromCharCode(version)) as Key;

@@ -43,7 +43,7 @@ function layered(disk = new MemoryDisk()): { readonly stack: Stack; readonly tab
 const bytesOf = (estimates: readonly SizeEstimate[]): number =>
   estimates.reduce((sum, { bytes }) => sum + bytes, 0);
 
-test("adjacent ranges have together what both have as one", () => {
+test("the estimates of adjacent ranges add up to that of their union", () => {
   const { stack, tables } = layered();
   const whole = bytesOf(estimateSizes(stack, tables, ALL, Number.POSITIVE_INFINITY));
   // 1,300 values of about 110 bytes, with their keys.
@@ -57,7 +57,7 @@ test("adjacent ranges have together what both have as one", () => {
   assert.ok(Math.abs(sum - whole) < whole / 20, `${sum} for ${whole}`);
 });
 
-test("size estimates are as small as is wanted, and say where they begin", () => {
+test("size estimates respect the grain, and report their start keys", () => {
   const { stack, tables } = layered();
   const estimates = estimateSizes(stack, tables, { start: keyOf(100), end: keyOf(600) }, 2000);
   for (const { bytes } of estimates) assert.ok(bytes <= 2000, `a estimate of ${bytes} bytes`);
@@ -66,7 +66,7 @@ test("size estimates are as small as is wanted, and say where they begin", () =>
   assert.ok(share > 0.45 && share < 0.55, `${share} of the data lies in one half`);
 });
 
-test("what is cleared whole by something newer does not count", () => {
+test("data that a newer range tombstone covers entirely is not counted", () => {
   const { stack, tables } = layered();
   const workspace = new Workspace(stack, tables);
   workspace.perform({
@@ -81,7 +81,7 @@ test("what is cleared whole by something newer does not count", () => {
   assert.ok(estimateSizes(cleared, tables, { ...within, end: keyOf(300) }, 1000).length > 0);
 });
 
-test("a damaged table is left out, and its damage noted", () => {
+test("a corrupt table is left out, and its corruption is recorded", () => {
   const disk = new MemoryDisk();
   const { stack, tables } = layered(disk);
   disk.isBroken = true;

@@ -1,6 +1,6 @@
 /**
- * Any stack of sources, and beside it the map that its sources fold into, oldest to newest. Slow,
- * and obviously right.
+ * Arbitrary stacks of sources, with a reference model: the map that results from applying the
+ * sources from oldest to newest.
  */
 import fc from "fast-check";
 import { EMPTY_KEY, inRange } from "../../../engine/base/bytes.ts";
@@ -17,7 +17,7 @@ import type { ColumnFamily, KvOperation } from "../../../engine/storage/types.ts
 import { MemoryTables } from "./memory-tables.ts";
 import type { Pair } from "./memory-tables.ts";
 
-/** What one source says: entries over its own range tombstones. */
+/** One source. Its entries are newer than its own range tombstones. */
 export interface SourceSpec {
   /** A value by number, or -1 for a tombstone. */
   readonly entries: readonly { readonly key: Key; readonly value: number }[];
@@ -52,7 +52,7 @@ export type Model = ReadonlyMap<Key, number>;
 export const valueOf = (value: number): Uint8Array => Uint8Array.of(value & 0xff, value >>> 8);
 export const numberOf = (value: Uint8Array): number => value[0]! | (value[1]! << 8);
 
-/** Sources and the family they are of. */
+/** The sources built for one column family. */
 export class Built {
   readonly tables: MemoryTables = new MemoryTables();
   readonly cf: ColumnFamily;
@@ -75,7 +75,7 @@ export class Built {
     return new Workspace(this.stack, this.tables);
   }
 
-  /** A workspace's operation; the model goes along. */
+  /** Performs an operation on the workspace and on the model. */
   perform(workspace: Workspace, operation: OperationSpec): void {
     const { cf } = this;
     const next = new Map(this.model);
@@ -155,7 +155,7 @@ function clipped(range: KeyRange, start: Key, end: Key): KeyRange[] {
   return to !== EMPTY_KEY && from >= to ? [] : [{ start: from, end: to }];
 }
 
-/** Ascending, and those that overlap as one. */
+/** Sorts the ranges, and merges those that overlap. */
 function disjoint(rangeTombstones: readonly KeyRange[]): KeyRange[] {
   const result: KeyRange[] = [];
   for (const next of rangeTombstones.toSorted((a, b) => (a.start < b.start ? -1 : 1))) {
@@ -169,7 +169,7 @@ function disjoint(rangeTombstones: readonly KeyRange[]): KeyRange[] {
   return result;
 }
 
-/** Keys of few letters, so that sources meet; now and then the empty one. */
+/** Keys from a small alphabet, so that sources overlap. Sometimes the empty key. */
 export const anyKey: fc.Arbitrary<Key> = fc
   .string({ unit: fc.constantFrom("a", "b", "c", "\xff"), maxLength: 3 })
   .map((text) => text as Key);

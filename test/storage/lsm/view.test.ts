@@ -59,7 +59,7 @@ function walked(view: KvView, cf: "default" | "write", bounds: Bounds): Row[] {
   return rows;
 }
 
-/** Moves the cursor and a position among `rows` alike, and compares what they stand at. */
+/** Moves the cursor and an index into `rows` alike, and compares their entries. */
 function compareMoves(cursor: KvCursor, rows: readonly Row[], moves: readonly Move[]): void {
   let at = -1;
   const compare = (what: string): void => {
@@ -113,7 +113,7 @@ test("a stack reads as the map that its sources fold into, oldest to newest", ()
   );
 });
 
-test("a cursor goes anywhere within its bounds, and turns round anywhere", () => {
+test("a cursor seeks and reverses anywhere within its bounds", () => {
   fc.assert(
     fc.property(
       anyStack,
@@ -132,7 +132,7 @@ test("a cursor goes anywhere within its bounds, and turns round anywhere", () =>
   );
 });
 
-test("a snapshot stays what it is while its workspace goes on", () => {
+test("later changes to a workspace do not affect a snapshot", () => {
   fc.assert(
     fc.property(anyStack, fc.array(anyOperations, { maxLength: 5 }), (spec, rounds) => {
       const built = new Built("default", spec);
@@ -171,7 +171,7 @@ test("two workspaces on one memtable do not write over each other's values", () 
 const versioned = (user: Key, version: number): Key =>
   (user + "\0".repeat(7) + String.fromCharCode(version)) as Key;
 
-test("with a filter key, all that has this filter key is read as without it", () => {
+test("a cursor with a filter key returns all entries that have that filter key", () => {
   const lengthen = (key: Key): Key =>
     key.length === 0 ? key : versioned(key.slice(0, 1) as Key, key.length);
   const ofSource = <S extends { readonly entries: readonly { readonly key: Key }[] }>(
@@ -217,7 +217,7 @@ function withVersions<T>(data: T): T {
   return Object.fromEntries(entries) as T;
 }
 
-test("the first version from a key on is the one that a cursor comes to", () => {
+test("a prefix lookup finds the same version as a cursor", () => {
   fc.assert(
     fc.property(
       anyStack.map(withVersions),
@@ -230,14 +230,14 @@ test("the first version from a key on is the one that a cursor comes to", () => 
         const view = workspace.snapshot();
         const rows = rowsOf(built.model, EVERYWHERE);
         for (const from of [...keys, ...built.model.keys()]) {
-          // The filter key of the empty key begins all others, which no user's key does.
+          // The empty key's filter key is a prefix of all others, which no user key's is.
           if (from === EMPTY_KEY) continue;
           const prefix = filterKey("write", from);
           const behind = from.slice(prefix.length) as Key;
           const found = view.first("write", prefix, behind);
           const expected = rows.find(([key]) => key >= from && key.startsWith(prefix));
           assert.equal(found && [prefix + found.rest, numberOf(found.value)], expected, from);
-          // Where the newest source that has one settles it, what is found is there all the same.
+          // A lookup that the newest source settles must still find an existing entry.
           const settled = view.first("write", prefix, behind, () => true);
           const rest = rows.filter(([key]) => key >= from && key.startsWith(prefix));
           assert.is(settled === undefined, rest.length === 0, from);
@@ -284,7 +284,7 @@ test("a cursor opens a level's tables one by one, and none outside its bounds", 
   assert.equal(tables.opened, [12, 13, 51, 50]);
 });
 
-test("a filter key keeps tables that do not have it closed", () => {
+test("a cursor with a filter key does not open tables that lack it", () => {
   const tables = new MemoryTables();
   const view = wideLevel(tables, 100);
   const key = Key("1150x");
@@ -294,7 +294,7 @@ test("a filter key keeps tables that do not have it closed", () => {
   assert.equal(tables.opened, []);
 });
 
-test("what a range tombstone hides is leapt over both ways", () => {
+test("a cursor seeks past a range tombstone in both directions", () => {
   const tables = new MemoryTables();
   const pairs = Array.from({ length: 1000 }, (_, i): Pair => [
     Key(String(i).padStart(3, "0")),
@@ -332,7 +332,7 @@ test("what a range tombstone hides is leapt over both ways", () => {
   assert.ok(steps <= 4, `${steps} steps`);
 });
 
-test("what nothing older can have is deleted without a trace", () => {
+test("a delete leaves no tombstone if no older source can have the key", () => {
   const tables = new MemoryTables();
   const table = tables.add("default", [[Key("b"), valueOf(1)]], []);
   const stack = { ...empty(), version: versionOf({ default: [[], [table]] }) };
@@ -351,7 +351,7 @@ test("what nothing older can have is deleted without a trace", () => {
   assert.equal([again.get("default", Key("b")), again.done().entries.default.size], [TOMBSTONE, 0]);
 });
 
-test("what a frozen memtable has deleted is deleted without a trace", () => {
+test("a delete leaves no tombstone if an immutable memtable has already deleted the key", () => {
   const tables = new MemoryTables();
   const table = tables.add("default", [[Key("b"), valueOf(1)]], []);
   const version = versionOf({ default: [[table]] });
@@ -366,7 +366,7 @@ test("what a frozen memtable has deleted is deleted without a trace", () => {
   assert.not(isEmpty(memtable));
 });
 
-test("ranges deleted side by side are one range tombstone", () => {
+test("adjacent deleted ranges become one range tombstone", () => {
   const tables = new MemoryTables();
   const table = tables.add(
     "default",

@@ -35,7 +35,7 @@ const readAll = (cache: TableCache, metas: readonly TableMeta[], check: () => vo
   }
 };
 
-test("what is remembered never takes more than its bytes, and something always is", () => {
+test("the cache stays within its capacity, and is not left empty", () => {
   const { disk, metas } = twoTables();
   for (const capacity of [0, 5000, 20_000, 60_000]) {
     const cache = new TableCache(disk, capacity);
@@ -44,7 +44,7 @@ test("what is remembered never takes more than its bytes, and something always i
   }
 });
 
-test("with room for everything, everything is read once", () => {
+test("with enough capacity, every block is read once", () => {
   const { disk, metas } = twoTables();
   const cache = new TableCache(disk, 1 << 20);
   readAll(cache, metas, () => undefined);
@@ -56,7 +56,7 @@ test("with room for everything, everything is read once", () => {
   assert.is(cache.hits, hits + 2 * COUNT);
 });
 
-test("what is read again and again stays while a scan goes by", () => {
+test("hot blocks stay cached during a scan", () => {
   const { disk, metas } = twoTables();
   const cache = new TableCache(disk, 40_000);
   const hot = idKey(3);
@@ -88,7 +88,7 @@ test("random gets evict blocks and not the partitions that find them", () => {
   assert.ok(partitionReads < entries.length / 20, `${partitionReads} partitions were read again`);
 });
 
-test("a table that is forgotten takes no memory, and its file is read anew", () => {
+test("a forgotten table takes no memory, and its file is read again", () => {
   const { disk, metas } = twoTables();
   const cache = new TableCache(disk, 1 << 20);
   readAll(cache, metas, () => undefined);
@@ -102,7 +102,7 @@ test("a table that is forgotten takes no memory, and its file is read anew", () 
   assert.is(cache.usedBytes, 0);
 });
 
-test("a cursor goes on when the memory it reads from is given to others", () => {
+test("a cursor stays correct when the buffer of its block is reused", () => {
   const { disk, metas } = twoTables();
   const cache = new TableCache(disk, 1 << 20);
   const cursor = cache.cursor(metas[0]!);
@@ -119,7 +119,7 @@ test("a cursor goes on when the memory it reads from is given to others", () => 
   assert.is(cache.usedBytes, 0, "nothing is remembered for a table that was forgotten");
 });
 
-test("what was read stays as it was when the blocks that held it have made room for others", () => {
+test("returned values stay intact after their blocks are evicted", () => {
   const { disk, metas } = twoTables();
   const cache = new TableCache(disk, 12_000);
   const [first, second] = metas as [TableMeta, TableMeta];
@@ -135,7 +135,7 @@ test("what was read stays as it was when the blocks that held it have made room 
   assert.is(cursor.key, idKey(201));
 });
 
-test("so does what was read from a block that was read again and again", () => {
+test("values returned from a hot block stay intact after its eviction", () => {
   const { disk, metas } = twoTables();
   const cache = new TableCache(disk, 12_000);
   const [first, second] = metas as [TableMeta, TableMeta];
@@ -146,7 +146,7 @@ test("so does what was read from a block that was read again and again", () => {
   for (const entry of [...values, cursor.entry]) assert.equal(entry, new Uint8Array(50).fill(1));
 });
 
-test("a stream reads a table once and many blocks at a time, and nothing of it is remembered", () => {
+test("a stream reads a table once, many blocks at a time, and caches none", () => {
   const { disk, metas } = twoTables();
   const cache = new TableCache(disk, 1 << 20);
   const ahead = new ReadAhead();
@@ -167,7 +167,7 @@ test("a stream reads a table once and many blocks at a time, and nothing of it i
   assert.is(cache.usedBytes, usedBytes);
 });
 
-test("where many blocks cannot be read at once, a stream reads those that can be", () => {
+test("if a read-ahead fails, a stream reads the readable blocks one by one", () => {
   const { disk, metas } = twoTables();
   const cache = new TableCache(disk, 1 << 20);
   cache.table(metas[0]!);

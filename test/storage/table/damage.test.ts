@@ -1,4 +1,4 @@
-/** What is wrong with a table is said, and nothing that it holds is then taken for an answer. */
+/** Corruption of a table is reported, and corrupt bytes are never returned as data. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
@@ -41,7 +41,7 @@ const same = (a: Entry, b: Entry): boolean =>
 const within = (damage: readonly TableDamage[], key: Key): boolean =>
   damage.some(({ start, end }) => key >= start && (end === EMPTY_KEY || key < end));
 
-/** Reads everything in every way; what is read is right, and what is not read is named. */
+/** Reads everything in every way. Each result is correct, or its corruption is reported. */
 function readAll(disk: MemoryDisk, meta: TableMeta): readonly TableDamage[] {
   const cache = new TableCache(disk, 1 << 20);
   const model = new Map(CONTENT.entries);
@@ -88,7 +88,7 @@ test("every changed byte of a table is found, and no read answers wrongly", () =
   }
 });
 
-test("damage of a data block names the keys of that block and no others", () => {
+test("a corrupt data block is reported with exactly its key range", () => {
   const { disk, meta, bytes } = intact();
   const spans = new Map<number, TableDamage>();
   for (let i = 0; i < bytes.length; i++) {
@@ -109,7 +109,7 @@ test("damage of a data block names the keys of that block and no others", () => 
   assert.ok(whole.every(({ end }) => end === "key 9"));
 });
 
-test("a table cut short, or with bytes behind its end, is damaged as a whole", () => {
+test("a truncated or extended table is corrupt as a whole", () => {
   const { disk, meta, bytes } = intact();
   for (let length = 0; length < bytes.length; length++) {
     disk.files.set(FILE, bytes.slice(0, length));
@@ -121,14 +121,14 @@ test("a table cut short, or with bytes behind its end, is damaged as a whole", (
   assert.match(verifyTable(disk, meta)[0]!.detail, /1 bytes more/);
 });
 
-test("a version that is unknown is refused by its number", () => {
+test("an unknown format version is refused, and named in the error", () => {
   const { disk, meta, bytes } = intact();
   bytes[bytes.length - 1] = 9;
   assert.match(verifyTable(disk, meta)[0]!.detail, /^version 9 of the table format is unknown/);
   assert.match(readAll(disk, meta)[0]!.detail, /^version 9 of the table format is unknown/);
 });
 
-test("a whole table in the place of another is not taken for it", () => {
+test("an intact table under another table's name is detected", () => {
   const { disk, meta } = intact();
   const other = { ...CONTENT, entries: CONTENT.entries.slice(1) };
   const changed = { ...CONTENT, rangeTombstones: [{ start: Key("key"), end: Key("key 8") }] };
@@ -143,7 +143,7 @@ test("a whole table in the place of another is not taken for it", () => {
   }
 });
 
-test("a table is proved against all that the manifest says of it", () => {
+test("verification checks every field of the table's manifest entry", () => {
   const { disk, meta } = intact();
   const others: readonly Partial<TableMeta>[] = [
     { cf: "default" },
@@ -158,7 +158,7 @@ test("a table is proved against all that the manifest says of it", () => {
   for (const other of others) assert.is(verifyTable(disk, { ...meta, ...other }).length, 1);
 });
 
-test("a block written to another place, or for another table, is not taken for one of its own", () => {
+test("a block from another offset or another table fails its checksum", () => {
   const disk = new MemoryDisk();
   const entries = Array.from({ length: 40 }, (_, i): [Key, Entry] => [
     Key(`k${String.fromCharCode(65 + i)}`),
@@ -181,7 +181,7 @@ test("a block written to another place, or for another table, is not taken for o
   assert.is(verifyTable(disk, meta)[0]!.offset, size);
 });
 
-test("a table of another store keeps its seal under a new number", () => {
+test("a table from another store passes its checksums under a new number", () => {
   const { disk, meta, bytes } = intact();
   const received = { ...meta, number: 99 };
   disk.files.set(tableFile(99), bytes);
@@ -189,7 +189,7 @@ test("a table of another store keeps its seal under a new number", () => {
   assert.equal(readAll(disk, received), []);
 });
 
-test("a disk that does not read is said to be unreadable, and heals when it does", () => {
+test("a read error is reported as unreadable, and the read succeeds once the disk recovers", () => {
   const { disk, meta } = intact();
   const cache = new TableCache(disk, 1 << 20);
   const [key] = CONTENT.entries[0]!;
@@ -213,7 +213,7 @@ test("a disk that does not read is said to be unreadable, and heals when it does
   assert.is(verifyTable(disk, meta)[0]!.reason, "unreadable");
 });
 
-test("garbage is never a table", () => {
+test("random bytes are never accepted as a table", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (garbage, hasMagic) => {
       const { disk, meta } = intact();

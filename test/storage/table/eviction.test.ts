@@ -16,7 +16,7 @@ class Named implements Resident {
   }
 }
 
-/** Adds `resident` to a ring that has room for `room`, and tells who went for it. */
+/** Adds `resident` to a ring of capacity `room`, and returns the evicted entries. */
 function enter(ring: EvictionRing<Named>, resident: Named, room: number): number[] {
   const gone: number[] = [];
   ring.add(resident);
@@ -28,7 +28,7 @@ function enter(ring: EvictionRing<Named>, resident: Named, room: number): number
   return gone;
 }
 
-test("what nobody uses again goes in the order in which it came", () => {
+test("entries without hits are evicted in insertion order", () => {
   const ring = new EvictionRing<Named>();
   const gone: number[] = [];
   for (let name = 0; name < 40; name++) gone.push(...enter(ring, new Named(name), 5));
@@ -38,7 +38,7 @@ test("what nobody uses again goes in the order in which it came", () => {
   );
 });
 
-test("what is used in every round stays, however much passes through", () => {
+test("an entry that is hit in every round is never evicted", () => {
   const ring = new EvictionRing<Named>();
   for (let name = 0; name < 5; name++) enter(ring, new Named(name), 5);
   // It enters a full ring, as a table does that a compaction has made.

@@ -18,7 +18,7 @@ const has = (filter: Uint8Array, key: Key): boolean => {
 
 const filterOf = (keys: readonly Key[], bits: number): Uint8Array => {
   const builder = new FilterBuilder(bits);
-  // What was in the filter before does not show in this one.
+  // The builder is shared, and its earlier keys must not show in a later filter.
   for (let id = 0; id < 500; id++) builder.add(row(id), 19);
   builder.finish();
   for (const key of keys) builder.add(key, key.length);
@@ -28,10 +28,10 @@ const filterOf = (keys: readonly Key[], bits: number): Uint8Array => {
   return filter;
 };
 
-/** Keys as they come: 19 bytes, the first 11 the same, counting up. */
+/** Realistic row keys: 19 bytes, with a common prefix of 11, ascending. */
 const row = (id: number): Key => `t\x80\0\0\0\0\0\0\x2a_r${idKey(id)}` as Key;
 
-test("a filter never denies a key of its table", () => {
+test("a filter has no false negatives", () => {
   fc.assert(
     fc.property(fc.array(anyKey), fc.integer({ min: 1, max: 30 }), (keys, bits) => {
       const filter = filterOf(keys, bits);

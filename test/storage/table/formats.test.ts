@@ -1,4 +1,4 @@
-/** Tables byte by byte. A change here is a change of what is on people's disks. */
+/** Tables, byte by byte. A change here changes the on-disk format. */
 import * as assert from "uvu/assert";
 import { Key, hex, keyToBytes } from "../../../engine/base/bytes.ts";
 import { KeyHash } from "../../../engine/storage/table/filter.ts";
@@ -64,7 +64,7 @@ const ENTRIES: readonly (readonly [Key, Entry])[] = [
   [Key("banana"), value("yellow yellow yellow yellow yellow yellow yellow yellow")],
 ];
 
-test("a table has this shape", () => {
+test("a table matches its golden bytes", () => {
   const disk = new MemoryDisk();
   const meta = build(
     disk,
@@ -77,7 +77,7 @@ test("a table has this shape", () => {
   assert.is(meta.crc32, 0x562f4d4c);
 });
 
-test("the hash of a filter key is this", () => {
+test("the hash of a filter key matches its golden value", () => {
   const hash = new KeyHash();
   const halves = ["", "a", "abcd", "a key of 24 bytes \xff\xfe\0\0\0\0"].map((key) => {
     hash.of(Key(key), key.length);

@@ -1,6 +1,4 @@
-/**
- * Tables whose checksums are right and whose numbers are not, as a faulty writer would leave them.
- */
+/** Tables with valid checksums and invalid contents, as a faulty writer would produce them. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key, concatBytes, hex } from "../../../engine/base/bytes.ts";
@@ -47,7 +45,7 @@ function honest(): Table {
   return { block, index: index.finish().slice(), properties: encodeProperties(PROPERTIES) };
 }
 
-/** Seals the parts into a file, whatever they say. */
+/** Seals the parts into a file, without validating them. */
 function sealed(disk: MemoryDisk, table: Table): TableMeta {
   const sealer = new Sealer(tableSeed(1), "none");
   const parts: Uint8Array[] = [];
@@ -71,7 +69,7 @@ function sealed(disk: MemoryDisk, table: Table): TableMeta {
   return { ...PROPERTIES, number: 1, size: bytes.length, crc32: crc32(bytes) };
 }
 
-/** What two cursors and the gets come to. Every read ends, and none throws. */
+/** The results of two cursors and of gets. Every read terminates, and none throws. */
 function readings(disk: MemoryDisk, meta: TableMeta): { keys: readonly Key[]; damaged: boolean } {
   const cache = new TableCache(disk, 1 << 20);
   const keys: Key[] = [];
@@ -90,14 +88,14 @@ function readings(disk: MemoryDisk, meta: TableMeta): { keys: readonly Key[]; da
   return { keys, damaged: cache.takeDamage().length > 0 };
 }
 
-test("an honest table made this way is whole", () => {
+test("a valid table built by this fixture passes verification", () => {
   const disk = new MemoryDisk();
   const meta = sealed(disk, honest());
   assert.equal(verifyTable(disk, meta), []);
   assert.equal(readings(disk, meta), { keys: KEYS, damaged: false });
 });
 
-test("whatever numbers a block holds, reads end, and what is out of order is found", () => {
+test("reads of a block with arbitrary numbers terminate, and disorder is detected", () => {
   const { block } = honest();
   fc.assert(
     fc.property(
@@ -112,7 +110,7 @@ test("whatever numbers a block holds, reads end, and what is out of order is fou
         const meta = sealed(disk, { ...honest(), block: lie, index: index.finish().slice() });
         const { keys, damaged } = readings(disk, meta);
         const isProved = verifyTable(disk, meta).length === 0;
-        // Other keys and values in good order are another table, which only its checksum tells.
+        // Different keys and values in valid order are a valid table; only its CRC-32 differs.
         if (isProved) assert.not(damaged);
         if (isProved) assert.is(keys.length, KEYS.length);
         for (let i = 1; i < keys.length; i++) assert.ok(keys[i - 1]! < keys[i]!);
@@ -122,7 +120,7 @@ test("whatever numbers a block holds, reads end, and what is out of order is fou
   );
 });
 
-test("a key that shares more than the one before has is out of order", () => {
+test("a key whose shared prefix is longer than the previous key is corrupt", () => {
   const disk = new MemoryDisk();
   const { block, ...rest } = honest();
   const lie = block.slice();
@@ -135,7 +133,7 @@ test("a key that shares more than the one before has is out of order", () => {
   assert.ok(readings(disk, meta).damaged);
 });
 
-test("whatever an index or the properties hold, reads end and the lie is found", () => {
+test("reads with a malformed index or properties block terminate, and the fault is detected", () => {
   const truth = honest();
   fc.assert(
     fc.property(
@@ -159,7 +157,7 @@ test("whatever an index or the properties hold, reads end and the lie is found",
   );
 });
 
-test("a block of unknown codec, or one that lies about its size, is refused", () => {
+test("a block with an unknown codec or a wrong size is refused", () => {
   const disk = new MemoryDisk();
   const truth = honest();
   const size = truth.block.length + 5;

@@ -28,7 +28,7 @@ const compressed = (bytes: Uint8Array): Uint8Array => {
   return target.slice(0, compressor.compress(bytes, target));
 };
 
-test("what was compressed is what is decompressed", () => {
+test("decompression restores the input", () => {
   const far = new Uint8Array(200_000);
   for (let i = 0; i < far.length; i++) far[i] = (i * i) >>> 7;
   far.copyWithin(150_000, 0, 20_000);
@@ -51,7 +51,7 @@ test("the bytes are those of the LZ4 block format", () => {
   assert.is(hex(compressed(new Uint8Array(300))), "1f000100ff14500000000000");
 });
 
-test("bytes that are not LZ4 of that size are refused, and nothing else happens", () => {
+test("invalid LZ4, or LZ4 of another size, is refused without throwing", () => {
   fc.assert(
     fc.property(anyBytes, fc.nat(), fc.nat(255), fc.nat(), (bytes, place, byte, length) => {
       const small = compressed(bytes);

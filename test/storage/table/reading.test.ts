@@ -1,4 +1,4 @@
-/** What was written is what is read, whatever the options and however little is remembered. */
+/** Reads return what was written, with any options and any cache size. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
@@ -16,7 +16,7 @@ const RUNS = { numRuns: 150, includeErrorInReport: true };
 const anyCapacity = fc.constantFrom(0, 3000, 1 << 20);
 
 const same = (a: Entry | undefined, b: Entry | undefined): void => {
-  // A view of a block is as good as the bytes it shows.
+  // Compare the bytes, since a value may be a view of a block.
   assert.equal(a === undefined || a === TOMBSTONE ? a : new Uint8Array(a), b);
 };
 
@@ -74,7 +74,7 @@ const anyMove: fc.Arbitrary<Move> = fc.record({
   count: fc.integer({ min: 1, max: 30 }),
 });
 
-test("a cursor stands where one in a sorted array would, both ways", () => {
+test("a cursor behaves like an index into a sorted array, in both directions", () => {
   fc.assert(
     fc.property(
       anyContent,
@@ -121,7 +121,7 @@ const walk = (cursor: EntryCursor, step: "next" | "previous"): Key[] => {
   return keys;
 };
 
-test("a table is walked whole from either end", () => {
+test("a cursor visits every entry from either end", () => {
   fc.assert(
     fc.property(anyContent, anyOptions, (content, options) => {
       const disk = new MemoryDisk();
@@ -136,7 +136,7 @@ test("a table is walked whole from either end", () => {
   );
 });
 
-test("a table's description holds its counts, bounds and range tombstones", () => {
+test("a table's metadata holds its counts, bounds and range tombstones", () => {
   fc.assert(
     fc.property(anyContent, anyOptions, (content, options) => {
       const disk = new MemoryDisk();

@@ -6,7 +6,7 @@ import { suite } from "../../harness.ts";
 
 const test = suite("memory of blocks");
 
-test("what is taken is as large as was asked for, and nobody else's", () => {
+test("a buffer from the pool has at least the requested size, and is not shared", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(70_000), fc.boolean())), (steps) => {
       const spares = new Spares();
@@ -26,7 +26,7 @@ test("what is taken is as large as was asked for, and nobody else's", () => {
   );
 });
 
-test("what was given back is taken again, up to a megabyte of it", () => {
+test("returned buffers are reused, up to one megabyte", () => {
   const spares = new Spares();
   const all = Array.from({ length: 500 }, () => spares.take(4200));
   for (const array of all) spares.give(array);

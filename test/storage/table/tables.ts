@@ -1,4 +1,4 @@
-/** Tables in memory, and what must be true of reading them. */
+/** In-memory tables and generators for the table tests. */
 import fc from "fast-check";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";

@@ -1,4 +1,4 @@
-/** What a log makes of the keys, by the slowest and plainest means: maps that are filled again. */
+/** The reference model of the key-value state: maps that are rebuilt from the log. */
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
@@ -30,7 +30,7 @@ export interface Logged {
   readonly event: Event;
 }
 
-/** What the log makes of these regions, each up to the index it has applied. */
+/** The content of these regions, each up to its applied index. */
 export function contentOf(
   logged: readonly Logged[],
   regions: ReadonlyMap<number, { readonly applied: number }>,

@@ -48,7 +48,7 @@ const SCRIPT: readonly Act[] = [
   (owner) => owner.freeze(),
 ];
 
-/** Crashes here in several ways, comes back, goes on, and crashes again. */
+/** Crashes at this point in several ways, recovers, continues, and crashes again. */
 function crashHere(owner: Owner, seeds: number): number {
   let crashes = 0;
   for (let seed = 1; seed <= seeds; seed++) {
@@ -76,7 +76,7 @@ function crashHere(owner: Owner, seeds: number): number {
   return crashes;
 }
 
-test("a crash before any write and any slice loses nothing, and so does the one after it", () => {
+test("a crash before any write or slice loses nothing, and neither does a second crash", () => {
   const rig = new TreeRig(CONFIG, () => 0.5).start();
   const owner = new Owner(rig);
   let crashes = 0;
@@ -103,7 +103,7 @@ test("a crash before any write and any slice loses nothing, and so does the one 
   assert.ok(boundaries > 90 && crashes > 700, `${boundaries} boundaries, ${crashes} crashes`);
 });
 
-test("what a crash leaves of jobs is removed, and its numbers are not used again", () => {
+test("recovery deletes the files of interrupted jobs, and does not reuse their numbers", () => {
   const rig = new TreeRig(CONFIG, generator(3)).start();
   const owner = new Owner(rig);
   owner.write(1, puts(1, 0, 12, "one"));

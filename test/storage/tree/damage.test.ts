@@ -17,7 +17,7 @@ import { SMALL_STORE, TreeRig } from "./rig.ts";
 
 const test = suite("damaged tables of the store");
 
-test("a damaged replica is remembered until it is replaced or gone", () => {
+test("a replica stays quarantined until it is replaced or destroyed", () => {
   const rig = new TreeRig().start();
   rig.input({
     type: "freeze",
@@ -49,7 +49,7 @@ function withTable(): { rig: TreeRig; keys: readonly string[]; victim: TableMeta
   return { rig, keys, victim };
 }
 
-test("a compaction that meets damage leaves the table alone until a newer range tombstone hides it", () => {
+test("after corruption, compactions avoid the table until a newer range tombstone covers it", () => {
   const { rig, keys, victim } = withTable();
   rig.disk.flip(tableFile(victim.number), 30, 0x10);
   rig.tables.forget(victim.number);
@@ -73,7 +73,7 @@ test("a compaction that meets damage leaves the table alone until a newer range 
   assert.not(rig.state.tree.version.levels.default.flat().some((t) => t.number === victim.number));
 });
 
-test("what cannot be read of a replica out of service is left out, once that is durable", () => {
+test("a compaction skips the corrupt blocks of a replica once its quarantine is durable", () => {
   const { rig, keys, victim } = withTable();
   rig.disk.flip(tableFile(victim.number), 30, 0x10);
   rig.tables.forget(victim.number);
@@ -97,13 +97,13 @@ test("what cannot be read of a replica out of service is left out, once that is 
   );
 });
 
-test("a compaction that meets damage when its replica is out of service already is tried again", () => {
+test("a compaction that fails on corruption is retried if the replica was quarantined meanwhile", () => {
   const { rig, keys, victim } = withTable();
   frozen(rig, 2, ...keys);
   while (rig.state.tree.compactions.length === 0) rig.advance(rig.tracks()[0]!);
   const running = rig.tracks().filter((track) => rig.isOfJob(track));
   rig.disk.flip(tableFile(victim.number), victim.size - 300, 0x10);
-  // Somebody has read it, and its quarantine is durable before the job goes on.
+  // A reader has found the corruption, and the quarantine is durable before the job continues.
   rig.input({ type: "quarantine", region: RegionId(1), start: Key("a"), end: Key("b") });
   while (!rig.state.tree.quarantined.has(RegionId(1))) {
     rig.advance(rig.tracks().find((track) => !running.includes(track))!);
@@ -113,7 +113,7 @@ test("a compaction that meets damage when its replica is out of service already 
   assert.not(rig.state.tree.version.levels.default.flat().some((t) => t.number === victim.number));
 });
 
-test("a compaction that meets damage after a newer range tombstone has come holds nothing against the table", () => {
+test("a compaction that fails on corruption under a new range tombstone does not mark the table", () => {
   const { rig, keys, victim } = withTable();
   frozen(rig, 2, ...keys);
   const advanceUntil = (isReached: () => boolean, isWanted: (track: Track) => boolean): void => {

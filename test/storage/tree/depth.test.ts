@@ -6,7 +6,7 @@ import { meta } from "../records.ts";
 
 const test = suite("depth of level 0");
 
-test("the depth of level 0 is that of the longest pile of tables, each over the next", () => {
+test("the depth of level 0 is the length of its longest chain of overlapping tables", () => {
   const key = fc.integer({ min: 0, max: 25 }).map((at) => String.fromCharCode(97 + at));
   const ranges = fc.array(fc.tuple(key, key), { maxLength: 30 });
   fc.assert(

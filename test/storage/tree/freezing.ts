@@ -1,4 +1,4 @@
-/** What tests put into a store's tree, freeze, and look for. */
+/** Helpers that write keys to a store's tree, freeze it, and check the results. */
 import { Key } from "../../../engine/base/bytes.ts";
 import { LogIndex, RegionId, Term } from "../../../engine/base/ids.ts";
 import type { ApplyState } from "../../../engine/storage/lsm/types.ts";

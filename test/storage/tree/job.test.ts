@@ -24,7 +24,7 @@ const test = suite("jobs of the tree");
 const half = (): number => 0.5;
 const keyOf = (place: number): Key => Key(`k${String(place).padStart(3, "0")}`);
 
-/** One source: entries by place, and a range tombstone from place to place. */
+/** One source: entries by key position, and a range tombstone between two positions. */
 interface Source {
   readonly entries: ReadonlyMap<number, Entry>;
   readonly rangeTombstones: readonly (readonly [number, number])[];
@@ -108,7 +108,7 @@ const compaction = (
   ...changes,
 });
 
-/** What the tables say of each place: an entry, that it is cleared, or nothing. */
+/** The tables' state at each position: an entry, range-deleted, or nothing. */
 function said(disk: SimulatedDisk, tables: readonly TableMeta[]): Map<number, string> {
   const cache = new TableCache(disk, 1 << 20);
   const all = new Map<number, string>();
@@ -144,7 +144,7 @@ function meant(sources: readonly Source[], covered: readonly KeyRange[]): Map<nu
   return all;
 }
 
-test("a compaction says what its sources say together, in disjoint tables", () => {
+test("a compaction writes the merge of its sources, in disjoint tables", () => {
   let many = 0;
   fc.assert(
     fc.property(
@@ -168,7 +168,8 @@ test("a compaction says what its sources say together, in disjoint tables", () =
           else assert.is(found.get(place), what, `place ${place}`);
         }
         for (const [place, what] of found) {
-          // Range tombstones stay in what is covered, where they do no harm; entries do not.
+          // Range tombstones may remain in covered ranges, where they are harmless. Entries may
+          // not.
           if (!expected.has(place)) assert.is(what, "gone");
         }
         for (let i = 1; i < tables.length; i++) {
@@ -185,7 +186,7 @@ test("a compaction says what its sources say together, in disjoint tables", () =
   assert.ok(many > 10, `${many} with several tables`);
 });
 
-test("no table of a compaction reaches over a cut, nor do its range tombstones, while there are numbers", () => {
+test("no output table or range tombstone crosses a cut while table numbers remain", () => {
   const disk = new SimulatedDisk();
   const entries = new Map(Array.from({ length: 40 }, (_, i) => [i, bytes(`${i}`)] as const));
   const table = tableOf(disk, 1, { entries, rangeTombstones: [[8, 33]] })!;
@@ -209,7 +210,7 @@ test("no table of a compaction reaches over a cut, nor do its range tombstones, 
   assert.is(few.length, 2);
 });
 
-test("the last number takes what is left", () => {
+test("the table with a job's last number takes all remaining output", () => {
   const disk = new SimulatedDisk();
   const entries = new Map(
     Array.from({ length: 60 }, (_, i) => [i, bytes("v".repeat(30))] as const),
@@ -223,7 +224,7 @@ test("the last number takes what is left", () => {
   assert.is(tables[0]!.entries + tables[1]!.entries, 60);
 });
 
-test("only a table that will travel has a checksum of its whole file, and both can be proved", () => {
+test("only a table for another store has a file CRC-32, and both kinds pass verification", () => {
   const disk = new SimulatedDisk();
   const entries = new Map(Array.from({ length: 20 }, (_, i) => [i, bytes(`${i}`)] as const));
   const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
@@ -279,7 +280,7 @@ test("an extraction has a table of each family, with a range tombstone of the ra
   assert.equal(alive, [4, 6, 7, 8, 9, 12]);
 });
 
-test("damage ends a job with its place, unless something newer hides it", () => {
+test("corruption fails a job with its location, unless a newer range tombstone covers it", () => {
   const disk = new SimulatedDisk();
   const entries = new Map(
     Array.from({ length: 60 }, (_, i) => [i, bytes("v".repeat(30))] as const),
@@ -309,7 +310,7 @@ test("damage ends a job with its place, unless something newer hides it", () => 
   assert.ok(left.length > 0 && left.length < 60);
 });
 
-test("damage is hidden by two range tombstones of one run that meet inside it", () => {
+test("two adjacent range tombstones of one run together cover a corrupt block", () => {
   const disk = new SimulatedDisk();
   const values = Array.from({ length: 60 }, (_, i) => [i, bytes("v".repeat(30))] as const);
   const old = tableOf(disk, 1, { entries: new Map(values), rangeTombstones: [] })!;
@@ -330,7 +331,7 @@ test("damage is hidden by two range tombstones of one run that meet inside it", 
   );
 });
 
-test("what a filter leaves out goes, and hides what is older until the bottom", () => {
+test("a filtered value becomes a tombstone, which is dropped at the bottommost level", () => {
   const disk = new SimulatedDisk();
   const entries = new Map([1, 2, 3, 4].map((place) => [place, bytes(`${place}`)] as const));
   const table = tableOf(disk, 1, { entries, rangeTombstones: [] })!;
@@ -345,7 +346,7 @@ test("what a filter leaves out goes, and hides what is older until the bottom", 
   assert.equal([bottom[0]!.entries, bottom[0]!.tombstones], [3, 0]);
 });
 
-test("a flush of nothing makes nothing", () => {
+test("a flush of an empty memtable writes no table", () => {
   const { cf: _, runs: __, ...common } = compaction([]);
   const job: Job = { ...common, type: "flush", memtable: emptyMemtable() };
   assert.equal(done(perform(job, new SimulatedDisk())), []);

@@ -15,7 +15,7 @@ import { SMALL_STORE, TreeRig } from "./rig.ts";
 
 const test = suite("lanes of the store");
 
-test("an edit waits for the batch of the log that waited at its freeze, and tables do not", () => {
+test("a flush's version edit waits for the log batch of its freeze, but its tables do not", () => {
   const rig = new TreeRig().start();
   rig.input({ type: "log", ticket: rig.ticket(), records: [append(1, [entry(1)])] });
   frozen(rig, 1, "a");
@@ -23,7 +23,7 @@ test("an edit waits for the batch of the log that waited at its freeze, and tabl
   assert.is(rig.state.tree.flush.type, "ready");
   assert.is(rig.disk.list().filter((file) => file.startsWith("manifest")).length, 0);
   rig.input({ type: "turn_ended" });
-  // The batch is under way: its completion is what the edit waits for.
+  // The batch is in flight, and the edit waits for its completion.
   assert.equal(rig.tracks(), ["log"]);
   rig.advance("log");
   assert.equal(rig.tracks(), ["table"]);
@@ -92,7 +92,7 @@ test("a full disk loses nothing: the flush stalls, reads go on, and it is done w
   assert.ok(keys.every((key) => get(rig, key) !== undefined));
 });
 
-test("no space at any write of the table lane is survived, with a crash before it is tried again", () => {
+test("a full disk at any write of the table lane loses nothing, even with a crash before the retry", () => {
   for (let seed = 1; seed <= 120; seed++) {
     const random = generator(seed);
     const rig = new TreeRig(SMALL_STORE, random).start();
@@ -113,7 +113,7 @@ test("no space at any write of the table lane is survived, with a crash before i
     const durable = rig.state.tree.applyStates.size === 0 ? 0 : effects(rig, "flushed").length;
     const { applyStates } = rig.crash();
     const applied = applyStates[0]?.applied ?? 0;
-    // All of a refused edit may have been written before the disk said no.
+    // A failed edit may still have been written completely.
     assert.ok(applied === durable || applied === durable + 1, `seed ${seed}`);
     for (const key of keys.slice(0, applied * 14)) assert.ok(get(rig, key) !== undefined);
     rig.settle();
@@ -123,7 +123,7 @@ test("no space at any write of the table lane is survived, with a crash before i
   }
 });
 
-test("what a refused edit has left is cut off before another one is written", () => {
+test("the remains of a failed edit are truncated before the next edit", () => {
   for (let seed = 1; seed <= 40; seed++) {
     const rig = new TreeRig(SMALL_STORE, generator(seed)).start();
     rig.input({ type: "freeze", applyStates: [applyState(1, 1)] });
@@ -137,7 +137,7 @@ test("what a refused edit has left is cut off before another one is written", ()
     assert.ok(pressure(rig.state).stalled && rig.state.tree.manifest!.torn);
     rig.disk.become(HEALTHY_DISK);
     rig.input({ type: "freeze", applyStates: [applyState(1, 3)] });
-    // The second edit is cut off by a crash at times: it leaves the first one alone.
+    // A crash sometimes tears the second edit, which must not affect the first.
     if (seed % 4 === 0) rig.advance("table");
     else rig.settle();
     const flushed = effects(rig, "flushed").length;
@@ -146,7 +146,7 @@ test("what a refused edit has left is cut off before another one is written", ()
   }
 });
 
-test("a failed sync of a job's file costs the job, one of the manifest closes the store", () => {
+test("a failed sync of a table fails its job, and one of the manifest closes the store", () => {
   const rig = new TreeRig().start();
   frozen(rig, 1, "a");
   const [job] = rig.tracks();
@@ -172,7 +172,7 @@ test("a failed sync of a job's file costs the job, one of the manifest closes th
   assert.is(rig.tracks().length, 0);
 });
 
-test("a file goes after the edit that forgets it, and not while a job reads it", () => {
+test("a file is deleted only after the edit that removes it, and not while a job reads it", () => {
   const rig = new TreeRig().start();
   frozen(rig, 1, ...keysFrom("a", 8));
   rig.settle();
@@ -225,7 +225,7 @@ test("a large region is extracted into tables of the usual size, which range-del
   assert.is(rangeTombstones[0]!.start, start);
 });
 
-test("an extraction of a region of which nothing is durable fails", () => {
+test("an extraction fails for a region without a flushed apply state", () => {
   const rig = new TreeRig().start();
   const ticket = rig.ticket();
   rig.input({ type: "extract", ticket, region: RegionId(7), start: Key("a"), end: Key("b") });
@@ -233,7 +233,7 @@ test("an extraction of a region of which nothing is durable fails", () => {
   rig.input({ type: "release", ticket });
 });
 
-test("received files that fail are the owner's to give up, and nothing else stops", () => {
+test("a failed write of received files is reported to the owner, and stops nothing else", () => {
   const rig = new TreeRig().start();
   const reserved = reserve(rig.state);
   rig.state = reserved.state;
@@ -270,7 +270,7 @@ test("a table whose removal the disk refuses is removed by a retry", () => {
   assert.equal([rig.disk.list().includes(file), awaitsRetry(rig.state)], [false, false]);
 });
 
-test("what waits to be written of tables that are given up is left undone", () => {
+test("queued writes of discarded tables are dropped", () => {
   const rig = new TreeRig().start();
   const requested = [0, 1, 2].map(() => {
     const { state, number } = reserve(rig.state);

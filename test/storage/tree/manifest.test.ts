@@ -110,7 +110,7 @@ const SECOND_PAYLOAD =
   "9102" + // healed
   "91930102c40162"; // pointers
 
-test("a manifest has this shape", () => {
+test("a manifest matches its golden bytes", () => {
   const { bytes: content, second } = twoEdits();
   const text = hex(content);
   assert.ok(text.startsWith(GOLDEN.join("")), text.slice(0, 112));
@@ -119,7 +119,7 @@ test("a manifest has this shape", () => {
   assert.is(payload(second), SECOND_PAYLOAD);
 });
 
-test("what was written is read, and edits do what they say", () => {
+test("replaying a manifest applies the edits that were written", () => {
   const { bytes: content } = twoEdits();
   const result = read(content);
   assert.ok(result.ok);
@@ -136,11 +136,11 @@ test("what was written is read, and edits do what they say", () => {
   assert.equal(result.identity, IDENTITY);
   assert.is(result.manifest.size, content.length);
   assert.is(result.manifest.sequence, 2);
-  // One edit says it all.
+  // A single edit can hold the whole state.
   assert.equal(editOf(after(noFacts(), editOf(facts))), editOf(facts));
 });
 
-test("every flipped bit is refused with its place, or lies in the last edit, which is cut off", () => {
+test("every flipped bit is reported with its offset, or truncated with the last edit", () => {
   const { bytes: content, second } = twoEdits();
   let cut = 0;
   for (let offset = 0; offset < content.length; offset++) {
@@ -159,7 +159,7 @@ test("every flipped bit is refused with its place, or lies in the last edit, whi
   assert.ok(cut > 100);
 });
 
-test("an edit torn at any byte is cut off, the first one is refused", () => {
+test("an edit torn at any byte is truncated, but a torn first edit is corruption", () => {
   const { bytes: content, second } = twoEdits();
   for (let size = 0; size < content.length; size++) {
     const result = read(content.slice(0, size));
@@ -168,7 +168,7 @@ test("an edit torn at any byte is cut off, the first one is refused", () => {
   }
 });
 
-test("damage before a whole edit is refused, and so is an unknown version", () => {
+test("corruption before a valid edit is refused, and so is an unknown version", () => {
   const first = rewriteManifest(undefined, noFacts(), FIRST, IDENTITY, 0, wire);
   const second = appendEdit(first.manifest, { ...NOTHING, nextNumber: 6 }, wire);
   const third = appendEdit(second.manifest, { ...NOTHING, nextNumber: 7 }, wire);
@@ -185,7 +185,7 @@ test("damage before a whole edit is refused, and so is an unknown version", () =
   }
 });
 
-test("edits that cannot be true are refused", () => {
+test("edits that do not apply to the version are refused", () => {
   const refused = (edit: Partial<ManifestEdit>): string => {
     const result = applyEdit(after(noFacts(), FIRST), { ...NOTHING, ...edit });
     return typeof result === "string" ? result : "";
@@ -199,7 +199,7 @@ test("edits that cannot be true are refused", () => {
   assert.match(refused({ added }), /overlap/);
 });
 
-/** A store that has compacted, and lives on in a few tables. */
+/** A store that has compacted its data into a few tables. */
 function store(): Image {
   const rig = new TreeRig(SMALL_STORE, generator(6)).start();
   const owner = new Owner(rig);
@@ -224,7 +224,7 @@ function store(): Image {
   return imageOf(rig.disk);
 }
 
-test("a table that is missing or cut is named with its keys, and the rest is there", () => {
+test("a missing or truncated table is reported with its key range, and the rest is readable", () => {
   const image = store();
   const damage = (damaged: Image): Recovered["damage"] => {
     const result = open(readerOf(damaged), SMALL_STORE, createWire());
@@ -253,7 +253,7 @@ test("a store whose manifest or log is missing is refused by name", () => {
   };
   const files = [...image.keys()];
   const manifest = files.find((file) => file.startsWith("manifest-"))!;
-  // Without its manifest the log begins behind what is known.
+  // Without the manifest, the log begins after the last known apply state.
   assert.match(refusal(withFile(image, manifest, undefined)), /log is truncated at index/);
   const withoutLog = files
     .filter((file) => file.startsWith("log-"))

@@ -79,7 +79,7 @@ function someOps(region: number, seed: number): readonly Op[] {
   });
 }
 
-/** Counts what the programs got to. */
+/** Coverage counters of the programs. */
 interface Reached {
   crashes: number;
   compactions: number;
@@ -136,7 +136,7 @@ function run(seed: number, actions: readonly Action[], reached: Reached): void {
         owner.destroy(region);
         break;
       case "snapshot": {
-        // Whatever the step goes on to do, what was taken in it stays what it is.
+        // A view must not change, whatever happens later in its step.
         const view = stackView(stackOf(rig.state), rig.tables);
         const before = readAll(view);
         owner.write(region, someOps(region, own));
@@ -156,7 +156,7 @@ function run(seed: number, actions: readonly Action[], reached: Reached): void {
   }
   owner.check();
   crash("power");
-  // And what is recovered is as good as new.
+  // The recovered store must keep working.
   rig.settle();
   owner.look();
   crash("power");
@@ -171,7 +171,7 @@ function run(seed: number, actions: readonly Action[], reached: Reached): void {
   reached.restores += owner.restores;
 }
 
-test("whatever crashes, all that was acknowledged comes back, and reads what a map would", () => {
+test("any crash keeps everything acknowledged, and reads agree with a map", () => {
   const reached: Reached = { crashes: 0, compactions: 0, purges: 0, restores: 0, extractions: 0 };
   fc.assert(
     fc.property(
@@ -181,7 +181,7 @@ test("whatever crashes, all that was acknowledged comes back, and reads what a m
     ),
     { includeErrorInReport: true, numRuns: 60 },
   );
-  // The programs must get somewhere.
+  // Coverage: the programs must reach the cases that matter.
   assert.ok(reached.crashes > 200, `${reached.crashes} crashes`);
   assert.ok(reached.compactions > 80, `${reached.compactions} compactions`);
   assert.ok(reached.extractions > 20, `${reached.extractions} extractions`);

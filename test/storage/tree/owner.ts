@@ -1,6 +1,6 @@
 /**
- * An owner of a store as small as can be, and beside it the naive model: what was logged, in order,
- * and maps that it makes. Each region has the keys that begin with its letter.
+ * A minimal owner of the storage machine, with a reference model: the logged events in order, and
+ * the maps that result. Each region has the keys that begin with its letter.
  */
 import * as assert from "uvu/assert";
 import { Key } from "../../../engine/base/bytes.ts";
@@ -26,7 +26,7 @@ import { compare, contentOf } from "./content.ts";
 import type { Content, Event, Logged, Op } from "./content.ts";
 import type { TreeRig } from "./rig.ts";
 
-/** Says in the log which ticket was the last: `commit` of this group's hard state. */
+/** A group whose hard state records the last logged ticket in `commit`. */
 const CLOCK = 99;
 
 interface Region {
@@ -127,7 +127,7 @@ export class Owner {
     this.rig.input({ type: "files", ticket, operations });
   }
 
-  /** Takes what the machine has said since the last time. */
+  /** Handles the effects since the last call. */
   look(): void {
     for (const effect of this.rig.seen.splice(0)) {
       switch (effect.type) {
@@ -158,7 +158,7 @@ export class Owner {
     this.recover(this.rig.crash(kind), acknowledged);
   }
 
-  /** An owner of a copy of the disk, on which it has logged and heard the same. */
+  /** An owner with the same history, for a copy of the disk. */
   heir(rig: TreeRig): Owner {
     const heir = new Owner(rig);
     heir.logged = [...this.logged];
@@ -207,7 +207,7 @@ export class Owner {
     this.check();
   }
 
-  /** What is read is what the model holds. */
+  /** Checks that reads agree with the model. */
   check(): void {
     const applied = new Map([...this.regions].map(([region, state]) => [region, state]));
     const model = contentOf(this.logged, applied);
@@ -254,7 +254,7 @@ export class Owner {
     for (const { ticket, region, event } of this.logged) {
       if (ticket > durable || event.type !== "entry") continue;
       const state = this.region(region);
-      // What was logged before the replica went, or was replaced, is not its own any more.
+      // Skip entries that were logged before the replica was destroyed or replaced.
       if (!state.alive || event.index !== state.applied + 1 || this.isOld(ticket, region)) continue;
       this.edit((workspace) => perform(workspace, event.ops));
       state.applied = event.index;

@@ -25,7 +25,7 @@ const ofLevels = (...levels: readonly (readonly TableMeta[])[]): Version =>
 const over = (last: readonly TableMeta[], ...levels: readonly (readonly TableMeta[])[]): Version =>
   ofLevels(...Array.from({ length: LAST }, (_, level) => levels[level] ?? []), last);
 
-/** So large that nothing above it weighs enough beside it. */
+/** So large that the levels above never make a full compaction due. */
 const huge = (number: number, from: string, to: string): TableMeta =>
   meta(number, from, to, { size: 1e6 });
 
@@ -58,7 +58,7 @@ test("nothing is picked where nothing is over its limit", () => {
 /** One table over all keys in each of the levels from 2 on. */
 const full = (): TableMeta[][] => [2, 3, 4, 5].map((level) => [meta(20 + level, "a", "z")]);
 
-test("level 0 goes by tables over one key, newest first, with all that overlaps", () => {
+test("level 0 is due by its depth, and all overlapping tables are merged, newest first", () => {
   const newest = [meta(9, "x", "y"), meta(8, "c", "f"), meta(7, "a", "d"), meta(6, "c", "d")];
   const first = [meta(1, "a", "b"), meta(2, "e", "k"), meta(3, "l", "z")];
   const version = over([huge(4, "a", "z")], newest, first, ...full());
@@ -69,7 +69,7 @@ test("level 0 goes by tables over one key, newest first, with all that overlaps"
   assert.equal([picked.fromLevel, picked.toLevel, picked.bottom], [0, 1, false]);
 });
 
-test("what comes from level 0 goes down as far as nothing is in its way", () => {
+test("the output of level 0 goes to the deepest level that it can reach without overlap", () => {
   const newest = [meta(8, "c", "f"), meta(7, "a", "d")];
   const into = (key: string): number => {
     const way = [4, 5].map((level) => [meta(level, key, key)]);
@@ -80,7 +80,7 @@ test("what comes from level 0 goes down as far as nothing is in its way", () => 
   assert.is(into("g"), 5);
 });
 
-test("nothing lies under a merge that is called the bottom", () => {
+test("a merge is bottommost only if no table lies below it", () => {
   const upper = [meta(8, "c", "f"), meta(7, "a", "d")];
   const isBottom = (last: readonly TableMeta[]): boolean =>
     merge(nextCompaction(picking(over(last, upper)))).bottom;
@@ -90,7 +90,7 @@ test("nothing lies under a merge that is called the bottom", () => {
   assert.not(isBottom([huge(1, "f", "z")]));
 });
 
-test("level 1 gives one table after another, in turn around the keys", () => {
+test("level 1 is compacted one table at a time, round-robin by key", () => {
   const level = (from: number): TableMeta[] =>
     ["a", "c", "e", "g"].map((key, i) => meta(from + i, key, key));
   const version = over([huge(99, "a", "z")], [], ...[1, 10, 20, 30, 40].map(level));
@@ -106,7 +106,7 @@ test("level 1 gives one table after another, in turn around the keys", () => {
   assert.equal(picked, [1, 2, 3, 4, 1]);
 });
 
-test("tables over nothing sink, those of the lowest level first", () => {
+test("tables that overlap nothing below are moved down, deepest level first", () => {
   const run = ["a", "c", "e"].map((key, i) => meta(i + 1, key, key));
   const sunk = nextCompaction(picking(over([huge(9, "d", "z")], [], [], run)));
   assert.ok(sunk?.type === "move");
@@ -121,7 +121,7 @@ test("tables over nothing sink, those of the lowest level first", () => {
   assert.equal(lower?.type === "move" ? lower.leaving.map(({ number }) => number) : [], [4]);
 });
 
-test("a table of which the bottom would make something is written anew there", () => {
+test("a table with tombstones is rewritten instead of moved to the last level", () => {
   const spent = ["a", "c", "e"].map((key, i) => meta(i + 1, key, key, { tombstones: 1 }));
   const rewritten = merge(nextCompaction(picking(ofLevels([], spent))));
   assert.equal([numbers(rewritten.runs), rewritten.toLevel, rewritten.bottom], [[[1]], LAST, true]);
@@ -137,26 +137,26 @@ const sized = (last: number, ...sizes: readonly number[]): Version =>
     ...sizes.map((size, i) => [meta(i + 1, "a", "z", { size })]),
   );
 
-test("a run is merged with those under it that are no larger than what has come together", () => {
+test("a run is merged with the lower runs that are no larger than the input so far", () => {
   const joined = (...sizes: readonly number[]): number[][] =>
     numbers(merge(nextCompaction(picking(sized(1e6, ...sizes)))).runs);
   assert.equal(joined(10, 10, 10, 10, 10), [[1], [2], [3], [4], [5]]);
   assert.equal(joined(10, 10, 20, 41, 10), [[1], [2], [3]]);
-  // With one in any case: level 1 is to be free.
+  // The next run is always included, because level 1 must become free.
   assert.equal(joined(10, 900, 911, 1, 1), [[1], [2]]);
   const choice = merge(nextCompaction(picking(sized(1e6, 10, 10, 21, 10, 10))));
   const levels = choice.leaving.map(({ level }) => level);
   assert.equal([choice.toLevel, choice.bottom, levels], [2, false, [1, 2]]);
 });
 
-test("with the last level it is merged when all above weighs enough beside it", () => {
+test("the last level is included when the runs above are large enough relative to it", () => {
   const to = (last: number): number =>
     merge(nextCompaction(picking(sized(last, 100, 100, 300, 1000, 1000)))).toLevel;
   assert.is(to(5001), 2);
   assert.is(to(5000), LAST);
 });
 
-test("a level is not waited for when all together weighs too much: columns go to the last", () => {
+test("when the upper levels together are too large, key ranges are merged into the last level", () => {
   const piece = (number: number, from: string, to: string): TableMeta =>
     meta(number, from, to, { size: 400 });
   const choice = (size: number): ReturnType<typeof nextCompaction> => {
@@ -170,7 +170,7 @@ test("a level is not waited for when all together weighs too much: columns go to
   assert.is(column.toLevel, LAST);
 });
 
-test("at rest two tables are enough in level 0, and runs that wait become one", () => {
+test("an idle store compacts level 0 at a depth of two, and merges the upper runs", () => {
   const sparse = over([huge(9, "a", "z")], [meta(2, "a", "d"), meta(1, "c", "f")]);
   const config = { ...CONFIG, levelZeroTables: 4 };
   assert.is(nextCompaction(picking(sparse, { config })), undefined);
@@ -189,12 +189,12 @@ test("at rest two tables are enough in level 0, and runs that wait become one", 
   assert.is(tidied(100, 801, 6409), undefined);
 });
 
-test("a run is cut where tables of the last level begin, and if that can be other runs too", () => {
+test("cuts lie at table boundaries of the last level, preferably ones that other runs share", () => {
   const last = ["a", "c", "e", "g", "i", "k", "m", "o"].map((key, i) =>
     meta(i + 1, key, `${key}z`),
   );
   const newest = [meta(30, "a", "z"), meta(31, "a", "z")];
-  // One alone would only be moved, were it not as wide as many columns.
+  // A single table would be a trivial move if it did not span several cuts.
   const alone = { ...CONFIG, tableBytes: 1000, levelBytes: 1000 };
   const wide = nextCompaction(picking(over(last, newest.slice(1)), { config: alone }));
   assert.is(merge(wide).cuts.join(""), "cegikmo");
@@ -208,14 +208,14 @@ test("a run is cut where tables of the last level begin, and if that can be othe
   assert.is(cuts(8000, []), "");
   const waiting = [meta(40, "a", "az"), meta(41, "c", "hz"), meta(42, "i", "jz")];
   assert.is(cuts(2500, waiting), "io");
-  // Whoever finds none to share cuts all the same, in the end.
+  // Without a shared boundary, a cut is forced at twice the spacing.
   assert.is(cuts(1500, waiting), "gko");
 });
 
-test("an entry of a hundred memtables is written half a dozen times", () => {
+test("write amplification over a hundred memtables is about six", () => {
   const config = { ...CONFIG, tableBytes: 1000, levelZeroTables: 4, levelGrowth: 3 };
   const name = (place: number): string => `k${String(place).padStart(3, "0")}`;
-  // Of 100 keys; what overwrites what is of no account but in the last level.
+  // The key space has 100 keys. Overwrites are ignored except in the last level.
   const total = 100_000;
   const pieces = (from: number, to: number, size: number, cuts: readonly Key[]): TableMeta[] => {
     const ends = new Set(cuts.map((cut) => Number(cut.slice(1))));
@@ -294,7 +294,7 @@ test("what lies inside a newer range tombstone is dropped, and nothing else", ()
   assert.is(nextCompaction(picking(older))?.type, "merge");
 });
 
-test("a merge passes over what tables beside it range-delete, down to the lowest that it reads", () => {
+test("a merge skips ranges that other tables above its lowest input level have deleted", () => {
   const clearing = (number: number, start: string, end: string): TableMeta =>
     meta(number, start, end, {
       rangeTombstones: [{ start: Key(start), end: Key(end) }],
@@ -308,7 +308,7 @@ test("a merge passes over what tables beside it range-delete, down to the lowest
   assert.equal(picked.covered, [{ start: Key("m"), end: Key("x") }]);
 });
 
-test("what runs is left alone, and so is what meets it on the same levels", () => {
+test("a running compaction blocks its tables, and overlapping ranges of the same levels", () => {
   const config = { ...CONFIG, levelBytes: 1e5 };
   const upper = [meta(8, "c", "f"), meta(7, "a", "d"), meta(6, "c", "d")];
   const first = ["a", "s"].map((key, i) => meta(i + 1, key, `${key}z`));
@@ -334,7 +334,7 @@ const at = (key: string): Picking["pointers"] => {
   return { ...pointers, default: pointers.default.map(() => Key(key)) };
 };
 
-test("debt is what levels hold too much; all that is ahead lets compactions write faster", () => {
+test("debt is the levels' excess size, and pending bytes raise the rate limit", () => {
   assert.is(depthOf([meta(3, "a", "c"), meta(2, "b", "f"), meta(1, "d", "f")]), 3);
   assert.is(depthOf([meta(2, "a", "c"), meta(1, "d", "f")]), 1);
   const run = Array.from({ length: 5 }, (_, i) => meta(i + 1, `k${i}`, `k${i}`));
@@ -346,7 +346,7 @@ test("debt is what levels hold too much; all that is ahead lets compactions writ
   assert.is(paceOf(debt, { ...paced, bytesPerSecond: 0 }), 0);
 });
 
-test("the same version picks the same, and what is picked can be entered as an edit", () => {
+test("picking is deterministic, and every pick applies as a version edit", () => {
   const anyTable = fc.tuple(fc.nat(20), fc.nat(6), fc.boolean());
   fc.assert(
     fc.property(

@@ -1,6 +1,6 @@
 /**
- * Drives the storage machine with all its tracks: both lanes and every job go on one piece at a
- * time, in whatever order the test says.
+ * Drives the storage machine one piece at a time. Each lane and each job is a *track*, and the test
+ * chooses the order in which they advance.
  */
 import { Ticket } from "../../../engine/base/ids.ts";
 import { createWire } from "../../../engine/base/wire.ts";
@@ -49,7 +49,7 @@ export class TreeRig {
   readonly cacheBytes: number;
   tables: TableCache;
   state!: StorageState;
-  /** Effects that are not performed here, since the last look. */
+  /** Effects that the rig does not perform, since they were last taken. */
   seen: StorageEffect[] = [];
   /** Every job that was asked for. */
   readonly jobs: Job[] = [];
@@ -90,7 +90,7 @@ export class TreeRig {
     return this.settle();
   }
 
-  /** Goes on after the tickets of another rig. */
+  /** Continues the ticket sequence of another rig. */
   after(other: TreeRig): this {
     this.#ticket = other.#ticket;
     return this;
@@ -107,7 +107,7 @@ export class TreeRig {
     this.#take(effects);
   }
 
-  /** Everything that could go on. */
+  /** The tracks that can advance. */
   tracks(): readonly Track[] {
     return this.disk.tracks.waiting;
   }
@@ -134,7 +134,7 @@ export class TreeRig {
     }
   }
 
-  /** Goes on until nothing is left; the order is drawn. */
+  /** Advances tracks in random order until none is left. */
   settle(): this {
     for (;;) {
       const tracks = this.tracks();
