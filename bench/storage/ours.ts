@@ -158,7 +158,8 @@ class Ours implements StorageEngine {
     for (;;) {
       const { tree } = this.state;
       const { levelZero, debtBytes } = pressure(this.state);
-      const busy = tree.layers.length > 0 || tree.compactions.length > 0 || tree.doomed.length > 0;
+      const busy =
+        tree.layers.length > 0 || tree.compactions.length > 0 || tree.obsolete.length > 0;
       if (!busy && tree.writing === undefined && tree.settled) {
         if (levelZero > DEFAULT_LSM.levelZeroTables || debtBytes > 0)
           throw new Error("not settled");

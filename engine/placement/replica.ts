@@ -8,7 +8,7 @@ import { nextIndex, nextTicket } from "../base/ids.ts";
 import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
 import { step as stepRaft } from "../raft/step.ts";
 import type { Entry, RaftEffect } from "../raft/types.ts";
-import { complain } from "../storage/complaint.ts";
+import { warnOfFailedWrite } from "../storage/write-warning.ts";
 import { awaitsRetry } from "../storage/lsm/pressure.ts";
 import type { ApplyState } from "../storage/lsm/types.ts";
 import { step as stepStorage } from "../storage/storage.ts";
@@ -200,7 +200,7 @@ function carry(turn: Turn, effect: StorageEffect): void {
       break;
     }
     case "stalled":
-      draft.complainedAt = complain(turn, draft.complainedAt, effect);
+      draft.complainedAt = warnOfFailedWrite(turn, draft.complainedAt, effect);
       break;
     case "failed": {
       draft.stopped = true;

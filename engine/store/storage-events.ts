@@ -7,7 +7,7 @@ import { onGenerated, onGenerationFailed } from "../region/snapshot/generation.t
 import { onFilesFailed, onFilesWritten } from "../region/snapshot/receive.ts";
 import type { Replica } from "../region/replica.ts";
 import { advanceSending } from "../region/snapshot/send.ts";
-import { complain } from "../storage/complaint.ts";
+import { warnOfFailedWrite } from "../storage/write-warning.ts";
 import type { StorageEffect } from "../storage/types.ts";
 import { onFlushed } from "./space/flush.ts";
 import { onRegistrationDurable } from "./pd/registration.ts";
@@ -74,7 +74,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       return;
     case "stalled":
       turn.disk.retryAt = turn.now.monotonicMs + RETRY_MS;
-      turn.disk.warnedAt = complain(turn, turn.disk.warnedAt, effect);
+      turn.disk.warnedAt = warnOfFailedWrite(turn, turn.disk.warnedAt, effect);
       return;
     case "failed":
       turn.disk.failure = { reason: effect.reason, file: effect.file };

@@ -90,8 +90,8 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         file: "engine/storage/lsm/results.ts",
         find: "      ...tree,\n      compactions: compactions.map((running) =>",
         replace: `      ...tree,
-      doomed: [
-        ...tree.doomed,
+      obsolete: [
+        ...tree.obsolete,
         ...compactions.flatMap(({ ticket: other, merge }) =>
           other === ticket ? merge.leaving.map(({ number }) => number) : [],
         ),

@@ -241,13 +241,13 @@ test("a suspended scan keeps its snapshot while its tables are compacted away", 
   const ticket = cluster.ask(node, rawScan(cluster.context()));
   for (let i = 0; i < 12; i++) cluster.put(KEYS, "newer");
   assert.not(cluster.replies.has(ticket));
-  assert.ok(node.state!.storage.tree.doomed.length > 0);
+  assert.ok(node.state!.storage.tree.obsolete.length > 0);
   cluster.run(1000);
   assert.equal(
     rawPage(cluster.replies.get(ticket)).kvs.map(({ value }) => value),
     KEYS.map(() => bytes("old")),
   );
-  assert.equal(node.state!.storage.tree.doomed, []);
+  assert.equal(node.state!.storage.tree.obsolete, []);
 });
 
 test("a read ends at its deadline, or when it is cancelled", () => {

@@ -13,7 +13,7 @@ import type { RegionId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { DiskOperation } from "../disk.ts";
 import { HEADER_BYTES, encodeFrame, encodeHeader, frameCrc, seedOf } from "../frame.ts";
-import { Book } from "./book.ts";
+import { GroupsEdit } from "./groups-edit.ts";
 import { encodeBatch } from "./record.ts";
 import type { LogState, Segment } from "./state.ts";
 import { segmentFile } from "../files.ts";
@@ -36,18 +36,18 @@ export function nextBatch(state: StorageState): BatchWrite {
   const operations: DiskOperation[] = [];
   const log = needsSegment(state) ? withSegment(state, operations) : state.log;
   const current = log.segments[log.segments.length - 1]!;
-  const book = new Book(log.groups, log.segments);
+  const edit = new GroupsEdit(log.groups, log.segments);
   for (const record of log.pending) {
     if (record.type === "compact") {
       const { region, index } = record;
       // A `compact` that arrives after a snapshot has replaced the replica has no effect.
-      const allowed = maxIndex(durableIndex(state, region), book.truncatedAt(region));
+      const allowed = maxIndex(durableIndex(state, region), edit.truncatedAt(region));
       assert(index <= allowed, () => `group ${region}: compacted too far`);
     }
-    book.enter(record);
+    edit.enter(record);
   }
-  const oldest = book.oldestHeld();
-  const repeated = oldest > log.oldest ? book.repeat(oldest) : [];
+  const oldest = edit.oldestHeld();
+  const repeated = oldest > log.oldest ? edit.rewrite(oldest) : [];
   const sequence = log.sequence + 1;
   const records = repeated.length === 0 ? log.pending : [...log.pending, ...repeated];
   const payload = encodeBatch({ oldest, records }, state.wire);
@@ -65,17 +65,17 @@ export function nextBatch(state: StorageState): BatchWrite {
     pendingTicket: undefined,
     due: false,
     writing: log.writing,
-    segments: book.segments(frame.length),
+    segments: edit.segments(frame.length),
     oldest,
     sequence,
     chain: frameCrc(frame),
     seed: log.seed,
     level: log.level,
     segmentLevel: log.segmentLevel,
-    groups: book.groups(),
+    groups: edit.groups(),
   };
   const room = log === state.log ? undefined : state.log.segments.at(-1)?.roomBytes;
-  const zeros = mayHaveZeros ? zerosBehind(state.config, current, frame.length, room) : undefined;
+  const zeros = mayHaveZeros ? preallocation(state.config, current, frame.length, room) : undefined;
   return { log: next, operations, zeros };
 }
 
@@ -84,7 +84,7 @@ export function nextBatch(state: StorageState): BatchWrite {
  * batch that begins a segment or passes a multiple of `preallocateBytes` writes zeros up to the
  * next, and the following ones overwrite them.
  */
-function zerosBehind(
+function preallocation(
   { preallocateBytes: step = 0, segmentBytes }: StorageConfig,
   { file, size }: Segment,
   frameBytes: number,

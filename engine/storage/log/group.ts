@@ -55,7 +55,7 @@ export interface GroupLog {
   readonly anchored: boolean;
 }
 
-export type Judged =
+export type Validated =
   | { readonly ok: true; readonly group: GroupLog }
   /** `detail` says why the record is invalid. */
   | { readonly ok: false; readonly detail: string };
@@ -100,12 +100,12 @@ export function unknownGroup(region: RegionId, anchored: boolean): GroupLog {
 }
 
 /** The group after `record`, which lies in `segment`. */
-export function withRecord(group: GroupLog, record: LogRecord, segment: number): Judged {
-  const judged = judge(group, record, segment);
-  return judged.ok ? { ok: true, group: shaped(judged.group) } : judged;
+export function withRecord(group: GroupLog, record: LogRecord, segment: number): Validated {
+  const validated = validate(group, record, segment);
+  return validated.ok ? { ok: true, group: shaped(validated.group) } : validated;
 }
 
-function judge(group: GroupLog, record: LogRecord, segment: number): Judged {
+function validate(group: GroupLog, record: LogRecord, segment: number): Validated {
   switch (record.type) {
     case "append":
       return appended(group, record.hardState, record.entries, segment);
@@ -139,7 +139,7 @@ function judge(group: GroupLog, record: LogRecord, segment: number): Judged {
 }
 
 /** Records that rewrite the group's metadata that lies in the segments before `oldest`. */
-export function repetition(group: GroupLog, oldest: number): LogRecord[] {
+export function rewriteRecords(group: GroupLog, oldest: number): LogRecord[] {
   const { region, hardState, truncated, tombstone } = group;
   const records: LogRecord[] = [];
   const truncatedGoes = group.truncatedIn !== 0 && group.truncatedIn < oldest;
@@ -170,7 +170,7 @@ function appended(
   hardState: HardState | undefined,
   entries: readonly Entry[],
   segment: number,
-): Judged {
+): Validated {
   const start = entries[0];
   if (start === undefined) {
     if (hardState === undefined) return { ok: true, group };
@@ -178,17 +178,17 @@ function appended(
   }
   for (let i = 1; i < entries.length; i++) {
     if (entries[i]!.index !== start.index + i) {
-      return wrong(group, `entry ${entries[i]!.index} follows entry ${entries[i - 1]!.index}`);
+      return invalid(group, `entry ${entries[i]!.index} follows entry ${entries[i - 1]!.index}`);
     }
   }
   const first = start.index;
   if (first <= group.truncated.index) {
-    return wrong(group, `entry ${first} is written over the truncated ${group.truncated.index}`);
+    return invalid(group, `entry ${first} is written over the truncated ${group.truncated.index}`);
   }
   // Without an anchor, the first entries replayed, or entries from further back, set the base.
   const goesOn = group.anchored || (group.spans.length > 0 && first > group.base);
   if (goesOn && first > group.last + 1) {
-    return wrong(group, `entries ${group.last + 1} to ${first - 1} are missing`);
+    return invalid(group, `entries ${group.last + 1} to ${first - 1} are missing`);
   }
   const base = goesOn ? group.base : previousIndex(first);
   return {
@@ -237,12 +237,12 @@ function withSpan(spans: readonly Span[], added: Span): readonly Span[] {
 }
 
 /** Every replay of the split logs `begin` again, so it has no effect on a group that has begun. */
-function began(group: GroupLog, truncated: Truncated, segment: number): Judged {
+function began(group: GroupLog, truncated: Truncated, segment: number): Validated {
   if (group.begun >= truncated.index || group.truncated.index >= truncated.index) {
     return { ok: true, group };
   }
   if (group.anchored && group.spans.length > 0) {
-    return wrong(group, `it begins at ${truncated.index}, and has entries already`);
+    return invalid(group, `it begins at ${truncated.index}, and has entries already`);
   }
   const base = group.spans.length > 0 ? group.base : truncated.index;
   return {
@@ -261,12 +261,12 @@ function began(group: GroupLog, truncated: Truncated, segment: number): Judged {
   };
 }
 
-function compacted(group: GroupLog, truncated: Truncated, segment: number): Judged {
+function compacted(group: GroupLog, truncated: Truncated, segment: number): Validated {
   const { index } = truncated;
   if (index < group.truncated.index) return { ok: true, group };
   const lastIsKnown = group.anchored || group.spans.length > 0;
   if (lastIsKnown && index > group.last) {
-    return wrong(group, `it is truncated at ${index}, after its last entry ${group.last}`);
+    return invalid(group, `it is truncated at ${index}, after its last entry ${group.last}`);
   }
   const spans: Span[] = [];
   for (const span of group.spans) {
@@ -293,7 +293,7 @@ function compacted(group: GroupLog, truncated: Truncated, segment: number): Judg
   };
 }
 
-function wrong(group: GroupLog, what: string): Judged {
+function invalid(group: GroupLog, what: string): Validated {
   return { ok: false, detail: `group ${group.region}: ${what}` };
 }
 

@@ -189,9 +189,9 @@ function replayBatch(replay: Replay, segment: number, payload: Uint8Array): stri
       restoredAt: 0,
     };
     if (known === undefined) replay.groups.set(record.region, group);
-    const judged = withRecord(group.log, record, segment);
-    if (!judged.ok) return judged.detail;
-    enter(replay, group, judged.group, record);
+    const validated = withRecord(group.log, record, segment);
+    if (!validated.ok) return validated.detail;
+    enter(replay, group, validated.group, record);
     if (dropsGroup(record)) replay.groups.delete(record.region);
   }
   return undefined;

@@ -12,7 +12,7 @@ import { tableFile } from "../table/file.ts";
 import type { StorageEffect } from "../types.ts";
 import { onJobDone, onJobFailed } from "./results.ts";
 import { emptyMemtable, isEmpty } from "./memtable/memtable.ts";
-import { type Extraction, type FilesRequest, readAgain, type TreeState } from "./state.ts";
+import { type Extraction, type FilesRequest, retryDamaged, type TreeState } from "./state.ts";
 import { waitingTables, withoutStaged } from "./staged.ts";
 import type { ApplyState, TreeInput } from "./types.ts";
 import { beginBuild } from "./work.ts";
@@ -96,7 +96,7 @@ function freeze(
     layers: [layer, ...tree.layers],
     borders,
     // A destroyed replica needs no quarantine.
-    condemned: new Map([...tree.condemned].filter(([region]) => alive.has(region))),
+    toQuarantine: new Map([...tree.toQuarantine].filter(([region]) => alive.has(region))),
     stalled: false,
     settled: false,
     resting: false,
@@ -115,19 +115,22 @@ function ingest(
   );
   const sequence = sequenceOfNow(log);
   const layer = { type: "ingested", tables, applyState, sequence, staged } as const;
-  const condemned = new Map(tree.condemned);
-  if (staged === undefined) condemned.delete(applyState.region);
+  const toQuarantine = new Map(tree.toQuarantine);
+  if (staged === undefined) toQuarantine.delete(applyState.region);
   const layers = [layer, ...tree.layers];
-  return withTree(state, { ...tree, layers, condemned, resting: false });
+  return withTree(state, { ...tree, layers, toQuarantine, resting: false });
 }
 
 function quarantine(
   tree: TreeState,
   { region, start, end }: Extract<TreeInput, { readonly type: "quarantine" }>,
 ): TreeState {
-  const condemned = { ...tree, condemned: new Map(tree.condemned).set(region, { start, end }) };
+  const toQuarantine = {
+    ...tree,
+    toQuarantine: new Map(tree.toQuarantine).set(region, { start, end }),
+  };
   // A new quarantine lets compactions skip the corruption only once it is durable (`afterEdit`).
-  return tree.quarantined.has(region) ? readAgain(condemned) : condemned;
+  return tree.quarantined.has(region) ? retryDamaged(toQuarantine) : toQuarantine;
 }
 
 /**
@@ -138,19 +141,19 @@ function quarantine(
 function discard(tree: TreeState, numbers: readonly number[], effects: StorageEffect[]): TreeState {
   const names = new Set(numbers.map(tableFile));
   const { writing } = tree;
-  const isVain = (request: FilesRequest): boolean =>
+  const isDiscarded = (request: FilesRequest): boolean =>
     !(writing?.type === "files" && writing.request === request) &&
     request.operations.some((one) => one.type !== "sync_directory" && names.has(one.file));
-  const vain = tree.files.filter(isVain);
+  const dropped = tree.files.filter(isDiscarded);
   const unmade = new Set<FileName>();
-  for (const { ticket, operations } of vain) {
+  for (const { ticket, operations } of dropped) {
     effects.push({ type: "files_dropped", ticket });
     for (const one of operations) if (one.type === "create") unmade.add(one.file);
   }
   return {
     ...tree,
-    files: tree.files.filter((request) => !vain.includes(request)),
-    doomed: [...tree.doomed, ...numbers.filter((number) => !unmade.has(tableFile(number)))],
+    files: tree.files.filter((request) => !dropped.includes(request)),
+    obsolete: [...tree.obsolete, ...numbers.filter((number) => !unmade.has(tableFile(number)))],
   };
 }
 
@@ -195,5 +198,5 @@ function release(tree: TreeState, ticket: Ticket): TreeState {
     return { ...tree, extractions };
   }
   const extractions = tree.extractions.filter((other) => other !== extraction);
-  return { ...tree, extractions, doomed: [...tree.doomed, ...(job?.made ?? [])] };
+  return { ...tree, extractions, obsolete: [...tree.obsolete, ...(job?.made ?? [])] };
 }

@@ -12,7 +12,7 @@ import { debtOf } from "./compaction/debt.ts";
 import { applyEdit } from "./manifest/edit.ts";
 import { hasRangeTombstones } from "./memtable/memtable.ts";
 import { onStagingEdit, withoutStaged } from "./staged.ts";
-import { readAgain, type TreeState, type TreeWriting } from "./state.ts";
+import { retryDamaged, type TreeState, type TreeWriting } from "./state.ts";
 
 type EditWriting = Extract<TreeWriting, { readonly type: "edit" }>;
 
@@ -24,7 +24,7 @@ export function finishTreeWrite(state: StorageState, effects: StorageEffect[]): 
   switch (writing.type) {
     case "removal": {
       const gone = new Set(writing.numbers);
-      return withTree(state, { ...now, doomed: now.doomed.filter((n) => !gone.has(n)) });
+      return withTree(state, { ...now, obsolete: now.obsolete.filter((n) => !gone.has(n)) });
     }
     case "files":
       effects.push({ type: "files_written", ticket: writing.request.ticket });
@@ -60,7 +60,7 @@ export function failTreeWrite(
 
       return withTree(state, {
         ...now,
-        doomed: now.doomed.filter((n) => !done.has(n)),
+        obsolete: now.obsolete.filter((n) => !done.has(n)),
         undeleted,
       });
     }
@@ -124,13 +124,13 @@ function afterEdit(
     ...before,
     ...facts,
     manifest,
-    doomed: [...before.doomed, ...gone, ...onStagingEdit(before, edit, effects)],
+    obsolete: [...before.obsolete, ...gone, ...onStagingEdit(before, edit, effects)],
     toPurge: before.toPurge.filter(({ number }) => !gone.includes(number)),
     debt: debtOf(facts.version, config.lsm),
     settled: false,
   };
   // Compactions can now skip corrupt blocks in the newly quarantined ranges.
-  const now = edit.quarantined.length > 0 ? readAgain(next) : next;
+  const now = edit.quarantined.length > 0 ? retryDamaged(next) : next;
   switch (purpose.type) {
     case "layer":
       return afterLayer(now, effects);
@@ -163,5 +163,5 @@ function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
         : { ...extraction, layersBefore: extraction.layersBefore - 1 },
     ),
   };
-  return rangeTombstones ? readAgain(next) : next;
+  return rangeTombstones ? retryDamaged(next) : next;
 }

@@ -29,7 +29,7 @@ export function recoveredTree(
     staging: facts.staged,
     // The repairs at startup truncate a torn tail.
     manifest: manifest === undefined ? undefined : { ...manifest, torn: false },
-    condemned: new Map([...facts.quarantined].map((region) => [region, undefined])),
+    toQuarantine: new Map([...facts.quarantined].map((region) => [region, undefined])),
     damaged: new Set(damaged),
     debt: debtOf(facts.version, config),
     settled: false,

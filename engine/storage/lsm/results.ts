@@ -62,15 +62,15 @@ export function onJobFailed(
   const { reason, file, damage } = failure;
   if (flush.type === "running" && flush.ticket === ticket) {
     effects.push({ type: "stalled", reason, file });
-    const doomed = [...tree.doomed, ...numbersOf(flush)];
-    return { ...tree, flush: { type: "idle" }, stalled: true, doomed };
+    const obsolete = [...tree.obsolete, ...numbersOf(flush)];
+    return { ...tree, flush: { type: "idle" }, stalled: true, obsolete };
   }
   const compaction = compactions.find((running) => running.ticket === ticket);
   if (compaction !== undefined) {
     const left = {
       ...tree,
       compactions: compactions.filter((running) => running !== compaction),
-      doomed: [...tree.doomed, ...numbersOf(compaction)],
+      obsolete: [...tree.obsolete, ...numbersOf(compaction)],
       settled: false,
     };
     if (damage !== undefined) {
@@ -83,7 +83,12 @@ export function onJobFailed(
   }
   const build = tree.builds.find(({ job }) => job === ticket);
   if (build !== undefined) {
-    return endBuild({ ...tree, doomed: [...tree.doomed, ...numbersOf(build)] }, build, [], effects);
+    return endBuild(
+      { ...tree, obsolete: [...tree.obsolete, ...numbersOf(build)] },
+      build,
+      [],
+      effects,
+    );
   }
   const extraction = extractionOf(tree, ticket);
   if (!extraction.released) {
@@ -126,5 +131,5 @@ const without = (
 ): TreeState => ({
   ...tree,
   extractions: tree.extractions.filter((other) => other.ticket !== ticket),
-  doomed: [...tree.doomed, ...numbers],
+  obsolete: [...tree.obsolete, ...numbers],
 });

@@ -32,7 +32,7 @@ export interface TreeState extends Facts {
    * The replicas that should be quarantined, with their ranges. `quarantined` follows with the next
    * edit. After a restart, a range is unknown until the owner reports it again.
    */
-  readonly condemned: ReadonlyMap<RegionId, KeyRange | undefined>;
+  readonly toQuarantine: ReadonlyMap<RegionId, KeyRange | undefined>;
   /** The progress of the oldest layer's flush. */
   readonly flush: Flush;
   /** Compactions that run, or whose result waits for its edit. */
@@ -46,7 +46,7 @@ export interface TreeState extends Facts {
   /** Queued writes of tables that are being received. */
   readonly files: readonly FilesRequest[];
   /** Obsolete tables. Their files are deleted once no job or pinned snapshot reads them. */
-  readonly doomed: readonly number[];
+  readonly obsolete: readonly number[];
   /** Obsolete files that the disk has refused to remove. `retry` makes them due again. */
   readonly undeleted: readonly { readonly file: FileName; readonly isDue: boolean }[];
   /** Snapshots that suspended reads still use. The files of their tables are kept. */
@@ -183,7 +183,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   batch: tree.batch,
   layers: tree.layers,
   manifest: tree.manifest,
-  condemned: tree.condemned,
+  toQuarantine: tree.toQuarantine,
   flush: tree.flush,
   compactions: tree.compactions,
   extractions: tree.extractions,
@@ -191,7 +191,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   borders: tree.borders,
   staging: tree.staging,
   files: tree.files,
-  doomed: tree.doomed,
+  obsolete: tree.obsolete,
   undeleted: tree.undeleted,
   pinned: tree.pinned,
   writing: tree.writing,
@@ -210,7 +210,7 @@ export const shaped = (tree: TreeState): TreeState => ({
 export const emptyTree = (): TreeState => ({
   layers: [],
   manifest: undefined,
-  condemned: new Map(),
+  toQuarantine: new Map(),
   flush: IDLE,
   compactions: [],
   extractions: [],
@@ -218,7 +218,7 @@ export const emptyTree = (): TreeState => ({
   borders: [],
   staging: [],
   files: [],
-  doomed: [],
+  obsolete: [],
   undeleted: [],
   pinned: [],
   writing: undefined,
@@ -239,7 +239,7 @@ export const emptyTree = (): TreeState => ({
  * Called when a new range tombstone or quarantine may cover corruption. Corrupt tables can be
  * picked again, and so can those on which a running compaction is about to fail.
  */
-export const readAgain = (tree: TreeState): TreeState => ({
+export const retryDamaged = (tree: TreeState): TreeState => ({
   ...tree,
   compactions: tree.compactions.map((running) => ({ ...running, overtaken: true })),
   damaged: new Set(),
@@ -254,8 +254,8 @@ export const isIdle = (now: TreeState): boolean =>
       now.settled &&
       now.extractions.length === 0 &&
       now.files.length === 0 &&
-      now.doomed.length === 0 &&
+      now.obsolete.length === 0 &&
       now.undeleted.length === 0 &&
       now.compactions.length === 0 &&
-      now.condemned.size === 0 &&
+      now.toQuarantine.size === 0 &&
       now.staged.length + now.staging.length === 0;

@@ -10,7 +10,7 @@ import type { LogIndex, RegionId, Term, Ticket } from "../../base/ids.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { Arena, Slot } from "./memtable/arena.ts";
-import type { Newest } from "./memtable/newest.ts";
+import type { NewestIndex } from "./memtable/newest-index.ts";
 import type { BloomFilter } from "./memtable/bloom-filter.ts";
 import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
 import type { Pin } from "./pin.ts";
@@ -33,8 +33,8 @@ export interface Memtable {
   /** Checked before `entries` are searched. */
   readonly bloomFilters: { readonly [F in Exclude<ColumnFamily, "write">]: BloomFilter };
   /** The hash index of `write`. Valid only while its `generation` equals this memtable's. */
-  readonly newest: Newest;
-  readonly moment: number;
+  readonly newest: NewestIndex;
+  readonly generation: number;
 }
 
 /** A region's applied index at a freeze, made durable by the flush. `meta` is opaque here. */

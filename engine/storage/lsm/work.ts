@@ -34,12 +34,12 @@ import { COLUMN_FAMILIES } from "../types.ts";
 import type { StorageEffect } from "../types.ts";
 import { NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
 import { tableBytesAt } from "./config.ts";
-import { paceOf } from "./compaction/debt.ts";
+import { rateLimitOf } from "./compaction/debt.ts";
 import { appendEdit, isOvergrown, rewriteManifest } from "./manifest/manifest.ts";
 import { isEmpty } from "./memtable/memtable.ts";
 import { choiceEdit, nextEdit } from "./manifest/next-edit.ts";
 import type { NextEdit } from "./manifest/next-edit.ts";
-import { LAST } from "./compaction/descent.ts";
+import { LAST } from "./compaction/tiering.ts";
 import { nextCompaction } from "./compaction/picking.ts";
 import type { Merge } from "./compaction/picking.ts";
 import { BORDER_PART } from "./jobs/output.ts";
@@ -204,7 +204,7 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     type: "compaction",
     ...common,
     options: optionsAt(lsmOf(state), toLevel),
-    bytesPerSecond: paceOf(now.debt, config.lsm),
+    bytesPerSecond: rateLimitOf(now.debt, config.lsm),
     cf,
     runs,
     fromLevel,
@@ -235,11 +235,11 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
  * that forgot it in a crash would read the range again.
  */
 function quarantinedRanges(
-  { condemned, quarantined }: TreeState,
+  { toQuarantine, quarantined }: TreeState,
   hull: KeyRange,
 ): readonly KeyRange[] {
   let ranges = NO_RANGE_TOMBSTONES;
-  for (const [region, range] of condemned) {
+  for (const [region, range] of toQuarantine) {
     if (range === undefined || !quarantined.has(region) || !rangesMeet(range, hull)) continue;
     ranges = unite(ranges, [range]);
   }
@@ -325,8 +325,8 @@ function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState
 
 /** Up to `REMOVALS` obsolete tables that no job or pinned snapshot reads. */
 function removable(now: TreeState): readonly number[] {
-  const { doomed, compactions, extractions, builds } = now;
-  if (doomed.length === 0) return doomed;
+  const { obsolete, compactions, extractions, builds } = now;
+  if (obsolete.length === 0) return obsolete;
   const pinned = now.pinned.filter((pin) => !pin.isOf(now));
   const consulted = compactions.flatMap(({ merge }) => overlappingTables(merge.purge));
   const isRead = (number: number): boolean =>
@@ -341,7 +341,7 @@ function removable(now: TreeState): readonly number[] {
         job.inputs.includes(number),
     );
   const free: number[] = [];
-  for (const number of doomed) {
+  for (const number of obsolete) {
     if (free.length === REMOVALS) break;
     if (!pinned.some((pin) => pin.numbers.has(number)) && !isRead(number)) free.push(number);
   }

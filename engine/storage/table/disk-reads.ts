@@ -32,7 +32,7 @@ const MAX_KEPT_AHEAD = 16;
 export const ABANDONED_MS: number = 5000;
 
 const PENDING = { ok: false, reason: "pending" } as const;
-const NOBODY: readonly WaiterName[] = [];
+const NO_WAITERS: readonly WaiterName[] = [];
 
 export class DiskReads implements DiskReader {
   readonly latency: ReadLatency = new ReadLatency();
@@ -165,7 +165,7 @@ export class DiskReads implements DiskReader {
 
   /** The waiters that should make their next attempt now. */
   takeWoken(): readonly WaiterName[] {
-    if (this.#woken.length + this.#queued.size === 0) return NOBODY;
+    if (this.#woken.length + this.#queued.size === 0) return NO_WAITERS;
     const woken = this.#woken;
     this.#woken = [];
     let bytes = this.heldBytes;

@@ -12,7 +12,7 @@ import { FOOTER_BYTES, decodeFooter, tableSeed } from "./footer.ts";
 import { decodeIndex } from "./index-block.ts";
 import type { TableIndex } from "./index-block.ts";
 import { decodeDirectory, decodePartition, type Partition } from "./partitions.ts";
-import { areOf, decodeProperties } from "./properties.ts";
+import { matchesMeta, decodeProperties } from "./properties.ts";
 import type { Properties } from "./properties.ts";
 import { unseal } from "./seal.ts";
 import type { TableDamage, TableMeta } from "./types.ts";
@@ -187,7 +187,7 @@ export function readParts(disk: DiskReader, number: number, fileSize: number): C
 /** As `readParts`, and checks that the table's properties match `meta`. */
 export function readPartsOf(disk: DiskReader, meta: TableMeta): Checked<TableParts> {
   const parts = readParts(disk, meta.number, meta.size);
-  if (!parts.ok || areOf(parts.value.properties, meta)) return parts;
+  if (!parts.ok || matchesMeta(parts.value.properties, meta)) return parts;
   return flawed(meta.size - FOOTER_BYTES, "the table's properties do not match the manifest");
 }
 

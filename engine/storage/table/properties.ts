@@ -72,7 +72,7 @@ export function decodeProperties(bytes: Uint8Array, size: number): Properties | 
 }
 
 /** Whether a table's properties match its manifest entry. */
-export function areOf(properties: Properties, meta: TableMeta): boolean {
+export function matchesMeta(properties: Properties, meta: TableMeta): boolean {
   return (
     properties.cf === meta.cf &&
     properties.entries === meta.entries &&

@@ -66,7 +66,7 @@ export class TableWriter {
   private end = 0;
   /** CRC-32 of the bytes up to `end`; 0 unless `hasFileCrc`. */
   private crc = 0;
-  private readonly travels: boolean;
+  private readonly hasFileCrc: boolean;
   private entries = 0;
   private tombstones = 0;
   private smallest: Key = EMPTY_KEY;
@@ -85,7 +85,7 @@ export class TableWriter {
     cf: ColumnFamily,
     options: TableOptions,
     filter: FilterBuilder | undefined = filterBuilder(options),
-    travels: boolean = true,
+    hasFileCrc: boolean = true,
   ) {
     assert(options.blockBytes > 0, "a block has room");
     this.number = number;
@@ -95,7 +95,7 @@ export class TableWriter {
     assert(this.partitionBlocks > 0, "a partition has blocks");
     this.block = new BlockBuilder(options.restartInterval);
     this.filter = filter;
-    this.travels = travels;
+    this.hasFileCrc = hasFileCrc;
     this.sealer = new Sealer(tableSeed(number), options.compression);
   }
 
@@ -199,7 +199,7 @@ export class TableWriter {
     this.chunk.set(bytes, this.filled);
     this.filled += length;
     this.end += length;
-    if (this.travels) this.crc = crc32(bytes, 0, length, this.crc);
+    if (this.hasFileCrc) this.crc = crc32(bytes, 0, length, this.crc);
     return length;
   }
 

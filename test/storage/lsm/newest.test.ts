@@ -4,7 +4,7 @@ import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { MAX_KEPT_KEY, newArena } from "../../../engine/storage/lsm/memtable/arena.ts";
 import { MemtableEdit, emptyMemtable } from "../../../engine/storage/lsm/memtable/memtable.ts";
-import { NONE, Newest, UNSURE } from "../../../engine/storage/lsm/memtable/newest.ts";
+import { NONE, NewestIndex, UNSURE } from "../../../engine/storage/lsm/memtable/newest-index.ts";
 import { versionOf } from "../../../engine/storage/lsm/version.ts";
 import type { Older } from "../../../engine/storage/lsm/reading/stack.ts";
 import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
@@ -24,7 +24,7 @@ const suffix = (n: number): Key => ("\0".repeat(7) + String.fromCharCode(n)) as 
 const at = (user: string, n: number): Key => (user + suffix(n)) as Key;
 
 /** Whether the index is valid for `memtable`. */
-const isTold = ({ newest, moment }: Memtable): boolean => newest.moment === moment;
+const isIndexed = ({ newest, generation }: Memtable): boolean => newest.generation === generation;
 const slotOf = ({ newest }: Memtable, user: string): number =>
   newest.find(user as Key, user.length);
 
@@ -62,7 +62,7 @@ const anyEdit = fc.record({
 /** Compares the index with the tree for every key and version. */
 function assertSame(memtable: Memtable, older: Older): void {
   const indexed = stackView({ memtable, ...older }, tables);
-  const plain = stackView({ memtable: { ...memtable, moment: Number.NaN }, ...older }, tables);
+  const plain = stackView({ memtable: { ...memtable, generation: Number.NaN }, ...older }, tables);
   for (const user of [...USERS, "e"]) {
     for (let n = 0; n <= VERSIONS + 1; n++) {
       const rest = suffix(n);
@@ -120,14 +120,17 @@ test("the index is valid only for the latest memtable, and not for a second edit
     return edit.done();
   };
   const first = put(emptyMemtable(), at("a", 5));
-  assert.equal([isTold(first), slotOf(first, "a") > 0, slotOf(first, "b")], [true, true, NONE]);
+  assert.equal([isIndexed(first), slotOf(first, "a") > 0, slotOf(first, "b")], [true, true, NONE]);
   const elsewhere = new MemtableEdit(first, NOTHING);
   elsewhere.put("lock", "a" as Key, valueOf(1));
-  assert.ok(isTold(elsewhere.done()), "other families leave it alone");
+  assert.ok(isIndexed(elsewhere.done()), "other families leave it alone");
   const second = put(first, at("a", 3));
   const fork = put(first, at("a", 4));
-  assert.equal([isTold(first), isTold(second), isTold(fork)], [false, true, false]);
-  assert.equal([isTold(put(second, at("b", 1))), isTold(put(fork, at("b", 1)))], [true, false]);
+  assert.equal([isIndexed(first), isIndexed(second), isIndexed(fork)], [false, true, false]);
+  assert.equal(
+    [isIndexed(put(second, at("b", 1))), isIndexed(put(fork, at("b", 1)))],
+    [true, false],
+  );
 });
 
 test("after the newest version is deleted, the index is unsure until a newer one is put", () => {
@@ -150,16 +153,16 @@ test("an empty range deletion keeps the index valid, and an overlong key invalid
   edit.put("write", at("a", 5), valueOf(1));
   edit.deleteRange("write", "b" as Key, "c" as Key);
   const told = edit.done();
-  assert.ok(isTold(told));
+  assert.ok(isIndexed(told));
   const long = "k".repeat(MAX_KEPT_KEY - 7);
   const next = new MemtableEdit(told, NOTHING);
   next.put("write", at(long.slice(1), 1), valueOf(2));
   const longest = next.done();
-  assert.equal([isTold(longest), slotOf(longest, long.slice(1)) > 0], [true, true]);
+  assert.equal([isIndexed(longest), slotOf(longest, long.slice(1)) > 0], [true, true]);
   const last = new MemtableEdit(longest, NOTHING);
   last.put("write", at(long, 1), valueOf(3));
   const beyond = last.done();
-  assert.not(isTold(beyond));
+  assert.not(isIndexed(beyond));
   const view = stackView({ memtable: beyond, ...NOTHING }, tables);
   assert.equal(view.first("write", long as Key, suffix(0))?.value, valueOf(3));
   assert.equal(view.first("write", "a" as Key, suffix(0))?.value, valueOf(1));
@@ -186,11 +189,14 @@ test("colliding keys disable the index", () => {
 });
 
 test("an empty index reports no entry", () => {
-  assert.is(new Newest(newArena()).find("a" as Key, filterKeyLength("lock", "a" as Key)), NONE);
+  assert.is(
+    new NewestIndex(newArena()).find("a" as Key, filterKeyLength("lock", "a" as Key)),
+    NONE,
+  );
 });
 
 test("an index whose first slot is too large for it is unsure and not empty", () => {
-  const newest = new Newest(newArena());
+  const newest = new NewestIndex(newArena());
   newest.put(at("a", 1), 2 ** 31);
   assert.is(newest.find("a" as Key, 1), UNSURE);
 });

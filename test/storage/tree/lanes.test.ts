@@ -252,7 +252,7 @@ test("a failed write of received files is reported to the owner, and stops nothi
   rig.input({ type: "discard", numbers: [reserved.number, reserved.number + 50] });
   rig.settle();
   assert.not(rig.disk.list().includes(file));
-  assert.equal(rig.state.tree.doomed, []);
+  assert.equal(rig.state.tree.obsolete, []);
 });
 
 test("a table whose removal the disk refuses is removed by a retry", () => {
@@ -283,7 +283,7 @@ test("queued writes of discarded tables are dropped", () => {
   // The first one is under way.
   const [first, second, third] = requested.map(({ number }) => number) as [number, number, number];
   rig.input({ type: "discard", numbers: [first, second] });
-  assert.equal(rig.state.tree.doomed, [first], "there is nothing to remove of the second");
+  assert.equal(rig.state.tree.obsolete, [first], "there is nothing to remove of the second");
   rig.settle();
   const ticketsOf = (type: "files_written" | "files_dropped"): readonly number[] =>
     effects(rig, type).map(({ ticket }) => ticket);

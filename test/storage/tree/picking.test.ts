@@ -1,7 +1,7 @@
 import * as assert from "uvu/assert";
 import fc from "fast-check";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
-import { debtOf, depthOf, paceOf } from "../../../engine/storage/lsm/compaction/debt.ts";
+import { debtOf, depthOf, rateLimitOf } from "../../../engine/storage/lsm/compaction/debt.ts";
 import { noFacts } from "../../../engine/storage/lsm/manifest/edit.ts";
 import { nextCompaction } from "../../../engine/storage/lsm/compaction/picking.ts";
 import type { Merge, Picking } from "../../../engine/storage/lsm/compaction/picking.ts";
@@ -341,9 +341,9 @@ test("debt is the levels' excess size, and pending bytes raise the rate limit", 
   const debt = debtOf(ofLevels([], run), CONFIG);
   assert.equal(debt, { levelZero: 0, bytes: 2000, ahead: 5000 });
   const paced = { ...CONFIG, bytesPerSecond: 10, debtBytes: 900 };
-  assert.is(paceOf(debt, paced), 60);
-  assert.is(paceOf({ levelZero: 0, bytes: 0, ahead: 0 }, paced), 10);
-  assert.is(paceOf(debt, { ...paced, bytesPerSecond: 0 }), 0);
+  assert.is(rateLimitOf(debt, paced), 60);
+  assert.is(rateLimitOf({ levelZero: 0, bytes: 0, ahead: 0 }, paced), 10);
+  assert.is(rateLimitOf(debt, { ...paced, bytesPerSecond: 0 }), 0);
 });
 
 test("picking is deterministic, and every pick applies as a version edit", () => {

@@ -6,7 +6,7 @@
 import type { Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { LAST, isFree, meeting } from "./descent.ts";
+import { LAST, isFree, overlapping } from "./tiering.ts";
 import { tableOf } from "../run.ts";
 import type { Version } from "../types.ts";
 import { tablesAt, totalBytes } from "../version.ts";
@@ -27,7 +27,7 @@ export function cutsFor(
   let under = LAST;
   while (under > level && isFree(tablesAt(version, cf, under), hull)) under -= 1;
   if (under <= level) return [];
-  const run = meeting(tablesAt(version, cf, under), hull);
+  const run = overlapping(tablesAt(version, cf, under), hull);
   const share = bytes / totalBytes(run);
   const spacing = Math.max(tableBytes, (tableBytes * LEAST_PART) / share);
   const isShared = (key: Key): boolean => {

@@ -1,7 +1,7 @@
 /** Compaction debt: how far compaction is behind, and the write rate that follows from it. */
 import { COLUMN_FAMILIES } from "../../types.ts";
 import type { TableMeta } from "../../table/types.ts";
-import { LAST, liesOver } from "./descent.ts";
+import { LAST, overlapsRun } from "./tiering.ts";
 import { firstReaching } from "../run.ts";
 import { tablesAt } from "../version.ts";
 import type { LsmConfig, Version } from "../types.ts";
@@ -28,7 +28,7 @@ export function depthOf(tables: readonly TableMeta[]): number {
   for (let i = tables.length - 1; i >= 0; i--) {
     const table = tables[i]!;
     let row = rows.length;
-    while (row > 0 && !liesOver(table, rows[row - 1]!)) row -= 1;
+    while (row > 0 && !overlapsRun(table, rows[row - 1]!)) row -= 1;
     const beside = rows[row];
     if (beside === undefined) rows.push([table]);
     else beside.splice(firstReaching(beside, table.smallest), 0, table);
@@ -55,5 +55,5 @@ export function debtOf(version: Version, config: LsmConfig): Debt {
 }
 
 /** A compaction's rate limit: the base rate, plus the same again for each `debtBytes` pending. */
-export const paceOf = (debt: Debt, config: LsmConfig): number =>
+export const rateLimitOf = (debt: Debt, config: LsmConfig): number =>
   config.bytesPerSecond * (1 + Math.floor(debt.ahead / config.debtBytes));

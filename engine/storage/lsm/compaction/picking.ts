@@ -26,11 +26,11 @@ import {
   gatherDue,
   gatherIdly,
   isBottom,
-  liesOver,
-  meeting,
+  overlapsRun,
+  overlapping,
   rangeOf,
-} from "./descent.ts";
-import type { Gathered } from "./descent.ts";
+} from "./tiering.ts";
+import type { Gathered } from "./tiering.ts";
 import type { Pointer, Pointers } from "../manifest/edit.ts";
 import { coveredAbove, hidden } from "../hidden.ts";
 import { firstFrom, meets } from "../run.ts";
@@ -96,14 +96,14 @@ export function nextCompaction(picking: Picking): Choice | undefined {
   const leaving = COLUMN_FAMILIES.flatMap((cf) => hidden(picking.version, cf, busy));
   if (leaving.length > 0) return { type: "drop", leaving };
   for (const cf of COLUMN_FAMILIES) {
-    const choice = sinking(picking, cf, busy);
+    const choice = trivialMoves(picking, cf, busy);
     if (choice !== undefined) return choice;
   }
   for (const { cf, level, all } of dueLevels(picking, busy)) {
     const choice = level === 0 ? fromLevelZero(picking, cf) : fromLevel(picking, cf, level, all);
     if (choice !== undefined) return choice;
   }
-  return nextPurge(picking) ?? (picking.resting ? tidying(picking) : undefined);
+  return nextPurge(picking) ?? (picking.resting ? idleCompaction(picking) : undefined);
 }
 
 function nextPurge({ version, running, damaged, toPurge = [] }: Picking): Merge | undefined {
@@ -137,7 +137,7 @@ export const busyTables = (running: readonly Merge[]): ReadonlySet<number> =>
   new Set(running.flatMap(({ leaving }) => leaving.map(({ number }) => number)));
 
 /** Trivial moves for the tables of one level that overlap nothing in the next, deepest first. */
-function sinking(
+function trivialMoves(
   picking: Picking,
   cf: ColumnFamily,
   busy: ReadonlySet<number>,
@@ -147,11 +147,11 @@ function sinking(
     const tables: Placed[] = [];
     const under = tablesAt(version, cf, level + 1);
     for (const table of tablesAt(version, cf, level)) {
-      if (liesOver(table, under) || busy.has(table.number)) continue;
+      if (overlapsRun(table, under) || busy.has(table.number)) continue;
       const range = rangeOf(table);
       const toLevel = deepest(version, cf, level, range);
       if (isBlocked(picking, cf, level, toLevel, range, [table])) continue;
-      if (toLevel < LAST || !isSpent(table)) tables.push({ level: toLevel, table });
+      if (toLevel < LAST || !hasTombstones(table)) tables.push({ level: toLevel, table });
       else if (tables.length === 0 && fits(picking, [table])) {
         return rewriting(picking, cf, level, table);
       }
@@ -228,7 +228,7 @@ function idleBytes({ version, running }: Picking, cf: ColumnFamily): readonly nu
 }
 
 /** An idle compaction of runs above the last level. */
-function tidying(picking: Picking): Choice | undefined {
+function idleCompaction(picking: Picking): Choice | undefined {
   const { version } = picking;
   for (const cf of COLUMN_FAMILIES) {
     for (let level = 1; level < LAST - 1; level++) {
@@ -299,14 +299,14 @@ function intoLevelOne(
 ): Choice | undefined {
   const { version } = picking;
   const hull = hullOf(upper);
-  const lower = meeting(tablesAt(version, cf, 1), hull);
+  const lower = overlapping(tablesAt(version, cf, 1), hull);
   const [table] = upper;
   if (upper.length === 1 && lower.length === 0 && table !== undefined) {
     const level = deepest(version, cf, 0, hull);
     if (isBlocked(picking, cf, 0, level, hull, upper)) return undefined;
     // Rewrite a table that spans a cut. Moving it would tie the ranges on both sides together.
     const isWide = cutsOf(picking, cf, level, hull, upper).length > 0;
-    if (!isWide && (level < LAST || !isSpent(table))) {
+    if (!isWide && (level < LAST || !hasTombstones(table))) {
       const leaving = [{ cf, level: 0, number: table.number }];
       return { type: "move", tables: [{ level, table }], leaving };
     }
@@ -375,5 +375,5 @@ const isBlocked = (
 /**
  * Tombstones are useless in the last level, so such a table is rewritten instead of moved there.
  */
-const isSpent = ({ tombstones, rangeTombstones }: TableMeta): boolean =>
+const hasTombstones = ({ tombstones, rangeTombstones }: TableMeta): boolean =>
   tombstones > 0 || rangeTombstones.length > 0;

@@ -10,7 +10,7 @@ import { isRangeDeletedIn, NO_RANGE_TOMBSTONES, unite } from "../range-tombstone
 import type { TableReader } from "../reading/stack.ts";
 import { meets, type Run, tableOf } from "../run.ts";
 import type { Overlaps, Version } from "../types.ts";
-import { meeting, rangeOf } from "./descent.ts";
+import { overlapping, rangeOf } from "./tiering.ts";
 
 /** The level of `table` and the tables that overlap it; undefined if it has left the version. */
 export function overlapsOf(version: Version, table: TableMeta): Overlaps | undefined {
@@ -22,7 +22,7 @@ export function overlapsOf(version: Version, table: TableMeta): Overlaps | undef
     const runs: readonly Run[] =
       level === 0
         ? tables.filter((one) => meets(one, range.start, range.end)).map((one) => [one])
-        : [meeting(tables, range)];
+        : [overlapping(tables, range)];
     for (const run of runs) {
       if (run.some(({ number }) => number === table.number)) found = level;
       else if (run.length > 0) (found === undefined ? newer : older).push(run);

@@ -69,16 +69,17 @@ export class JobOutput {
   add(key: Key, entry: Entry): void {
     const { plan, cuts, borders } = this;
     for (let cut = cuts[this.cut]; cut !== undefined && cut <= key; cut = cuts[++this.cut]) {
-      if (this.writer !== undefined && this.mayGoOn) this.close(cut);
+      if (this.writer !== undefined && this.hasSpareNumber) this.close(cut);
     }
     for (
       let at = borders[this.border];
       at !== undefined && at <= key;
       at = borders[++this.border]
     ) {
-      if ((this.writer?.size ?? 0) >= BORDER_PART * plan.tableBytes && this.mayGoOn) this.close(at);
+      if ((this.writer?.size ?? 0) >= BORDER_PART * plan.tableBytes && this.hasSpareNumber)
+        this.close(at);
     }
-    if ((this.writer?.size ?? 0) >= plan.tableBytes && this.mayGoOn) this.close(key);
+    if ((this.writer?.size ?? 0) >= plan.tableBytes && this.hasSpareNumber) this.close(key);
     (this.writer ??= this.opened()).add(key, entry);
   }
 
@@ -97,7 +98,7 @@ export class JobOutput {
   }
 
   /** Whether a number is left for another table. If not, the current one takes all the rest. */
-  private get mayGoOn(): boolean {
+  private get hasSpareNumber(): boolean {
     return this.used + this.spared < this.plan.numbers;
   }
 
@@ -107,8 +108,8 @@ export class JobOutput {
     this.used += 1;
     this.operations.push({ type: "create", file: tableFile(this.number) });
     const { type, options } = this.plan;
-    const travels = type === "extract" || type === "build";
-    return new TableWriter(this.number, this.cf, options, this.filter, travels);
+    const hasFileCrc = type === "extract" || type === "build";
+    return new TableWriter(this.number, this.cf, options, this.filter, hasFileCrc);
   }
 
   /** Closes the table. The next one begins at `key`; an empty key means that none follows. */

@@ -9,7 +9,7 @@ import { tableFile } from "../../table/file.ts";
 import { damageOf } from "../../table/open-table.ts";
 import type { TableDamage, TableMeta } from "../../table/types.ts";
 import { verifyTable } from "../../table/verify.ts";
-import { liesOver, rangeOf } from "../compaction/descent.ts";
+import { overlapsRun, rangeOf } from "../compaction/tiering.ts";
 import type { ExtractJob, LsmConfig } from "../types.ts";
 import { liesWithin, rangesMeet } from "../version.ts";
 
@@ -29,7 +29,7 @@ export function withReused(family: Family, range: KeyRange, { tableBytes }: LsmC
       (table) =>
         table.size >= LEAST_PART * tableBytes &&
         liesWithin(table, range) &&
-        !runs.slice(at + 1).some((older) => liesOver(table, older)) &&
+        !runs.slice(at + 1).some((older) => overlapsRun(table, older)) &&
         !rangeTombstones.some((deleted) => rangesMeet(deleted, rangeOf(table))),
     ),
   );

@@ -83,7 +83,7 @@ function layerEdit(now: TreeState, layer: Layer, tables: readonly TableMeta[]): 
     applyStates: applyStates.filter((applyState) => !isKnown(now, applyState)),
     forgotten: layer.type === "memtable" ? forgotten(now, applyStates) : [],
     healed: [...now.quarantined].filter(
-      (region) => !now.condemned.has(region) && isHealed(region, layer, applyStates),
+      (region) => !now.toQuarantine.has(region) && isHealed(region, layer, applyStates),
     ),
   };
 }
@@ -139,7 +139,7 @@ const plainEdit = (now: TreeState): ManifestEdit => ({
   removed: [],
   applyStates: [],
   forgotten: [],
-  quarantined: [...now.condemned.keys()].filter((region) => !now.quarantined.has(region)),
+  quarantined: [...now.toQuarantine.keys()].filter((region) => !now.quarantined.has(region)),
   healed: [],
   pointers: [],
   ...(!isStagingDurable(now) && { staged: now.staging }),

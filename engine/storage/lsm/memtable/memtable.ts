@@ -23,7 +23,7 @@ import {
 } from "./arena.ts";
 import type { Slot } from "./arena.ts";
 import { isRangeDeleted, withRangeTombstone } from "../range-tombstones.ts";
-import { NEWEST_BYTES, Newest } from "./newest.ts";
+import { NEWEST_BYTES, NewestIndex } from "./newest-index.ts";
 import { BLOOM_FILTER_BYTES, BloomFilter } from "./bloom-filter.ts";
 import { mayHold, mayMeet } from "../reading/stack.ts";
 import type { Older } from "../reading/stack.ts";
@@ -35,7 +35,7 @@ const ENTRY_BYTES = 40;
 const HEAP_FACTOR = 2;
 
 /** The `generation` of a memtable for which the index of newest versions is not valid. */
-const NO_MOMENT = -1;
+const NO_GENERATION = -1;
 
 /** What an entry takes on the heap. */
 const heapBytes = (key: Key): number => HEAP_FACTOR * (ENTRY_BYTES + key.length);
@@ -49,8 +49,8 @@ export function emptyMemtable(): Memtable {
     hasDeletes: false,
     arena,
     bloomFilters: { default: new BloomFilter(), lock: new BloomFilter() },
-    newest: new Newest(arena),
-    moment: 0,
+    newest: new NewestIndex(arena),
+    generation: 0,
   };
 }
 
@@ -75,7 +75,7 @@ export class MemtableEdit {
   private rangeTombstones: Memtable["rangeTombstones"];
   private bytes: number;
   private hasDeletes: boolean;
-  private moment: number;
+  private generation: number;
 
   /** `older` are the sources below `base`. */
   constructor(base: Memtable, older: Older) {
@@ -84,7 +84,7 @@ export class MemtableEdit {
     this.rangeTombstones = base.rangeTombstones;
     this.bytes = base.bytes;
     this.hasDeletes = base.hasDeletes;
-    this.moment = base.moment;
+    this.generation = base.generation;
   }
 
   /** The memtable's own entry, or a tombstone if one of its range tombstones covers the key. */
@@ -119,7 +119,7 @@ export class MemtableEdit {
     // Key lengths are ignored, because summing them would visit every entry.
     const removed = this.edit(cf).removeRange(start, end);
     this.bytes -= removed * heapBytes(EMPTY_KEY);
-    if (cf === "write" && removed > 0) this.moment = NO_MOMENT;
+    if (cf === "write" && removed > 0) this.generation = NO_GENERATION;
     if (!mayMeet(this.older, cf, start, end)) return;
     const rangeTombstones = withRangeTombstone(this.rangeTombstones[cf], start, end);
     if (rangeTombstones === this.rangeTombstones[cf]) return;
@@ -147,7 +147,7 @@ export class MemtableEdit {
       arena: base.arena,
       bloomFilters: base.bloomFilters,
       newest: base.newest,
-      moment: this.moment,
+      generation: this.generation,
     };
   }
 
@@ -169,8 +169,8 @@ export class MemtableEdit {
 
   /** Whether the index stays valid for this edit after a change of `key`. */
   private hasIndex(key: Key): boolean {
-    if (key.length > MAX_KEPT_KEY) this.moment = NO_MOMENT;
-    return this.moment !== NO_MOMENT;
+    if (key.length > MAX_KEPT_KEY) this.generation = NO_GENERATION;
+    return this.generation !== NO_GENERATION;
   }
 
   private edit(cf: ColumnFamily): tree.Edit<Slot> {
@@ -182,8 +182,8 @@ export class MemtableEdit {
 
   /** Takes over the index for this edit, if it was valid for the base memtable. */
   private takeIndex(): void {
-    const { newest, moment } = this.base;
-    if (newest.moment === moment) this.moment = newest.moment += 1;
-    else this.moment = NO_MOMENT;
+    const { newest, generation } = this.base;
+    if (newest.generation === generation) this.generation = newest.generation += 1;
+    else this.generation = NO_GENERATION;
   }
 }

@@ -13,7 +13,7 @@ import type { ColumnFamily } from "../../types.ts";
 import type { KvVersion } from "../../view.ts";
 import { entryAt, keptRest } from "../memtable/arena.ts";
 import type { Arena, Slot } from "../memtable/arena.ts";
-import { NONE, UNSURE } from "../memtable/newest.ts";
+import { NONE, UNSURE } from "../memtable/newest-index.ts";
 import { isRangeDeleted, isRangeDeletedIn } from "../range-tombstones.ts";
 import { endsBefore, firstReaching } from "../run.ts";
 import type { TableReader } from "./stack.ts";
@@ -59,9 +59,9 @@ class Finder {
   }
 
   memtable(memtable: Memtable): void {
-    const { newest, moment, arena, rangeTombstones } = memtable;
+    const { newest, generation, arena, rangeTombstones } = memtable;
     const { length } = this.#prefix;
-    const isIndexed = this.#cf === "write" && newest.moment === moment;
+    const isIndexed = this.#cf === "write" && newest.generation === generation;
     const slot = isIndexed ? newest.find(this.#prefix, length) : UNSURE;
     const rest = slot > NONE ? keptRest(arena, slot, length) : undefined;
     if (rest !== undefined && rest >= this.#lowest) this.#met(arena, rest, slot);
@@ -102,7 +102,7 @@ class Finder {
   #met(arena: Arena, rest: Key, slot: Slot): void {
     if (!this.#isBetter(rest)) return;
     const entry = entryAt(arena, slot);
-    this.isSettled = this.#isLastWord(entry);
+    this.isSettled = this.#endsSearch(entry);
     this.rest = rest;
     this.entry = entry;
   }
@@ -122,7 +122,7 @@ class Finder {
   }
 
   /** Only the first entry found can end the search, because newer sources count as well. */
-  #isLastWord(entry: Entry): boolean {
+  #endsSearch(entry: Entry): boolean {
     if (this.rest !== undefined || this.isHidden || entry === TOMBSTONE) return false;
     return this.#settles?.(entry) === true;
   }

@@ -11,7 +11,7 @@ import type { Entry, EntryCursor, TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { filterKeyLength } from "../../table/filter-key.ts";
 import { entryAt } from "../memtable/arena.ts";
-import { NONE } from "../memtable/newest.ts";
+import { NONE } from "../memtable/newest-index.ts";
 import { isRangeDeleted, isRangeDeletedIn } from "../range-tombstones.ts";
 import { meets, spans, tableOf } from "../run.ts";
 import type { Memtable, Stack } from "../types.ts";
@@ -134,8 +134,8 @@ export function inMemtable(memtable: Memtable, cf: ColumnFamily, key: Key): Entr
 /** False only where the memtable has no entry for `key`. */
 function mayContain(memtable: Memtable, cf: ColumnFamily, key: Key): boolean {
   if (cf !== "write") return memtable.bloomFilters[cf].mayContain(key);
-  const { newest, moment } = memtable;
-  return newest.moment !== moment || newest.find(key, filterKeyLength(cf, key)) !== NONE;
+  const { newest, generation } = memtable;
+  return newest.generation !== generation || newest.find(key, filterKeyLength(cf, key)) !== NONE;
 }
 
 /** Looks up `key` in tables that may overlap, newest first. */

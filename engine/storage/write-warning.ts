@@ -4,15 +4,15 @@ import type { Now } from "../base/time.ts";
 import type { TreeEffect } from "./lsm/types.ts";
 
 /** The minimum interval between warnings. On a full disk, writes fail many times a second. */
-const COMPLAIN_EVERY_MS = 10_000;
+const WARN_EVERY_MS = 10_000;
 
 /** Logs the warning unless the last one, at `warnedAt`, is recent. Returns the new `warnedAt`. */
-export function complain(
+export function warnOfFailedWrite(
   { now, effects }: { readonly now: Now; readonly effects: { push(effect: LogEffect): unknown } },
-  saidAt: number,
+  warnedAt: number,
   { reason, file }: Extract<TreeEffect, { readonly type: "stalled" }>,
 ): number {
-  if (now.monotonicMs - saidAt < COMPLAIN_EVERY_MS) return saidAt;
+  if (now.monotonicMs - warnedAt < WARN_EVERY_MS) return warnedAt;
   const message = "disk write failed; retrying until it succeeds";
   effects.push({ type: "log", level: "warn", message, fields: { reason, file } });
   return now.monotonicMs;

@@ -32,9 +32,9 @@ const MOST_TAKEN = 3 / 4;
 const MOST_STEPS = 128;
 const MAX_SLOT = 2 ** 31 - 1;
 
-export class Newest {
+export class NewestIndex {
   /** Counts the edits that have changed it. */
-  moment = 0;
+  generation = 0;
   private readonly arena: Arena;
   private readonly hash: KeyHash = new KeyHash();
   /**

@@ -7,12 +7,12 @@ import { idKey } from "../../base/big-endian.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import type { Edit, Tree } from "../../base/tree.ts";
-import { heldSegments, repetition, unknownGroup, withRecord, dropsGroup } from "./group.ts";
+import { heldSegments, rewriteRecords, unknownGroup, withRecord, dropsGroup } from "./group.ts";
 import type { GroupLog } from "./group.ts";
 import type { Segment } from "./state.ts";
 import type { LogRecord } from "../types.ts";
 
-export class Book {
+export class GroupsEdit {
   readonly #before: Tree<GroupLog>;
   readonly #edit: Edit<GroupLog>;
   readonly #segments: readonly Segment[];
@@ -28,15 +28,18 @@ export class Book {
   /** Enters a record that lies in the last segment. */
   enter(record: LogRecord): void {
     const group = this.#group(record.region);
-    const judged = withRecord(group, record, this.#current);
-    assert(judged.ok, () => (judged.ok ? "" : judged.detail));
+    const validated = withRecord(group, record, this.#current);
+    assert(validated.ok, () => (validated.ok ? "" : validated.detail));
     // Most records add entries to the segment that the group holds already.
-    if (judged.group.spans.length !== group.spans.length || !holdsAlike(group, judged.group)) {
+    if (
+      validated.group.spans.length !== group.spans.length ||
+      !holdsAlike(group, validated.group)
+    ) {
       this.#count(group, -1);
-      this.#count(judged.group, 1);
+      this.#count(validated.group, 1);
     }
     if (dropsGroup(record)) this.#edit.remove(idKey(record.region));
-    else this.#edit.set(idKey(record.region), judged.group);
+    else this.#edit.set(idKey(record.region), validated.group);
   }
 
   /** The group's truncated index. */
@@ -53,11 +56,11 @@ export class Book {
   }
 
   /** Returns and enters records that rewrite the metadata in the segments before `oldest`. */
-  repeat(oldest: number): readonly LogRecord[] {
+  rewrite(oldest: number): readonly LogRecord[] {
     const records: LogRecord[] = [];
     for (const [key] of tree.entries(this.#before)) {
       const group = this.#edit.get(key);
-      if (group !== undefined) records.push(...repetition(group, oldest));
+      if (group !== undefined) records.push(...rewriteRecords(group, oldest));
     }
     for (const record of records) this.enter(record);
     return records;

@@ -40,7 +40,7 @@ export const rangeOf = (table: TableMeta): KeyRange => ({
 });
 
 /** The tables of a sorted run that overlap the range. */
-export function meeting(run: Run, { start, end }: KeyRange): Run {
+export function overlapping(run: Run, { start, end }: KeyRange): Run {
   const first = firstReaching(run, start);
   let behind = first;
   while (behind < run.length && begins(run[behind]!, end)) behind += 1;
@@ -54,7 +54,7 @@ export function isFree(run: Run, { start, end }: KeyRange): boolean {
 }
 
 /** Whether the table overlaps the run. Called for every table, so it allocates no range. */
-export function liesOver(table: TableMeta, run: Run): boolean {
+export function overlapsRun(table: TableMeta, run: Run): boolean {
   const first = run[firstReaching(run, table.smallest)];
   return first !== undefined && !endsBefore(table, first.smallest);
 }
@@ -106,7 +106,7 @@ export function gatherDue(
   const last = sizes.at(-1)!;
   const above = sizes.reduce((sum, size) => sum + size, -last);
   if (above * growth >= last) return whole;
-  return gather(version, cf, level, table, (size, so, _, runs) => runs === 1 || size <= so);
+  return gather(version, cf, level, table, (size, soFar, _, runs) => runs === 1 || size <= soFar);
 }
 
 /** The input of an idle compaction: runs that are not much larger, and never the last level. */
@@ -116,7 +116,13 @@ export const gatherIdly = (
   level: number,
   table: TableMeta,
 ): Gathered =>
-  gather(version, cf, level, table, (size, so, down) => down < LAST && size <= IDLE_GROWTH * so);
+  gather(
+    version,
+    cf,
+    level,
+    table,
+    (size, soFar, down) => down < LAST && size <= IDLE_GROWTH * soFar,
+  );
 
 /**
  * Adds the overlapping runs below `table` while `joins` accepts them. It receives the run's size,
@@ -127,21 +133,21 @@ function gather(
   cf: ColumnFamily,
   level: number,
   table: TableMeta,
-  joins: (size: number, so: number, down: number, runs: number) => boolean,
+  joins: (size: number, soFar: number, down: number, runs: number) => boolean,
 ): Gathered {
   const runs: Run[] = [[table]];
   const levels = [level];
   let hull = rangeOf(table);
-  let so = table.size;
+  let soFar = table.size;
   for (let down = level + 1; down <= LAST; down++) {
-    const run = meeting(tablesAt(version, cf, down), hull);
+    const run = overlapping(tablesAt(version, cf, down), hull);
     if (run.length === 0) continue;
     const size = totalBytes(run);
-    if (!joins(size, so, down, runs.length)) break;
+    if (!joins(size, soFar, down, runs.length)) break;
     runs.push(run);
     levels.push(down);
     hull = hullOf(runs.flat());
-    so += size;
+    soFar += size;
   }
   return { runs, levels, hull };
 }
