@@ -80,6 +80,8 @@ export function nextLogWrite(state: StorageState): LogWrite | undefined {
     return { log: withWriting(log, { type: "removal", ticket }), operations: removal(log) };
   }
   if (!log.due) return undefined;
+  assert(state.opened, "a batch is written after the repairs are durable");
+  assert(log.pendingTicket !== undefined, "a due batch completes a ticket");
   const { log: next, operations, zeros } = nextBatch(state);
   const writing: LogWriting = {
     type: "records",

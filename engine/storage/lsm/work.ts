@@ -26,6 +26,7 @@ import { allows } from "../../base/features.ts";
 import type { KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
 import type { DiskOperation } from "../disk.ts";
+import { durableSequence } from "../log/state.ts";
 import { withTree } from "../state.ts";
 import type { StorageState } from "../state.ts";
 import { tableFile } from "../table/file.ts";
@@ -177,6 +178,7 @@ function runsWithin(
 function beginCompaction(state: StorageState, effects: StorageEffect[]): StorageState {
   const { tree: now, config } = state;
   const { compactions, damaged, pointers, resting, version } = now;
+  assert(now.writing === undefined, "a compaction is picked while no write is in flight");
   if (now.settled || now.stalled || compactions.length >= config.lsm.compactions) return state;
   const running = compactions.map(({ merge }) => merge);
   const picking = { version, pointers, running, damaged, resting, config: lsmOf(state) };
@@ -286,6 +288,7 @@ function beginJob(
   changes: Partial<TreeState>,
 ): StorageState {
   const ticket = state.nextTicket;
+  assert(job.firstNumber === state.tree.nextNumber, "a job gets unused table numbers");
   effects.push({ type: "job", ticket, job });
   const nextNumber = state.tree.nextNumber + job.numbers;
   return withTree(state, { ...state.tree, ...changes, nextNumber }, ticket);
@@ -355,6 +358,7 @@ function writeEdit(
 ): StorageState {
   const { tree: now, config, identity, log, wire, nextTicket: ticket } = state;
   assert(identity !== undefined, "a tree belongs to someone");
+  assert(edit.batch <= durableSequence(log), "an edit is written after its log batch is durable");
   const before = now.manifest;
   const rewrites =
     before === undefined ||
@@ -373,6 +377,7 @@ function beginLane(
   operations: readonly DiskOperation[],
   effects: StorageEffect[],
 ): StorageState {
+  assert(state.tree.writing === undefined, "the table lane has one write in flight");
   effects.push({ type: "write", lane: "table", ticket: writing.ticket, operations });
   return withTree(state, { ...state.tree, writing }, writing.ticket);
 }
