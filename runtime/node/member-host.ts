@@ -58,6 +58,8 @@ export class MemberHost {
   readonly #disk: FileDisk;
   readonly #options: MemberHostOptions;
   #hasFailed = false;
+  /** The log is closed once, however often the host is stopped. */
+  #logClosed: Promise<void> | undefined;
 
   constructor({ disk, state, effects }: OpenedMember, options: MemberHostOptions) {
     this.#disk = disk;
@@ -99,7 +101,8 @@ export class MemberHost {
   /** The disk may be closed afterwards. */
   async stop(): Promise<void> {
     this.driver.stop();
-    if (!this.#hasFailed) await closeLog(this.#disk, this.driver.state.storage);
+    if (!this.#hasFailed)
+      await (this.#logClosed ??= closeLog(this.#disk, this.driver.state.storage));
   }
 
   #perform(effect: PlacementEffect): void {

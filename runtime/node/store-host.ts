@@ -65,6 +65,8 @@ export class StoreHost {
   readonly #disk: FileDisk;
   readonly #options: StoreHostOptions;
   #hasFailed = false;
+  /** The log is closed once, however often the host is stopped. */
+  #logClosed: Promise<void> | undefined;
 
   constructor({ disk, tables, state, effects }: OpenedStore, options: StoreHostOptions) {
     this.#disk = disk;
@@ -117,7 +119,7 @@ export class StoreHost {
     await this.jobs.close();
     const { state } = this.driver;
     if (!this.#hasFailed && engine.diskFailure(state) === undefined)
-      await closeLog(this.#disk, state.storage);
+      await (this.#logClosed ??= closeLog(this.#disk, state.storage));
   }
 
   #perform(effect: StoreEffect): void {
