@@ -49,6 +49,8 @@ const FEATURES = {
   feed_end_ts: 4,
   feed_notices: 4,
   removed_stores: 4,
+  leader_leases: 4,
+  append_batches: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

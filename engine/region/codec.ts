@@ -12,6 +12,7 @@
  *   disk_full       [16]
  *   destroy_range   [20, …] and [21, …], the tuples of destroy-range-messages.ts
  *   ingestion       [30, …] to [32, …], the tuples of ingest-messages.ts
+ *   appends         not a tuple: see append-batch.ts
  *
  * Keys travel as one-byte strings. A Raft message is the tuple of raft/codec.ts.
  */
@@ -45,6 +46,7 @@ import {
   destroyRangeFromTuple,
   destroyRangeToTuple,
 } from "./destroy-range-messages.ts";
+import { decodeAppendBatch, isAppendBatch } from "./append-batch.ts";
 import { ingestFromTuple, ingestToTuple, isIngestTag } from "./ingest-messages.ts";
 
 const RAFT = 0;
@@ -119,6 +121,16 @@ function ackToTuple(m: SnapshotAck): readonly unknown[] {
 /** The message in `bytes`, which may be anything. Byte values are views of `bytes`. */
 export const decodeStoreMessage = (bytes: Uint8Array, wire: Wire): Decoded<StoreMessage> =>
   wire.decodeWith(bytes, fromTuple);
+
+/** The same for bytes that may also be a batch of appends. */
+export function decodeStoreMessages(
+  bytes: Uint8Array,
+  wire: Wire,
+): Decoded<readonly StoreMessage[]> {
+  if (isAppendBatch(bytes)) return decodeAppendBatch(bytes);
+  const decoded = decodeStoreMessage(bytes, wire);
+  return decoded.ok ? { ok: true, value: [decoded.value] } : decoded;
+}
 
 function fromTuple(value: unknown): StoreMessage {
   if (!Array.isArray(value)) return malformed("store message: not a tuple");

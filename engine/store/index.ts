@@ -1,5 +1,6 @@
 export {
   decodeStoreMessage,
+  decodeStoreMessages,
   describeStoreMessage,
   encodeStoreMessage,
   lendStoreMessage,

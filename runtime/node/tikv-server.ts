@@ -4,7 +4,6 @@
  */
 import type { Socket } from "node:net";
 import type { StoreId } from "../../engine/base/ids.ts";
-import { createWire, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
 import {
   CHANGE_DATA_SERVICE,
   HEALTH_SERVICE,
@@ -36,6 +35,7 @@ import { createPlacementClient, type PlacementClient } from "../network/placemen
 import { createForwarder, type Forwarder } from "../service/forwarder.ts";
 import { createServiceHandler, methodName } from "../service/handler.ts";
 import { statusRoutes } from "../status/store-status.ts";
+import { StoreMessages } from "../network/store-messages.ts";
 import { createStoreDirectory } from "../network/store-directory.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
@@ -136,7 +136,7 @@ class Store {
   readonly http: HttpServer;
   readonly guard: Guard;
   readonly #logger: Logger;
-  readonly #wire = createWire(MAX_PEER_ITEMS);
+  readonly #messages = new StoreMessages((to, bytes) => this.transport.send(to, bytes));
   readonly #host: StoreHost;
   readonly #driver: Driver<StoreState, StoreInput>;
   readonly #plugins: PluginPool;
@@ -161,7 +161,7 @@ class Store {
       coprocessor: platformPorts,
       askPlacement: (call) => this.#placement.ask(call),
       send: ({ to, message }) =>
-        this.transport.send(to, engine.lendStoreMessage(message, this.#wire)),
+        this.#messages.send(to, message, this.#driver.state.storage.log.level),
       runPlugin: ({ ticket, request }) => this.#plugins.submit(ticket, request),
       cancelled: (ticket) => this.#plugins.dequeue(ticket),
       streamed: (effect) => this.#br.perform(effect),
@@ -270,14 +270,10 @@ class Store {
       }),
       resolve: (id) => directory.find(id),
       received: (from, bytes, levels) => {
-        const decoded = engine.decodeStoreMessage(bytes, this.#wire);
+        const decoded = this.#messages.decode(bytes);
         if (!decoded.ok) return false;
-        this.#driver.push({
-          type: "received",
-          from: from as StoreId,
-          message: decoded.value,
-          levels,
-        });
+        for (const message of decoded.value)
+          this.#driver.push({ type: "received", from: from as StoreId, message, levels });
         return true;
       },
       unreachable: (id) => {

@@ -8,6 +8,9 @@ import type { StoreEffect, StoreMessage } from "../../engine/store/types.ts";
 import type { AskOrigin, Call, Outcome, Payload, StoreMachine, World } from "../model.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
+import { allows } from "../../engine/base/features.ts";
+import { createWriter } from "../../engine/protocol/writer.ts";
+import { encodeAppendBatch, fitsAppendBatch } from "../../engine/region/append-batch.ts";
 import * as engine from "../../engine/store/index.ts";
 import { afterStoreStep, lookAtStore } from "../checkers/look.ts";
 import { readClock } from "../clock/clock.ts";
@@ -218,11 +221,14 @@ function send(world: World, machine: StoreMachine, to: StoreId, message: StoreMe
   const target = world.stores.find((store) => store.id === to);
   // Nobody is store 0: stores have that id here which do not know theirs yet.
   if (target === undefined || to === 0) return;
-  const payload = world.knobs.byReference
-    ? message
-    : engine.encodeStoreMessage(message, world.wire);
-  checkMessage(world, machine, () => engine.encodeStoreMessage(message, world.wire));
   const levels = machine.state && engine.levelsOf(machine.state);
+  // A batch of one, so that each append is lost, delayed or held by itself.
+  const encode = (): Uint8Array =>
+    levels !== undefined && allows(levels.active, "append_batches") && fitsAppendBatch(message)
+      ? encodeAppendBatch([message], createWriter())
+      : engine.encodeStoreMessage(message, world.wire);
+  const payload = world.knobs.byReference ? message : encode();
+  checkMessage(world, machine, encode);
   sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
   if (buggify(world, machine, "false_unreachable")) {
     giveStore(world, machine, { type: "unreachable", store: to });
@@ -235,9 +241,9 @@ const typeOf = (message: StoreMessage): string =>
 /** What another store sent decodes, for the network does not change bytes. */
 function decoded(world: World, payload: Payload): StoreMessage {
   if (!(payload instanceof Uint8Array)) return payload as StoreMessage;
-  const result = engine.decodeStoreMessage(payload, world.wire);
+  const result = engine.decodeStoreMessages(payload, world.wire);
   if (!result.ok) throw new Error(`a message does not decode: ${result.reason}`);
-  return result.value;
+  return result.value[0]!;
 }
 
 /** A store that lost its first identity before it was durable gets another one. */

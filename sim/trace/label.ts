@@ -4,7 +4,7 @@ import * as placement from "../../engine/placement/codec.ts";
 import { describeMessage as describePlacement } from "../../engine/placement/describe.ts";
 import type { PlacementMessage } from "../../engine/placement/types.ts";
 import { describeMessage as describeRaft } from "../../engine/raft/describe.ts";
-import { decodeStoreMessage, describeStoreMessage } from "../../engine/store/index.ts";
+import { decodeStoreMessages, describeStoreMessage } from "../../engine/store/index.ts";
 import type { StoreMessage } from "../../engine/store/types.ts";
 import type { Call, Payload, World, WorldEvent } from "../model.ts";
 import { nameOf } from "../names.ts";
@@ -49,9 +49,9 @@ export function wordsOfEvent(world: World, event: WorldEvent): string {
 function storeWords({ wire }: World, payload: Payload): string {
   let message = payload as StoreMessage;
   if (payload instanceof Uint8Array) {
-    const decoded = decodeStoreMessage(payload, wire);
+    const decoded = decodeStoreMessages(payload, wire);
     if (!decoded.ok) return decoded.reason;
-    message = decoded.value;
+    message = decoded.value[0]!;
   }
   if (message.type !== "raft") return describeStoreMessage(message);
   return `region ${message.region}, ${describeRaft(message.message)}`;

@@ -4,6 +4,13 @@ import * as assert from "uvu/assert";
 import { createWire } from "../../engine/base/wire.ts";
 import { decodeMessage, encodeMessage } from "../../engine/placement/index.ts";
 import type { Decoded } from "../../engine/protocol/codec.ts";
+import { createWriter } from "../../engine/protocol/writer.ts";
+import {
+  type AppendEnvelope,
+  decodeAppendBatch,
+  encodeAppendBatch,
+  fitsAppendBatch,
+} from "../../engine/region/append-batch.ts";
 import { decodeStoreMessage, encodeStoreMessage } from "../../engine/store/index.ts";
 import type { StoreMessage } from "../../engine/store/index.ts";
 import { FrameSplitter } from "../../runtime/network/frame.ts";
@@ -48,6 +55,15 @@ test("mutated messages between stores", () => {
     decode: (bytes) => decodeStoreMessage(bytes, wire),
   };
   assert.ok(fuzz(codec, fc.constantFrom(...storeMessages()), 4000) > 50);
+});
+
+test("mutated batches of appends", () => {
+  const appends = storeMessages().filter(fitsAppendBatch);
+  const codec: Codec<readonly AppendEnvelope[]> = {
+    encode: (batch) => encodeAppendBatch(batch, createWriter()),
+    decode: decodeAppendBatch,
+  };
+  assert.ok(fuzz(codec, fc.subarray(appends, { minLength: 1 }), 2000) > 50);
 });
 
 test("mutated messages between placement members", () => {

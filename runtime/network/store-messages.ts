@@ -1,0 +1,82 @@
+/**
+ * Encodes a store's messages for the transport: the appends of a step as one batch for each store.
+ */
+import { allows, type FeatureLevel } from "../../engine/base/features.ts";
+import { createWire, type Decoded, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
+import { createWriter } from "../../engine/protocol/writer.ts";
+import {
+  type AppendEnvelope,
+  encodeAppendBatch,
+  fitsAppendBatch,
+} from "../../engine/region/append-batch.ts";
+import {
+  decodeStoreMessages,
+  lendStoreMessage,
+  type StoreMessage,
+} from "../../engine/store/index.ts";
+import { inMicrotask } from "../microtask.ts";
+
+/** A batch is sent once it has about this many bytes. */
+const BATCH_BYTES = 256 << 10;
+/** What a record or an entry takes beside its keys or data, at most. */
+const ITEM_BYTES = 100;
+
+interface Batch {
+  readonly envelopes: AppendEnvelope[];
+  bytes: number;
+}
+
+export class StoreMessages {
+  readonly #wire = createWire(MAX_PEER_ITEMS);
+  readonly #writer = createWriter();
+  readonly #batches = new Map<number, Batch>();
+  readonly #send: (to: number, bytes: Uint8Array) => void;
+  #isFlushDue = false;
+
+  /** `send` must copy the bytes. */
+  constructor(send: (to: number, bytes: Uint8Array) => void) {
+    this.#send = send;
+  }
+
+  /** Messages to one store keep their order, and leave at the end of the current turn. */
+  send(to: number, message: StoreMessage, level: FeatureLevel): void {
+    if (!fitsAppendBatch(message) || !allows(level, "append_batches")) {
+      this.#flush(to);
+      this.#send(to, lendStoreMessage(message, this.#wire));
+      return;
+    }
+    let batch = this.#batches.get(to);
+    if (batch === undefined) this.#batches.set(to, (batch = { envelopes: [], bytes: 0 }));
+    batch.envelopes.push(message);
+    batch.bytes += sizeOf(message);
+    if (batch.bytes >= BATCH_BYTES) this.#flush(to);
+    else if (!this.#isFlushDue) {
+      this.#isFlushDue = true;
+      inMicrotask(this.#flushAll);
+    }
+  }
+
+  decode(bytes: Uint8Array): Decoded<readonly StoreMessage[]> {
+    return decodeStoreMessages(bytes, this.#wire);
+  }
+
+  readonly #flushAll = (): void => {
+    this.#isFlushDue = false;
+    for (const to of this.#batches.keys()) this.#flush(to);
+  };
+
+  #flush(to: number): void {
+    const batch = this.#batches.get(to);
+    if (batch === undefined || batch.envelopes.length === 0) return;
+    this.#send(to, encodeAppendBatch(batch.envelopes, this.#writer));
+    batch.envelopes.length = 0;
+    batch.bytes = 0;
+  }
+}
+
+function sizeOf({ startKey, endKey, message }: AppendEnvelope): number {
+  let bytes = ITEM_BYTES + startKey.length + endKey.length;
+  if (message.type === "append_request")
+    for (const { data } of message.entries) bytes += ITEM_BYTES + data.length;
+  return bytes;
+}
