@@ -1,7 +1,4 @@
-/**
- * One line for people about every state, input, effect and message: traces and golden tests print
- * them.
- */
+/** Formats states, inputs, effects and messages as one line each, for traces and golden tests. */
 import type { RaftState } from "./state.ts";
 import type { Configuration, Entry, RaftEffect, RaftInput, RaftMessage } from "./types.ts";
 import { unreachable } from "../base/assert.ts";
@@ -74,6 +71,7 @@ export function describeInput(input: RaftInput): string {
   switch (input.type) {
     case "tick":
     case "tell_commit":
+    case "leader_idle":
     case "campaign":
     case "request_snapshot":
       return input.type;

@@ -15,7 +15,7 @@ export function onAppendRequest(turn: Turn, from: PeerId, m: AppendRequest): voi
   heardLeader(turn, from, m.sentAt);
   const last = plusIndex(m.previousIndex, m.entries.length);
   if (m.previousIndex < draft.commit) {
-    // Up to the commit index both logs are the same for ever, so the check can begin there.
+    // Committed entries match the leader's, so the check can start at the commit index.
     const known = draft.commit - m.previousIndex;
     if (m.entries.length <= known) {
       accept(turn, from, draft.commit, m.sentAt);
@@ -29,11 +29,13 @@ export function onAppendRequest(turn: Turn, from: PeerId, m: AppendRequest): voi
     take(turn, m.entries);
   }
   commitTo(turn, minIndex(m.commit, last));
-  // What was verified, not what the log happens to hold behind it.
+  // Acknowledge only what this request verified: later entries may be of an old leader.
   accept(turn, from, last, m.sentAt);
 }
 
-/** Makes the log agree with `entries`, which follow a place where it agrees with the leader's. */
+/**
+ * Merges `entries`, which follow a matching index, into the log. Truncates at the first conflict.
+ */
 function take(turn: Turn, entries: readonly Entry[]): void {
   const { draft } = turn;
   let at = 0;
@@ -99,9 +101,16 @@ export function onHeartbeatRequest(turn: Turn, from: PeerId, m: HeartbeatRequest
   if (draft.dataLost) askForSnapshot(turn, from);
 }
 
+export function onLeaderIdle(turn: Turn, sentAt: number): void {
+  const { leader, log, term } = turn.draft;
+  assert(leader !== 0 && log.lastTerm === term, "the follower has its leader's last entry");
+  heardLeader(turn, leader, sentAt);
+  commitTo(turn, log.last);
+}
+
 /**
- * A message of an earlier term. Its sender must learn of the later one, or it would go on for ever:
- * this member neither follows it nor, while others do, is elected.
+ * Answers a message of an earlier term with the current term. Otherwise a stale leader could go on
+ * forever: this peer does not follow it, and cannot be elected while the others do.
  */
 export function answerEarlierTerm(turn: Turn, to: PeerId, m: RaftMessage): void {
   const { term } = turn.draft;
@@ -131,7 +140,7 @@ export function answerEarlierTerm(turn: Turn, to: PeerId, m: RaftMessage): void 
     case "read_index_response":
     case "timeout_now":
     case "snapshot_request":
-      // These ask for nothing any more.
+      // These need no response.
       break;
     default:
       unreachable(m);

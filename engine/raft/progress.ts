@@ -1,12 +1,12 @@
 /**
- * What a leader knows of one other member, and what it may send it.
+ * A leader's replication progress and flow control for one peer.
  *
- *     probe      one append at a time, until the place where the logs agree is found
- *     replicate  appends stream ahead of their answers, within the limits of the window
- *     snapshot   nothing, until the snapshot that replaces the missing entries has arrived
+ *     probe      one append at a time, until the index where the logs match is found
+ *     replicate  appends are pipelined, up to the inflight limits
+ *     snapshot   no appends, until the peer has the snapshot
  *
- * An accepted append leads from probe to replicate, a rejected or lost one back; a follower behind
- * the leader's first entry is in snapshot.
+ * An accepted append leads from probe to replicate, and a rejected or lost one back. A peer that
+ * needs compacted entries is in snapshot.
  */
 import type { LogIndex, PeerId } from "../base/ids.ts";
 import { unreachable } from "../base/assert.ts";
@@ -22,12 +22,12 @@ export interface Progress {
   readonly matched: LogIndex;
   /** The next entry to send. */
   readonly next: LogIndex;
-  /** Probe: an append is out and neither its answer nor a heartbeat's has come back. */
+  /** Probe: an append is in flight, and neither it nor a heartbeat has been answered. */
   readonly waiting: boolean;
   /** Replicate: the unanswered appends with entries, oldest first, as (last index, bytes) pairs. */
   readonly inflight: readonly number[];
   readonly inflightBytes: number;
-  /** Snapshot: the least index the snapshot must have; else 0. */
+  /** Snapshot: the minimum index of the snapshot; 0 in other states. */
   readonly pendingSnapshot: LogIndex;
   /** The commit index in the latest append sent. */
   readonly commitSent: LogIndex;
@@ -35,19 +35,21 @@ export interface Progress {
   readonly heardMs: number;
   /** The latest `sentAt` that the member has echoed. The lease counts by it. */
   readonly echoedMs: number;
+  /** The epoch in which the member's store supports this leader (`quiescence.ts`); 0 for none. */
+  readonly supportEpoch: number;
   /** The latest read-index round that the member has confirmed. */
   readonly round: number;
   /** When the member last said that it has lost its data, on the leader's clock. */
   readonly dataLostMs: number;
 }
 
-/** A `Progress` that belongs to the current step alone. */
+/** A `Progress` that the current step has copied, and may modify. */
 export type MutableProgress = { -readonly [K in keyof Progress]: Progress[K] };
 
-/** Before any leader's clock. */
+/** Earlier than any clock reading. */
 export const NEVER_MS: number = Number.MIN_SAFE_INTEGER;
 
-/** A member about which a new leader, or the leader that adds it, knows nothing yet. */
+/** The progress of a peer that is new to this leader. */
 export function newProgress(peer: PeerId, next: LogIndex, nowMs: number): MutableProgress {
   return {
     peer,
@@ -62,6 +64,7 @@ export function newProgress(peer: PeerId, next: LogIndex, nowMs: number): Mutabl
     // In its favour: it has a whole election timeout to be heard.
     heardMs: nowMs,
     echoedMs: NEVER_MS,
+    supportEpoch: 0,
     round: 0,
     dataLostMs: NEVER_MS,
   };
@@ -82,28 +85,29 @@ export function copyProgress(progress: Progress): MutableProgress {
     commitSent: progress.commitSent,
     heardMs: progress.heardMs,
     echoedMs: progress.echoedMs,
+    supportEpoch: progress.supportEpoch,
     round: progress.round,
     dataLostMs: progress.dataLostMs,
   };
 }
 
 /**
- * Whether the member has lost its data: it says so with every heartbeat, until it has a snapshot.
+ * True if the peer recently requested a snapshot. It does so at each heartbeat until it has one.
  */
 export const hasLostData = ({ dataLostMs }: Progress, nowMs: number, electionMs: number): boolean =>
   nowMs - dataLostMs < electionMs;
 
-/** Whether no append has yet told the member, which takes any, that entries up to there count. */
+/** True if the peer is in replicate, and no append has carried `commit` to it yet. */
 export const lacksCommit = ({ state, commitSent }: Progress, commit: LogIndex): boolean =>
   state === "replicate" && commitSent < commit;
 
-/** The limits of the window to one member. */
+/** The inflight limits for one peer. */
 export interface Window {
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
 }
 
-/** Whether nothing with entries may be sent now. */
+/** True if no entries may be sent now. */
 export function isPaused(progress: Progress, window: Window): boolean {
   switch (progress.state) {
     case "probe":
@@ -131,7 +135,7 @@ export function sent(progress: MutableProgress, last: LogIndex, bytes: number): 
   }
 }
 
-/** Notes that the member holds everything up to `index`. Returns whether that is news. */
+/** Records that the peer's log matches up to `index`. Returns true if `matched` advanced. */
 export function acknowledged(progress: MutableProgress, index: LogIndex): boolean {
   const news = index > progress.matched;
   if (news) progress.matched = index;
@@ -150,7 +154,7 @@ export function acknowledged(progress: MutableProgress, index: LogIndex): boolea
   return news;
 }
 
-/** Sends one at a time from `next` on. */
+/** Starts probing at `next`. */
 export function becomeProbe(progress: MutableProgress, next: LogIndex): void {
   progress.state = "probe";
   progress.next = maxIndex(next, nextIndex(progress.matched));
@@ -160,7 +164,7 @@ export function becomeProbe(progress: MutableProgress, next: LogIndex): void {
   progress.pendingSnapshot = 0 as LogIndex;
 }
 
-/** Streams from behind what matches. */
+/** Starts pipelining after the matched index. */
 export function becomeReplicate(progress: MutableProgress): void {
   becomeProbe(progress, nextIndex(progress.matched));
   progress.state = "replicate";

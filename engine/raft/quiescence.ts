@@ -1,9 +1,11 @@
 /**
- * Support for groups that are not ticked while idle. Their owner watches the other nodes instead,
- * and credits that contact to the timers. The lease is never credited, so safety is not affected.
+ * Groups that are not ticked while idle. Their owner watches the other nodes instead, and credits
+ * that contact to the timers. It extends a lease only for a follower that supports the leader: one
+ * whose owner credits the same contact to its promise not to vote (docs/design/020-hibernation.md).
  */
+import { assert } from "../base/assert.ts";
 import type { PeerId } from "../base/ids.ts";
-import { copyProgress } from "./progress.ts";
+import { copyProgress, lacksCommit, type Progress } from "./progress.ts";
 import { draftOf, type RaftState } from "./state.ts";
 
 /** True if this peer has a leader, has applied its whole log and has nothing in flight. */
@@ -44,11 +46,15 @@ export function withStall(state: RaftState, nowMs: number, stallMs: number): Raf
   return draft;
 }
 
-/** The state as if each peer had last sent a message at `contactMs`. */
+/**
+ * The state as if each peer had last sent a message at `contactMs`, and each follower had echoed
+ * `echoMs`.
+ */
 export function withContact(
   state: RaftState,
   nowMs: number,
   contactMs: (peer: PeerId) => number,
+  echoMs: (follower: Progress) => number,
 ): RaftState {
   const draft = draftOf(state);
   if (state.role === "leader") {
@@ -56,6 +62,7 @@ export function withContact(
     draft.peers = state.peers.map((peer) => {
       const copy = copyProgress(peer);
       copy.heardMs = Math.max(peer.heardMs, contactMs(peer.peer));
+      copy.echoedMs = Math.max(peer.echoedMs, echoMs(peer));
       return copy;
     });
   } else {
@@ -63,5 +70,39 @@ export function withContact(
     // Followers that wake long after a failure still wait the random part of their timeout.
     draft.electionAtMs = Math.max(draft.heardMs, nowMs - state.config.electionMs) + state.timeoutMs;
   }
+  return draft;
+}
+
+/** The leader's state with `follower` supporting it in `epoch`, or not at all if that is 0. */
+export function withSupport(state: RaftState, follower: PeerId, epoch: number): RaftState {
+  if (state.peers.every(({ peer, supportEpoch }) => peer !== follower || supportEpoch === epoch))
+    return state;
+  assert(epoch === 0 || state.transfer === undefined, "a transfer takes no support");
+  const draft = draftOf(state);
+  draft.peers = state.peers.map((peer) => {
+    if (peer.peer !== follower) return peer;
+    const copy = copyProgress(peer);
+    copy.supportEpoch = epoch;
+    return copy;
+  });
+  return draft;
+}
+
+/** The leader's state after its owner has sent the commit index to all followers. */
+export function withCommitSent(state: RaftState): RaftState {
+  if (!state.peers.some((peer) => lacksCommit(peer, state.commit))) return state;
+  const draft = draftOf(state);
+  draft.peers = state.peers.map((peer) => {
+    const copy = copyProgress(peer);
+    copy.commitSent = state.commit;
+    return copy;
+  });
+  return draft;
+}
+
+/** The leader's state with its next heartbeat at `atMs`. */
+export function withHeartbeatAt(state: RaftState, atMs: number): RaftState {
+  const draft = draftOf(state);
+  draft.heartbeatAtMs = atMs;
   return draft;
 }

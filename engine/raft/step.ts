@@ -1,7 +1,7 @@
 /**
- * The core of the room: `step(state, nowMs, input)`. A handler does what the input asks; then the
- * leader sends, commits and confirms what has become possible, and the step ends with at most one
- * write and at most one page to apply.
+ * Raft's state machine: `step(state, nowMs, input)`. A handler processes the input. Then a leader
+ * commits, replicates and confirms reads, and the step ends with at most one write and one page to
+ * apply. The invariants are listed in `state.ts`.
  */
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { PeerId, Term } from "../base/ids.ts";
@@ -18,7 +18,12 @@ import {
   onVoteRequest,
   onVoteResponse,
 } from "./election.ts";
-import { answerEarlierTerm, onAppendRequest, onHeartbeatRequest } from "./following.ts";
+import {
+  answerEarlierTerm,
+  onAppendRequest,
+  onHeartbeatRequest,
+  onLeaderIdle,
+} from "./following.ts";
 import { quorumHeardMs } from "./lease.ts";
 import { leaveJoint, onProposeChange, promoteHeir, resignIfRemoved } from "./membership.ts";
 import {
@@ -59,10 +64,7 @@ export interface Step {
 
 const NO_EFFECTS: readonly RaftEffect[] = Object.freeze([]);
 
-/**
- * What `input` makes of `state` when the monotonic clock shows `nowMs`. Entries and their data are
- * kept, not copied.
- */
+/** Processes `input` at the monotonic time `nowMs`. Entries and their data are kept, not copied. */
 export function step(state: RaftState, nowMs: number, input: RaftInput): Step {
   if (input.type === "tick" && isIdle(state, nowMs)) return { state, effects: NO_EFFECTS };
   const turn = turnOf(state, nowMs);
@@ -71,7 +73,7 @@ export function step(state: RaftState, nowMs: number, input: RaftInput): Step {
   return { state: turn.draft, effects: turn.effects };
 }
 
-/** Whether a tick has nothing to do, as nearly all have. */
+/** True if a tick has nothing to do, which is the usual case. */
 function isIdle(state: RaftState, now: number): boolean {
   if (isApplyDue(state)) return false;
   if (state.role === "leader") {
@@ -88,6 +90,8 @@ function handle(turn: Turn, input: RaftInput): void {
       return onTick(turn);
     case "tell_commit":
       return tellCommit(turn);
+    case "leader_idle":
+      return onLeaderIdle(turn, input.sentAt);
     case "received":
       return onReceived(turn, input.from, input.message);
     case "propose":
@@ -130,7 +134,7 @@ function onTick(turn: Turn): void {
   if (now < draft.heartbeatAtMs) return;
   const { checkQuorum, electionMs } = draft.config;
   if (checkQuorum && now - quorumHeardMs(draft, now) >= electionMs) {
-    // Without a quorum it can do nothing, and would keep those it reaches from electing another.
+    // Check-quorum: step down, or the followers that it still reaches could not vote.
     becomeFollower(turn, draft.term, NOBODY);
     return;
   }
@@ -149,7 +153,7 @@ function onReceived(turn: Turn, from: PeerId, m: RaftMessage): void {
   }
   if (m.type === "vote_request") return onVoteRequest(turn, from, m);
   if (m.term < draft.term) return answerEarlierTerm(turn, from, m);
-  // A granted pre-vote echoes the term asked for, which nobody is in yet.
+  // A granted pre-vote carries the requested term, which has not started yet.
   const isEcho = m.type === "vote_response" && m.pre && m.granted;
   if (m.term > draft.term && !isEcho) becomeFollower(turn, m.term, NOBODY);
   switch (m.type) {
@@ -205,7 +209,7 @@ function onPersisted(turn: Turn, ticket: RaftState["ticket"]): void {
   }
 }
 
-/** What follows from the input, in the order in which it must be done. */
+/** The work that ends every step. Its order matters. */
 function settle(turn: Turn): void {
   if (turn.draft.role === "leader") lead(turn);
   noteStatus(turn);
@@ -223,7 +227,7 @@ function lead(turn: Turn): void {
   const { heartbeatAtMs } = turn.draft;
   sendHeartbeats(turn);
   if (needsHeartbeatTick(turn)) turn.draft.heartbeatAtMs = heartbeatAtMs;
-  // Where this member is the only voter, that was all there is to confirm.
+  // A sole voter confirms the round by itself.
   answerConfirmed(turn);
 }
 

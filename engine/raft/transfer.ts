@@ -1,7 +1,6 @@
 /**
- * Handing leadership over (thesis, section 3.10): stop taking proposals and serving lease reads,
- * let the target catch up, and tell it to campaign at once. What has not worked within an election
- * timeout is given up, and the leader goes on.
+ * Leader transfer (thesis, section 3.10). The leader stops proposals and lease reads, lets the
+ * target catch up, and sends it `TimeoutNow`. It aborts the transfer after an election timeout.
  */
 import type { PeerId } from "../base/ids.ts";
 import type { Turn } from "./turn.ts";
@@ -11,25 +10,27 @@ import { assert } from "../base/assert.ts";
 import { inForce, isVoter } from "./configuration.ts";
 import { isQuiet } from "./lease.ts";
 import { NEVER_MS, hasLostData } from "./progress.ts";
-import { placeOf, send } from "./turn.ts";
+import { editPeer, placeOf, send } from "./turn.ts";
 
-/** The driver wants `to` to lead. Ignored where it cannot, or leads already. */
+/** Starts a transfer to `to`. Ignored unless this peer leads and `to` is another voter. */
 export function onTransfer(turn: Turn, to: PeerId): void {
   const { draft, now } = turn;
   if (draft.role !== "leader" || to === draft.config.id) return;
   if (!isVoter(inForce(draft.history).configuration, to)) return;
   if (draft.transfer?.to === to) return;
-  // It could not serve anybody.
+  // A peer that has lost its data could serve no requests.
   if (hasLostData(draft.peers[placeOf(turn, to)]!, now, draft.config.electionMs)) return;
   draft.transfer = { to, fencedMs: now };
+  // Keepalives go on during a transfer, and do not tell a voter that it was aborted.
+  for (let at = 0; at < draft.peers.length; at++) editPeer(turn, at).supportEpoch = 0;
   turn.flush = true;
   const target = draft.peers[placeOf(turn, to)]!;
   if (target.matched === draft.log.last) sendTimeoutNow(turn);
 }
 
 /**
- * A leader that has lost its data, or whose disk is stuck, hands over to the voter that is nearest
- * to its log, among those that live and have theirs.
+ * Transfers to the most up-to-date active voter that has its data. For a leader that has lost its
+ * own data, or whose disk is stuck.
  */
 export function handOff(turn: Turn): void {
   const { draft, now } = turn;
@@ -38,16 +39,14 @@ export function handOff(turn: Turn): void {
   let best: Progress | undefined;
   for (const peer of draft.peers) {
     if (!isVoter(configuration, peer.peer) || hasLostData(peer, now, electionMs)) continue;
-    // One that has answered this leader has also said whether it lacks its data.
+    // A peer that has responded to this leader has also reported any loss of data.
     if (now - peer.heardMs >= electionMs || peer.echoedMs === NEVER_MS) continue;
     if (best === undefined || peer.matched > best.matched) best = peer;
   }
   if (best !== undefined) onTransfer(turn, best.peer);
 }
 
-/**
- * The target holds the whole log: it may campaign. Repeated with the heartbeats, as it may be lost.
- */
+/** Tells the caught-up target to campaign. Repeated with each heartbeat, in case it is lost. */
 export function sendTimeoutNow(turn: Turn): void {
   const { draft } = turn;
   assert(draft.transfer !== undefined, "the lease is given up before another may campaign");
@@ -55,7 +54,7 @@ export function sendTimeoutNow(turn: Turn): void {
   send(turn, to, { type: "timeout_now", term: draft.term, sentAt: fencedMs });
 }
 
-/** With each heartbeat. */
+/** At each heartbeat: aborts, starts or retries a transfer. */
 export function continueTransfer(turn: Turn): void {
   const { draft, now } = turn;
   if (draft.transfer !== undefined && now - draft.transfer.fencedMs >= draft.config.electionMs) {
@@ -80,7 +79,7 @@ export function needsHeartbeatTick(turn: Turn): boolean {
   return transfer !== undefined || dataLost || (durable < commit && isHeldUp(turn));
 }
 
-/** Keeps since when the disk has taken nothing, though others have more that is committed. */
+/** Tracks since when `durable` has been stuck below the commit index. */
 function watchDisk({ draft, now }: Turn): void {
   if (draft.durable >= draft.commit || draft.durable !== draft.heldUpAt) {
     draft.heldUpAt = draft.durable;
@@ -89,18 +88,15 @@ function watchDisk({ draft, now }: Turn): void {
 }
 
 /**
- * Whether the disk of this leader has taken nothing for an election timeout. What is not durable
- * here is not applied here, so nobody would be answered until it moves again, if ever. A disk that
- * is slow, and moves, holds nobody up for that long.
+ * True if the leader's disk has made no progress for an election timeout. The leader applies only
+ * durable entries, so it can answer no client meanwhile. A slow disk that progresses does not
+ * count.
  */
 function isHeldUp({ draft, now }: Turn): boolean {
   return now - draft.heldUpMs >= draft.config.electionMs;
 }
 
-/**
- * Whether a request to campaign comes from the leader, and nothing sent later has been heard from
- * it.
- */
+/** True if `m` is from the current leader, and no later message from it has arrived. */
 export function isCurrent(turn: Turn, from: PeerId, m: TimeoutNow): boolean {
   const { draft, now } = turn;
   if (draft.role !== "follower" || draft.leader !== from || isQuiet(draft, now)) return false;

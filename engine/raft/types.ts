@@ -1,8 +1,8 @@
 /**
- * The vocabulary of one Raft group: entries, configurations, messages, inputs and effects.
+ * Raft's types: entries, configurations, messages, inputs and effects.
  *
- * The core of this room is `step(state, now, input)`; it knows commands as bytes only. Where the
- * text says "duty", the driver (the region that owns the group) must do as it says.
+ * Commands are opaque bytes. "The driver" is the caller of `step`: a region's replica or a PD
+ * member. "Duty" marks what the driver must do.
  */
 import type { LogIndex, PeerId, Term, Ticket } from "../base/ids.ts";
 
@@ -18,7 +18,7 @@ export interface Entry {
 }
 
 /**
- * Who belongs to the group. Outside a joint configuration `outgoing` is empty. All lists are in
+ * The members of the group. Outside a joint configuration `outgoing` is empty. All lists are in
  * ascending order. A configuration is in force on a node from the moment its entry is in that
  * node's log (thesis, section 4.1), and until that entry is truncated.
  */
@@ -58,19 +58,16 @@ export interface ConfigurationEntry {
   readonly configuration: Configuration;
 }
 
-/** What a node must find again after a crash, besides its entries. */
+/** The state that must survive a crash, apart from the entries. */
 export interface HardState {
   readonly term: Term;
-  /** Whom this node voted for in `term`; 0 where it has not voted. */
+  /** The candidate that this node voted for in `term`; 0 if none. */
   readonly vote: PeerId;
   /** Highest index known committed when this was written. May lag. */
   readonly commit: LogIndex;
 }
 
-/**
- * What a snapshot replaces the log by: everything up to `index`, written in `term`, under
- * `configuration`.
- */
+/** The index and term of a snapshot's last entry, and the configuration at that index. */
 export interface SnapshotMetadata {
   readonly index: LogIndex;
   readonly term: Term;
@@ -122,8 +119,8 @@ export interface AppendRequest {
   readonly entries: readonly Entry[];
   readonly commit: LogIndex;
   /**
-   * The leader's monotonic clock when it sent this, in milliseconds; echoed for the lease. While a
-   * transfer is under way it stands still.
+   * The leader's monotonic clock when it sent this, in milliseconds; echoed for the lease. It is
+   * frozen during a transfer.
    */
   readonly sentAt: number;
 }
@@ -176,8 +173,8 @@ export interface ReadIndexRequest {
   readonly term: Term;
   readonly ticket: Ticket;
   /**
-   * What the asker wants to know of the leader besides, in bytes that mean nothing to Raft. Duty:
-   * whoever drives a leader replaces it by its answer before the message is given to `step`.
+   * An additional query, opaque to Raft. Duty: the leader's driver replaces it with its answer
+   * before it passes the message to `step`.
    */
   readonly note: Uint8Array;
 }
@@ -188,7 +185,7 @@ export interface ReadIndexResponse {
   readonly ticket: Ticket;
   /** Apply up to here, then read. 0: the leader could not answer. */
   readonly index: LogIndex;
-  /** What the leader's driver made of the request's. */
+  /** The answer of the leader's driver to the request's note. */
   readonly note: Uint8Array;
 }
 
@@ -214,10 +211,15 @@ export type RaftInput =
   /** Time has passed; comes at least every `tickMs`. */
   | { readonly type: "tick" }
   /**
-   * Followers should hear of the commit index now, not only with the next entries or tick:
-   * something else waits for what they apply. Nothing to whoever does not lead.
+   * Send followers the commit index now, without waiting for entries or a tick, because something
+   * waits for them to apply. Ignored unless this peer leads.
    */
   | { readonly type: "tell_commit" }
+  /**
+   * The leader reported at `sentAt` that it has committed its whole log, which ends at this
+   * follower's last entry. It counts as a heartbeat that needs no response.
+   */
+  | { readonly type: "leader_idle"; readonly sentAt: number }
   | { readonly type: "received"; readonly from: PeerId; readonly message: RaftMessage }
   /**
    * Append these commands, in order. Keeps the arrays. Answered by `proposed` or
@@ -238,17 +240,16 @@ export type RaftInput =
   /** The state machine holds everything up to `index`. */
   | { readonly type: "applied"; readonly index: LogIndex }
   /**
-   * The data of the state machine is lost: nothing more is handed out for application, what was
-   * handed out is void, and only a snapshot at or above what is applied will do. A leader hands
-   * over to another.
+   * The state machine's data is lost. Applying stops, and the outstanding page is void, until a
+   * snapshot at or above the applied index is installed. A leader transfers its leadership.
    */
   | { readonly type: "request_snapshot" }
   /**
-   * The data of this snapshot is here. Who needs it takes it without being offered it: its leader
-   * may have lost it meanwhile, and this be the last copy.
+   * This snapshot's data has arrived. A peer that needs it installs it without an offer: the sender
+   * may have lost its data meanwhile, and this may be the last copy.
    */
   | { readonly type: "snapshot_received"; readonly metadata: SnapshotMetadata }
-  /** Forget entries up to `index`, which the state machine holds durably. */
+  /** Compact the log up to `index`, which the state machine holds durably. */
   | { readonly type: "compact"; readonly index: LogIndex }
   /**
    * The transfer of a snapshot at `index` to `peer` has ended. Where not `ok`, another is asked for
@@ -264,10 +265,7 @@ export type RaftInput =
   | { readonly type: "unreachable"; readonly peer: PeerId };
 
 export type RaftEffect =
-  /**
-   * Duty: may be lost, delayed, repeated, reordered. Nothing that must wait for the disk is among
-   * them.
-   */
+  /** May be lost, delayed, repeated or reordered. It never has to wait for the disk. */
   | { readonly type: "send"; readonly to: PeerId; readonly message: RaftMessage }
   /**
    * Duty: write in order; entries replace everything from the first one's index on. Then
@@ -280,10 +278,9 @@ export type RaftEffect =
       readonly entries: readonly Entry[];
     }
   /**
-   * Duty: replace log and state machine by the offered snapshot and the entries behind it,
-   * atomically and durably, with this hard state. Then `applied` and `persisted`. A page handed out
-   * before and not applied yet is void. There are entries only where the member had lost its data
-   * and had acknowledged them before.
+   * Duty: replace log and state machine with the snapshot and the entries after it, atomically and
+   * durably, with this hard state. Then `applied` and `persisted`. An outstanding page is void.
+   * There are entries only if the peer had lost its data after acknowledging them.
    */
   | {
       readonly type: "restore";
@@ -302,7 +299,7 @@ export type RaftEffect =
    * ordered again while one is under way.
    */
   | { readonly type: "send_snapshot"; readonly to: PeerId; readonly atLeast: LogIndex }
-  /** `note`: the leader's answer to the follower's; empty where the reader leads itself. */
+  /** `note` is the leader's answer to a follower's note; empty for a read at the leader. */
   | {
       readonly type: "read_ready";
       readonly ticket: Ticket;
@@ -310,7 +307,7 @@ export type RaftEffect =
       readonly note: Uint8Array;
     }
   | { readonly type: "read_dropped"; readonly ticket: Ticket }
-  /** This member or `peer` has broken a promise. `cause` is a sentence about `peer`. */
+  /** This peer or `peer` has violated the protocol. `cause` is a sentence about `peer`. */
   | { readonly type: "contradiction"; readonly peer: PeerId; readonly cause: string }
   /** The commands of the last proposal are at `first`, `first + 1`, … in `term`. */
   | { readonly type: "proposed"; readonly first: LogIndex; readonly term: Term }

@@ -1,6 +1,7 @@
 /** Which replicas of a store are ticked, which hibernate and which wait. Times are monotonic. */
 import { idKey } from "../base/big-endian.ts";
 import type { RegionId, StoreId } from "../base/ids.ts";
+import type * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 
 /**
@@ -26,6 +27,8 @@ export interface Awake {
   readonly requestedAt: number;
   /** When it left the queue, if it came from there. */
   readonly dequeuedAt: number;
+  /** True if only a proposal has woken this leader. It hibernates once that is applied. */
+  readonly isBrief: boolean;
 }
 
 export interface Queued {
@@ -42,6 +45,37 @@ export interface Contact {
   readonly seenAt: number;
   /** When a region last depended on it. */
   readonly neededAt: number;
+  /** The support of this store's followers for that store's leaders, and the reverse. */
+  readonly given: GivenSupport | undefined;
+  readonly received: ReceivedSupport | undefined;
+}
+
+/** Each follower that has accepted a request in this epoch supports its leader until it wakes. */
+export interface GivenSupport {
+  readonly epoch: number;
+  /** The number of the last response. */
+  readonly number: number;
+  /** Followers that have woken. Each response names them until one is acknowledged. */
+  readonly withdrawn: idMap.IdMap<Withdrawal>;
+}
+
+export interface Withdrawal {
+  readonly region: RegionId;
+  /** The last response that did not name it. */
+  readonly after: number;
+}
+
+export interface ReceivedSupport {
+  /** The other store's start and epoch, and the number of its last response. */
+  readonly start: number;
+  readonly epoch: number;
+  readonly number: number;
+  /** Stands for that start and epoch in `Progress.supportEpoch`. Never 0, and never used again. */
+  readonly id: number;
+  /** When that start was first seen. */
+  readonly startSeenAt: number;
+  /** When the request was sent that this response answered. */
+  readonly echoedMs: number;
 }
 
 export const noActivity = (): Activity => ({
@@ -89,4 +123,15 @@ export function withoutRegion(activity: Activity, region: RegionId): Activity {
     queued: tree.remove(activity.queued, key),
     contacts: activity.contacts,
   };
+}
+
+export function withContactOf(
+  { awake, hibernating, queued, contacts: old }: Activity,
+  store: StoreId,
+  contact: Contact | undefined,
+): Activity {
+  const contacts = new Map(old);
+  if (contact === undefined) contacts.delete(store);
+  else contacts.set(store, contact);
+  return { awake, hibernating, queued, contacts };
 }

@@ -16,7 +16,7 @@ import { install } from "./snapshot/restore.ts";
 import { startSending } from "./snapshot/send.ts";
 import { noteProblem, type Turn } from "./turn.ts";
 import { slice } from "../raft/log.ts";
-import { wake, wakesReplica } from "./wake.ts";
+import { wakeForEntries, wakeForInput } from "./wake.ts";
 import { inconsistency } from "../base/problems.ts";
 
 /**
@@ -37,9 +37,7 @@ export function drive(
   // Effects of one step are done before the next step is taken: what they ask to be written, and
   // what they send, keeps its order.
   const inputs: RaftInput[] = [input];
-  let current: Replica | undefined = wakesReplica(turn, replica, input)
-    ? wake(turn, replica)
-    : replica;
+  let current: Replica | undefined = wakeForInput(turn, replica, input);
   for (let i = 0; i < inputs.length && current !== undefined; i++) {
     const next = step(current.raft, turn.now.monotonicMs, inputs[i] as RaftInput);
     if (next.state !== current.raft) current = withRaft(current, next.state);
@@ -49,7 +47,7 @@ export function drive(
     }
   }
   if (current !== undefined) {
-    current = serveReads(turn, current);
+    current = wakeForEntries(turn, replica, serveReads(turn, current));
     turn.replicas.put(current);
   }
   return current;

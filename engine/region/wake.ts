@@ -1,14 +1,18 @@
 /** Wakes hibernating and queued replicas (docs/design/020-hibernation.md). */
 import { idKey } from "../base/big-endian.ts";
+import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import * as tree from "../base/tree.ts";
 import { NEVER_MS } from "../raft/progress.ts";
 import { isLeader } from "../raft/query.ts";
-import { withContact, withElectionAt } from "../raft/quiescence.ts";
+import { withElectionAt, withHeartbeatAt } from "../raft/quiescence.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { RaftInput } from "../raft/types.ts";
 import { type Awake, withAwake } from "./activity.ts";
-import { regionId, type Replica, storeOf, withRaft } from "./replica.ts";
+import { isInitialized } from "./descriptor.ts";
+import { isStranger } from "./members.ts";
+import { regionId, type Replica, withRaft } from "./replica.ts";
+import { contactOf, creditedRaft, givesSupport, leasedRaft, withdrawSupport } from "./support.ts";
 import type { Turn } from "./turn.ts";
 
 /** A request gives its region priority for this many election timeouts. */
@@ -19,7 +23,7 @@ export function isHibernating({ replicas }: Turn, replica: Replica): boolean {
   return hibernating.size > 0 && tree.has(hibernating, idKey(regionId(replica)));
 }
 
-function isQueued({ replicas }: Turn, replica: Replica): boolean {
+export function isQueued({ replicas }: Turn, replica: Replica): boolean {
   const { queued } = replicas.activity;
   return queued.size > 0 && tree.has(queued, idKey(regionId(replica)));
 }
@@ -37,32 +41,79 @@ export const isJustDequeued = (turn: Turn, replica: Replica): boolean =>
   turn.now.monotonicMs - (awakeEntry(turn, replica)?.dequeuedAt ?? NEVER_MS) <
   turn.config.raft.electionMs;
 
+/** True if the replica is awake only to replicate a recent proposal. */
+export function isBrieflyAwake(turn: Turn, replica: Replica): boolean {
+  const entry = awakeEntry(turn, replica);
+  return (
+    entry?.isBrief === true && turn.now.monotonicMs - entry.busyAt < turn.config.raft.electionMs
+  );
+}
+
+/** True if ticks drive a snapshot, a repair, a merge or the removal of the replica. */
+export const hasBackgroundWork = (replica: Replica): boolean =>
+  replica.outgoing.length > 0 ||
+  (replica.generation ?? replica.incoming ?? replica.damaged ?? replica.merge) !== undefined ||
+  !isInitialized(replica.region) ||
+  isStranger(replica);
+
+/** Returns the replica, awake if it must be to handle `input`. */
+export function wakeForInput(turn: Turn, replica: Replica, input: RaftInput): Replica {
+  if (awakeEntry(turn, replica) !== undefined || !wakesReplica(turn, replica, input))
+    return replica;
+  if (input.type !== "propose" || !isLeader(replica.raft) || !allows(turn.level, "leader_leases"))
+    return wake(turn, replica);
+  // The appends serve as heartbeats. The timer only repeats what is lost.
+  const heartbeatAt = turn.now.monotonicMs + turn.config.raft.heartbeatMs;
+  return resume(turn, replica, withHeartbeatAt(raftWithContact(turn, replica), heartbeatAt), true);
+}
+
 /** Heartbeats still in flight when a region hibernates must not wake it again. */
-export function wakesReplica(turn: Turn, replica: Replica, input: RaftInput): boolean {
-  if (input.type !== "received") return input.type !== "compact";
+function wakesReplica(turn: Turn, replica: Replica, input: RaftInput): boolean {
+  if (input.type === "compact" || input.type === "leader_idle") return false;
+  if (input.type === "persisted" || input.type === "applied")
+    return !replicatesAsleep(turn, replica);
+  if (input.type !== "received") return true;
   const { type, term } = input.message;
   if (term !== replica.raft.term) return true;
+  if (type === "append_request") return !replicatesAsleep(turn, replica);
   if (type !== "heartbeat_request" && type !== "heartbeat_response") return true;
   return isQueued(turn, replica) && !isHibernating(turn, replica);
 }
 
+/** A follower that supports its leader needs no timer to append and apply entries. */
+const replicatesAsleep = (turn: Turn, replica: Replica): boolean =>
+  givesSupport(turn, replica) && isHibernating(turn, replica);
+
+/**
+ * Wakes a hibernating follower whose new entries need ticks. A change of members does: a leader
+ * that it removes leaves without a message.
+ */
+export const wakeForEntries = (turn: Turn, before: Replica, after: Replica): Replica =>
+  (after.raft.history.at(-1)!.index > before.raft.log.last || hasBackgroundWork(after)) &&
+  replicatesAsleep(turn, after)
+    ? wake(turn, after)
+    : after;
+
 /** Returns the replica, awake. One that waited for an election gets a new election timeout. */
 export function wake(turn: Turn, replica: Replica): Replica {
   const { raft } = replica;
-  if (isHibernating(turn, replica)) return resume(turn, replica, raftWithContact(turn, replica));
+  if (isHibernating(turn, replica)) {
+    withdrawSupport(turn, replica);
+    return resume(turn, replica, raftWithContact(turn, replica));
+  }
   if (!isQueued(turn, replica)) return replica;
   return resume(turn, replica, withElectionAt(raft, turn.now.monotonicMs + raft.timeoutMs));
 }
 
-function resume(turn: Turn, replica: Replica, raft: RaftState): Replica {
+function resume(turn: Turn, replica: Replica, raft: RaftState, isBrief = false): Replica {
   const awake = withRaft(replica, raft);
   turn.replicas.put(awake);
-  markBusy(turn, awake);
+  markBusy(turn, awake, isBrief);
   return awake;
 }
 
 /** Restarts the idle time of a replica that is awake. */
-export function markBusy(turn: Turn, replica: Replica): void {
+export function markBusy(turn: Turn, replica: Replica, isBrief: boolean = false): void {
   const { replicas, now } = turn;
   const old = awakeEntry(turn, replica);
   replicas.activity = withAwake(replicas.activity, {
@@ -71,7 +122,18 @@ export function markBusy(turn: Turn, replica: Replica): void {
     lastIndex: replica.raft.log.last,
     requestedAt: old?.requestedAt ?? NEVER_MS,
     dequeuedAt: old?.dequeuedAt ?? (isQueued(turn, replica) ? now.monotonicMs : NEVER_MS),
+    isBrief,
   });
+}
+
+/** Returns the replica that serves a client's request. A leader with a lease is left as it is. */
+export function prepareForRequest(turn: Turn, replica: Replica): Replica {
+  const raft = allows(turn.level, "leader_leases") ? leasedRaft(turn, replica) : undefined;
+  if (raft === undefined) return wakeForRequest(turn, replica);
+  if (raft === replica.raft) return replica;
+  const renewed = withRaft(replica, raft);
+  turn.replicas.put(renewed);
+  return renewed;
 }
 
 /** A request keeps a leader awake, and lets a follower campaign before the others on its store. */
@@ -91,23 +153,19 @@ export function wakeForRequest(turn: Turn, replica: Replica): Replica {
     // It has waited long enough, but a client asks all peers: keep the random part of the timeout.
     current = resume(turn, replica, withElectionAt(raft, now + raft.timeoutMs - electionMs));
   }
-  const { region, busyAt, lastIndex, dequeuedAt } = awakeEntry(turn, current) as Awake;
-  const requested = { region, busyAt, lastIndex, requestedAt: now, dequeuedAt };
+  const { region, busyAt, lastIndex, dequeuedAt, isBrief } = awakeEntry(turn, current) as Awake;
+  const requested = { region, busyAt, lastIndex, requestedAt: now, dequeuedAt, isBrief };
   turn.replicas.activity = withAwake(turn.replicas.activity, requested);
   return current;
 }
 
 /** The replica's Raft state, counting contact with a store as contact with its peer. */
-export const raftWithContact = (turn: Turn, replica: Replica): RaftState =>
-  withContact(replica.raft, turn.now.monotonicMs, (peer) => seenAt(turn, replica, peer));
+export const raftWithContact = ({ replicas, now }: Turn, replica: Replica): RaftState =>
+  creditedRaft(replicas.activity, replica, now.monotonicMs);
 
 export const isLeaderSilent = (turn: Turn, replica: Replica): boolean =>
   turn.now.monotonicMs - seenAt(turn, replica, replica.raft.leader) >= turn.config.raft.electionMs;
 
 /** When the store of `peer` was last heard. */
-export function seenAt({ replicas }: Turn, replica: Replica, peer: PeerId): number {
-  const store = storeOf(replica, peer);
-  return (
-    (store === undefined ? undefined : replicas.activity.contacts.get(store))?.seenAt ?? NEVER_MS
-  );
-}
+export const seenAt = ({ replicas }: Turn, replica: Replica, peer: PeerId): number =>
+  contactOf(replicas.activity, replica, peer)?.seenAt ?? NEVER_MS;

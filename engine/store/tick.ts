@@ -34,7 +34,7 @@ import type { StoreTurn } from "./turn.ts";
 import { tickMerge } from "./replicas/merges.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain/transfers.ts";
-import { tickHibernation } from "./hibernation/tick.ts";
+import { pollSettledLeaders, tickHibernation } from "./hibernation/tick.ts";
 import { discountStall } from "./hibernation/stall.ts";
 import { deferElection, tickWakeQueue } from "./hibernation/wake-queue.ts";
 import { sumFlow } from "./load/flow.ts";
@@ -53,6 +53,7 @@ export function onTick(turn: StoreTurn): void {
   tickIdle(turn);
   sumFlow(turn);
   inspectDisk(turn);
+  pollSettledLeaders(turn);
   tickReplicas(turn);
   tickWakeQueue(turn, sinceTickMs);
   tickDrain(turn);

@@ -2,13 +2,16 @@
  * Leases do not overlap: at the moment a leader is elected, and whenever it commits, no other
  * member of the group may answer reads from a lease. Judged in true time, each lease by its own
  * node's clock. (A lease that outlives an election does no harm before the first commit; but voters
- * promise more than that, and the broken promise is seen far more often than its harm.)
+ * promise more than that, and the broken promise is seen far more often than its harm.) A lease
+ * includes what its store could credit to it from the support of other stores.
  */
 import type { RaftState } from "../../engine/raft/state.ts";
 import type { World } from "../model.ts";
 import type { Group, Member } from "./group.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
+import { creditedRaft } from "../../engine/region/support.ts";
 import { readClock } from "../clock/clock.ts";
+import { replicaIn } from "./published/step.ts";
 import { passed, violated } from "./verdict.ts";
 import { aboutMembers, nameOf } from "./group.ts";
 
@@ -20,6 +23,7 @@ export function checkLeases(
   before: RaftState | undefined,
 ): void {
   const { raft } = member;
+  if (raft !== undefined && before !== undefined) checkPromise(world, group, member, before, raft);
   if (raft === undefined || raft.role !== "leader") return;
   const isNew = before?.role !== "leader" || before.term !== raft.term;
   if (!isNew && before.commit === raft.commit) return;
@@ -28,11 +32,8 @@ export function checkLeases(
     if (other === member || other.raft?.role !== "leader") continue;
     // A deposed leader may learn late that what it wrote is committed: its successor has it too.
     if (other.raft.term > raft.term) continue;
-    const { machine } = other;
-    const lives = machine.status === "up" || machine.status === "paused";
-    if (!lives || machine.incarnation !== other.incarnation) continue;
-    const now = readClock(machine.clock, world.timeUs).monotonicMs;
-    if (!leaseValid(other.raft, now)) continue;
+    const held = creditedState(world, group, other);
+    if (held === undefined || !leaseValid(held.raft, held.nowMs)) continue;
     violated(
       world,
       "disjoint leases",
@@ -42,4 +43,47 @@ export function checkLeases(
     );
     return;
   }
+}
+
+/**
+ * A member that votes, or asks for votes, does not count towards the lease of its term's leader.
+ */
+function checkPromise(
+  world: World,
+  group: Group,
+  member: Member,
+  before: RaftState,
+  raft: RaftState,
+): void {
+  const hasVoted = raft.term === before.term + 1 && raft.vote !== 0;
+  if (!raft.config.checkQuorum || !(hasVoted || raft.campaigns > before.campaigns)) return;
+  const leader = group.members.get(before.leader);
+  const held = leader && creditedState(world, group, leader);
+  if (leader === undefined || held?.raft.term !== before.term) return;
+  const { peers, transfer, config } = held.raft;
+  const echoedMs = peers.find(({ peer }) => peer === member.peer)?.echoedMs ?? -Infinity;
+  if (transfer !== undefined || held.nowMs >= echoedMs + config.leaseMs)
+    return passed(world, "disjoint leases");
+  violated(
+    world,
+    "disjoint leases",
+    `${nameOf(group, member)} takes part in an election while ${nameOf(group, leader)} still ` +
+      `counts it towards the lease of term ${before.term}`,
+    aboutMembers(group, member, leader),
+  );
+}
+
+/** Undefined if the member's process has ended. */
+function creditedState(
+  world: World,
+  { region }: Group,
+  { machine, incarnation, raft }: Member,
+): { readonly raft: RaftState; readonly nowMs: number } | undefined {
+  const lives = machine.status === "up" || machine.status === "paused";
+  if (!lives || machine.incarnation !== incarnation || raft === undefined) return undefined;
+  const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
+  if (machine.kind !== "store" || machine.state === undefined) return { raft, nowMs };
+  const replica = replicaIn(machine.state, region);
+  if (replica?.raft.config !== raft.config) return { raft, nowMs };
+  return { raft: creditedRaft(machine.state.replicas.activity, replica, nowMs), nowMs };
 }

@@ -22,7 +22,7 @@ import {
 import { closedFor } from "../../region/flashback.ts";
 import type { Replica } from "../../region/replica.ts";
 import { refusedByMerge } from "../../region/merge/propose.ts";
-import { wakeForRequest } from "../../region/wake.ts";
+import { prepareForRequest } from "../../region/wake.ts";
 import { apiVersionOf, refuseVersion } from "./api-version.ts";
 import type { AdmissionTurn } from "./turn.ts";
 import { refuse, answerError, diskFailureError } from "./errors.ts";
@@ -53,7 +53,7 @@ export function admit(
     return undefined;
   }
   const found = turn.replicas.get(context.regionId as RegionId);
-  const replica = found === undefined || context.staleRead ? found : wakeForRequest(turn, found);
+  const replica = found === undefined || context.staleRead ? found : prepareForRequest(turn, found);
   const closed =
     replica === undefined ? undefined : (closedFor(replica, call) ?? refusedByMerge(replica, call));
   const error = checkContext(turn, replica, context, byLeader) ?? closed;

@@ -47,7 +47,7 @@ export function onFeedTimestamp(turn: FeedTurn, response: TsoResponse | undefine
   continueRound(turn, 0);
 }
 
-/** A lease confirms leadership at once. Hibernating leaders have none, and ask their followers. */
+/** A lease confirms leadership at once. A hibernating leader without one asks its followers. */
 function continueRound(turn: FeedTurn, from: number): void {
   const { round, regions } = turn.feeds;
   const hibernating: Replica[] = [];

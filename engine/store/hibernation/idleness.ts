@@ -4,20 +4,11 @@ import { isJoint } from "../../raft/configuration.ts";
 import { configuration, isLeader } from "../../raft/query.ts";
 import { isQuiescent } from "../../raft/quiescence.ts";
 import { quorumValue } from "../../raft/quorum.ts";
-import { isInitialized } from "../../region/descriptor.ts";
-import { isStranger } from "../../region/members.ts";
 import type { Replica } from "../../region/replica.ts";
-import { isLeaderSilent, seenAt } from "../../region/wake.ts";
+import { hasBackgroundWork, isLeaderSilent, seenAt } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
 import type { HibernationTurn } from "./turn.ts";
 import { lacksGapTimestamp } from "../../region/feed-gaps.ts";
-
-/** True if ticks drive a snapshot, a repair, a merge or the removal of the replica. */
-export const hasBackgroundWork = (replica: Replica): boolean =>
-  replica.outgoing.length > 0 ||
-  (replica.generation ?? replica.incoming ?? replica.damaged ?? replica.merge) !== undefined ||
-  !isInitialized(replica.region) ||
-  isStranger(replica);
 
 /** True if ticks would do nothing for the replica but send heartbeats or wait for them. */
 export const isIdle = (replica: Replica): boolean =>

@@ -2,21 +2,22 @@
 import type { StoreId } from "../../base/ids.ts";
 import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { NEVER_MS } from "../../raft/progress.ts";
-import type { Contact } from "../../region/activity.ts";
+import { type Contact, withContactOf } from "../../region/activity.ts";
 import { setHibernation } from "./state.ts";
+import { hibernateRequest } from "./support.ts";
 import type { HibernationTurn } from "./turn.ts";
-
-const KEEPALIVE = { type: "hibernate_request", ts: ZERO_TIMESTAMP, regions: [] } as const;
 
 /** Starts or continues the exchange of keepalives with `store`. */
 export function watchStore(turn: HibernationTurn, store: StoreId): void {
-  const seenAt = turn.replicas.activity.contacts.get(store)?.seenAt ?? NEVER_MS;
-  setContact(turn, store, { seenAt, neededAt: turn.now.monotonicMs });
+  const { seenAt = NEVER_MS, given, received } = turn.replicas.activity.contacts.get(store) ?? {};
+  setContact(turn, store, { seenAt, neededAt: turn.now.monotonicMs, given, received });
 }
 
 export function recordContact(turn: HibernationTurn, store: StoreId): void {
-  const neededAt = turn.replicas.activity.contacts.get(store)?.neededAt;
-  if (neededAt !== undefined) setContact(turn, store, { seenAt: turn.now.monotonicMs, neededAt });
+  const contact = turn.replicas.activity.contacts.get(store);
+  if (contact === undefined) return;
+  const { neededAt, given, received } = contact;
+  setContact(turn, store, { seenAt: turn.now.monotonicMs, neededAt, given, received });
 }
 
 /** Sends keepalives, and notices stores that have failed or returned. */
@@ -26,10 +27,20 @@ export function tickLiveness(turn: HibernationTurn, expiryMs: number): void {
   const { keepaliveAt, silent: before } = turn.hibernation;
   const isDue = now - keepaliveAt >= heartbeatMs;
   const silent: StoreId[] = [];
-  for (const [to, { seenAt, neededAt }] of turn.replicas.activity.contacts) {
-    if (now - neededAt >= expiryMs) setContact(turn, to, undefined);
-    else if (isDue) turn.effects.push({ type: "send", to, message: KEEPALIVE });
-    if (now - seenAt >= electionMs) silent.push(to);
+  for (const [to, { seenAt, neededAt, given, received }] of turn.replicas.activity.contacts) {
+    const isSilent = now - seenAt >= electionMs;
+    if (now - neededAt < expiryMs) {
+      if (isDue)
+        turn.effects.push({
+          type: "send",
+          to,
+          message: hibernateRequest(turn, to, ZERO_TIMESTAMP, []),
+        });
+    } else if (isSilent || (given ?? received) === undefined) {
+      // Until it is silent, a promise or the order of responses may depend on the contact.
+      setContact(turn, to, undefined);
+    }
+    if (isSilent) silent.push(to);
   }
   if (isDue) setHibernation(turn, { keepaliveAt: now });
   if (silent.length !== before.length || silent.some((store, i) => store !== before[i])) {
@@ -42,9 +53,5 @@ function setContact(
   store: StoreId,
   contact: Contact | undefined,
 ): void {
-  const { awake, hibernating, queued } = replicas.activity;
-  const contacts = new Map(replicas.activity.contacts);
-  if (contact === undefined) contacts.delete(store);
-  else contacts.set(store, contact);
-  replicas.activity = { awake, hibernating, queued, contacts };
+  replicas.activity = withContactOf(replicas.activity, store, contact);
 }

@@ -3,33 +3,42 @@
  * it proves what a lease would: no later leader was elected before that timestamp was drawn.
  */
 import { idKey } from "../../base/big-endian.ts";
+import { allows } from "../../base/features.ts";
 import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import { configuration, isLeader } from "../../raft/query.ts";
+import { isQuiescent, withCommitSent } from "../../raft/quiescence.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import { withHibernating } from "../../region/activity.ts";
 import { storeIdOf } from "../../region/descriptor.ts";
+import { drive } from "../../region/drive.ts";
 import type {
   HibernateRequest,
   HibernateResponse,
   HibernationMessage,
   IdleRegion,
+  SupportRequest,
 } from "../../region/hibernation-messages.ts";
-import { regionId, type Replica, storeOf } from "../../region/replica.ts";
-import { isHibernating } from "../../region/wake.ts";
+import { regionId, type Replica, storeOf, withRaft } from "../../region/replica.ts";
+import { isBrieflyAwake, isHibernating, isQueued } from "../../region/wake.ts";
 import { queueLockScans } from "../resolved-ts/rounds.ts";
 import { refreshSize } from "../split/checker.ts";
 import { isIdle, requiredFollowers } from "./idleness.ts";
 import { recordContact, watchStore } from "./liveness.ts";
 import { reportSoon } from "../pd/report-soon.ts";
 import { type Poll, setHibernation } from "./state.ts";
+import { hibernateRequest, receiveSupport, withGivenSupport } from "./support.ts";
 import { wakeInTurn } from "./wake-queue.ts";
 import type { HibernationTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 
-export const isPolled = (turn: HibernationTurn, replica: Replica): boolean =>
-  tree.has(turn.hibernation.polls, idKey(regionId(replica)));
+/** With leader leases, a request for an earlier index does not count: writes do not wait for it. */
+export function isPolled(turn: HibernationTurn, replica: Replica): boolean {
+  const poll = tree.get(turn.hibernation.polls, idKey(regionId(replica)));
+  if (poll === undefined) return false;
+  return poll.index === replica.raft.log.last || !allows(turn.level, "leader_leases");
+}
 
 /** Sends one request to each store with a follower of these leaders. */
 export function pollFollowers(
@@ -43,9 +52,14 @@ export function pollFollowers(
   const sentAt = turn.now.monotonicMs;
   for (const replica of leaders) {
     assert(isLeader(replica.raft), "only a leader polls its followers");
+    assert(isQuiescent(replica.raft), "a request says that the leader's log is committed");
     const [region, term, index] = [regionId(replica), replica.raft.term, replica.raft.log.last];
     polls.set(idKey(region), { region, term, index, ts, sentAt, accepted: [] });
     const idle = { region, term, index };
+    if (allows(turn.level, "leader_leases")) {
+      const raft = withCommitSent(replica.raft);
+      if (raft !== replica.raft) turn.replicas.put(withRaft(replica, raft));
+    }
     for (const peer of replica.region.peers) {
       const regions = byStore.get(storeIdOf(peer));
       if (regions === undefined) byStore.set(storeIdOf(peer), [idle]);
@@ -58,7 +72,7 @@ export function pollFollowers(
       onResponse(turn, to, { type: "hibernate_response", ts, regions, rejected: [] });
     } else {
       watchStore(turn, to);
-      turn.effects.push({ type: "send", to, message: { type: "hibernate_request", ts, regions } });
+      turn.effects.push({ type: "send", to, message: hibernateRequest(turn, to, ts, regions) });
     }
   }
 }
@@ -82,42 +96,59 @@ export function onHibernationMessage(
   // A store with hibernation switched off does not respond, which keeps its regions awake.
   if (turn.settings.hibernation === undefined) return;
   if (message.regions.length > 0) watchStore(turn, from);
+  if (message.type === "hibernate_request") return onRequest(turn, from, message);
   recordContact(turn, from);
-  if (message.type === "hibernate_response") onResponse(turn, from, message);
-  else if (message.regions.length > 0) onRequest(turn, from, message);
+  const { support } = message;
+  if (support === undefined || receiveSupport(turn, from, support, message))
+    onResponse(turn, from, message);
 }
 
 function onRequest(
   turn: HibernationTurn,
   from: StoreId,
-  { ts, regions: requested }: HibernateRequest,
+  { ts, regions: requested, support }: HibernateRequest,
 ): void {
+  // The leaders of a store that cannot hear this one step down, and its followers must notice.
+  const isContact = support?.isHeard !== false;
+  if (isContact) recordContact(turn, from);
+  if (requested.length === 0 && support === undefined) return;
   const regions: IdleRegion[] = [];
   const rejected: RegionId[] = [];
   for (const idle of requested) {
-    const replica = matching(turn, idle);
-    if (
-      replica !== undefined &&
-      isIdle(replica) &&
-      storeOf(replica, replica.raft.leader) === from
-    ) {
-      hibernate(turn, idle.region);
-      regions.push(idle);
-    } else {
-      rejected.push(idle.region);
-    }
+    if (accepts(turn, from, idle, support)) regions.push(idle);
+    else rejected.push(idle.region);
   }
-  turn.effects.push({
-    type: "send",
-    to: from,
-    message: { type: "hibernate_response", ts, regions, rejected },
-  });
+  const contact = turn.replicas.activity.contacts.get(from);
+  if (contact === undefined) return;
+  const response = { type: "hibernate_response", ts, regions, rejected } as const;
+  const message =
+    support !== undefined && isContact
+      ? withGivenSupport(turn, from, contact, support, response)
+      : response;
+  turn.effects.push({ type: "send", to: from, message });
+}
+
+/** Lets the follower hibernate if it has applied exactly the leader's log. */
+function accepts(
+  turn: HibernationTurn,
+  from: StoreId,
+  idle: IdleRegion,
+  support: SupportRequest | undefined,
+): boolean {
+  let replica = matching(turn, idle);
+  if (replica === undefined || storeOf(replica, replica.raft.leader) !== from) return false;
+  if (support !== undefined && replica.raft.log.lastTerm === idle.term)
+    replica = drive(turn, replica, { type: "leader_idle", sentAt: support.sentAt });
+  if (replica === undefined || !isIdle(replica)) return false;
+  if (support === undefined || !isHibernating(turn, replica) || isQueued(turn, replica))
+    hibernate(turn, idle.region);
+  return true;
 }
 
 function onResponse(
   turn: HibernationTurn,
   from: StoreId,
-  { ts, regions, rejected }: HibernateResponse,
+  { ts, regions, rejected, support }: HibernateResponse,
 ): void {
   const polls = tree.edit(turn.hibernation.polls);
   const confirmed: Replica[] = [];
@@ -143,6 +174,10 @@ function onResponse(
     if (ts !== ZERO_TIMESTAMP) confirmed.push(replica);
     else if (!isHibernating(turn, replica)) hibernateLeader(turn, replica, poll);
   }
+  // A follower that has accepted and woken since must be asked again.
+  for (const key of support === undefined ? [] : rejected.map(idKey)) {
+    if (polls.get(key)?.accepted.includes(from) === true) polls.remove(key);
+  }
   setHibernation(turn, { polls: polls.done() });
   for (const replica of confirmed)
     turn.events.push({ type: "confirmed", region: regionId(replica), ts });
@@ -166,9 +201,11 @@ function isComplete(turn: HibernationTurn, replica: Replica, { ts, accepted }: P
 function hibernateLeader(turn: HibernationTurn, replica: Replica, { region, sentAt }: Poll): void {
   const awake = tree.get(turn.replicas.activity.awake, idKey(region));
   if (awake !== undefined && awake.busyAt > sentAt) return;
-  refreshSize(turn, replica);
+  // The split checker's round and the periodic heartbeat follow single writes.
+  const isBrief = isBrieflyAwake(turn, replica);
+  if (!isBrief) refreshSize(turn, replica);
   hibernate(turn, region);
-  reportSoon(turn, region);
+  if (!isBrief) reportSoon(turn, region);
 }
 
 function hibernate({ replicas, now }: HibernationTurn, region: RegionId): void {

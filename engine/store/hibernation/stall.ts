@@ -20,8 +20,8 @@ export function discountStall(turn: HibernationTurn): number {
     replicas.put(withRaft(replica, withStall(replica.raft, now, stallMs)));
   }
   const contacts = new Map(replicas.activity.contacts);
-  for (const [store, { seenAt, neededAt }] of contacts) {
-    contacts.set(store, { seenAt: Math.min(now, seenAt + stallMs), neededAt });
+  for (const [store, contact] of contacts) {
+    contacts.set(store, { ...contact, seenAt: Math.min(now, contact.seenAt + stallMs) });
   }
   replicas.activity = { ...replicas.activity, contacts };
   return sinceTickMs;

@@ -8,6 +8,8 @@ export interface HibernationState {
   /** Requests that wait for responses, by `idKey` of the region. */
   readonly polls: tree.Tree<Poll>;
   readonly keepaliveAt: number;
+  /** The last number given to a response, or to an epoch of support. */
+  readonly serial: number;
   /** The contacts that were silent at the last tick. */
   readonly silent: readonly StoreId[];
   /** Wakes the regions affected by a store that has failed or returned. */
@@ -54,6 +56,7 @@ const NO_PASS: Pass = { startedAt: Number.NEGATIVE_INFINITY, after: undefined };
 export const initialHibernation = (): HibernationState => ({
   polls: tree.empty(),
   keepaliveAt: Number.NEGATIVE_INFINITY,
+  serial: 0,
   silent: [],
   failover: NO_PASS,
   isFailoverDue: false,
@@ -75,6 +78,7 @@ export function setHibernation(
   turn.hibernation = {
     polls: change.polls ?? old.polls,
     keepaliveAt: change.keepaliveAt ?? old.keepaliveAt,
+    serial: change.serial ?? old.serial,
     silent: change.silent ?? old.silent,
     failover: change.failover ?? old.failover,
     isFailoverDue: change.isFailoverDue ?? old.isFailoverDue,

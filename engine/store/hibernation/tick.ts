@@ -11,6 +11,8 @@ import { regionId, type Replica } from "../../region/replica.ts";
 import { isHibernating, isRequested, markBusy } from "../../region/wake.ts";
 import { reportRegion } from "../heartbeats/send.ts";
 import { askMembership } from "../replicas/membership.ts";
+import { hasLease, queueLockScans } from "../resolved-ts/rounds.ts";
+import { safeTsOf } from "../resolved-ts/safe-ts.ts";
 import { mustWake, requiredFollowers } from "./idleness.ts";
 import { tickLiveness } from "./liveness.ts";
 import { expirePolls, isPolled, pollFollowers } from "./polls.ts";
@@ -22,6 +24,7 @@ import type { HibernationTurn } from "./turn.ts";
 /** Limits per tick. Waking is slow enough that elections do not delay the keepalives. */
 const MAX_VISITS = 1024;
 const MAX_POLLS = 128;
+const MAX_SETTLED = 4096;
 const MAX_WAKES = 16;
 const MAX_HEARTBEATS = 64;
 /** Heartbeats of hibernating regions wait while this many PD calls are in flight. */
@@ -40,11 +43,28 @@ export function tickHibernation(turn: HibernationTurn): void {
   const expiryMs = MISSED_CHECKS * Math.max(config.checkMs, (size / MAX_POLLS) * tickMs);
   tickLiveness(turn, 2 * expiryMs);
   expirePolls(turn);
-  if (turn.pd.stoppingSince === undefined) pollIdleLeaders(turn, config);
+  if (turn.pd.stoppingSince === undefined && !allows(turn.level, "leader_leases"))
+    pollIdleLeaders(turn, config);
   if (size === 0) return;
   failOver(turn);
   checkRegions(turn, config, expiryMs);
   sendHeartbeats(turn);
+}
+
+/**
+ * With leader leases, a leader hibernates as soon as its log is applied. Call before the replicas
+ * are ticked: one request to each store then replaces the empty appends that carry the commit
+ * indexes.
+ */
+export function pollSettledLeaders(turn: HibernationTurn): void {
+  if (turn.settings.hibernation === undefined || !allows(turn.level, "leader_leases")) return;
+  if (turn.pd.stoppingSince !== undefined) return;
+  const settled: Replica[] = [];
+  for (const replica of turn.replicas.active()) {
+    if (requiredFollowers(turn, replica) === undefined || isPolled(turn, replica)) continue;
+    if (settled.push(replica) === MAX_SETTLED) break;
+  }
+  pollFollowers(turn, settled, ZERO_TIMESTAMP);
 }
 
 function pollIdleLeaders(turn: HibernationTurn, { idleMs }: HibernationConfig): void {
@@ -87,15 +107,21 @@ function checkRegions(
   const { check: pass, checkedTs } = turn.hibernation;
   const { ts } = turn.resolver;
   const overdueMs = checkMs + LATE_CHECK_TIMEOUTS * turn.config.raft.electionMs;
+  const hasLeases = allows(turn.level, "leader_leases");
   const leaders: Replica[] = [];
+  const leased: Replica[] = [];
   let woken = 0;
   const check = advance(
     turn,
     pass,
     ts !== checkedTs || now - pass.startedAt >= checkMs,
     (replica) => {
-      const confirmedAt = tree.get(turn.replicas.activity.hibernating, idKey(regionId(replica)));
-      if (confirmedAt === undefined) return true;
+      const asleepAt = tree.get(turn.replicas.activity.hibernating, idKey(regionId(replica)));
+      // A leader may be awake now, and have hibernated when the timestamp was drawn.
+      if (hasLeases && safeTsOf(turn, replica) < ts && hasLease(turn, replica))
+        leased.push(replica);
+      if (asleepAt === undefined) return true;
+      const confirmedAt = hasLeases ? Math.max(asleepAt, replica.raft.heardMs) : asleepAt;
       const leads = isLeader(replica.raft);
       const isExpired = !leads && now - confirmedAt >= expiryMs;
       if (isExpired || mustWake(turn, replica)) {
@@ -115,6 +141,7 @@ function checkRegions(
     },
   );
   setHibernation(turn, { check, checkedTs: pass.after === undefined ? ts : checkedTs });
+  if (leased.length > 0) queueLockScans(turn, leased, ts);
   pollFollowers(turn, leaders, ts);
 }
 

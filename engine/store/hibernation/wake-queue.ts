@@ -14,9 +14,9 @@ import { type Queued, withHibernating, withQueued } from "../../region/activity.
 import { isDetached } from "../../region/detached.ts";
 import { drive } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
-import { isRequested, wake } from "../../region/wake.ts";
+import { hasBackgroundWork, isRequested, wake } from "../../region/wake.ts";
 import { isSynced } from "../timestamps/max-ts.ts";
-import { hasBackgroundWork, mustWake } from "./idleness.ts";
+import { mustWake } from "./idleness.ts";
 import { setHibernation, type Slot } from "./state.ts";
 import type { HibernationTurn } from "./turn.ts";
 import { DEFAULT_MAX_ELECTIONS } from "../defaults.ts";

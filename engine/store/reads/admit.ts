@@ -1,8 +1,9 @@
 /** Admits transactional reads. */
 import type { RegionId, Ticket } from "../../base/ids.ts";
-import { isLeader, leaseReadIndex } from "../../raft/query.ts";
+import { isLeader } from "../../raft/query.ts";
 import { footprintOf, type MvccRead } from "../../mvcc/calls.ts";
 import type { Replica } from "../../region/replica.ts";
+import { leasedRaft } from "../../region/support.ts";
 import { admit } from "../admission/checks.ts";
 import { answerError } from "../admission/errors.ts";
 import { isInside } from "../admission/keys.ts";
@@ -49,7 +50,7 @@ export function fallBackToLeaderRead(turn: ReadsTurn, call: MvccRead): MvccRead 
   const { context } = call.request;
   const replica = turn.replicas.get(context?.regionId as RegionId);
   if (replica === undefined || versionOf(call) <= safeTsOf(turn, replica)) return call;
-  if (leaseReadIndex(replica.raft, turn.now.monotonicMs) === undefined) return call;
+  if (leasedRaft(turn, replica) === undefined) return call;
   const request = { ...call.request, context: { ...context, staleRead: false } };
   return { method: call.method, request } as MvccRead;
 }

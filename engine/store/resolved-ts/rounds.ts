@@ -8,11 +8,12 @@ import type { StoreId } from "../../base/ids.ts";
 import { composeTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import { ReportMinResolvedTsRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
-import { committed, isLeader, leaseReadIndex } from "../../raft/query.ts";
+import { committed, isLeader } from "../../raft/query.ts";
 import { isSound } from "../../region/damage.ts";
 import { epochOf, storeIdOf } from "../../region/descriptor.ts";
 import { isMergeSource } from "../../region/merge/state.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
+import { leasedRaft } from "../../region/support.ts";
 import type { SafeTimestamp } from "../../region/types.ts";
 import { boundInData, boundInMemory } from "../../concurrency/resolved-ts.ts";
 import { header } from "../pd/header.ts";
@@ -72,14 +73,14 @@ export function onResolvedTimestamp(turn: ResolverTurn, response: TsoResponse | 
   const ts = composeTimestamp(drawn.physical, drawn.logical);
   raiseMaxTs(turn, ts);
   setResolver(turn, { ts });
-  // Hibernating leaders have no lease: they ask their followers instead.
+  // The pass over the hibernating replicas visits the other leaders.
   const leaders = turn.replicas.active().filter((replica) => hasLease(turn, replica));
   queueLockScans(turn, leaders, ts);
   continueScans(turn);
 }
 
-export const hasLease = ({ now }: ResolverTurn, { damaged, raft }: Replica): boolean =>
-  damaged === undefined && leaseReadIndex(raft, now.monotonicMs) !== undefined;
+export const hasLease = (turn: ResolverTurn, replica: Replica): boolean =>
+  replica.damaged === undefined && leasedRaft(turn, replica) !== undefined;
 
 /**
  * After a change of roles, members or ranges. The store's minimum may have changed, and a new

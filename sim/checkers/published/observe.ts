@@ -26,6 +26,7 @@ import { checkResolvedTs, checkNewCommits } from "./resolved-ts.ts";
 import { checkScheduler } from "./scheduler.ts";
 import { groupRecord, processRecord } from "./state.ts";
 import { type StoreStep, type PlacementStep, type Step, type PeerStep, replicaIn } from "./step.ts";
+import { recordSupport } from "./support.ts";
 import { checkVotes } from "./votes.ts";
 import { checkAccounting } from "../resources/accounting.ts";
 import {
@@ -86,6 +87,8 @@ export function observeStore(
 function checkStoreEffect(step: StoreStep, effect: StoreEffect): void {
   switch (effect.type) {
     case "send":
+      if (effect.message.type === "hibernate_response")
+        recordSupport(step, effect.to, effect.message);
       return checkMessage(step, effect.message);
     case "reply":
       checkLockReply(step, effect.ticket, effect.reply);

@@ -5,9 +5,11 @@
 import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
 import { itemsOf, queueOf } from "../../../engine/base/queue.ts";
+import { isApplyDue } from "../../../engine/raft/applying.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
+import { contactOf } from "../../../engine/region/support.ts";
 import {
   type StoreStep,
   type PlacementStep,
@@ -108,9 +110,13 @@ function* overdueInReplica(
 ): Overdue {
   const { raft, applied, reads, outgoing, incoming, generation } = replica;
   const { readTimeoutMs, snapshotGiveUpMs, chunkRetryMs } = after.config.region;
+  const givesSupport =
+    raft.role === "follower" &&
+    contactOf(after.replicas.activity, replica, raft.leader)?.given !== undefined;
   if (isAwake) yield* overdueInRaft(raft, nowMs);
   else if (
-    applied < raft.log.last ||
+    // A follower that supports its leader appends and applies entries without ticks.
+    (givesSupport ? isApplyDue(raft) : applied < raft.log.last) ||
     raft.leader === 0 ||
     raft.dataLost ||
     raft.transfer !== undefined

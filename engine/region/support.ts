@@ -1,0 +1,68 @@
+/**
+ * Leader leases that rest on the keepalives between two stores (docs/design/020-hibernation.md).
+ *
+ * 1. A hibernating follower counts each request of its leader's store as a heartbeat. It wakes, and
+ *    records that promise in Raft, before it handles anything that could make it vote.
+ * 2. Every response after that wake-up names the region, until the leader's store has seen one.
+ * 3. A leader counts a response as an echo of a follower only if that follower has accepted in the
+ *    response's epoch, and no response has named it since.
+ */
+import * as idMap from "../base/id-map.ts";
+import type { PeerId } from "../base/ids.ts";
+import { NEVER_MS, type Progress } from "../raft/progress.ts";
+import { isLeader, leaseReadIndex } from "../raft/query.ts";
+import { withContact } from "../raft/quiescence.ts";
+import type { RaftState } from "../raft/state.ts";
+import { type Activity, type Contact, withContactOf } from "./activity.ts";
+import { regionId, type Replica, storeOf } from "./replica.ts";
+import type { Turn } from "./turn.ts";
+
+export function contactOf(activity: Activity, replica: Replica, peer: PeerId): Contact | undefined {
+  const store = storeOf(replica, peer);
+  return store === undefined ? undefined : activity.contacts.get(store);
+}
+
+/** The replica's Raft state, counting contact with a store as contact with its peer. */
+export const creditedRaft = (activity: Activity, replica: Replica, nowMs: number): RaftState =>
+  withContact(
+    replica.raft,
+    nowMs,
+    (peer) => contactOf(activity, replica, peer)?.seenAt ?? NEVER_MS,
+    (follower) => supportEcho(activity, replica, follower),
+  );
+
+function supportEcho(activity: Activity, replica: Replica, follower: Progress): number {
+  const received = contactOf(activity, replica, follower.peer)?.received;
+  return received?.id === follower.supportEpoch ? received.echoedMs : NEVER_MS;
+}
+
+/**
+ * The Raft state with a valid lease, if the replica has one by itself or by its followers' support.
+ */
+export function leasedRaft({ replicas, now }: Turn, replica: Replica): RaftState | undefined {
+  const { raft } = replica;
+  if (!isLeader(raft)) return undefined;
+  if (leaseReadIndex(raft, now.monotonicMs) !== undefined) return raft;
+  const credited = creditedRaft(replicas.activity, replica, now.monotonicMs);
+  return leaseReadIndex(credited, now.monotonicMs) === undefined ? undefined : credited;
+}
+
+/** True if this follower's leader may count on it while it hibernates. */
+export const givesSupport = ({ replicas }: Turn, replica: Replica): boolean =>
+  !isLeader(replica.raft) &&
+  contactOf(replicas.activity, replica, replica.raft.leader)?.given !== undefined;
+
+/** Call when a hibernating replica wakes. */
+export function withdrawSupport({ replicas }: Turn, replica: Replica): void {
+  const store = isLeader(replica.raft) ? undefined : storeOf(replica, replica.raft.leader);
+  const contact = store === undefined ? undefined : replicas.activity.contacts.get(store);
+  if (store === undefined || contact?.given === undefined) return;
+  const { epoch, number, withdrawn } = contact.given;
+  const region = regionId(replica);
+  const given = {
+    epoch,
+    number,
+    withdrawn: idMap.set(withdrawn, region, { region, after: number }),
+  };
+  replicas.activity = withContactOf(replicas.activity, store, { ...contact, given });
+}

@@ -1,0 +1,149 @@
+/**
+ * The support fields of hibernation's messages, which keep the rules of `region/support.ts`
+ * although messages are lost, repeated and reordered, and stores restart.
+ */
+import { allows } from "../../base/features.ts";
+import * as idMap from "../../base/id-map.ts";
+import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import { inForce } from "../../raft/configuration.ts";
+import { NEVER_MS } from "../../raft/progress.ts";
+import { isLeader, isTransferring } from "../../raft/query.ts";
+import { withSupport } from "../../raft/quiescence.ts";
+import {
+  type Contact,
+  type ReceivedSupport,
+  type Withdrawal,
+  withContactOf,
+} from "../../region/activity.ts";
+import { storeIdOf } from "../../region/descriptor.ts";
+import type {
+  HibernateRequest,
+  HibernateResponse,
+  IdleRegion,
+  SupportRequest,
+  SupportResponse,
+} from "../../region/hibernation-messages.ts";
+import { type Replica, withRaft } from "../../region/replica.ts";
+import { setHibernation } from "./state.ts";
+import type { HibernationTurn } from "./turn.ts";
+
+/** With more unacknowledged withdrawals, a new epoch withdraws all support at once. */
+const MAX_WITHDRAWALS = 1024;
+
+export function hibernateRequest(
+  turn: HibernationTurn,
+  to: StoreId,
+  ts: Timestamp,
+  regions: readonly IdleRegion[],
+): HibernateRequest {
+  if (!allows(turn.level, "leader_leases")) return { type: "hibernate_request", ts, regions };
+  const { seenAt = NEVER_MS, received } = turn.replicas.activity.contacts.get(to) ?? {};
+  const sentAt = turn.now.monotonicMs;
+  const support = {
+    start: turn.seed,
+    sentAt,
+    isHeard: regions.length > 0 || sentAt - seenAt < turn.config.raft.electionMs,
+    ackedStart: received?.start ?? 0,
+    ackedNumber: received?.number ?? 0,
+  };
+  return { type: "hibernate_request", ts, regions, support };
+}
+
+/** Adds support to the response for `to`, whose request this step has recorded as contact. */
+export function withGivenSupport(
+  turn: HibernationTurn,
+  to: StoreId,
+  contact: Contact,
+  request: SupportRequest,
+  { ts, regions, rejected }: HibernateResponse,
+): HibernateResponse {
+  const number = nextSerial(turn);
+  let { epoch = number, withdrawn = idMap.empty<Withdrawal>() } = contact.given ?? {};
+  const acked = request.ackedStart === turn.seed ? request.ackedNumber : 0;
+  for (const { region, after } of idMap.values(withdrawn)) {
+    if (after < acked) withdrawn = idMap.remove(withdrawn, region);
+  }
+  for (const { region } of withdrawn.size > 0 ? regions : []) {
+    // Applying the entries of another region in this request may have woken it again.
+    if (turn.replicas.awakeEntry(region) === undefined) withdrawn = idMap.remove(withdrawn, region);
+  }
+  if (withdrawn.size > MAX_WITHDRAWALS) [epoch, withdrawn] = [number, idMap.empty()];
+  const { seenAt, neededAt, received } = contact;
+  setContact(turn, to, { seenAt, neededAt, given: { epoch, number, withdrawn }, received });
+  const { start: requesterStart, sentAt } = request;
+  return {
+    type: "hibernate_response",
+    ts,
+    regions,
+    rejected: [...rejected, ...idMap.values(withdrawn).map(({ region }) => region)],
+    support: { requesterStart, sentAt, start: turn.seed, epoch, number },
+  };
+}
+
+/** Applies a response to the leaders that it concerns. False if it is outdated, and was ignored. */
+export function receiveSupport(
+  turn: HibernationTurn,
+  from: StoreId,
+  support: SupportResponse,
+  { regions, rejected }: HibernateResponse,
+): boolean {
+  const contact = turn.replicas.activity.contacts.get(from);
+  if (contact === undefined || !isCurrent(turn, contact.received, support)) return false;
+  const { seenAt, neededAt, given, received: old } = contact;
+  const { start, epoch, number, sentAt } = support;
+  const received = {
+    start,
+    epoch,
+    number,
+    id: old?.start === start && old.epoch === epoch ? old.id : nextSerial(turn),
+    startSeenAt: old?.start === start ? old.startSeenAt : turn.now.monotonicMs,
+    echoedMs: sentAt,
+  };
+  setContact(turn, from, { seenAt, neededAt, given, received });
+  for (const { region, term, index } of regions) {
+    const replica = leaderOf(turn, region);
+    if (replica?.raft.term !== term || isTransferring(replica.raft)) continue;
+    // After a change of members, the peer on that store may be another than the one that accepted.
+    if (inForce(replica.raft.history).index <= index) setSupport(turn, replica, from, received.id);
+  }
+  for (const region of rejected) {
+    const replica = leaderOf(turn, region);
+    if (replica !== undefined) setSupport(turn, replica, from, 0);
+  }
+  return true;
+}
+
+function isCurrent(
+  { now, config, seed }: HibernationTurn,
+  known: ReceivedSupport | undefined,
+  { requesterStart, sentAt, start, number }: SupportResponse,
+): boolean {
+  // A transfer is aborted after an election timeout, so no response from before it counts after it.
+  const ageMs = now.monotonicMs - sentAt;
+  if (requesterStart !== seed || ageMs < 0 || ageMs >= config.raft.electionMs) return false;
+  if (known === undefined) return true;
+  // Only a later start can answer a request that was sent after the known one was seen.
+  return start === known.start ? number > known.number : sentAt > known.startSeenAt;
+}
+
+function leaderOf({ replicas }: HibernationTurn, region: RegionId): Replica | undefined {
+  const replica = replicas.get(region);
+  return replica !== undefined && isLeader(replica.raft) ? replica : undefined;
+}
+
+function setSupport(turn: HibernationTurn, replica: Replica, store: StoreId, epoch: number): void {
+  const peer = replica.region.peers.find((one) => storeIdOf(one) === store);
+  const raft =
+    peer === undefined ? replica.raft : withSupport(replica.raft, peer.id as PeerId, epoch);
+  if (raft !== replica.raft) turn.replicas.put(withRaft(replica, raft));
+}
+
+function nextSerial(turn: HibernationTurn): number {
+  setHibernation(turn, { serial: turn.hibernation.serial + 1 });
+  return turn.hibernation.serial;
+}
+
+function setContact({ replicas }: HibernationTurn, store: StoreId, contact: Contact): void {
+  replicas.activity = withContactOf(replicas.activity, store, contact);
+}

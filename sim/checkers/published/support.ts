@@ -1,0 +1,29 @@
+/** A store's support renews a lease only for the followers that hibernate when it responds. */
+import { idKey } from "../../../engine/base/big-endian.ts";
+import * as tree from "../../../engine/base/tree.ts";
+import type { HibernateResponse } from "../../../engine/region/hibernation-messages.ts";
+import { storeOf } from "../../../engine/region/replica.ts";
+import { groupRecord, responsesOf } from "./state.ts";
+import type { StoreStep } from "./step.ts";
+
+/** Counts the response to store `to` as a heartbeat response of each of those followers. */
+export function recordSupport(step: StoreStep, to: number, response: HibernateResponse): void {
+  const { support, regions } = response;
+  if (support === undefined) return;
+  const record = (region: number, peer: number, term: number): void => {
+    const sent = responsesOf(groupRecord(step.world, region), peer, term);
+    sent.sentAt = Math.max(sent.sentAt, support.sentAt);
+  };
+  // Other inputs of the step may come before or after the request.
+  for (const { replicas } of [step.before, step.after]) {
+    for (const [key] of tree.entries(replicas.activity.hibernating)) {
+      const replica = tree.get(replicas.byId, key)!;
+      if (storeOf(replica, replica.raft.leader) === to)
+        record(replica.region.id, replica.peer.id, replica.raft.term);
+    }
+  }
+  for (const { region, term } of regions) {
+    const replica = tree.get(step.before.replicas.byId, idKey(region));
+    if (replica !== undefined) record(region, replica.peer.id, term);
+  }
+}
