@@ -4,6 +4,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import type { EncryptionUsage } from "../../admin/ctl/encryption.ts";
 import { type Cluster, startCluster } from "../../bench/cluster/rutile.ts";
 import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
@@ -177,7 +178,7 @@ test("recover-pd reads encrypted directories", async () => {
   const recover = `ctl recover-pd --pd ${pd.address} --data-dir ${name} ${name}/store-index-1`;
   await eventually("the member has risen to the stores' level", async () => {
     const members = await (await fetch(`http://${pd.address}/pd/api/v1/members`)).text();
-    return /"feature_level": *3/.test(members);
+    return new RegExp(`"feature_level": *${LATEST_LEVEL}`).test(members);
   });
   await rutile(recover).ends(2, "no master key is given");
   await rutile(`${recover} --master-key new.key`).ends(0, /^regions +[1-9].*is recovered/ms);

@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import * as assert from "uvu/assert";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { skip, suite } from "../harness.ts";
 import { type Node, until, withNodes } from "../upgrade/nodes.ts";
 
@@ -76,7 +77,10 @@ test("put, get, watch, lease, lock and elect work, also after the leader is kill
     if (binary === undefined) skip("ETCDCTL is not set");
     const members = await nodes.founders(["a", "b", "c"]);
     await Promise.all(members.map((member) => member.start()));
-    await until("the feature level is 3", async () => (await members[0]?.level()) === 3);
+    await until(
+      "the feature level has risen",
+      async () => (await members[0]?.level()) === LATEST_LEVEL,
+    );
     const { name } = await members[0]!.api<{ name: string }>("leader");
     const [a, b] = members.filter((member) => member.name !== name);
     try {

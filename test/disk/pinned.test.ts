@@ -23,7 +23,7 @@ test("a disk whose directory is replaced touches neither the files nor the lock 
   const path = scratch();
   const first = openDisk(path);
   assert.ok(first.ok);
-  if (!first.disk.pinned.follows) return skip("this system has no paths for descriptors");
+  if (!first.disk.pinned.follows) skip("this system has no paths for descriptors");
   renameSync(path, `${path}-moved`);
   const second = openDisk(path);
   assert.ok(second.ok);

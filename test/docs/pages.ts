@@ -22,7 +22,16 @@ export function filesIn(folder: string, extension: string): readonly string[] {
 }
 
 /** Pages that lie beside the code that they describe. */
-const BESIDE_CODE = ["bench/README.md", "test/clients/README.md", "test/tidb/README.md"];
+const BESIDE_CODE = [
+  "bench/README.md",
+  "test/clients/README.md",
+  "test/tidb/README.md",
+  "test/planted/README.md",
+  "test/mutation/README.md",
+  "scenarios/README.md",
+  "scenarios/regressions/README.md",
+  "sim/checkers/README.md",
+];
 
 export function allPages(): readonly string[] {
   const top = readdirSync(ROOT).filter((name) => name.endsWith(".md"));

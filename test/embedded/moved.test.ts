@@ -9,7 +9,7 @@ import { get, put, scratch, using } from "./databases.ts";
 const test = suite("embedded, moved aside");
 
 test("both databases keep their own commits, also those in new segments and tables", async () => {
-  if (process.platform !== "linux") return skip("a database stops here when it is moved");
+  if (process.platform !== "linux") skip("a database stops here when it is moved");
   const path = scratch();
   const moved = `${path}-moved`;
   const first = await open(path, { memoryBytes: 16 << 20 });

@@ -68,7 +68,7 @@ test("with onOutage, retries outlast the timeout, use new credentials and can be
 test("the log of --follow outlasts --timeout, and the command warns", async () => {
   const s3 = await FakeS3.start();
   await s3.open().list();
-  const [{ env }, { error }, warnings] = [process, console, [] as string[]];
+  const [{ env }, error, warnings] = [process, console.error.bind(console), [] as string[]];
   process.env = writeKeys("follow", "id");
   console.error = (line: string) => warnings.push(line);
   try {
