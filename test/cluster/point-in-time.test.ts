@@ -110,7 +110,8 @@ test("a restore to a time in the middle of a bank load has the right total", asy
         request: SplitRegionRequest.make({ context, splitKeys: [Key("bank/20")] }),
       })),
     );
-    whileDown = composeTimestamp(physicalOf(await client.timestamp()), 0);
+    // A time means the end of its millisecond.
+    whileDown = composeTimestamp(physicalOf(await client.timestamp()), 2 ** 18 - 1);
     follower = rutile(FOLLOW);
     await caughtUp();
   } finally {
