@@ -61,8 +61,9 @@ function checkPromise(
   const held = leader && creditedState(world, group, leader);
   if (leader === undefined || held?.raft.term !== before.term) return;
   const { peers, transfer, config } = held.raft;
-  const echoedMs = peers.find(({ peer }) => peer === member.peer)?.echoedMs ?? -Infinity;
-  if (transfer !== undefined || held.nowMs >= echoedMs + config.leaseMs)
+  const progress = peers.find(({ peer }) => peer === member.peer);
+  if (progress === undefined || progress.supportEpoch === 0) return;
+  if (transfer !== undefined || held.nowMs >= progress.echoedMs + config.leaseMs)
     return passed(world, "disjoint leases");
   violated(
     world,
