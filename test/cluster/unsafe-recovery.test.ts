@@ -113,7 +113,7 @@ test("ranges without a quorum serve again, and exactly these are reported", () =
 
       await stores[1]!.start();
       await until("the returning store exits", () => !stores[1]!.running);
-      assert.match(stores[1]!.log, "store is tombstone");
+      assert.match(stores[1]!.log, "was removed from the cluster");
       for (const key of keys) await client.put(key, "new");
       await stores[0]!.stop("SIGKILL");
       await Promise.all([stores[0]!.start(), (await nodes.store("d", [pd], FAST_STORE)).start()]);
