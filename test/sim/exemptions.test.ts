@@ -59,7 +59,9 @@ test("followers whose election timers never fire are no excuse", async () => {
     if (store === leading || state === undefined) continue;
     let { byId } = state.replicas;
     for (const [, replica] of tree.entries(byId)) {
-      const raft = { ...replica.raft, electionAtMs: Number.MAX_SAFE_INTEGER };
+      // A hibernating follower sets its timer when it wakes.
+      const never = Number.MAX_SAFE_INTEGER;
+      const raft = { ...replica.raft, electionAtMs: never, timeoutMs: never };
       byId = tree.set(byId, idKey(replica.region.id), withReplica(replica, { raft }));
     }
     store.state = { ...state, replicas: { ...state.replicas, byId } };
@@ -94,11 +96,17 @@ test("what is not lost must go on, and is read by the auditor", async () => {
   await runUntil(world, 8_000_000);
   const [first, ...others] = [...placedReplicas(world).keys()];
   assert.ok(first !== undefined && others.length > 0, "there are several regions");
-  const move = (region: number, ...voters: readonly string[]): void =>
-    void rearrange(world, { type: "rearrange_region", region, voters, learners: [] });
-  move(first ?? 0, "store 1", "store 2", "store 3");
-  for (const region of others) move(region, "store 2", "store 3", "store 4");
-  await runUntil(world, 14_000_000);
+  const votersOf = (region) =>
+    region === first ? ["store 1", "store 2", "store 3"] : ["store 2", "store 3", "store 4"];
+  for (const region of [first, ...others])
+    rearrange(world, { type: "rearrange_region", region, voters: votersOf(region), learners: [] });
+  const isMoved = ([region, placed]) =>
+    placed.map(({ machine }) => machine.name).join() === votersOf(region).join();
+  // Afterwards PD balances the regions again.
+  while (![...placedReplicas(world)].every(isMoved)) {
+    assert.ok(world.timeUs < 14_000_000, "the regions move");
+    await runUntil(world, world.timeUs + 10_000);
+  }
   lose(world, "store 1");
   lose(world, "store 2");
   await recover(world, audit, 60_000, EVERYBODY, undefined);
